@@ -3,13 +3,13 @@
 
 usage: bench/compare.py [NAME...] [--build DIR]     default: every program in build/bench
 
-A bench prints, among text for people, lines of the form
+A benchmark prints, among text for people, lines of the form
 
     RESULT name value unit budget
 
-where budget is <=1.3, >=0.7, 0.85..1.15, or - for none. A ratio has the unit x. What was printed is
-kept in bench-results/NAME.txt and all figures in bench-results/results.tsv; a second run shows the
-figure before it. Exit code 1: a budget was missed or a bench failed.
+where budget is <=1.3, >=0.7, 0.85..1.15, or - for none. A ratio has the unit x. The output is saved
+in bench-results/NAME.txt and all figures in bench-results/results.tsv, so that the next run can
+show the previous values. The exit code is 1 if a budget was missed or a benchmark failed.
 """
 
 import argparse
@@ -24,7 +24,7 @@ LINE = re.compile(r"RESULT (\S+) (\S+) (\S+) (\S+)")
 
 
 def within(value, budget):
-    """Whether a budget as written holds; a figure that is no number keeps none."""
+    """Whether the value meets a budget such as "<=1.3". NaN meets no budget except "-"."""
     if budget == "-":
         return True
     if budget.startswith("<="):
@@ -36,7 +36,7 @@ def within(value, budget):
 
 
 def results_in(text):
-    """(name, value, unit, budget as written, whether it is kept) of each RESULT line."""
+    """Yields (name, value, unit, budget, whether the budget is met) for each RESULT line."""
     for line in text.splitlines():
         found = LINE.fullmatch(line.strip())
         if found:
@@ -44,7 +44,7 @@ def results_in(text):
             yield name, float(value), unit, budget, within(float(value), budget)
 
 
-def earlier():
+def previous_results():
     try:
         lines = (RESULTS / "results.tsv").read_text().splitlines()
     except FileNotFoundError:
@@ -60,12 +60,12 @@ def run(program):
     return done.returncode, list(results_in(done.stdout))
 
 
-def table(rows, before):
+def print_table(rows, before):
     print(f"\n{'figure':40} {'value':>10} {'before':>10} unit   budget")
-    for name, value, unit, budget, kept in rows:
-        was = f"{before[name]:10.4g}" if name in before else " " * 10
-        verdict = "" if kept else "   MISSED"
-        print(f"{name:40} {value:10.4g} {was} {unit:6} {budget}{verdict}")
+    for name, value, unit, budget, is_met in rows:
+        previous = f"{before[name]:10.4g}" if name in before else " " * 10
+        verdict = "" if is_met else "   MISSED"
+        print(f"{name:40} {value:10.4g} {previous} {unit:6} {budget}{verdict}")
 
 
 def main():
@@ -81,16 +81,16 @@ def main():
         sys.exit(f"compare.py: no bench {missing[0] if missing else folder}; "
                  "build them first: scripts/build.sh")
     RESULTS.mkdir(exist_ok=True)
-    before, rows, failed = earlier(), [], []
+    before, rows, failed = previous_results(), [], []
     for program in programs:
         code, found = run(program)
         rows += found
         if code != 0:
             failed.append(f"{program.name} ended with exit code {code}")
-    table(rows, before)
+    print_table(rows, before)
     all_rows = before | {name: value for name, value, *_ in rows}
     (RESULTS / "results.tsv").write_text("".join(f"{n}\t{v}\n" for n, v in all_rows.items()))
-    failed += [f"{name} misses its budget" for name, *_, kept in rows if not kept]
+    failed += [f"{name} misses its budget" for name, *_, is_met in rows if not is_met]
     for line in failed:
         print(line)
     print(f"{len(rows) - sum(not r[-1] for r in rows)} within budget, {len(failed)} to look at")

@@ -2,8 +2,9 @@
 """Checks the claims of the five papers, and generates the figures and tables of
 docs/reference/reproduction.md.
 
-Each run is kept in bench-results/reproduction until the program or its job changes, so the command
-goes on where it stopped. Exit code 1: the verdict on a claim has changed, or a run failed.
+Each run is cached in bench-results/reproduction until the program or its job changes, so an
+interrupted command continues where it stopped. The exit code is 1 if the verdict on a claim has
+changed or a run has failed.
 """
 
 import argparse
@@ -19,11 +20,12 @@ from reproduction.large_graph import large_graph
 
 ROOT = Path(__file__).resolve().parent.parent
 PAGE = ROOT / "docs" / "reference" / "reproduction.md"
-# The last two take minutes each, so the test suite has no short form of them.
+# The experiments by name. The last two take minutes each, so the test suite has no short form of
+# them.
 WORKS = claims.WORKS | {"fixed_partitions": fixed_partitions, "large_graph": large_graph}
 
 
-def cell(value):
+def format_cell(value):
     if isinstance(value, str):
         return value
     return f"{value:.2f}" if math.isfinite(value) else "not reached"
@@ -32,20 +34,21 @@ def cell(value):
 def markdown(finding):
     rows = []
     for table in finding.tables:
-        head, *body = ("| " + " | ".join(map(cell, row)) + " |" for row in table)
+        head, *body = ("| " + " | ".join(map(format_cell, row)) + " |" for row in table)
         rows += [head, "|---" * len(table[0]) + "|", *body, ""]
     return "\n".join(rows + [f"- {'Holds' if holds else '**Does not hold**'}: {claim}."
                              for claim, holds in finding.holds.items()])
 
 
 def publish(name, finding):
+    """Writes the experiment's picture, and replaces its section of the page."""
     picture = f"../img/{name}.svg"
     (ROOT / "docs" / "img").mkdir(exist_ok=True)
     (PAGE.parent / picture).write_text(finding.picture, encoding="utf-8")
-    made = f"<!-- {name} -->\n![The results of `{name}`]({picture})\n\n{markdown(finding)}\n"
-    page, places = re.subn(f"(?s)<!-- {name} -->.*?(?=<!-- end -->)", lambda _: made,
-                           PAGE.read_text(encoding="utf-8"))
-    if places != 1:
+    section = f"<!-- {name} -->\n![The results of `{name}`]({picture})\n\n{markdown(finding)}\n"
+    page, matches = re.subn(f"(?s)<!-- {name} -->.*?(?=<!-- end -->)", lambda _: section,
+                            PAGE.read_text(encoding="utf-8"))
+    if matches != 1:
         raise Failed(f"{PAGE} must have <!-- {name} --> once, and <!-- end --> behind it")
     PAGE.write_text(page, encoding="utf-8")
 

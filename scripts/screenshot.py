@@ -3,8 +3,8 @@
 
 usage: scripts/screenshot.py RUN OUT.png [--dark] [--whole] [--width PIXELS]
 
-The picture ends below the timeline unless --whole is given. The report is made anew from the run's
-record, so it shows the page of the program as it is built now. `scripts/setup.sh --browser`
+The picture ends below the timeline unless --whole is given. The report is regenerated from the
+run's record, so it shows the page that the current build produces. `scripts/setup.sh --browser`
 installs Chromium, Selenium and the page's preferred font.
 """
 
@@ -20,8 +20,7 @@ sys.path.insert(0, str(ROOT / "tests" / "support"))
 
 from browser import set_screen, start_browser  # noqa: E402
 
-# Hides everything below the timeline.
-SHORTEN = """
+REMOVE_BELOW_TIMELINE = """
     const last = document.getElementById("progress");
     while (last.nextSibling) last.nextSibling.remove();"""
 
@@ -32,7 +31,7 @@ def screenshot(page, options):
         set_screen(browser, options.width, scale=2, dark=options.dark)
         browser.get(page.as_uri())
         if not options.whole:
-            browser.execute_script(SHORTEN)
+            browser.execute_script(REMOVE_BELOW_TIMELINE)
         height = browser.execute_script("return document.getElementById('page').offsetHeight")
         clip = {"x": 0, "y": 0, "width": options.width, "height": height, "scale": 1}
         picture = browser.execute_cdp_cmd("Page.captureScreenshot",
@@ -53,10 +52,10 @@ def main():
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder:
         page = pathlib.Path(folder) / "report.html"
-        made = subprocess.run([options.program, "report", options.run, "--out", page],
-                              stdout=subprocess.DEVNULL, check=False)
-        if made.returncode != 0:
-            return made.returncode
+        result = subprocess.run([options.program, "report", options.run, "--out", page],
+                                stdout=subprocess.DEVNULL, check=False)
+        if result.returncode != 0:
+            return result.returncode
         options.out.write_bytes(screenshot(page, options))
     print(options.out)
     return 0

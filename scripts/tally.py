@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """Summarises a run of ctest: lists the failed and the skipped tests, and prints the totals.
 
-usage: tally.py FOLDER...   with ctest.xml in each, and NAME.xml of each test program in it
+usage: tally.py FOLDER...
 
-Exit code 1 when a test failed, or a program ended without its report.
+Each folder contains ctest.xml, and the report NAME.xml of each test program. The exit code is 1 if
+a test failed, a program ended early or timed out, or a folder has no tests.
 """
 
 import sys
@@ -12,7 +13,7 @@ from pathlib import Path
 
 
 def outcome(case):
-    """passed, failed or skipped: pytest and GoogleTest report it differently."""
+    """Returns "passed", "failed" or "skipped" for a test case of pytest or GoogleTest."""
     if case.find("failure") is not None or case.find("error") is not None:
         return "failed"
     if case.find("skipped") is not None or case.get("result") in ("skipped", "suppressed"):
@@ -35,16 +36,16 @@ def main(folders):
             found["failed"].append(f"{folder}: no test was run")
         for program in programs:
             name = program.get("name")
-            results = {what: [] for what in found}
+            results = {status: [] for status in found}
             for case in cases_of(folder / f"{name}.xml"):
                 results[outcome(case)].append(f"{name}: {case.get('classname')}.{case.get('name')}")
             if program.get("status") != "run" and not results["failed"]:
                 results["failed"].append(f"{name}: ended early or took too long")
-            for what, tests in results.items():
-                found[what] += tests
-    for what in ("skipped", "failed"):
-        for test in found[what]:
-            print(f"{what}: {test}")
+            for status, tests in results.items():
+                found[status] += tests
+    for status in ("skipped", "failed"):
+        for test in found[status]:
+            print(f"{status}: {test}")
     print(f"{len(found['passed'])} passed, {len(found['failed'])} failed")
     return 1 if found["failed"] else 0
 

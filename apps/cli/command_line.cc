@@ -23,7 +23,7 @@ namespace {
 
 // Arguments as the user typed them. They are converted after CLI11 has parsed the command line, so
 // that we control the error messages.
-struct Raw {
+struct RawArguments {
   std::optional<uint32_t> nodes, workers, min_nodes, max_nodes;
   std::optional<uint64_t> seed;
   std::string rendezvous, hosts;
@@ -33,7 +33,7 @@ struct Raw {
   std::optional<std::string> resume;
 };
 
-void add_run_options(CLI::App& app, Command& command, Raw& raw) {
+void add_run_options(CLI::App& app, Command& command, RawArguments& raw) {
   app.add_option("job", command.job_file, "the job file (TOML), or a data file to train on")
       ->required()
       ->type_name("FILE");
@@ -61,7 +61,7 @@ void add_out(CLI::App& app, Command& command, const char* default_folder) {
       ->type_name("DIR");
 }
 
-void add_launching(CLI::App& app, Command& command, Raw& raw) {
+void add_launch_options(CLI::App& app, Command& command, RawArguments& raw) {
   app.add_option(
          "--resume", raw.resume,
          "continue a run from its newest checkpoint (default: the job's newest run); "
@@ -96,7 +96,7 @@ void add_ray(CLI::App& app, Command& command) {
 }
 
 // For commands about a running job, which is found by its name or folder.
-void add_running(CLI::App& app, Command& command, const char* which) {
+void add_resize_options(CLI::App& app, Command& command, const char* node_help) {
   app.add_option("job", command.job_file, "the job's file or name; not needed with --out")
       ->type_name("JOB");
   app.add_option("settings", command.overrides, "settings that override the job file's")
@@ -105,10 +105,10 @@ void add_running(CLI::App& app, Command& command, const char* which) {
   app.add_option("--nodes", command.nodes.count, "number of nodes (default: 1)")
       ->check(CLI::Range(1U, 4096U))
       ->type_name("N");
-  app.add_option("--node", command.nodes.nodes, which)->type_name("K")->allow_extra_args(false);
+  app.add_option("--node", command.nodes.nodes, node_help)->type_name("K")->allow_extra_args(false);
 }
 
-void add_faults(CLI::App& app, Command& command, Raw& raw) {
+void add_faults(CLI::App& app, Command& command, RawArguments& raw) {
   app.add_option("--stall-chance", command.config.faults.stall_chance,
                  "probability that a step stalls, which imitates stragglers")
       ->check(CLI::Range(0.0, 1.0))
@@ -137,39 +137,44 @@ void add_inspect(CLI::App& app, InspectOptions& options) {
 }
 
 void add_report_commands(CLI::App& app, ReportOptions& options) {
-  CLI::App* one = app.add_subcommand("report", "show what has happened in a run, as a web page");
-  one->add_option_function<std::string>(
-         "run", [&options](const std::string& run) { options.runs = {run}; },
-         "a run: NAME, NAME/7 or its folder")
+  CLI::App* report_command =
+      app.add_subcommand("report", "show what has happened in a run, as a web page");
+  report_command
+      ->add_option_function<std::string>(
+          "run", [&options](const std::string& run) { options.runs = {run}; },
+          "a run: NAME, NAME/7 or its folder")
       ->required()
       ->type_name("RUN");
   CLI::Option* out =
-      one->add_option("--out", options.out, "the file to write (default: RUN/report.html)")
+      report_command
+          ->add_option("--out", options.out, "the file to write (default: RUN/report.html)")
           ->type_name("FILE");
-  CLI::Option* serve =
-      one->add_flag("--serve", options.serve, "serve a page that updates itself while the job runs")
-          ->excludes(out);
-  one->add_option("--port", options.port, "the port to listen on (default: a free one)")
+  CLI::Option* serve = report_command
+                           ->add_flag("--serve", options.serve,
+                                      "serve a page that updates itself while the job runs")
+                           ->excludes(out);
+  report_command->add_option("--port", options.port, "the port to listen on (default: a free one)")
       ->needs(serve)
       ->type_name("N");
-  one->add_option("--host", options.host, "the address to listen on (default: 127.0.0.1)")
+  report_command
+      ->add_option("--host", options.host, "the address to listen on (default: 127.0.0.1)")
       ->needs(serve)
       ->type_name("ADDR");
 
-  CLI::App* several = app.add_subcommand("compare", "compare several runs on one web page");
-  several->add_option("runs", options.runs, "two or more runs: NAME, NAME/7 or a folder")
+  CLI::App* compare_command = app.add_subcommand("compare", "compare several runs on one web page");
+  compare_command->add_option("runs", options.runs, "two or more runs: NAME, NAME/7 or a folder")
       ->required()
       ->expected(2, -1)
       ->type_name("RUN");
-  several->add_option("--out", options.out, "the file to write (default: comparison.html)")
+  compare_command->add_option("--out", options.out, "the file to write (default: comparison.html)")
       ->type_name("FILE");
 }
 
-void add_time(CLI::App& app, Raw& raw) {
+void add_tuning_time(CLI::App& app, RawArguments& raw) {
   app.add_option("--time", raw.time, "time budget of the search (default: 10m)")->type_name("TIME");
 }
 
-void add_world(CLI::App& app, Command& command, Raw& raw) {
+void add_simulation_options(CLI::App& app, Command& command, RawArguments& raw) {
   app.add_option("--latency", raw.latency, "one-way latency of a message (default: 50us)")
       ->type_name("TIME");
   app.add_option("--jitter", raw.jitter, "maximum random extra latency (default: 10us)")
@@ -204,12 +209,12 @@ void add_data(CLI::App& app, DataSetOptions& options) {
       ->type_name("N");
 }
 
-void add_run(CLI::App& app, std::string& run) {
+void add_run_argument(CLI::App& app, std::string& run) {
   app.add_option("run", run, "the run: NAME, NAME/7 or its folder")->required()->type_name("RUN");
 }
 
 void add_export(CLI::App& app, ExportOptions& options) {
-  add_run(app, options.folder);
+  add_run_argument(app, options.folder);
   app.add_option("--to", options.format, "npy, csv, word2vec, word2vec-binary or safetensors")
       ->required()
       ->type_name("FORMAT");
@@ -220,20 +225,20 @@ void add_export(CLI::App& app, ExportOptions& options) {
 }
 
 void add_predict(CLI::App& app, PredictOptions& options) {
-  add_run(app, options.folder);
-  const auto part = [&](const char* flag, std::optional<std::string>& text, const char* what,
-                        const char* type = "NAME") {
-    app.add_option(flag, text, what)->type_name(type);
+  add_run_argument(app, options.folder);
+  const auto add_query = [&](const char* flag, std::optional<std::string>& text, const char* help,
+                             const char* type = "NAME") {
+    app.add_option(flag, text, help)->type_name(type);
   };
-  part("--near", options.near, "the rows most similar to this one");
-  part("--analogy", options.analogy, "what is to C as B is to A", "\"A B C\"");
-  part("--head", options.head, "with --relation: the most likely tails of this head");
-  part("--relation", options.relation, "the relation for --head or --tail");
-  part("--tail", options.tail, "with --relation: the most likely heads of this tail");
-  part("--user", options.user, "the best items for this user", "ID");
-  part("--item", options.item, "with --user: the predicted rating of this item", "ID");
-  part("--topic", options.topic, "the most likely words of this topic; `all` lists every topic",
-       "NUMBER");
+  add_query("--near", options.near, "the rows most similar to this one");
+  add_query("--analogy", options.analogy, "what is to C as B is to A", "\"A B C\"");
+  add_query("--head", options.head, "with --relation: the most likely tails of this head");
+  add_query("--relation", options.relation, "the relation for --head or --tail");
+  add_query("--tail", options.tail, "with --relation: the most likely heads of this tail");
+  add_query("--user", options.user, "the best items for this user", "ID");
+  add_query("--item", options.item, "with --user: the predicted rating of this item", "ID");
+  add_query("--topic", options.topic,
+            "the most likely words of this topic; `all` lists every topic", "NUMBER");
   app.add_option("--input", options.input,
                  "score each example of this file, in the format of the training data; - reads "
                  "standard input")
@@ -256,7 +261,7 @@ void add_predict(CLI::App& app, PredictOptions& options) {
 }
 
 // The word after --resume may be a setting instead of a folder.
-void take_resume(Command& command, const std::string& word) {
+void apply_resume(Command& command, const std::string& word) {
   const std::string_view key = std::string_view(word).substr(0, word.find('='));
   if (key.size() < word.size() && find_known(key)) {
     command.overrides.insert(command.overrides.begin(), word);
@@ -284,7 +289,7 @@ std::vector<std::string> parse_hosts(const std::string& list,
   return hosts;
 }
 
-void take_faults(Faults& faults, const Raw& raw) {
+void apply_faults(Faults& faults, const RawArguments& raw) {
   if (!raw.stall.empty()) faults.stall_seconds = parse_duration(raw.stall, "--stall").seconds();
   if ((!raw.stall.empty() || faults.stalling_node) && faults.stall_chance == 0) {
     throw Error(
@@ -296,7 +301,7 @@ void take_faults(Faults& faults, const Raw& raw) {
   }
 }
 
-void take_faults_of_real_run(Faults& faults, const Raw& raw) {
+void apply_faults_of_real_run(Faults& faults, const RawArguments& raw) {
   if (raw.slow_nodes.size() > 1 || raw.kills.size() > 1) {
     throw Error("a real run takes --slow-node and --kill once each; `hemiola sim` takes several");
   }
@@ -312,34 +317,36 @@ void take_faults_of_real_run(Faults& faults, const Raw& raw) {
   }
 }
 
-void take_simulation(Simulation& world, const Raw& raw) {
-  if (!raw.latency.empty()) world.latency = parse_duration(raw.latency, "--latency").seconds();
-  if (!raw.jitter.empty()) world.jitter = parse_duration(raw.jitter, "--jitter").seconds();
+void apply_simulation_options(Simulation& simulation, const RawArguments& raw) {
+  if (!raw.latency.empty()) simulation.latency = parse_duration(raw.latency, "--latency").seconds();
+  if (!raw.jitter.empty()) simulation.jitter = parse_duration(raw.jitter, "--jitter").seconds();
   if (!raw.bandwidth.empty())
-    world.bytes_per_second = parse_bandwidth(raw.bandwidth, "--bandwidth");
-  if (!raw.cost.empty()) world.ns_per_example = parse_nanoseconds(raw.cost, "--cost-per-example");
+    simulation.bytes_per_second = parse_bandwidth(raw.bandwidth, "--bandwidth");
+  if (!raw.cost.empty())
+    simulation.ns_per_example = parse_nanoseconds(raw.cost, "--cost-per-example");
   std::set<uint32_t> slowed;
   for (const std::string& text : raw.slow_nodes) {
     constexpr uint32_t kMaxNodes = 1 << 20;
-    const auto [node, times] = parse_slow_node(text, "--slow-node");
+    const auto [node, slowdown] = parse_slow_node(text, "--slow-node");
     if (node >= kMaxNodes)
       throw Error(fmt::format("--slow-node names node {}, which no job has", node));
     if (!slowed.insert(node).second) {
       throw Error(fmt::format("--slow-node names node {} twice; name it once", node));
     }
-    world.speeds.resize(std::max<size_t>(world.speeds.size(), node + 1), 1.0);
-    world.speeds[node] = 1 / times;
+    simulation.speeds.resize(std::max<size_t>(simulation.speeds.size(), node + 1), 1.0);
+    simulation.speeds[node] = 1 / slowdown;
   }
   const auto node_at = [](const std::string& text, const char* flag) {
     const auto [node, time] = parse_node_time(text, flag);
     return Simulation::NodeAt{node, time.seconds()};
   };
-  for (const std::string& text : raw.kills) world.kills.push_back(node_at(text, "--kill"));
-  for (const std::string& text : raw.restarts) world.restarts.push_back(node_at(text, "--restart"));
+  for (const std::string& text : raw.kills) simulation.kills.push_back(node_at(text, "--kill"));
+  for (const std::string& text : raw.restarts)
+    simulation.restarts.push_back(node_at(text, "--restart"));
 }
 
-// Call this before finish(), which adds flags to the overrides.
-void take_question(Command& command, const Raw& raw, const CLI::App& sim) {
+// Call this before apply_raw_arguments(), which adds flags to the overrides.
+void fill_what_if_question(Command& command, const RawArguments& raw, const CLI::App& sim) {
   whatif::Question& question = command.question;
   question = {.nodes = raw.nodes, .settings = command.overrides};
   if (!raw.latency.empty()) question.latency = parse_duration(raw.latency, "--latency").seconds();
@@ -349,16 +356,16 @@ void take_question(Command& command, const Raw& raw, const CLI::App& sim) {
   for (const std::string& text : raw.slow_nodes) {
     question.slow_nodes.insert(parse_slow_node(text, "--slow-node"));
   }
-  const std::set<std::string> of_replays = {"job",         "settings",  "--nodes", "--bandwidth",
-                                            "--slow-node", "--latency", "--json"};
+  const std::set<std::string> replay_flags = {"job",         "settings",  "--nodes", "--bandwidth",
+                                              "--slow-node", "--latency", "--json"};
   for (const CLI::Option* option : sim.parse_order()) {
     const std::string name = option->get_name();
-    if (!of_replays.contains(name)) command.job_only_flags.push_back(name);
+    if (!replay_flags.contains(name)) command.job_only_flags.push_back(name);
   }
 }
 
-void finish(Command& command, const Raw& raw) {
-  if (raw.resume) take_resume(command, *raw.resume);
+void apply_raw_arguments(Command& command, const RawArguments& raw) {
+  if (raw.resume) apply_resume(command, *raw.resume);
   const auto override_with = [&](const char* key, const auto& value) {
     if (value) command.overrides.push_back(key + ("=" + std::to_string(*value)));
   };
@@ -373,11 +380,11 @@ void finish(Command& command, const Raw& raw) {
     command.overrides.push_back("cluster.nodes=" + std::to_string(command.launching.hosts.size()));
   }
   if (!raw.time.empty()) command.tuning_time = parse_wait(raw.time, "--time");
-  take_faults(command.config.faults, raw);
+  apply_faults(command.config.faults, raw);
   if (command.verb == Verb::sim) {
-    take_simulation(command.config.simulation, raw);
+    apply_simulation_options(command.config.simulation, raw);
   } else {
-    take_faults_of_real_run(command.config.faults, raw);
+    apply_faults_of_real_run(command.config.faults, raw);
   }
 }
 
@@ -402,7 +409,7 @@ std::optional<std::string> unknown_command(std::string_view word) {
          "predict, inspect, report, compare and runs\n";
 }
 
-CLI::App* add_run_command(CLI::App& app, Command& command, Raw& raw) {
+CLI::App* add_run_command(CLI::App& app, Command& command, RawArguments& raw) {
   CLI::App* run = app.add_subcommand("run", "launch your own program: run -n 4 ./mine ...");
   run->add_option("-n,--nodes", raw.nodes, "node processes (cluster.nodes)")
       ->check(CLI::Range(1, 1024))
@@ -410,19 +417,19 @@ CLI::App* add_run_command(CLI::App& app, Command& command, Raw& raw) {
   run->add_option("--workers", raw.workers, "worker threads per node (cluster.workers)")
       ->type_name("W");
   add_out(*run, command, "runs/NAME/7, the next number");
-  add_launching(*run, command, raw);
+  add_launch_options(*run, command, raw);
   run->footer(
       "Write the options and any key=value settings first, then the program and its arguments.");
   return run;
 }
 
-// Tells `sync.scheme=bsp` from the path of a program.
+// Distinguishes a setting such as `sync.scheme=bsp` from the path of a program.
 bool looks_like_setting(std::string_view word) {
   const std::string_view key = word.substr(0, word.find('='));
   return key.size() < word.size() && key.find('/') == key.npos && key.find('.') != key.npos;
 }
 
-// "auto", a folder, or NAME/7 unless that is a file.
+// Whether the word is "auto", is a folder, or has the form NAME/7 and is not a file.
 bool names_a_run(const std::string& word) {
   std::error_code ignored;
   if (word == "auto" || std::filesystem::is_directory(word, ignored)) return true;
@@ -511,8 +518,8 @@ Verb verb_named(std::string_view name) {
 
 // Turns an exception of CLI11 into the help text that was requested, or into a usage error.
 Stop stop_with(const CLI::App& app, const CLI::ParseError& error) {
-  std::ostringstream out, wrong;
-  app.exit(error, out, wrong);
+  std::ostringstream out, errors;
+  app.exit(error, out, errors);
   if (error.get_exit_code() == 0) return {0, out.str()};
   const auto commands = app.get_subcommands();
   const std::string hint = (commands.empty() ? "" : commands.front()->get_name() + " ") + "--help";
@@ -523,7 +530,7 @@ Stop stop_with(const CLI::App& app, const CLI::ParseError& error) {
 
 std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv) {
   Command command;
-  Raw raw;
+  RawArguments raw;
   CLI::App app("Hemiola trains one model on many machines that do not keep the same beat.",
                "hemiola");
   app.set_version_flag("--version", std::string("hemiola " HEMIOLA_VERSION));
@@ -550,13 +557,14 @@ std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv
   add_out(*sim, command, "runs/NAME/sim/7, the next number");
   for (CLI::App* a : {train, run, tune, sim}) add_events(*a, command);
   for (CLI::App* a : {train, run, sim}) add_faults(*a, command, raw);
-  add_launching(*train, command, raw);
+  add_launch_options(*train, command, raw);
   for (CLI::App* starter : {train, run}) add_ray(*starter, command);
-  add_time(*tune, raw);
-  add_running(*join, command,
-              "start this node on this machine, for a job that an external launcher has started");
-  add_running(*leave, command, "remove this node (default: those that joined last)");
-  add_world(*sim, command, raw);
+  add_tuning_time(*tune, raw);
+  add_resize_options(
+      *join, command,
+      "start this node on this machine, for a job that an external launcher has started");
+  add_resize_options(*leave, command, "remove this node (default: those that joined last)");
+  add_simulation_options(*sim, command, raw);
   options->add_option("model", command.model, "only settings for this model")->type_name("MODEL");
   options->add_flag("--all", command.all_options, "every setting, not only the common ones");
   add_data(*data, command.data);
@@ -570,7 +578,7 @@ std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv
   if (const auto unknown = unknown_command(argv[1])) return Stop{2, *unknown};
   try {
     std::vector<std::string> words = split_off_program(*run, {argv + 1, argv + argc}, command);
-    std::ranges::reverse(words);  // CLI11 takes them from the back
+    std::ranges::reverse(words);  // CLI11 expects them in reverse order
     app.parse(words);
   } catch (const CLI::ParseError& error) {
     return stop_with(app, error);
@@ -578,8 +586,8 @@ std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv
   command.verb = verb_named(app.get_subcommands().front()->get_name());
   if (node->parsed() && !command.launching.command.empty()) command.verb = Verb::remote_wrapper;
   if (const auto stop = check_target(command)) return *stop;
-  if (sim->parsed()) take_question(command, raw, *sim);
-  finish(command, raw);
+  if (sim->parsed()) fill_what_if_question(command, raw, *sim);
+  apply_raw_arguments(command, raw);
   return command;
 }
 

@@ -49,17 +49,17 @@ std::string make_fashion_mnist(const std::string& folder, const DataSetOptions&)
 // returns the training rows and the test rows of one part.
 template <class Make>
 std::string write_parts(const std::string& folder, double examples, const Make& make) {
-  constexpr uint64_t kPart = 128 * 8192;
+  constexpr uint64_t kExamplesPerPart = 128 * 8192;
   if (!(examples >= 100 && examples <= 1e12)) {
     throw Error("--examples must be a number from 100 to 1e12");
   }
   std::filesystem::create_directories(folder);
   TextFile train(folder + "/train.txt"), test(folder + "/test.txt");
   const auto rows = static_cast<uint64_t>(examples);
-  for (uint64_t first = 0; first < rows; first += kPart) {
-    const auto made = make(first, std::min(kPart, rows - first));
-    train.add(made.first);
-    test.add(made.second);
+  for (uint64_t first = 0; first < rows; first += kExamplesPerPart) {
+    const auto generated = make(first, std::min(kExamplesPerPart, rows - first));
+    train.add(generated.first);
+    test.add(generated.second);
   }
   train.commit();
   test.commit();
@@ -83,14 +83,14 @@ std::string make_click_files(const std::string& folder, const DataSetOptions& o)
   SyntheticClicks settings{.seed = o.seed};
   return write_parts(folder, o.examples, [&](uint64_t first, uint64_t rows) {
     settings.first = first, settings.rows = rows;
-    GeneratedExamples made = make_clicks(settings, run);
-    return std::pair(std::move(made.train), std::move(made.test));
+    GeneratedExamples generated = make_clicks(settings, run);
+    return std::pair(std::move(generated.train), std::move(generated.test));
   });
 }
 
 struct DataSet {
   std::string_view name;
-  std::string_view about;
+  std::string_view description;
   std::string (*make)(const std::string& folder, const DataSetOptions& options);
 };
 
@@ -109,7 +109,7 @@ constexpr std::array<DataSet, 4> kDataSets = {
 std::string data_sets_help() {
   std::string text;
   for (const DataSet& set : kDataSets) {
-    text.append("  ").append(set.name).append("  ").append(set.about).append("\n");
+    text.append("  ").append(set.name).append("  ").append(set.description).append("\n");
   }
   return text;
 }

@@ -33,10 +33,10 @@ class BufferedTextFile {
 
   BufferedTextFile& operator<<(std::string_view text) {
     buffer_ += text;
-    if (buffer_.size() >= kBytes) flush();
+    if (buffer_.size() >= kBufferBytes) flush();
     return *this;
   }
-  // The shortest text that gives the same float when read.
+  // Writes the shortest text that parses back to the same float.
   BufferedTextFile& operator<<(float value) {
     char text[32];
     return *this << std::string_view(text, std::to_chars(text, text + sizeof text, value).ptr);
@@ -47,7 +47,7 @@ class BufferedTextFile {
   }
 
  private:
-  static constexpr size_t kBytes = 1 << 20;
+  static constexpr size_t kBufferBytes = 1 << 20;
 
   void flush() {
     file_.write(buffer_.data(), buffer_.size());
@@ -58,7 +58,7 @@ class BufferedTextFile {
   std::string buffer_;
 };
 
-// RFC 4180: quoted if needed, with quotes inside doubled.
+// Follows RFC 4180: quotes the field if necessary, and doubles the quotes inside it.
 std::string csv_field(const std::string& text) {
   if (text.find_first_of(",\"\r\n") == text.npos) return text;
   std::string quoted = "\"";
@@ -67,7 +67,7 @@ std::string csv_field(const std::string& text) {
 }
 
 // Replaces white space, because readers of the word2vec format end a word at the first blank.
-std::string word_of(std::string label) {
+std::string word2vec_word(std::string label) {
   const auto is_blank = [](char c) { return static_cast<unsigned char>(c) <= ' '; };
   std::replace_if(label.begin(), label.end(), is_blank, '_');
   return label.empty() ? "_" : label;
@@ -98,25 +98,26 @@ class Exporter {
     const std::string& format = options_.format;
     const auto tables = chosen_tables();
     for (const StoredTable* table : tables) require_dense(*table);
-    const bool one = tables.size() == 1 || format == "safetensors";
+    const bool single_file = tables.size() == 1 || format == "safetensors";
     if (options_.table.empty() && !is_word2vec()) {
-      write_inputs(fs::path(output_path(one, file_stem(tables))).replace_filename("inputs.csv"));
+      write_inputs(
+          fs::path(output_path(single_file, file_stem(tables))).replace_filename("inputs.csv"));
     }
     if (format == "safetensors")
-      return write_safetensors(tables, output_path(one, file_stem(tables)));
+      return write_safetensors(tables, output_path(single_file, file_stem(tables)));
     for (const StoredTable* table : tables) {
       const TableContents contents(model_, *table);
-      const std::string path = output_path(one, table->name);
-      uint32_t changed = 0;
+      const std::string path = output_path(single_file, table->name);
+      uint32_t changed_names = 0;
       if (format == "npy") {
         write_npy(contents, path);
       } else if (format == "csv") {
         write_csv(contents, path);
       } else {
-        changed = write_word2vec(contents, path);
+        changed_names = write_word2vec(contents, path);
       }
       report(path, *table);
-      if (changed > 0) out_ << changed << " names have _ instead of blanks\n";
+      if (changed_names > 0) out_ << changed_names << " names have _ instead of blanks\n";
       if (format == "npy" && contents.labels.has_names()) {
         write_names(contents.labels, fs::path(path).replace_extension(".names.txt"));
       }
@@ -220,8 +221,8 @@ class Exporter {
     file.commit();
   }
 
-  // The binary format has the floats after the word and a blank, then a line end, which readers
-  // skip; word2vec itself writes it so. Returns how many names had to be changed.
+  // In the binary format, each row is the word, a space, the floats, and a newline that readers
+  // skip, as in the output of word2vec itself. Returns how many names had to be changed.
   uint32_t write_word2vec(const TableContents& contents, const std::string& path) const {
     const bool binary = options_.format == "word2vec-binary";
     uint32_t changed = 0;
@@ -229,7 +230,7 @@ class Exporter {
     file << std::to_string(contents.values.rows) << " " << std::to_string(contents.values.columns)
          << "\n";
     for (uint32_t r = 0; r < contents.values.rows; ++r) {
-      const std::string label = contents.labels.label(r), word = word_of(label);
+      const std::string label = contents.labels.label(r), word = word2vec_word(label);
       changed += word != label;
       file << word;
       if (binary) {
@@ -243,7 +244,7 @@ class Exporter {
     return changed;
   }
 
-  // One tensor for each table, with the table's name. Rows are in order, without optimiser state.
+  // Writes each table as a tensor of the same name, with its rows in order and no optimiser state.
   void write_safetensors(const std::vector<const StoredTable*>& tables, const std::string& path) {
     std::vector<TensorInfo> tensors;
     for (const StoredTable* t : tables) {

@@ -15,7 +15,8 @@ struct Unit {
   double factor;
 };
 
-// A number and one of the units. Throws for everything else, also for NaN.
+// Parses a non-negative number followed by one of the units. Throws Error for anything else,
+// including NaN.
 double parse_quantity(const std::string& text, const std::string& flag, std::span<const Unit> units,
                       const std::string& example) {
   double number = 0;
@@ -54,16 +55,16 @@ double parse_bandwidth(const std::string& text, const std::string& flag) {
 
 std::pair<uint32_t, uint64_t> parse_throw(const std::string& text, const std::string& flag) {
   const auto read = [](const char*& at, const char* end, auto& number) {
-    const auto [behind, error] = std::from_chars(at, end, number);
-    at = behind;
+    const auto [after, error] = std::from_chars(at, end, number);
+    at = after;
     return error == std::errc();
   };
   const char* at = text.data();
   const char* const end = at + text.size();
   std::pair<uint32_t, uint64_t> where{};
-  const bool whole = read(at, end, where.first) && at != end && *at++ == ':' &&
+  const bool valid = read(at, end, where.first) && at != end && *at++ == ':' &&
                      read(at, end, where.second) && at == end && where.second > 0;
-  if (!whole) throw Error("`" + text + "` is no value for " + flag + "; write for example 2:100");
+  if (!valid) throw Error("`" + text + "` is no value for " + flag + "; write for example 2:100");
   return where;
 }
 
@@ -84,9 +85,9 @@ std::pair<uint32_t, double> parse_slow_node(const std::string& text, const std::
     throw Error("`" + text + "` is no value for " + flag + "; write for example 3:6x");
   }
   static constexpr Unit kUnits[] = {{"x", 1}, {"", 1}};
-  const double times = parse_quantity(text.substr(colon + 1), flag, kUnits, "3:6x");
-  if (times <= 0) throw Error("a node of " + flag + " cannot be 0 times as slow");
-  return {node, times};
+  const double slowdown = parse_quantity(text.substr(colon + 1), flag, kUnits, "3:6x");
+  if (slowdown <= 0) throw Error("a node of " + flag + " cannot be 0 times as slow");
+  return {node, slowdown};
 }
 
 }  // namespace hemiola

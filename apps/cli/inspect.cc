@@ -23,20 +23,20 @@ std::string count_text(uint64_t n, const std::string& what) {
 std::string short_text(double value) { return fmt::format("{:.6g}", value); }
 
 // REQUIRES: the file exists.
-std::string written_at(const std::string& path) {
-  struct stat about {};
+std::string modification_time_text(const std::string& path) {
+  struct stat info {};
   tm parts{};
   char text[40] = "";
-  if (::stat(path.c_str(), &about) != 0 || !::gmtime_r(&about.st_mtime, &parts)) return "?";
+  if (::stat(path.c_str(), &info) != 0 || !::gmtime_r(&info.st_mtime, &parts)) return "?";
   std::strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S UTC", &parts);
   return text;
 }
 
-std::string manifest_in(const std::string& folder) {
+std::string manifest_path(const std::string& folder) {
   return folder + "/" + std::string(kManifestFile);
 }
 
-void write_run(const Manifest& m, std::ostream& out) {
+void print_run(const Manifest& m, std::ostream& out) {
   out << "  epoch " << m.epoch();
   if (m.blocks_done_in_epoch() > 0) {
     out << " and " << count_text(m.blocks_done_in_epoch(), "block") << " of the next";
@@ -54,7 +54,7 @@ void write_run(const Manifest& m, std::ostream& out) {
   out << "\n";
 }
 
-void write_tables(const Manifest& m, std::ostream& out) {
+void print_tables(const Manifest& m, std::ostream& out) {
   for (const StoredTable& table : m.tables) {
     out << "  " << table.name << "  " << (table.sparse() ? table.rows_in_shards() : table.rows)
         << " x " << table.columns;
@@ -69,15 +69,15 @@ void write_tables(const Manifest& m, std::ostream& out) {
 }
 
 // Describes the model or checkpoint in `path` and, unless `fast`, verifies its files. Returns
-// whether they are good.
+// false if it finds an error.
 bool describe_folder(const std::string& path, bool fast, std::ostream& out) {
   out << path << "\n";
   try {
     const Manifest manifest = read_manifest(path);
     out << "  " << manifest.job << ": " << manifest.model << ", written "
-        << written_at(manifest_in(path)) << "\n";
-    if (manifest.sequence > 0) write_run(manifest, out);
-    write_tables(manifest, out);
+        << modification_time_text(manifest_path(path)) << "\n";
+    if (manifest.sequence > 0) print_run(manifest, out);
+    print_tables(manifest, out);
     if (!fast) verify(path, manifest);
     out << (fast ? "  not read: --fast\n" : "  whole: all checksums are right\n");
     return true;
@@ -87,12 +87,13 @@ bool describe_folder(const std::string& path, bool fast, std::ostream& out) {
   }
 }
 
-// Finds the model if `folder` is one or is a run that contains one.
+// Returns the model's folder, which is either `folder` itself or its subfolder `model`.
 std::optional<std::string> find_model(const std::string& folder) {
-  for (const std::string& at : {folder, folder + "/model"}) {
-    if (at != folder) refuse_special_file(at);
-    const bool is_checkpoint = std::filesystem::path(at).filename().string().starts_with("ckpt-");
-    if (!is_checkpoint && std::filesystem::exists(manifest_in(at))) return at;
+  for (const std::string& candidate : {folder, folder + "/model"}) {
+    if (candidate != folder) refuse_special_file(candidate);
+    const bool is_checkpoint =
+        std::filesystem::path(candidate).filename().string().starts_with("ckpt-");
+    if (!is_checkpoint && std::filesystem::exists(manifest_path(candidate))) return candidate;
   }
   return std::nullopt;
 }

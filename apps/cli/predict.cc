@@ -23,18 +23,18 @@ namespace {
 constexpr std::string_view kFromInput = "-";
 constexpr const char* kRankScore = "rank_score";
 
-std::vector<std::string> split_fields(const std::string& text, char by) {
+std::vector<std::string> split_fields(const std::string& text, char separator) {
   std::vector<std::string> fields;
   for (size_t at = 0; at <= text.size();) {
-    const size_t end = std::min(text.find(by, at), text.size());
-    // Several blanks separate like one, but between two tabs there is an empty name.
-    if (end > at || by == '\t') fields.push_back(text.substr(at, end - at));
+    const size_t end = std::min(text.find(separator, at), text.size());
+    // Consecutive spaces count as one separator, but consecutive tabs enclose an empty name.
+    if (end > at || separator == '\t') fields.push_back(text.substr(at, end - at));
     at = end + 1;
   }
   return fields;
 }
 
-// Scores are floats: print as many digits as a float needs.
+// Scores have the precision of a float, so this keeps only the digits that a float needs.
 Json json_score(double score) {
   char text[32];
   const char* end = std::to_chars(text, text + sizeof text, static_cast<float>(score)).ptr;
@@ -43,13 +43,13 @@ Json json_score(double score) {
   return shown;
 }
 
-// Right-aligned, with the space before the next column.
-std::string column(const std::string& text) {
+// Right-aligns the text and appends the gap before the next column.
+std::string padded_column(const std::string& text) {
   constexpr size_t kWidth = 10;
   return std::string(kWidth - std::min(kWidth, text.size()), ' ') + text + "  ";
 }
 
-std::string column(double score) { return column(fmt::format("{:.4f}", score)); }
+std::string padded_column(double score) { return padded_column(fmt::format("{:.4f}", score)); }
 
 // One option of a query, such as --user, and its argument.
 struct QueryPart {
@@ -93,8 +93,9 @@ class PredictCommand {
     if (!options_.input.empty()) return score_input(model);
     const auto predictor = predictor_for(options_, model);
     const auto comes_from_input = [](const QueryPart& p) { return p.text == kFromInput; };
-    fields_ = static_cast<size_t>(std::count_if(parts_.begin(), parts_.end(), comes_from_input));
-    if (fields_ > 0) return answer_lines(*predictor);
+    fields_per_line_ =
+        static_cast<size_t>(std::count_if(parts_.begin(), parts_.end(), comes_from_input));
+    if (fields_per_line_ > 0) return answer_lines(*predictor);
     print_answers(parts_, answer(*predictor, parts_), predictor->score_name());
     return 0;
   }
@@ -164,7 +165,7 @@ class PredictCommand {
       if (line.ends_with('\r')) line.pop_back();
       if (line.empty()) continue;
       try {
-        const auto parts = with_fields_of(line);
+        const auto parts = parts_for_line(line);
         print_answers(parts, answer(predictor, parts), predictor.score_name());
       } catch (const Error& error) {
         errors_ << "hemiola: line " << number << ": " << error.what() << "\n";
@@ -176,9 +177,10 @@ class PredictCommand {
     return status;
   }
 
-  std::vector<QueryPart> with_fields_of(const std::string& line) const {
-    const char by = line.find('\t') != line.npos ? '\t' : ' ';
-    const auto fields = fields_ == 1 ? std::vector{line} : split_fields(line, by);
+  // Returns the query with each `-` replaced by the next field of the line.
+  std::vector<QueryPart> parts_for_line(const std::string& line) const {
+    const char separator = line.find('\t') != line.npos ? '\t' : ' ';
+    const auto fields = fields_per_line_ == 1 ? std::vector{line} : split_fields(line, separator);
     std::vector<QueryPart> parts = parts_;
     std::string wanted;
     size_t next = 0;
@@ -195,30 +197,30 @@ class PredictCommand {
   }
 
   void print_answers(const std::vector<QueryPart>& parts, const std::vector<Answer>& answers,
-                     const std::string& measure) {
+                     const std::string& score_label) {
     if (options_.json) {
       Json::Object json;
       for (const QueryPart& p : parts) json.emplace_back(p.option, p.text);
       Json::Array list;
       for (const Answer& a : answers) {
-        Json::Object entry{{"name", a.name}, {measure, json_score(a.score)}};
+        Json::Object entry{{"name", a.name}, {score_label, json_score(a.score)}};
         if (a.rank_score) entry.emplace_back(kRankScore, json_score(*a.rank_score));
         list.push_back(std::move(entry));
       }
       json.emplace_back("answers", std::move(list));
-      out_ << to_text(std::move(json), fields_ > 0 ? 0 : 2) << "\n";
+      out_ << to_text(std::move(json), fields_per_line_ > 0 ? 0 : 2) << "\n";
       return;
     }
-    if (fields_ > 0) {
+    if (fields_per_line_ > 0) {
       for (size_t i = 0; i < parts.size(); ++i) out_ << (i > 0 ? "\t" : "") << parts[i].text;
       out_ << "\n";
     } else if (!options_.item && !answers.empty()) {
-      if (answers[0].rank_score) out_ << column(kRankScore);
-      out_ << column(measure) << "name\n";
+      if (answers[0].rank_score) out_ << padded_column(kRankScore);
+      out_ << padded_column(score_label) << "name\n";
     }
     for (const Answer& a : answers) {
-      if (a.rank_score) out_ << column(*a.rank_score);
-      out_ << column(a.score) << a.name << "\n";
+      if (a.rank_score) out_ << padded_column(*a.rank_score);
+      out_ << padded_column(a.score) << a.name << "\n";
     }
   }
 
@@ -231,7 +233,7 @@ class PredictCommand {
   std::ostream& out_;
   std::ostream& errors_;
   const std::vector<QueryPart> parts_;
-  size_t fields_ = 0;  // expected in each input line; 0: no input is read
+  size_t fields_per_line_ = 0;  // 0 if no queries are read from the input
 };
 
 }  // namespace

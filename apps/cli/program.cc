@@ -20,8 +20,8 @@
 namespace hemiola {
 namespace {
 
-// Any thread may run out of memory, also one that has no caller to report to.
-[[noreturn]] void end_on_uncaught_exception() {
+// Any thread may run out of memory, including one that has no caller to catch the exception.
+[[noreturn]] void exit_on_uncaught_exception() {
   try {
     if (const std::exception_ptr error = std::current_exception()) std::rethrow_exception(error);
   } catch (const std::bad_alloc&) {
@@ -42,7 +42,8 @@ int print_text(const std::string& text) {
   return 0;
 }
 
-// The folder of the run that the argument of `sim` names, unless it names a file or no run.
+// Returns the folder of the run that the argument of `sim` names, or nothing if the argument is a
+// file or there is no such run.
 std::optional<std::string> run_named(const std::string& name) {
   std::error_code ignored;
   if (std::filesystem::is_regular_file(name, ignored)) return std::nullopt;
@@ -51,7 +52,7 @@ std::optional<std::string> run_named(const std::string& name) {
   return std::nullopt;
 }
 
-// The commands that take a job file or a file of data.
+// Executes the commands that take a job file or a data file.
 int job_command(const Command& command) {
   std::optional<FileJob> guessed;
   if (!is_job_file(command.job_file)) guessed = job_for_file(command.job_file, command.overrides);
@@ -70,7 +71,7 @@ int job_command(const Command& command) {
   return sim_command(text, command);
 }
 
-int carry_out(Command& command) {
+int execute_command(Command& command) {
   switch (command.verb) {
     case Verb::sim:
       if (const auto run = run_named(command.job_file)) return what_if_command(*run, command);
@@ -123,7 +124,7 @@ void detect_terminal(Output& output) {
   output.colour = output.terminal && !(no_color && *no_color);
 }
 
-// Prints the failure, and adds it to the file of events if that can be opened.
+// Prints the failure, and adds it to the events file if that can be opened.
 void report_failure(const std::exception& error, Output output) {
   const RunFailed failure{code_of(error), exception_text(error)};
   try {
@@ -137,7 +138,7 @@ void report_failure(const std::exception& error, Output output) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  std::set_terminate(end_on_uncaught_exception);
+  std::set_terminate(exit_on_uncaught_exception);
   Output output;
   try {
     auto parsed = parse_command_line(argc, argv);
@@ -148,9 +149,9 @@ int main(int argc, char** argv) {
     Command& command = std::get<Command>(parsed);
     detect_terminal(command.config.output);
     output = command.config.output;
-    // If the reader of the output goes away, a run continues, and other commands fail below.
+    // If the output pipe is closed, a training run continues, and other commands fail below.
     ::signal(SIGPIPE, SIG_IGN);
-    const int status = carry_out(command);
+    const int status = execute_command(command);
     std::cout.flush();
     if (std::cout.fail()) throw Error("cannot write all of the output");
     return status;

@@ -10,7 +10,7 @@
 namespace hemiola {
 namespace {
 
-bool decides_cost(const std::string& key) {
+bool affects_cost(const std::string& key) {
   return key.starts_with("model.") || key == "train.optimizer" || key == "data.kind" ||
          key == "data.generator" || key == "data.train";
 }
@@ -19,14 +19,14 @@ bool has_same_cost(const record::RunFacts& run, const Job& job) {
   if (run.simulated || (run.nodes > 1) != (job.engine.nodes() > 1)) return false;
   return std::ranges::all_of(job.engine.values(), [&](const auto& setting) {
     const auto& [key, value] = setting;
-    if (!decides_cost(key)) return true;
+    if (!affects_cost(key)) return true;
     const auto recorded = run.settings.find(key);
     return recorded != run.settings.end() && job.engine.same_value(key, recorded->second, value);
   });
 }
 
-// That of the median process, because --slow-node may have slowed one down. Returns 0 if there was
-// no step.
+// Takes the median over the processes, because --slow-node may have slowed one of them down.
+// Returns 0 if no step was recorded.
 double median_ns_per_example(const record::RunRecord& run) {
   std::vector<double> costs;
   for (const record::ProcessRecord& process : run.processes) {
@@ -45,7 +45,7 @@ std::optional<RecordedCost> recorded_cost(const Job& job, const std::string& run
       const record::RunRecord run = record::read_record(folder);
       const double cost = median_ns_per_example(run);
       if (cost > 0 && has_same_cost(run.facts, job)) return RecordedCost{cost, folder};
-    } catch (const Error&) {  // it has no valid record, but an older run may have one
+    } catch (const Error&) {  // this run has no valid record, but an older run may have one
     }
   }
   return std::nullopt;

@@ -23,7 +23,8 @@ namespace {
 constexpr const char* kComparisonFile = "comparison.html";
 
 record::ReportedRun read_reported_run(const std::string& folder) {
-  // In this order, a run that ends meanwhile cannot appear to have been killed.
+  // Check this before reading the record, or a run that ends in between would appear to have been
+  // killed.
   const bool was_alive = is_alive(folder);
   return {folder, record::read_record(folder), was_alive};
 }
@@ -40,7 +41,7 @@ void write_page_to(const std::string& typed_path, const std::string& page) {
   file.commit();
 }
 
-void print_verdict(const record::ReportedRun& run, std::ostream& out) {
+void print_diagnosis(const record::ReportedRun& run, std::ostream& out) {
   const record::Diagnosis diagnosis = record::diagnose(run.record);
   const record::Finding& first = diagnosis.findings[0];
   out << fmt::format("{}: {} after {}\n", run.name, record::state_of(run),
@@ -57,7 +58,7 @@ class WatchedRun {
  public:
   explicit WatchedRun(std::string name) : name_(std::move(name)) {}
 
-  // Empty until the run has a record. Throws Error if it has ended without one.
+  // Returns an empty list until the run has a record. Throws Error if it has ended without one.
   std::vector<record::ReportedRun> read() {
     if (folder_.empty()) {
       const std::string folder = resolve_run(name_, [](const std::string& candidate) {
@@ -70,7 +71,8 @@ class WatchedRun {
     return {read_reported_run(folder_)};
   }
 
-  // What an open page asks for every second. A large record is read only when it has changed.
+  // Returns the data that an open page requests every second. The record may be large, so it is
+  // read again only when it has changed or the run has ended.
   const std::string& live_data() {
     std::error_code ignored;
     const std::pair version(!folder_.empty() && is_alive(folder_),
@@ -158,7 +160,7 @@ void report(const ReportOptions& options, std::ostream& out) {
   } else {
     write_page_to(path, record::report_page(runs));
   }
-  print_verdict(runs[0], out);
+  print_diagnosis(runs[0], out);
   out << "report: " << path << "\n";
 }
 

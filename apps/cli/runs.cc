@@ -41,7 +41,7 @@ std::optional<Numbers> try_parse_numbers(const std::string& text) {
 
 struct EpochLine {
   Numbers numbers;       // empty if no epoch has finished
-  bool damaged = false;  // the line that was asked for is unreadable, so this is an earlier one
+  bool damaged = false;  // the requested line is unreadable, so `numbers` is from an earlier one
 };
 
 // The last readable epoch among the first `lines` lines of metrics.jsonl; 0 means all lines.
@@ -53,18 +53,21 @@ EpochLine last_epoch(const std::string& run, double lines) {
   };
   std::string text;
   for_lines([&](const std::string& line) { text = line; });
-  const auto fits = [](const auto& n) { return n && n->contains("epoch") && n->contains("loss"); };
+  const auto is_valid = [](const auto& n) {
+    return n && n->contains("epoch") && n->contains("loss");
+  };
   EpochLine epoch;
   if (text.empty()) return epoch;
-  if (const auto numbers = try_parse_numbers(text); fits(numbers)) return {*numbers};
+  if (const auto numbers = try_parse_numbers(text); is_valid(numbers)) return {*numbers};
   epoch.damaged = true;
   for_lines([&](const std::string& line) {
-    if (const auto numbers = try_parse_numbers(line); fits(numbers)) epoch.numbers = *numbers;
+    if (const auto numbers = try_parse_numbers(line); is_valid(numbers)) epoch.numbers = *numbers;
   });
   return epoch;
 }
 
-// The epoch whose model was kept, or else the last one: "epoch 4: loss 0.83, rmse 0.924".
+// Describes the epoch whose model was kept, or else the last one, as in
+// "epoch 4: loss 0.83, rmse 0.924".
 std::string result_epoch(const std::string& run) {
   const Numbers summary =
       try_parse_numbers(read_regular_file(run + "/summary.json")).value_or(Numbers());
@@ -103,8 +106,8 @@ void add_rows(const std::string& folder, std::vector<ListedRun>& rows) {
   for (const std::string& run : runs) {
     try {
       rows.push_back({short_name(run), human_bytes(size_of_run(run)), result_of(run)});
-    } catch (const Error& refusal) {
-      rows.push_back({short_name(run), "?", refusal.what()});
+    } catch (const Error& failure) {
+      rows.push_back({short_name(run), "?", failure.what()});
     }
   }
   std::error_code error;
@@ -117,14 +120,14 @@ void add_rows(const std::string& folder, std::vector<ListedRun>& rows) {
 }
 
 void write_listing(const std::vector<ListedRun>& rows, std::ostream& out) {
-  size_t names = 0, sizes = 0;
+  size_t name_width = 0, size_width = 0;
   for (const ListedRun& r : rows) {
-    names = std::max(names, r.name.size());
-    sizes = std::max(sizes, r.size.size());
+    name_width = std::max(name_width, r.name.size());
+    size_width = std::max(size_width, r.size.size());
   }
   for (const ListedRun& r : rows) {
-    out << r.name << std::string(names - r.name.size() + 2, ' ')
-        << std::string(sizes - r.size.size(), ' ') << r.size << "  " << r.result << "\n";
+    out << r.name << std::string(name_width - r.name.size() + 2, ' ')
+        << std::string(size_width - r.size.size(), ' ') << r.size << "  " << r.result << "\n";
   }
 }
 

@@ -28,13 +28,13 @@ constexpr double kGuessedNsPerExample = 100;
 std::atomic<bool> search_interrupted = false;
 
 // No cleanup is needed, because files appear only when they are complete.
-void end_at_once(int) {
+void exit_immediately(int) {
   constexpr char kText[] = "\nhemiola: interrupted\n";
   [[maybe_unused]] const auto written = ::write(STDERR_FILENO, kText, sizeof kText - 1);
   ::_exit(exit_code(ErrorCode::interrupted));
 }
 
-void on_signals(void (*handler)(int)) {
+void set_signal_handler(void (*handler)(int)) {
   for (const int signal : {SIGINT, SIGTERM, SIGHUP}) ::signal(signal, handler);
 }
 
@@ -52,7 +52,8 @@ void print_settings(const Job& job, const Config& config) {
 
 std::string this_program() { return std::filesystem::read_symlink("/proc/self/exe"); }
 
-// A run that was stopped on request has reported that itself, so it is no failure to print.
+// An interrupted run has already reported the interruption, so that error is turned into an exit
+// code instead of being printed again.
 int exit_code_of(const std::function<void()>& training) {
   try {
     training();
@@ -73,30 +74,31 @@ int train_on_own_nodes(const Job& job, const Config& config, LaunchOptions launc
   return launch(config, launching);
 }
 
-// This process is one node of several that something else has started. The leader reports the run.
+// Trains as one of several nodes that were started externally. The leader reports on the run.
 int train_as_node(const Job& job, Config config, const LaunchPlace& place) {
   config.frontend->place = place;
   return exit_code_of([&] { run(config, training_program(job)); });
 }
 
-// Keeps the job that was guessed for a file of data in the run's folder, as job.toml.
+// Saves the job that was guessed for a data file as job.toml in the run's folder.
 class GuessedJobFile {
  public:
   GuessedJobFile(const Job& job, const Config& config) : job_(job), config_(config) {}
 
-  // The nodes may yet refuse to resume, so an old job stays until the new one has saved something.
+  // The nodes may still refuse to resume, so an existing job.toml is replaced only after the
+  // resumed run has succeeded or has written a checkpoint.
   void on_folder(const std::string& folder, bool resumes) {
     folder_ = folder;
-    waits_ = resumes && is_there(folder + "/job.toml");
-    if (waits_) checkpoints_before_ = checkpoints();
-    if (!waits_) write();
+    write_deferred_ = resumes && is_there(folder + "/job.toml");
+    if (write_deferred_) checkpoints_before_ = checkpoints();
+    if (!write_deferred_) write();
   }
 
   void after_run(bool succeeded) {
-    if (waits_ && (succeeded || checkpoints() != checkpoints_before_)) write();
+    if (write_deferred_ && (succeeded || checkpoints() != checkpoints_before_)) write();
   }
 
-  // What somebody may want to do next with the model.
+  // Prints how to repeat the run and how to query its model.
   void print_next_steps(const FileJob& file) const {
     std::string text;
     if (!path_.empty()) text += fmt::format("job:     {}  repeats this run\n", path_);
@@ -127,10 +129,11 @@ class GuessedJobFile {
   const Job& job_;
   const Config& config_;
   std::string folder_, path_, checkpoints_before_;
-  bool waits_ = false;
+  bool write_deferred_ = false;
 };
 
-// The number of nodes decides which settings go together, so the launcher is asked first.
+// Detects an external launcher. This must precede the validation of the job, because the number of
+// nodes determines which settings are compatible.
 std::optional<LaunchPlace> external_launcher(const JobText& text) {
   const auto number = [&](const char* key) {
     return static_cast<uint32_t>(std::strtoul(text.last(key).c_str(), nullptr, 10));
@@ -141,8 +144,9 @@ std::optional<LaunchPlace> external_launcher(const JobText& text) {
   return find_place(environment(), hints);
 }
 
-// Joins a job whose membership is in etcd or a shared folder, whatever has started its other nodes.
-int join_by_hand(const Job& job, const Command& command) {
+// Joins a job whose membership is stored in etcd or in a shared folder, regardless of how its other
+// nodes were started.
+int join_manually(const Job& job, const Command& command) {
   const std::string rendezvous = job.engine.text("cluster.rendezvous");
   if (command.nodes.nodes.size() != 1 || rendezvous.empty()) {
     throw Error(
@@ -165,8 +169,8 @@ int join_by_hand(const Job& job, const Command& command) {
                         .later = true});
 }
 
-// In the current folder, like runs/. An existing file is not overwritten.
-std::string name_for_tuned(const Job& job) {
+// Returns an unused file name for the tuned job in the current folder, where runs/ also is.
+std::string tuned_job_path(const Job& job) {
   const std::string name = std::filesystem::path(job.engine.name()).filename().string() + ".tuned";
   std::string path = name + ".toml";
   for (int n = 2; is_there(path); ++n) path = fmt::format("{}-{}.toml", name, n);
@@ -186,18 +190,19 @@ int train_command(JobText text, const Command& command, const FileJob* file) {
   if (launched && launched->later) print(config, fmt::format("joins as node {}\n", launched->rank));
 
   GuessedJobFile job_file(job, command.config);
-  const auto introduce = [&] {
+  const auto print_introduction = [&] {
     if (file) print(config, file->said);
     print_settings(job, config);
     if (launched)
       print(config, fmt::format("{} has started {} nodes\n", launched->launcher, launched->size));
   };
-  // With an external store the job may be running already, so this process may choose no folder.
+  // With an external store the job may already be running. This process then chooses no folder, and
+  // on_folder is not called.
   const bool may_join = launched && job.engine.has_external_store();
-  if (is_first && may_join) introduce();
+  if (is_first && may_join) print_introduction();
   config.frontend->on_folder = [&](const std::string& folder, bool resumes) {
     if (file) job_file.on_folder(folder, resumes);
-    introduce();
+    print_introduction();
   };
   int status = 0;
   try {
@@ -215,18 +220,18 @@ int train_command(JobText text, const Command& command, const FileJob* file) {
 int sim_command(const JobText& text, const Command& command) {
   const Job job = make_job(text);
   Config config = config_for(job, command.config);
-  on_signals(end_at_once);
+  set_signal_handler(exit_immediately);
   print_notices(job, config);
   double& cost = config.simulation.ns_per_example;
   const auto recorded = cost == 0 ? recorded_cost(job, "runs/" + job.engine.name()) : std::nullopt;
-  const bool guesses = cost == 0 && !recorded;
+  const bool cost_is_guessed = cost == 0 && !recorded;
   if (cost == 0) cost = recorded ? recorded->ns_per_example : kGuessedNsPerExample;
   config.frontend->on_folder = [&](const std::string&, bool) {
     print_settings(job, config);
     if (recorded) {
       print(config, fmt::format("an example takes {:.4g} ns, as in {}\n", cost, recorded->run));
     }
-    if (!guesses) return;
+    if (!cost_is_guessed) return;
     EventStream(config.output)
         .log(Level::warning,
              fmt::format("no run has measured this job, so an example is taken to cost 100 ns; a "
@@ -243,7 +248,7 @@ int what_if_command(const std::string& run, const Command& command) {
                     "--bandwidth, --latency, --slow-node and --json",
                     command.job_only_flags[0]));
   }
-  on_signals(end_at_once);
+  set_signal_handler(exit_immediately);
   const record::RunRecord recorded = record::read_record(run);
   const auto progress = [](const std::string& line) { fmt::print(stderr, "{}\n", line); };
   try {
@@ -258,18 +263,18 @@ int what_if_command(const std::string& run, const Command& command) {
 
 // A signal ends the search, which then keeps the best settings so far.
 int tune_command(const JobText& text, const Command& command, const FileJob* file) {
-  const auto begun = std::chrono::steady_clock::now();
-  on_signals([](int) { search_interrupted = true; });
+  const auto start_time = std::chrono::steady_clock::now();
+  set_signal_handler([](int) { search_interrupted = true; });
   EventStream events(command.config.output);
   print_notices(make_job(text), command.config);
   if (file) events.text(file->said);
-  const auto passed = [&] {
-    const std::chrono::duration<double> taken = std::chrono::steady_clock::now() - begun;
-    return search_interrupted ? 1 : taken.count() / command.tuning_time.seconds();
+  const auto budget_fraction_used = [&] {
+    const std::chrono::duration<double> elapsed = std::chrono::steady_clock::now() - start_time;
+    return search_interrupted ? 1 : elapsed.count() / command.tuning_time.seconds();
   };
-  const Tuned tuned = tune(text, passed, events);
+  const Tuned tuned = tune(text, budget_fraction_used, events);
   const Job job = tuned_job(text, tuned);
-  const std::string path = name_for_tuned(job);
+  const std::string path = tuned_job_path(job);
   write_job_file(path, job);
   events.text(
       fmt::format("{0}job:     {1}\nnext:    hemiola train {1}\n", result_text(tuned), path));
@@ -310,7 +315,7 @@ int resize_command(const Command& command) {
                       {joins ? ControlRequest::What::join : ControlRequest::What::leave,
                        command.nodes.count, command.nodes.nodes});
   if (!answer && joins && job && job->engine.has_external_store())
-    return join_by_hand(*job, command);
+    return join_manually(*job, command);
   if (!answer) {
     throw Error(
         fmt::format("no run {} is alive on this machine; name its folder with --out, or start "

@@ -5,24 +5,26 @@
 namespace hemiola {
 namespace {
 
-using From = DataOptions::Kind;
+using DataKind = DataOptions::Kind;
 using Generator = DataOptions::Generator;
 
-struct Supply {
+// Where data of one DataForm come from by default.
+struct FormSource {
   const char* name;
-  From file;
-  std::optional<Generator> generator;  // the usual one
+  DataKind file;
+  std::optional<Generator> generator;  // empty if such data cannot be generated
 };
 
-const Supply& source_of(DataForm form) {
-  static constexpr Supply kSupplies[] = {{"ratings", From::ratings, Generator::ratings},
-                                         {"sparse examples", From::libsvm, Generator::sparse},
-                                         {"triples", From::triples, {}},
-                                         {"text", From::text, {}},
-                                         {"images", From::images, {}},
-                                         {"numbers", From::synthetic, Generator::numbers},
-                                         {"documents (data.kind = \"bow\")", From::bow, {}}};
-  return kSupplies[static_cast<size_t>(form)];
+const FormSource& source_of(DataForm form) {
+  static constexpr FormSource kSources[] = {
+      {"ratings", DataKind::ratings, Generator::ratings},
+      {"sparse examples", DataKind::libsvm, Generator::sparse},
+      {"triples", DataKind::triples, {}},
+      {"text", DataKind::text, {}},
+      {"images", DataKind::images, {}},
+      {"numbers", DataKind::synthetic, Generator::numbers},
+      {"documents (data.kind = \"bow\")", DataKind::bow, {}}};
+  return kSources[static_cast<size_t>(form)];
 }
 
 ColumnName column_name(std::string_view text) { return {std::string(text)}; }
@@ -31,14 +33,14 @@ ColumnName column_name(std::string_view text) { return {std::string(text)}; }
 
 void declare(Settings& s, DataOptions& o) {
   s.add("data.kind", o.kind,
-        {{"synthetic", From::synthetic},
-         {"ratings", From::ratings},
-         {"libsvm", From::libsvm},
-         {"table", From::table},
-         {"triples", From::triples},
-         {"text", From::text},
-         {"bow", From::bow},
-         {"images", From::images}},
+        {{"synthetic", DataKind::synthetic},
+         {"ratings", DataKind::ratings},
+         {"libsvm", DataKind::libsvm},
+         {"table", DataKind::table},
+         {"triples", DataKind::triples},
+         {"text", DataKind::text},
+         {"bow", DataKind::bow},
+         {"images", DataKind::images}},
         "the kind of data, by default the one that model.kind trains on");
   s.add("data.train", o.train,
         "file to train on, plain or compressed (.gz, .zst, .bz2); or several, separated by commas, "
@@ -87,9 +89,9 @@ void declare(Settings& s, DataOptions& o) {
 const char* name_of(DataForm form) { return source_of(form).name; }
 
 bool has_form(const DataOptions& o, DataForm form) {
-  const Supply& source = source_of(form);
-  if (o.kind == From::table) return form == DataForm::examples;
-  if (o.kind != From::synthetic) return o.kind == source.file;
+  const FormSource& source = source_of(form);
+  if (o.kind == DataKind::table) return form == DataForm::examples;
+  if (o.kind != DataKind::synthetic) return o.kind == source.file;
   if (form == DataForm::examples) {
     return o.generator != Generator::ratings && o.generator != Generator::numbers;
   }
@@ -99,9 +101,9 @@ bool has_form(const DataOptions& o, DataForm form) {
 bool can_be_generated(DataForm form) { return source_of(form).generator.has_value(); }
 
 void choose_source(DataOptions& o, DataForm form, bool kind_is_named, bool generator_is_named) {
-  const Supply& source = source_of(form);
-  const bool made = o.train.empty() && source.generator;
-  if (!kind_is_named) o.kind = made ? From::synthetic : source.file;
+  const FormSource& source = source_of(form);
+  const bool generated = o.train.empty() && source.generator;
+  if (!kind_is_named) o.kind = generated ? DataKind::synthetic : source.file;
   if (!generator_is_named && source.generator) o.generator = *source.generator;
 }
 

@@ -22,16 +22,16 @@ uint32_t order_by_use(Dictionary& names, std::initializer_list<BigArray<uint32_t
   std::stable_sort(order.begin(), order.end(),
                    [&](uint32_t a, uint32_t b) { return uses[a] > uses[b]; });
   Dictionary ordered;
-  std::vector<uint32_t> number(names.size());
+  std::vector<uint32_t> new_id(names.size());
   uint32_t trained = 0;
   for (const uint32_t name : order) {
-    number[name] = ordered.add(names.name(name));
+    new_id[name] = ordered.add(names.name(name));
     trained += uses[name] > 0;
   }
   names = std::move(ordered);
   for (const auto& columns : {train, others}) {
     for (auto* column : columns) {
-      for (uint32_t& name : *column) name = number[name];
+      for (uint32_t& name : *column) name = new_id[name];
     }
   }
   return trained;

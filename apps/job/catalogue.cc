@@ -70,14 +70,14 @@ std::vector<KnownSetting> collect() {
       for (const Setting& s : settings.all()) merge(all, s, name);
     }
   }
-  // Sorted by section; settings with the same key stay together.
+  // Sort by section, and keep the settings with the same key together.
   std::map<std::string, size_t> first;
   for (size_t i = 0; i < all.size(); ++i) first.emplace(all[i].setting.key(), i);
-  const auto place = [&](const KnownSetting& k) {
+  const auto sort_key = [&](const KnownSetting& k) {
     return std::pair(section_index(k.setting), first.at(k.setting.key()));
   };
   std::stable_sort(all.begin(), all.end(),
-                   [&](const auto& a, const auto& b) { return place(a) < place(b); });
+                   [&](const auto& a, const auto& b) { return sort_key(a) < sort_key(b); });
   return all;
 }
 

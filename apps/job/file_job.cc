@@ -105,8 +105,9 @@ std::string requested_kind(const JobText& overrides) {
               "lines tell; if it does, say so with data.kind and data.columns");
 }
 
-Recipe recipe_for(const std::string& path, const JobText& typed, const DetectedFormat& format) {
-  const std::string kind = requested_kind(typed), model = typed.last("model.kind");
+Recipe recipe_for(const std::string& path, const JobText& command_line,
+                  const DetectedFormat& format) {
+  const std::string kind = requested_kind(command_line), model = command_line.last("model.kind");
   const Recipe* best = nullptr;
   for (const Recipe& recipe : recipes()) {
     const bool fits = recipe.holds == format.holds;
@@ -208,11 +209,11 @@ ColumnNames requested_columns(const JobText& overrides, std::span<const ColumnRo
   return requested;
 }
 
-DetectedFormat detect_format_with_hints(const std::string& path, const JobText& typed) {
+DetectedFormat detect_format_with_hints(const std::string& path, const JobText& command_line) {
   const DetectedFormat format = look_at(path);
-  if (requested_kind(typed) != "ratings") return format;
-  return detect_ratings_format(path, format, requested_columns(typed, rating_roles()),
-                               typed.last("data.kind") == kClicks);
+  if (requested_kind(command_line) != "ratings") return format;
+  return detect_ratings_format(path, format, requested_columns(command_line, rating_roles()),
+                               command_line.last("data.kind") == kClicks);
 }
 
 }  // namespace
@@ -230,7 +231,7 @@ bool is_job_file(const std::string& path) {
     const std::string_view line = head.substr(0, head.find('\n'));
     const size_t at = line.find_first_not_of(" \t\r");
     if (at != line.npos && line[at] != '#') {
-      // `[{` begins a list of JSON.
+      // A section header has a letter after the bracket, unlike the `[{` of a JSON list.
       return line[at] == '[' && at + 1 < line.size() && std::isalpha(line[at + 1]);
     }
     head.remove_prefix(std::min(head.size(), line.size() + 1));
@@ -245,20 +246,20 @@ FileJob job_for_file(std::string path, std::vector<std::string> overrides) {
   };
   for (const std::string& word : overrides) path += is_file(word) ? "," + word : "";
   std::erase_if(overrides, is_file);
-  const JobText typed(overrides);
-  const DetectedFormat format = detect_format_with_hints(path, typed);
-  Recipe recipe = recipe_for(path, typed, format);
+  const JobText command_line(overrides);
+  const DetectedFormat format = detect_format_with_hints(path, command_line);
+  Recipe recipe = recipe_for(path, command_line, format);
   FileJob job;
   std::optional<TablePlan> table;
   if (recipe.kind == "table") {
-    ColumnNames requested = requested_columns(typed, table_roles());
-    if (const std::string list = typed.last("data.columns." + std::string(kIgnored));
+    ColumnNames requested = requested_columns(command_line, table_roles());
+    if (const std::string list = command_line.last("data.columns." + std::string(kIgnored));
         !list.empty()) {
       requested[kIgnored] = {list};
     }
-    const bool linear = typed.last("model.kind") == "linear" || recipe.model == "lasso";
+    const bool linear = command_line.last("model.kind") == "linear" || recipe.model == "lasso";
     table = plan_table(path, requested, linear ? TableUse::linear : TableUse::net);
-    if (typed.last("model.kind").empty()) {
+    if (command_line.last("model.kind").empty()) {
       // More than two classes get a neural net by default.
       const char* model = table->classes > 2 ? "model.kind=dense" : "model.kind=linear";
       recipe = recipe_for(path, JobText({"data.kind=table", model}), format);
@@ -269,10 +270,10 @@ FileJob job_for_file(std::string path, std::vector<std::string> overrides) {
   (void)listed_files(path, &left_out);
   if (!left_out.empty()) job.said += "leaves out " + list_of(left_out) + "\n";
   job.example_predict_options = example_query(recipe, format);
-  // Absolute paths, so that the job file that is written finds the data.
-  const std::string here = fs::current_path().string();
+  // Paths are made absolute, so that the saved job file finds the data.
+  const std::string working_folder = fs::current_path().string();
   const auto add = [&](std::string_view key, Written value) {
-    job.text.add({std::string(key), std::move(value), true, path, here, true});
+    job.text.add({std::string(key), std::move(value), true, path, working_folder, true});
   };
   add("job.name", name_of_files(path));
   add("data.kind", std::string(recipe.kind));
@@ -292,9 +293,9 @@ FileJob job_for_file(std::string path, std::vector<std::string> overrides) {
   if (recipe.holds == format.holds) {
     for (const auto& [role, column] : format.named) add("data.columns." + role, column.text);
   }
-  for (JobText::Entry entry : typed.entries()) {
+  for (JobText::Entry entry : command_line.entries()) {
     if (entry.key == "data.kind" && text_of(entry.value) == kClicks) continue;
-    entry.folder = here;
+    entry.folder = working_folder;
     job.text.add(std::move(entry));
   }
   return job;

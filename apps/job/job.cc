@@ -43,13 +43,14 @@ Parallelism parallelism_of(const Job& job) {
   const EngineSettings& engine = job.engine;
   // Steps are scaled as for a single worker when all workers see each other's changes at once
   // (shared memory), or when no two of them ever change the same rows (rotation).
-  const bool as_one = engine.shares_memory() || engine.rotates();
-  return {.workers = as_one ? 1 : engine.nodes() * (engine.merges() ? 1 : engine.workers()),
-          .averages = engine.averages(),
-          .merges = engine.merges(),
-          .outer = engine.has_outer_optimizer(),
-          .rotating_nodes = engine.rotates() ? engine.nodes() : 1,
-          .scales = job.train.scaling};
+  const bool like_one_worker = engine.shares_memory() || engine.rotates();
+  return {
+      .workers = like_one_worker ? 1 : engine.nodes() * (engine.merges() ? 1 : engine.workers()),
+      .averages = engine.averages(),
+      .merges = engine.merges(),
+      .outer = engine.has_outer_optimizer(),
+      .rotating_nodes = engine.rotates() ? engine.nodes() : 1,
+      .scales = job.train.scaling};
 }
 
 void complete(Settings& settings, Model& model, Job& job, bool replicas_fit) {
@@ -100,11 +101,11 @@ bool is_on_command_line(const WrittenSettings& written, std::string_view key) {
 // than the command line has chosen. `condition` begins with the key that the entry depends on.
 bool is_superseded(const WrittenSettings& written, const WrittenSetting& entry,
                    const std::string& condition) {
-  const std::string decider = condition.substr(0, condition.find(' '));
+  const std::string deciding_key = condition.substr(0, condition.find(' '));
   return entry.typed && std::ranges::any_of(written.entries(), [&](const WrittenSetting& other) {
            return !other.typed &&
-                  (other.key == decider || other.key == "model.kind" ||
-                   (other.key.starts_with("data.") && decider.starts_with("data.")));
+                  (other.key == deciding_key || other.key == "model.kind" ||
+                   (other.key.starts_with("data.") && deciding_key.starts_with("data.")));
          });
 }
 
@@ -185,16 +186,17 @@ Job make_job(const JobText& text, bool replicas_fit) {
 Job without_replicas(const Job& job) {
   JobText text;
   for (const NamedSetting& s : job.engine.named()) text.add({s.key, s.text, false, s.where, ""});
-  Job spread = job;
-  spread.engine = make_job(text, /*replicas_fit=*/false).engine;
-  return spread;
+  Job result = job;
+  result.engine = make_job(text, /*replicas_fit=*/false).engine;
+  return result;
 }
 
 std::string data_settings(const Job& job) {
   std::string text;
   for (const auto& [key, value] : job.engine.values()) {
-    const bool decides = key.starts_with("data.") || key == "model.kind" || key == "model.loss";
-    if (decides && key != "data.cache" && key != "data.memory_mb")
+    const bool affects_data =
+        key.starts_with("data.") || key == "model.kind" || key == "model.loss";
+    if (affects_data && key != "data.cache" && key != "data.memory_mb")
       text += key + " = " + value + "\n";
   }
   return text;

@@ -36,18 +36,19 @@ Written toml_value(const std::string& key, const toml::node& node, const std::st
               ", but must be a single value; `hemiola options --all` says which");
 }
 
-// A table below a section is a setting with entries; each entry is added as a setting.
+// Adds the settings of a TOML table. A table that is nested in a section is a setting that maps
+// names to values, and each of its entries is added separately.
 void read_into(JobText& job, const std::string& prefix, const toml::table& table,
                const std::string& path, const std::string& folder) {
   for (const auto& [name, node] : table) {
     const std::string key = prefix + "." + std::string(name.str());
     const std::string where = line_of(path, node);
-    const toml::table* below = node.as_table();
+    const toml::table* nested = node.as_table();
     const KnownSetting* known = find_known(key);
-    if (below && known && known->setting.kind() == Setting::Kind::table) {
-      read_into(job, key, *below, path, folder);
+    if (nested && known && known->setting.kind() == Setting::Kind::table) {
+      read_into(job, key, *nested, path, folder);
     } else {
-      const bool unknown = below && !known;  // make_job() reports it
+      const bool unknown = nested && !known;  // make_job() reports it
       job.add({key, unknown ? Written(false) : toml_value(key, node, where), true, where, folder});
     }
   }
@@ -55,8 +56,8 @@ void read_into(JobText& job, const std::string& prefix, const toml::table& table
 
 [[noreturn]] void refuse_section(std::string_view name, const std::string& where) {
   std::string text = "unknown section [" + std::string(name) + "] in " + where;
-  if (const auto near = nearest_name(name, kSections)) {
-    text += ": did you mean [" + *near + "]?";
+  if (const auto suggestion = nearest_name(name, kSections)) {
+    text += ": did you mean [" + *suggestion + "]?";
   } else {
     text += "; there are [job], [data], [model], [train], [sync], [cluster] and [checkpoint]";
   }

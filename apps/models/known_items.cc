@@ -8,26 +8,26 @@
 
 namespace hemiola {
 
-// Least significant digit first.
+// Sorts byte by byte, beginning with the least significant byte of the item.
 void sort_pairs(std::vector<UserItem>& pairs) {
   std::vector<UserItem> sorted(pairs.size());
   for (const auto id : {&UserItem::item, &UserItem::user}) {
     uint64_t bits = 0;
     for (const UserItem& pair : pairs) bits |= pair.*id;
     for (int shift = 0; bits >> shift != 0; shift += 8, pairs.swap(sorted)) {
-      size_t place[257] = {};
-      for (const UserItem& pair : pairs) ++place[(pair.*id >> shift & 255) + 1];
-      std::partial_sum(place, place + 257, place);
-      for (const UserItem& pair : pairs) sorted[place[pair.*id >> shift & 255]++] = pair;
+      size_t bucket_start[257] = {};
+      for (const UserItem& pair : pairs) ++bucket_start[(pair.*id >> shift & 255) + 1];
+      std::partial_sum(bucket_start, bucket_start + 257, bucket_start);
+      for (const UserItem& pair : pairs) sorted[bucket_start[pair.*id >> shift & 255]++] = pair;
     }
   }
 }
 
 std::string KnownItems::line(uint32_t user, std::span<const uint32_t> items) {
   std::string text = std::to_string(user) + ":";
-  const size_t head = text.size();
-  text.resize(head + 11 * items.size() + 1, ' ');
-  char* at = &text[head];
+  const size_t prefix_length = text.size();
+  text.resize(prefix_length + 11 * items.size() + 1, ' ');
+  char* at = &text[prefix_length];
   for (const uint32_t item : items) at = std::to_chars(at + 1, at + 11, item).ptr;
   *at++ = '\n';
   text.resize(static_cast<size_t>(at - text.data()));
@@ -37,11 +37,12 @@ std::string KnownItems::line(uint32_t user, std::span<const uint32_t> items) {
 KnownItems::KnownItems(std::string text, uint32_t users, uint32_t items)
     : text_(std::move(text)), items_(items) {
   const char *at = text_.data(), *const end = at + text_.size();
-  // Older models have a line for each user, in order, without its number.
+  // Models from older versions have a line for each user, in order, without the "USER:" prefix.
   for (uint32_t line = 0; at != end; ++line) {
     uint64_t user = line;
-    if (const char* behind = number::parse_uint(at, end, user); behind && *behind == ':') {
-      at = behind + 1;
+    if (const char* after_number = number::parse_uint(at, end, user);
+        after_number && *after_number == ':') {
+      at = after_number + 1;
     } else {
       user = line;
     }
@@ -66,9 +67,9 @@ const char* KnownItems::for_items(const char* at, Use use) const {
   const char* const end = text_.data() + text_.size();
   while (at != end && *at != '\n') {
     uint64_t item = 0;
-    const char* behind = number::parse_uint(at, end, item);
-    if (behind && item < items_) use(static_cast<uint32_t>(item));
-    at = behind ? behind : at + 1;
+    const char* after_number = number::parse_uint(at, end, item);
+    if (after_number && item < items_) use(static_cast<uint32_t>(item));
+    at = after_number ? after_number : at + 1;
   }
   return at == end ? end : at + 1;
 }

@@ -48,14 +48,14 @@ class Directions {
     for (float& v : row) v = static_cast<float>(v * scale);
   }
 
-  // The rows of `range` that are nearest to `direction`, except those in `without`.
+  // The rows of `range` that are nearest to `direction`, except those in `excluded`.
   std::vector<Answer> nearest(std::span<const float> direction, RowLabels::Range range,
-                              std::span<const uint32_t> without, uint32_t top) const {
+                              std::span<const uint32_t> excluded, uint32_t top) const {
     std::vector<float> cosines(range.end - range.begin);
     for (uint32_t r = range.begin; r < range.end; ++r) {
       cosines[r - range.begin] = vec().dot(direction.data(), row(r).data(), columns_);
     }
-    for (const uint32_t r : without) {
+    for (const uint32_t r : excluded) {
       if (r >= range.begin && r < range.end) cosines[r - range.begin] = kLeftOut;
     }
     return best_rows(cosines, range.begin, top, labels_);
@@ -83,10 +83,10 @@ class Neighbours : public Predictor {
 };
 
 std::vector<std::string> three_names(const std::string& text) {
-  const std::string_view parting = text.find('\t') != text.npos ? "\t" : " ";
+  const std::string_view separator = text.find('\t') != text.npos ? "\t" : " ";
   std::vector<std::string> names;
   for (size_t at = 0; at <= text.size();) {
-    const size_t end = std::min(text.find(parting, at), text.size());
+    const size_t end = std::min(text.find(separator, at), text.size());
     if (end > at) names.push_back(text.substr(at, end - at));
     at = end + 1;
   }
@@ -100,9 +100,9 @@ std::vector<std::string> three_names(const std::string& text) {
 }
 
 // Answers "a b c": what is to c as b is to a? The answers have the largest cosines with b - a + c,
-// where all rows have length 1; a, b and c are no answers (Mikolov, Yih, Zweig: "Linguistic
+// where all rows have length 1; a, b and c are excluded (Mikolov, Yih, Zweig: "Linguistic
 // Regularities in Continuous Space Word Representations", NAACL 2013). Names are separated by tabs,
-// or by blanks if there is no tab.
+// or by spaces if there is no tab.
 class WordAnalogies : public Predictor {
  public:
   WordAnalogies(const ModelReader& model, const StoredTable& table) : directions_(model, table) {}
@@ -112,13 +112,13 @@ class WordAnalogies : public Predictor {
     uint32_t row[3];
     const auto names = three_names(parts[0]);
     for (int i = 0; i < 3; ++i) row[i] = directions_.labels().find(names[i]);
-    std::vector<float> wanted;
+    std::vector<float> target;
     for (size_t c = 0; c < directions_.row(0).size(); ++c) {
-      wanted.push_back(directions_.row(row[1])[c] - directions_.row(row[0])[c] +
+      target.push_back(directions_.row(row[1])[c] - directions_.row(row[0])[c] +
                        directions_.row(row[2])[c]);
     }
-    Directions::make_unit(wanted);
-    return directions_.nearest(wanted, directions_.labels().kin(row[2]), row, top);
+    Directions::make_unit(target);
+    return directions_.nearest(target, directions_.labels().kin(row[2]), row, top);
   }
 
  private:
@@ -126,9 +126,9 @@ class WordAnalogies : public Predictor {
 };
 
 // Restores the settings that the model was trained with; those that an old manifest lacks keep
-// their defaults. The manifest is untrusted, so of a path only the file's name is used, and the
+// their defaults. The manifest is untrusted, so only the file name of a path is used, and the
 // file is looked for in the run's folder.
-void take_settings(Settings settings, const ModelReader& model) {
+void restore_settings(Settings settings, const ModelReader& model) {
   for (const auto& [key, text] : model.manifest().settings) {
     const auto [setting, entry] = settings.find(key);
     if (!setting || key.starts_with("train.") || text == "auto") continue;
@@ -140,38 +140,38 @@ void take_settings(Settings settings, const ModelReader& model) {
   }
 }
 
-// The kind of model that was saved, with its settings; `data` gets those of [data].
-std::unique_ptr<Model> learnt_model(const ModelReader& model, DataOptions& data) {
-  auto learnt = make_model(model.manifest().model);
-  if (!learnt && model.manifest().model == Description{}.kind) {
+// Creates a Model of the saved kind with the saved settings. Those of [data] are stored in `data`.
+std::unique_ptr<Model> restore_model(const ModelReader& model, DataOptions& data) {
+  auto restored = make_model(model.manifest().model);
+  if (!restored && model.manifest().model == Description{}.kind) {
     throw Error(model.folder() +
                 " was saved by a program of your own, so only that program knows how to predict "
                 "with it; docs/guides/using-a-model.md shows how to read its rows");
   }
-  if (!learnt) {
+  if (!restored) {
     throw Error(model.folder() + " holds a model of kind " + model.manifest().model +
                 ", which this version does not know");
   }
-  Settings about_data, own;
-  declare(about_data, data);
-  take_settings(std::move(about_data), model);
-  learnt->declare(own, data);
-  take_settings(std::move(own), model);
-  return learnt;
+  Settings data_settings, model_settings;
+  declare(data_settings, data);
+  restore_settings(std::move(data_settings), model);
+  restored->declare(model_settings, data);
+  restore_settings(std::move(model_settings), model);
+  return restored;
 }
 
 }  // namespace
 
 std::vector<Answer> best_rows(std::span<const float> scores, uint32_t first, uint32_t top,
                               const RowLabels& labels, std::span<const float> shown) {
-  std::vector<std::pair<float, uint32_t>> best;  // a heap: minus the score, and the place
-  float least = kLeftOut;
+  std::vector<std::pair<float, uint32_t>> best;  // a heap of (-score, index in `scores`)
+  float threshold = kLeftOut;
   for (auto at = scores.begin(); top > 0; ++at) {
-    at = std::find_if(at, scores.end(), [least](float score) { return score > least; });
+    at = std::find_if(at, scores.end(), [threshold](float score) { return score > threshold; });
     if (at == scores.end()) break;
     if (best.size() == top) std::ranges::pop_heap(best), best.pop_back();
     best.emplace_back(-*at, at - scores.begin()), std::ranges::push_heap(best);
-    if (best.size() == top) least = -best.front().first;
+    if (best.size() == top) threshold = -best.front().first;
   }
   std::ranges::sort_heap(best);
   std::vector<Answer> answers;
@@ -227,17 +227,17 @@ void check(const PredictOptions& o) {
 
 std::unique_ptr<Predictor> predictor_for(const PredictOptions& o, const ModelReader& model) {
   DataOptions data;
-  return learnt_model(model, data)->predictor(data, o, model);
+  return restore_model(model, data)->predictor(data, o, model);
 }
 
 ScoredFile score_file(const ModelReader& model, const ScoreRequest& wanted) {
   DataOptions data;
-  const auto learnt = learnt_model(model, data);
-  if (!wanted.known_facts.empty() && learnt->form() != DataForm::triples) {
+  const auto restored = restore_model(model, data);
+  if (!wanted.known_facts.empty() && restored->form() != DataForm::triples) {
     throw Error("--facts needs a model of kind kge, but " + model.folder() + " holds one of kind " +
                 model.manifest().model);
   }
-  return learnt->score(data, model, wanted);
+  return restored->score(data, model, wanted);
 }
 
 ScoredFile Model::score(const DataOptions&, const ModelReader& model, const ScoreRequest&) const {
@@ -247,14 +247,14 @@ ScoredFile Model::score(const DataOptions&, const ModelReader& model, const Scor
 
 std::unique_ptr<Predictor> Model::predictor(const DataOptions&, const PredictOptions& o,
                                             const ModelReader& model) const {
-  const auto require = [&](bool asked, const char* what, const char* options) {
+  const auto reject_if = [&](bool asked, const char* what, const char* options) {
     if (!asked) return;
     throw Error(std::string(options) + " need a model of " + what + ", but " + model.folder() +
                 " holds one of kind " + model.manifest().model);
   };
-  require(o.head || o.relation || o.tail, "kind kge", "--head, --relation and --tail");
-  require(o.topic.has_value(), "kind lda", "questions with --topic");
-  require(o.user || o.item, "users and items", "--user and --item");
+  reject_if(o.head || o.relation || o.tail, "kind kge", "--head, --relation and --tail");
+  reject_if(o.topic.has_value(), "kind lda", "questions with --topic");
+  reject_if(o.user || o.item, "users and items", "--user and --item");
   const StoredTable& table = o.table.empty() ? model.manifest().tables[0] : model.table(o.table);
   if (o.near) return std::make_unique<Neighbours>(model, table);
   return std::make_unique<WordAnalogies>(model, table);

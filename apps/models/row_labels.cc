@@ -12,7 +12,7 @@
 namespace hemiola {
 namespace {
 
-constexpr size_t kNearNames = 3;
+constexpr size_t kMaxSuggestedNames = 3;
 constexpr std::string_view kUser = "user ", kItem = "item ";
 static_assert(kUser.size() == kItem.size());
 
@@ -28,7 +28,7 @@ std::string lower(std::string_view text) {
 
 RowLabels::RowLabels(const ModelReader& model, const StoredTable& table)
     : table_(table.name), rows_(table.rows), names_(model.names(table)) {
-  // A number that does not fit this table is not about it, or is forged.
+  // A fact that is out of range is ignored, because it describes another table or is forged.
   const auto number = [&](const std::string& name, uint32_t most) -> std::optional<uint32_t> {
     const auto found = model.manifest().facts.find(name);
     const bool fits =
@@ -100,25 +100,26 @@ uint32_t RowLabels::find(std::string_view label) const {
       quoted, table_, users_ - 1, rows_ - users_ - 1));
 }
 
-// The nearest first: equal except for capitals, then longer names with this beginning, then names
-// with a few typing errors. Among equally near ones small numbers first, since these are common.
+// Suggests first the names that differ only in case, then those that begin with `label`, and then
+// those within a small edit distance. Ties go to the lower row, because its name is more common.
 std::string RowLabels::near(std::string_view label) const {
   const std::string typed = lower(label);
-  const size_t furthest = std::max<size_t>(1, label.size() / 3);
+  const size_t max_distance = std::max<size_t>(1, label.size() / 3);
   std::vector<std::pair<size_t, uint32_t>> found;
   for (uint32_t row = 0; row < names_.size() && !typed.empty(); ++row) {
     const std::string_view name = names_.name(row);
-    const bool begins = name.size() >= typed.size() && lower(name.substr(0, typed.size())) == typed;
+    const bool has_prefix =
+        name.size() >= typed.size() && lower(name.substr(0, typed.size())) == typed;
     const size_t longer = name.size() > typed.size() ? name.size() - typed.size() : 0;
     const size_t shorter = typed.size() > name.size() ? typed.size() - name.size() : 0;
-    if (begins) {
+    if (has_prefix) {
       found.emplace_back(longer == 0 ? 0 : 1, row);
-    } else if (longer <= furthest && shorter <= furthest) {
+    } else if (longer <= max_distance && shorter <= max_distance) {
       const size_t distance = edit_distance(typed, lower(name));
-      if (distance <= furthest) found.emplace_back(1 + distance, row);
+      if (distance <= max_distance) found.emplace_back(1 + distance, row);
     }
   }
-  const size_t count = std::min(found.size(), kNearNames);
+  const size_t count = std::min(found.size(), kMaxSuggestedNames);
   std::partial_sort(found.begin(), found.begin() + static_cast<ptrdiff_t>(count), found.end());
   std::string text;
   for (size_t i = 0; i < count; ++i) {

@@ -28,10 +28,10 @@ Decay parse_decay(std::string_view text) {
   if (text == "cosine") return {.cosine = true};
   if (read_factor(text, decay.factor)) return decay;
   if (text.starts_with("step(") && text.ends_with(")")) {
-    const std::string_view both = text.substr(5, text.size() - 6);
-    const size_t comma = std::min(both.find(','), both.size());
-    if (parse_all(both.substr(0, comma), decay.every) && decay.every > 0 &&
-        read_factor(both.substr(std::min(comma + 1, both.size())), decay.factor)) {
+    const std::string_view arguments = text.substr(5, text.size() - 6);
+    const size_t comma = std::min(arguments.find(','), arguments.size());
+    if (parse_all(arguments.substr(0, comma), decay.every) && decay.every > 0 &&
+        read_factor(arguments.substr(std::min(comma + 1, arguments.size())), decay.factor)) {
       return decay;
     }
   }
@@ -48,12 +48,14 @@ void RateSchedule::set_epochs(uint32_t of_the_run) {
 }
 
 float RateSchedule::at(uint32_t epoch, double done) const {
-  const double rise = rises() ? std::min(1.0, (epoch + done) / static_cast<double>(warmup)) : 1;
+  const double warmup_factor =
+      rises() ? std::min(1.0, (epoch + done) / static_cast<double>(warmup)) : 1;
   if (decay.cosine) {
-    const double part = std::min(1.0, static_cast<double>(epoch) / epochs);
-    return static_cast<float>(rise * (1 + std::cos(std::numbers::pi * part)) / 2);
+    const double progress = std::min(1.0, static_cast<double>(epoch) / epochs);
+    return static_cast<float>(warmup_factor * (1 + std::cos(std::numbers::pi * progress)) / 2);
   }
-  return static_cast<float>(rise) * std::pow(decay.factor, static_cast<float>(epoch / decay.every));
+  return static_cast<float>(warmup_factor) *
+         std::pow(decay.factor, static_cast<float>(epoch / decay.every));
 }
 
 }  // namespace hemiola

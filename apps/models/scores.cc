@@ -10,9 +10,9 @@
 namespace hemiola {
 
 ScoreRequest with_gaps(const ScoreRequest& wanted, const Gaps& gaps) {
-  ScoreRequest spaced = wanted;
-  if (wanted.json) return spaced;
-  spaced.write = [write = wanted.write, &gaps, lines = uint64_t{0},
+  ScoreRequest result = wanted;
+  if (wanted.json) return result;
+  result.write = [write = wanted.write, &gaps, lines = uint64_t{0},
                   next = size_t{0}](std::string_view text) mutable {
     for (size_t at = 0;; ++next) {
       const uint64_t gap = next < gaps.at.size() ? gaps.at[next] : UINT64_MAX;
@@ -23,7 +23,7 @@ ScoreRequest with_gaps(const ScoreRequest& wanted, const Gaps& gaps) {
       write("\n");
     }
   };
-  return spaced;
+  return result;
 }
 
 std::string ScoreLines::heading() const {
@@ -69,7 +69,7 @@ void ScoreLines::add_from(size_t column, std::string& to,
 std::vector<double> write_scores(size_t count, size_t in_part, size_t sums,
                                  const ScoreRequest& wanted, const ScorePart& score) {
   constexpr size_t kPartsAtOnce = 64;
-  std::vector<double> all(sums);
+  std::vector<double> totals(sums);
   for (size_t first = 0; first < count; first += kPartsAtOnce * in_part) {
     const size_t parts = std::min(kPartsAtOnce, (count - first + in_part - 1) / in_part);
     std::vector<std::string> lines(parts);
@@ -80,10 +80,10 @@ std::vector<double> write_scores(size_t count, size_t in_part, size_t sums,
     });
     for (size_t part = 0; part < parts; ++part) {
       wanted.write(lines[part]);
-      for (size_t i = 0; i < sums; ++i) all[i] += measured[part][i];
+      for (size_t i = 0; i < sums; ++i) totals[i] += measured[part][i];
     }
   }
-  return all;
+  return totals;
 }
 
 }  // namespace hemiola

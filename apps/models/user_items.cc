@@ -19,10 +19,10 @@ constexpr size_t kMaxScores = 1 << 23;  // for all users whose items are ranked 
 // The weight of the predicted rating in the ranking: a rating that is better by one standard
 // deviation counts as much as this increase in the log probability that the item is chosen.
 // docs/models/ranking.md shows its effect.
-constexpr double kLiking = 0.5;
+constexpr double kRatingWeight = 0.5;
 
-std::string unknown(const char* what, const std::string& name) {
-  return std::string("no ") + what + " " + name + " in the training data";
+std::string unknown_name_text(const char* kind, const std::string& name) {
+  return std::string("no ") + kind + " " + name + " in the training data";
 }
 
 }  // namespace
@@ -53,10 +53,10 @@ std::vector<UserItem> known_to(const std::string& model, const RatingsSplit& rat
   };
   for (uint32_t user = 0; user < users; ++user) {
     if (!known.has_user(user)) continue;
-    const uint32_t now = number(user, ratings.user_names);
+    const uint32_t new_id = number(user, ratings.user_names);
     for (const uint32_t item : known.of(user)) {
-      const UserItem pair{now, number(users + item, ratings.item_names)};
-      if (now != Dictionary::kNone && pair.item != Dictionary::kNone) pairs.push_back(pair);
+      const UserItem pair{new_id, number(users + item, ratings.item_names)};
+      if (new_id != Dictionary::kNone && pair.item != Dictionary::kNone) pairs.push_back(pair);
     }
   }
   std::sort(pairs.begin(), pairs.end());
@@ -83,20 +83,20 @@ float UserItems::popularity(uint32_t item) const {
   return static_cast<float>(known_.user_count(item)) / static_cast<float>(std::max(1U, users_));
 }
 
-float UserItems::score_of(uint32_t who, uint32_t what) const {
-  if (who >= users_ || what >= items()) {
-    return stars_ ? stars_->clipped(rating_of(who, what, 0)) : popularity(what);
+float UserItems::score_of(uint32_t user_id, uint32_t item_id) const {
+  if (user_id >= users_ || item_id >= items()) {
+    return stars_ ? stars_->clipped(rating_of(user_id, item_id, 0)) : popularity(item_id);
   }
   const float product =
-      vec().dot(rows_.row(who).data(), rows_.row(users_ + what).data(), factors());
-  return stars_ ? stars_->clipped(rating_of(who, what, product)) : product;
+      vec().dot(rows_.row(user_id).data(), rows_.row(users_ + item_id).data(), factors());
+  return stars_ ? stars_->clipped(rating_of(user_id, item_id, product)) : product;
 }
 
-float UserItems::rating_of(uint32_t who, uint32_t what, float product) const {
-  double both = 0;
-  if (stars_->biases && who < users_) both += rows_.row(who).back();
-  if (stars_->biases && what < items()) both += rows_.row(users_ + what).back();
-  return static_cast<float>(stars_->mean + stars_->unit * (both + product));
+float UserItems::rating_of(uint32_t user_id, uint32_t item_id, float product) const {
+  double bias_sum = 0;
+  if (stars_->biases && user_id < users_) bias_sum += rows_.row(user_id).back();
+  if (stars_->biases && item_id < items()) bias_sum += rows_.row(users_ + item_id).back();
+  return static_cast<float>(stars_->mean + stars_->unit * (bias_sum + product));
 }
 
 uint32_t UserItems::user(const std::string& name) const {
@@ -113,22 +113,24 @@ uint32_t UserItems::item(const std::string& name) const {
 // Suggests a similar name for an unknown one, but no similar number, which would not help. An
 // unknown name may still have a row, if it occurs only in the test set.
 std::string UserItems::near(const std::string& kind, const std::string& name) const {
-  const bool there = labels_.row_of(kind + name) != Dictionary::kNone;
-  return there || is_number(name) ? "" : labels_.near(kind + name);
+  const bool has_row = labels_.row_of(kind + name) != Dictionary::kNone;
+  return has_row || is_number(name) ? "" : labels_.near(kind + name);
 }
 
 uint32_t UserItems::known_user(const std::string& name) const {
-  const uint32_t who = user(name);
-  if (who == Dictionary::kNone) throw Error(unknown("user", name) + near("user ", name));
-  return who;
+  const uint32_t user_id = user(name);
+  if (user_id == Dictionary::kNone)
+    throw Error(unknown_name_text("user", name) + near("user ", name));
+  return user_id;
 }
 
 std::vector<Answer> UserItems::answer(std::span<const std::string> parts, uint32_t top) {
-  const uint32_t who = known_user(parts[0]);
+  const uint32_t user_id = known_user(parts[0]);
   if (parts.size() == 1) return recommend(parts, top)[0];
-  const uint32_t what = item(parts[1]);
-  if (what == Dictionary::kNone) throw Error(unknown("item", parts[1]) + near("item ", parts[1]));
-  return {{labels_.label(users_ + what), score_of(who, what)}};
+  const uint32_t item_id = item(parts[1]);
+  if (item_id == Dictionary::kNone)
+    throw Error(unknown_name_text("item", parts[1]) + near("item ", parts[1]));
+  return {{labels_.label(users_ + item_id), score_of(user_id, item_id)}};
 }
 
 float UserItems::score(const std::string& user_name, const std::string& item_name) const {
@@ -160,15 +162,15 @@ std::vector<std::vector<Answer>> UserItems::recommend(std::span<const std::strin
   std::vector<float> scores(at_once * items);
   std::vector<std::vector<Answer>> all;
   while (all.size() < names.size()) {
-    const auto some = names.subspan(all.size(), std::min(at_once, names.size() - all.size()));
+    const auto batch = names.subspan(all.size(), std::min(at_once, names.size() - all.size()));
     std::vector<float*> users;
-    for (const std::string& name : some) {
-      const uint32_t who = user(name);
-      users.push_back(who == Dictionary::kNone ? no_factors.data() : rows_.row(who).data());
+    for (const std::string& name : batch) {
+      const uint32_t user_id = user(name);
+      users.push_back(user_id == Dictionary::kNone ? no_factors.data() : rows_.row(user_id).data());
     }
     products(users, scores);
-    for (size_t u = 0; u < some.size(); ++u) {
-      all.push_back(best(some[u], std::span(scores).subspan(u * items, items), top, left_out));
+    for (size_t u = 0; u < batch.size(); ++u) {
+      all.push_back(best(batch[u], std::span(scores).subspan(u * items, items), top, left_out));
     }
   }
   return all;
@@ -177,13 +179,13 @@ std::vector<std::vector<Answer>> UserItems::recommend(std::span<const std::strin
 // Computes the dot products of each user with all items, one user after another.
 void UserItems::products(std::span<float* const> users, std::span<float> out) const {
   const size_t items = rows_.rows - users_;
-  const Arena<float> room(kRankedAtOnce * factors()), part(kRankedAtOnce * users.size());
+  const Arena<float> buffer(kRankedAtOnce * factors()), part(kRankedAtOnce * users.size());
   float* at[kRankedAtOnce];
   for (uint32_t first = 0; first < items; first += kRankedAtOnce) {
     const size_t n = std::min(kRankedAtOnce, items - first);
     for (uint32_t i = 0; i < n; ++i) at[i] = rows_.row(users_ + first + i).data();
     kernels_for<RankingKernels>().score_all(users.data(), users.size(), at, n, factors(),
-                                            room.data(), part.data());
+                                            buffer.data(), part.data());
     for (size_t u = 0; u < users.size(); ++u) {
       std::copy_n(&part[u * kRankedAtOnce], n, &out[u * items + first]);
     }
@@ -192,14 +194,15 @@ void UserItems::products(std::span<float* const> users, std::span<float> out) co
 
 std::vector<Answer> UserItems::best(const std::string& name, std::span<float> scores, uint32_t top,
                                     std::span<const uint32_t> left_out) {
-  const uint32_t who = user(name);
-  if (!stars_ && who == Dictionary::kNone) {
+  const uint32_t user_id = user(name);
+  if (!stars_ && user_id == Dictionary::kNone) {
     for (uint32_t i = 0; i < scores.size(); ++i) scores[i] = popularity(i);
   }
-  for (uint32_t i = 0; stars_ && i < scores.size(); ++i) scores[i] = rating_of(who, i, scores[i]);
+  for (uint32_t i = 0; stars_ && i < scores.size(); ++i)
+    scores[i] = rating_of(user_id, i, scores[i]);
   for (const uint32_t i : left_out) scores[i] = kLeftOut;
-  const std::vector<uint32_t> taken = known_.of(who);
-  for (const uint32_t i : taken) {
+  const std::vector<uint32_t> seen_items = known_.of(user_id);
+  for (const uint32_t i : seen_items) {
     if (i < scores.size()) scores[i] = kLeftOut;
   }
   const uint32_t same = item(name);
@@ -211,14 +214,14 @@ std::vector<Answer> UserItems::best(const std::string& name, std::span<float> sc
   };
   if (!known_.available()) return clipped(best_rows(scores, users_, top, labels_));
   if (!item_choice_) item_choice_.emplace(known_, static_cast<uint32_t>(scores.size()));
-  std::vector<float> order = item_choice_->log_probabilities(who, taken);
-  const auto liking = static_cast<float>(kLiking / stars_->unit);
-  for (size_t i = 0; i < order.size(); ++i) order[i] += liking * scores[i];
-  return clipped(best_rows(order, users_, top, labels_, scores));
+  std::vector<float> rank_scores = item_choice_->log_probabilities(user_id, seen_items);
+  const auto rating_weight = static_cast<float>(kRatingWeight / stars_->unit);
+  for (size_t i = 0; i < rank_scores.size(); ++i) rank_scores[i] += rating_weight * scores[i];
+  return clipped(best_rows(rank_scores, users_, top, labels_, scores));
 }
 
-// Whether the item that has this user's name is the same person. Equal words are taken to be so,
-// while equal numbers may be a coincidence.
+// Whether the item that has this user's name is the same person. That is assumed for a name that
+// is not a number, whereas equal numbers may be a coincidence.
 bool UserItems::is_same(const std::string& name) {
   if (!is_number(name)) return true;
   if (!users_are_items_) users_are_items_ = users_are_items();
@@ -228,17 +231,17 @@ bool UserItems::is_same(const std::string& name) {
 // Guesses whether users and items share their numeric ids. If film 7 has nothing to do with user 7,
 // then some users will have chosen the item with their own number.
 bool UserItems::users_are_items() const {
-  constexpr uint32_t kAsked = 10'000;
-  double taken = 0, by_chance = 0;
-  for (uint32_t user = 0; user < std::min({kAsked, users_, known_.users()}); ++user) {
+  constexpr uint32_t kSampledUsers = 10'000;
+  double chose_own_number = 0, by_chance = 0;
+  for (uint32_t user = 0; user < std::min({kSampledUsers, users_, known_.users()}); ++user) {
     const uint32_t same = item(labels_.label(user).substr(std::string_view("user ").size()));
     if (same == Dictionary::kNone) continue;
     const std::vector<uint32_t> items = known_.of(user);
-    taken += std::find(items.begin(), items.end(), same) != items.end() ? 1 : 0;
+    chose_own_number += std::find(items.begin(), items.end(), same) != items.end() ? 1 : 0;
     by_chance += static_cast<double>(items.size()) * known_.user_count(same) /
                  static_cast<double>(std::max<uint64_t>(1, known_.pairs()));
   }
-  return by_chance > 5 && taken < by_chance / 10;
+  return by_chance > 5 && chose_own_number < by_chance / 10;
 }
 
 Ratings UserItems::read(RatingsSplit file, ScoredFile& scored) const {
@@ -257,13 +260,13 @@ Ratings UserItems::read(RatingsSplit file, ScoredFile& scored) const {
     item_numbers[i] = number == Dictionary::kNone ? pairs.items++ : number;
   }
   for (size_t i = 0; i < pairs.size(); ++i) {
-    uint32_t &who = pairs.user[i], &what = pairs.item[i];
-    const bool no_user = user_numbers[who] >= users();
-    if ((no_user || item_numbers[what] >= items()) && scored.unscored++ == 0) {
-      scored.why = no_user ? unknown("user", name(file.user_names, who))
-                           : unknown("item", name(file.item_names, what));
+    uint32_t &user_id = pairs.user[i], &item_id = pairs.item[i];
+    const bool no_user = user_numbers[user_id] >= users();
+    if ((no_user || item_numbers[item_id] >= items()) && scored.unscored++ == 0) {
+      scored.why = no_user ? unknown_name_text("user", name(file.user_names, user_id))
+                           : unknown_name_text("item", name(file.item_names, item_id));
     }
-    who = user_numbers[who], what = item_numbers[what];
+    user_id = user_numbers[user_id], item_id = item_numbers[item_id];
   }
   return pairs;
 }
@@ -281,8 +284,8 @@ Ratings UserItems::score(const ColumnNames& columns, const ScoreRequest& request
       write_scores(pairs.size(), kPairsInPart, 2, wanted,
                    [&](size_t i, size_t end, std::string& text, std::span<double> measured) {
                      for (; i < end; ++i) {
-                       const uint32_t who = pairs.user[i], what = pairs.item[i];
-                       const float score = score_of(who, what);
+                       const uint32_t user_id = pairs.user[i], item_id = pairs.item[i];
+                       const float score = score_of(user_id, item_id);
                        lines.add(text, {score});
                        if (!std::isfinite(pairs.value[i])) continue;
                        const double error = static_cast<double>(score) - pairs.value[i];

@@ -8,11 +8,14 @@
 namespace hemiola {
 namespace {
 
-constexpr uint32_t kPatience = 3, kMaxPatience = 30;  // epochs
-constexpr uint64_t kExamples = 30'000;                // and on so many examples
-constexpr uint32_t kLooks = 2;                        // evaluations, where not every epoch has one
-constexpr double kMuch = 1e-3;                        // as a part of the error
-constexpr double kSolved = 1e-10;
+// How long training continues without a real improvement (see early_stopping_of()).
+constexpr uint32_t kMinPatience = 3, kMaxPatience = 30;  // in epochs
+constexpr uint64_t kPatienceExamples = 30'000;
+constexpr uint32_t kPatienceEvaluations = 2;  // matters if not every epoch is evaluated
+
+constexpr double kMinImprovement = 1e-3;  // as a fraction of the error
+// The largest `to_gain` at which a problem counts as solved.
+constexpr double kSolvedTolerance = 1e-10;
 
 const Metric* to_gain(const EpochRecord& epoch) {
   const auto found = std::ranges::find(epoch.metrics, "to_gain", &Metric::name);
@@ -22,51 +25,55 @@ const Metric* to_gain(const EpochRecord& epoch) {
 }  // namespace
 
 bool is_unsolved(const EpochRecord& epoch) {
-  return to_gain(epoch) && !(to_gain(epoch)->value <= kSolved);
+  return to_gain(epoch) && !(to_gain(epoch)->value <= kSolvedTolerance);
 }
 
 const Metric& deciding(const std::vector<Metric>& metrics) {
   const auto find = [&](auto&& fits) { return std::find_if(metrics.begin(), metrics.end(), fits); };
   const auto valid = find([](const Metric& m) { return m.name.starts_with("valid_"); });
   if (valid != metrics.end()) return *valid;
-  // A loss changes with every example, while few ones decide how many are judged rightly.
+  // Prefer the loss, because every example affects it, whereas a change of the accuracy depends on
+  // only a few examples.
   const auto loss = find([](const Metric& m) { return m.name == "log_loss"; });
   return loss != metrics.end() ? *loss : metrics.front();
 }
 
 double error_of(const Metric& m) {
   if (!std::isfinite(m.value)) return std::numeric_limits<double>::infinity();
-  const bool grows_worse = m.name.ends_with("rmse") || m.name.ends_with("loss");
-  return grows_worse ? m.value : 1 - m.value;
+  const bool lower_is_better = m.name.ends_with("rmse") || m.name.ends_with("loss");
+  return lower_is_better ? m.value : 1 - m.value;
 }
 
 EarlyStopping early_stopping_of(std::span<const EpochRecord> epochs) {
-  EarlyStopping standing;
+  EarlyStopping result;
   constexpr double kNone = std::numeric_limits<double>::infinity();
-  double best = kNone, bar = kNone;
-  uint32_t better_at = 0, looks = 0;  // since then
+  // The variables improved_* and evaluations_since refer to the last real improvement.
+  double best = kNone, improved_error = kNone;
+  uint32_t improved_epoch = 0, evaluations_since = 0;
   for (const EpochRecord& e : epochs) {
     if (e.metrics.empty()) continue;
     if (to_gain(e)) {
-      standing = {e.epoch, !is_unsolved(e)};
+      result = {e.epoch, !is_unsolved(e)};
       continue;
     }
     const double error = error_of(deciding(e.metrics));
-    if (standing.best == 0 || error < best) {
-      standing.best = e.epoch;
+    if (result.best == 0 || error < best) {
+      result.best = e.epoch;
       best = error;
     }
-    ++looks;
-    if (better_at == 0 || error < bar - kMuch * std::abs(bar)) {
-      better_at = e.epoch;
-      bar = error;
-      looks = 0;
+    ++evaluations_since;
+    if (improved_epoch == 0 ||
+        error < improved_error - kMinImprovement * std::abs(improved_error)) {
+      improved_epoch = e.epoch;
+      improved_error = error;
+      evaluations_since = 0;
     }
-    const uint64_t small = kExamples / std::max<uint64_t>(e.samples, 1);
-    const auto patience = std::clamp<uint64_t>(small, kPatience, kMaxPatience);
-    standing.learnt = looks >= kLooks && e.epoch - better_at >= patience;
+    const uint64_t epochs_for_examples = kPatienceExamples / std::max<uint64_t>(e.samples, 1);
+    const auto patience = std::clamp<uint64_t>(epochs_for_examples, kMinPatience, kMaxPatience);
+    result.learnt =
+        evaluations_since >= kPatienceEvaluations && e.epoch - improved_epoch >= patience;
   }
-  return standing;
+  return result;
 }
 
 }  // namespace hemiola

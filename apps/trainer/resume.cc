@@ -29,20 +29,21 @@ bool may_differ(std::string_view key) {
          std::ranges::find(kKeys, key) != kKeys.end();
 }
 
-[[noreturn]] void refuse_setting(const std::string& key, const std::string& then,
-                                 const std::string& now) {
+[[noreturn]] void throw_setting_mismatch(const std::string& key, const std::string& saved,
+                                         const std::string& current) {
   throw Error(
       fmt::format("the checkpoint is of a run with {} = {}, but this job has {}; resume with "
                   "the same, or start without --resume",
-                  key, then.empty() ? "\"\"" : then, now.empty() ? "\"\"" : now));
+                  key, saved.empty() ? "\"\"" : saved, current.empty() ? "\"\"" : current));
 }
 
 void require_same_choices(const Manifest& manifest, const Job& job, const LoadedTask& loaded) {
   std::string needed;
   for (const auto& [key, value] : loaded.chosen_settings) {
-    const auto then = manifest.settings.find(key);
-    if (then == manifest.settings.end() || then->second == "auto") continue;
-    if (!job.engine.same_value(key, then->second, value)) needed += " " + key + "=" + then->second;
+    const auto saved = manifest.settings.find(key);
+    if (saved == manifest.settings.end() || saved->second == "auto") continue;
+    if (!job.engine.same_value(key, saved->second, value))
+      needed += " " + key + "=" + saved->second;
   }
   if (needed.empty()) return;
   throw Error(
@@ -60,19 +61,19 @@ void require_fits(const Manifest& manifest, const Job& job) {
                             manifest.model, job.model_name));
   }
   if (manifest.model != job.model_name)
-    refuse_setting("model.kind", manifest.model, job.model_name);
-  // Before ranking had this setting, only its loss bpr had negatives.
+    throw_setting_mismatch("model.kind", manifest.model, job.model_name);
+  // Older checkpoints of ranking lack model.loss. They have model.negatives only if it was bpr.
   if (manifest.model == "ranking" && !manifest.settings.contains("model.loss")) {
-    const std::string then = manifest.settings.contains("model.negatives") ? "bpr" : "squared";
-    const std::string now = job.engine.text("model.loss");
-    if (then != now) refuse_setting("model.loss", then, now);
+    const std::string saved = manifest.settings.contains("model.negatives") ? "bpr" : "squared";
+    const std::string current = job.engine.text("model.loss");
+    if (saved != current) throw_setting_mismatch("model.loss", saved, current);
   }
   for (const auto& [key, value] : job.engine.values()) {
-    const auto then = manifest.settings.find(key);
-    if (may_differ(key) || then == manifest.settings.end()) continue;
-    if (job.engine.same_value(key, then->second, value)) continue;
+    const auto saved = manifest.settings.find(key);
+    if (may_differ(key) || saved == manifest.settings.end()) continue;
+    if (job.engine.same_value(key, saved->second, value)) continue;
     if (value == "auto" && job.model->chooses_from_data(key)) continue;
-    refuse_setting(key, then->second, value);
+    throw_setting_mismatch(key, saved->second, value);
   }
 }
 
@@ -81,7 +82,7 @@ ResumeChoice choose_how_to_resume(const Manifest& checkpoint, bool other_data, c
   require_same_choices(checkpoint, job, loaded);
   const bool complete = checkpoint.epoch() >= plan.epochs ||
                         (plan.stops_early && early_stopping_of(checkpoint.epochs).learnt);
-  // Which epoch is best on other data is a new question.
+  // Early stopping starts over on other data, because the best epoch may then be a different one.
   ResumeChoice choice{.start_over = other_data && (complete || plan.stops_early)};
   if (complete) {
     choice.note = other_data ? "the run was complete, so its epochs begin again on these data"
@@ -93,7 +94,7 @@ ResumeChoice choose_how_to_resume(const Manifest& checkpoint, bool other_data, c
 Learnt learnt_before(const std::string& checkpoint) {
   if (checkpoint.empty()) return {};
   std::string path = checkpoint;
-  if (!is_there(path)) {  // later ones have the same rows
+  if (!is_there(path)) {  // use a later checkpoint instead, which has the same rows
     const auto later = newest_good(folder_of(path), [](const std::string&) {});
     if (!later) return {};
     path = later->path;
@@ -109,11 +110,11 @@ Learnt learnt_before(const std::string& checkpoint) {
   if (manifest.sequence == 0) learnt.model = path;
   for (const StoredTable& table : manifest.tables) {
     const Dictionary names = read_names(path, table);
-    Dictionary& things = learnt.names.emplace_back();
+    Dictionary& row_names = learnt.names.emplace_back();
     uint32_t row = 0;
     for (const RowKind& kind : table.kinds) {
       for (const uint32_t end = row + kind.rows; row < end && row < names.size(); ++row) {
-        if (!kind.name.empty()) things.add(names.name(row));
+        if (!kind.name.empty()) row_names.add(names.name(row));
       }
     }
   }

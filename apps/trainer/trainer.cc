@@ -19,12 +19,12 @@
 namespace hemiola {
 namespace {
 
-// Where nobody has named a number of epochs: with and without data to stop early by.
+// The number of epochs if train.epochs is not set, with and without early stopping.
 constexpr uint32_t kMaxEpochs = 300, kEpochsWithoutEvaluation = 10;
 
-// How the workers share what they learn, where the user has left that open, and what steps they
-// take.
-std::string sharing_text(const Job& job, const Task& task, const TrainerNotes& notes) {
+// Tells the user which scheme was chosen, unless the user has set it, and how the batch size and
+// the learning rate were scaled.
+std::string scheme_and_scaling_text(const Job& job, const Task& task, const TrainerNotes& notes) {
   const EngineSettings& engine = job.engine;
   const std::string steps = task.step_scaling_note().empty() ? "" : task.step_scaling_note() + "\n";
   if (engine.nodes() == 1 || engine.has_named("sync.scheme")) return steps;
@@ -53,18 +53,19 @@ Evaluation evaluation_of(const Task& task) {
 Description description_of(const Job& job, const LoadedTask& loaded, const TrainerNotes& notes) {
   const Task& task = *loaded.task;
   const TrainingPlan plan = training_plan(job, loaded);
-  Description about{.kind = job.model_name,
-                    .settings = loaded.chosen_settings,
-                    .facts = task.facts(),
-                    .known = [&task](const auto& write) { task.known(write); },
-                    .data_digest = loaded.digest,
-                    .examples = task.plan(job.engine.nodes() * job.engine.workers()).examples(),
-                    .text = loaded.description + "\n" + sharing_text(job, task, notes),
-                    .load_seconds = notes.load_seconds,
-                    .stops_early = plan.stops_early,
-                    .final_evaluation = evaluation_of(task)};
-  about.facts.insert(loaded.facts.begin(), loaded.facts.end());
-  about.evaluated_on = [&job, &loaded, plan](std::span<const EpochRecord> records) {
+  Description description{
+      .kind = job.model_name,
+      .settings = loaded.chosen_settings,
+      .facts = task.facts(),
+      .known = [&task](const auto& write) { task.known(write); },
+      .data_digest = loaded.digest,
+      .examples = task.plan(job.engine.nodes() * job.engine.workers()).examples(),
+      .text = loaded.description + "\n" + scheme_and_scaling_text(job, task, notes),
+      .load_seconds = notes.load_seconds,
+      .stops_early = plan.stops_early,
+      .final_evaluation = evaluation_of(task)};
+  description.facts.insert(loaded.facts.begin(), loaded.facts.end());
+  description.evaluated_on = [&job, &loaded, plan](std::span<const EpochRecord> records) {
     const bool test_data_decide = std::ranges::any_of(records, [](const EpochRecord& record) {
       return !record.metrics.empty() && !deciding(record.metrics).name.starts_with("valid_");
     });
@@ -72,10 +73,10 @@ Description description_of(const Job& job, const LoadedTask& loaded, const Train
                ? evaluated_and_chosen_on(job, loaded, "the best epoch")
                : loaded.evaluated_on;
   };
-  about.on_resume = [&job, &loaded, plan](const Manifest& checkpoint, bool other_data) {
+  description.on_resume = [&job, &loaded, plan](const Manifest& checkpoint, bool other_data) {
     return choose_how_to_resume(checkpoint, other_data, job, loaded, plan);
   };
-  return about;
+  return description;
 }
 
 void declare_task(Run& run, const LoadedTask& loaded) {
@@ -95,18 +96,19 @@ void declare_task(Run& run, const LoadedTask& loaded) {
   }
 }
 
-// Fails the job if the loss is not a number, or if the run ends worse than it began and than a
-// model that only guesses. The latter reads all data, so only the leader checks it.
+// Fails the job if the loss is not finite, or if the final loss is more than twice both that of the
+// first epoch and that of a model that only guesses. Computing that baseline reads all data, so
+// only the leader checks the second condition.
 void require_convergence(Run& run, const Task& task, bool last_epoch) {
-  const EpochRecord& now = run.history().back();
-  const double first = run.history().front().loss;
-  const bool useless = last_epoch && first > 0 && now.loss > 2 * first && run.is_leader() &&
-                       now.loss > 2 * task.baseline_loss();
-  if (std::isfinite(now.loss) && !useless) return;
+  const EpochRecord& latest = run.history().back();
+  const double first_loss = run.history().front().loss;
+  const bool ended_worse = last_epoch && first_loss > 0 && latest.loss > 2 * first_loss &&
+                           run.is_leader() && latest.loss > 2 * task.baseline_loss();
+  if (std::isfinite(latest.loss) && !ended_worse) return;
   throw Error(
       fmt::format("training diverged: the loss of epoch {} is {:f}, that of epoch 1 was {:f}; "
                   "lower train.learning_rate, or take fewer workers",
-                  now.epoch, now.loss, first),
+                  latest.epoch, latest.loss, first_loss),
       ErrorCode::diverged);
 }
 
@@ -122,15 +124,15 @@ void warn_of_poor_result(Run& run, const Job& job, const Task& task, const Train
                     "solution; set train.epochs higher{}",
                     kept.epoch, run.workers() > 1 ? ", or take fewer workers" : ""));
   }
-  const double guessing = kept.loss > 0 ? task.baseline_loss() : 0;
-  if (guessing == 0 || kept.loss < 0.99 * guessing) return;
+  const double baseline = kept.loss > 0 ? task.baseline_loss() : 0;
+  if (baseline == 0 || kept.loss < 0.99 * baseline) return;
   const bool has_rate = !job.engine.text("train.learning_rate").empty();
   run.events().log(
       Level::warning,
       fmt::format(
           "the model has learnt nothing: its loss is {:.4g}, and guessing has {:.4g}; train "
           "longer{}",
-          kept.loss, guessing, has_rate ? ", or try another train.learning_rate" : ""));
+          kept.loss, baseline, has_rate ? ", or try another train.learning_rate" : ""));
 }
 
 // A node's data. The thread that loads them shares the ownership, because it may outlive the run.
@@ -148,21 +150,25 @@ struct NodeData {
       loading.emplace(*node.events, ActivityStarted::Kind::loading, file_bytes());
     if (node.files) {
       remote = std::make_unique<RemoteCache>(
-          node.files, job.data, [this, first = job, from = node.resumed_from] {
-            load_task(first, in_order, {.from_bytes = 0, .peers = remote.get()},
+          node.files, job.data, [this, initial_job = job, from = node.resumed_from] {
+            load_task(initial_job, in_order, {.from_bytes = 0, .peers = remote.get()},
                       learnt_before(from));
           });
     }
-    const auto say = [events = node.events](const std::string& line) { events->text(line + "\n"); };
+    const auto print_line = [events = node.events](const std::string& line) {
+      events->text(line + "\n");
+    };
     const auto load_job = [&] {
       loaded = {};
-      loaded = load_task(job, thread_runner(job.engine.workers()),
-                         {.say = say, .peers = remote.get()}, learnt_before(node.resumed_from));
+      loaded =
+          load_task(job, thread_runner(job.engine.workers()),
+                    {.say = print_line, .peers = remote.get()}, learnt_before(node.resumed_from));
     };
     load_job();
-    // Only the data tell how large the model is, and a task is made for one scheme.
+    // The model's size is known only after loading. A task is built for one scheme, so it must be
+    // loaded again if the scheme changes.
     if (switch_to_tables(node.memory_bytes)) load_job();
-    ::malloc_trim(0);  // what reading has freed would stay beside the tables
+    ::malloc_trim(0);  // return the memory that loading has freed to the operating system
     if (remote) remote->finish_loading();
     notes.load_seconds =
         std::chrono::duration<double>(std::chrono::steady_clock::now() - begun).count();
@@ -170,18 +176,18 @@ struct NodeData {
 
   // Changes the job's scheme if the user has left it open and its replicas need more than `memory`.
   bool switch_to_tables(uint64_t memory) {
-    uint64_t model = 0;
+    uint64_t model_bytes = 0;
     for (const TableSpec& table : loaded.task->tables()) {
-      model += uint64_t{table.rows} * table.row_length * sizeof(float);
+      model_bytes += uint64_t{table.rows} * table.row_length * sizeof(float);
     }
-    const uint64_t needed = job.engine.replica_bytes(model);
+    const uint64_t needed = job.engine.replica_bytes(model_bytes);
     if (needed <= memory) return false;
-    Job spread = without_replicas(job);
-    if (spread.engine.averages()) return false;
-    job = std::move(spread);
+    Job partitioned = without_replicas(job);
+    if (partitioned.engine.averages()) return false;
+    job = std::move(partitioned);
     notes.why_tables =
         fmt::format(", because replicas of the model ({}) would need {} on a node that has {}",
-                    human_bytes(model), human_bytes(needed), human_bytes(memory));
+                    human_bytes(model_bytes), human_bytes(needed), human_bytes(memory));
     return true;
   }
 
@@ -199,8 +205,9 @@ TrainingPlan training_plan(const Job& job, const LoadedTask& loaded) {
   const TrainOptions& options = job.train;
   const bool stops_early =
       options.epochs == 0 && options.evaluate_every > 0 && (loaded.holds_out() || loaded.solves);
-  const uint32_t usual = stops_early ? kMaxEpochs : kEpochsWithoutEvaluation;
-  return {options.epochs > 0 ? options.epochs : usual, stops_early, options.evaluate_every};
+  const uint32_t default_epochs = stops_early ? kMaxEpochs : kEpochsWithoutEvaluation;
+  return {options.epochs > 0 ? options.epochs : default_epochs, stops_early,
+          options.evaluate_every};
 }
 
 Config config_for(const Job& job, Config config) {
@@ -217,7 +224,7 @@ BlockPlan declare_training(Run& run, const Job& job, const LoadedTask& loaded,
   const Task& task = *loaded.task;
   declare_task(run, loaded);
   Description description = description_of(job, loaded, notes);
-  // This reads all data, and a node takes it from its first worker only.
+  // Computing the merge plan reads all data, and a node uses only the plan of its first worker.
   if (job.engine.merges() && run.id() % job.engine.workers() == 0)
     description.merge = task.merge_plan();
   run.describe(std::move(description));

@@ -20,28 +20,29 @@ double parabola_minimum(double left, double middle, double right) {
 
 Point search(Point start, const std::function<double(const Point&)>& value) {
   Point best = std::move(start);
-  double least = value(best);
+  double best_value = value(best);
   // Evaluates `best` with coordinate i set to `at`, and moves there if that is better.
   const auto try_point = [&](size_t i, double at) {
     if (at < 0 || at > 1 || at == best[i]) return kNoValue;
     Point candidate = best;
     candidate[i] = at;
     const double found = value(candidate);
-    if (is_less(found, least)) least = found, best = std::move(candidate);
+    if (is_less(found, best_value)) best_value = found, best = std::move(candidate);
     return found;
   };
   std::vector<double> steps(best.size(), kFirstStep);
-  const auto matters = [](double step) { return std::abs(step) >= kLastStep; };
-  for (size_t i = 0; std::any_of(steps.begin(), steps.end(), matters); i = (i + 1) % steps.size()) {
+  const auto is_large_enough = [](double step) { return std::abs(step) >= kLastStep; };
+  for (size_t i = 0; std::any_of(steps.begin(), steps.end(), is_large_enough);
+       i = (i + 1) % steps.size()) {
     double& step = steps[i];
-    const double from = best[i], before = least;
+    const double from = best[i], before = best_value;
     const double ahead = try_point(i, from + step);
-    if (least < before) {
+    if (best_value < before) {
       step *= kGrowth;
       continue;
     }
     const double behind = try_point(i, from - step);
-    if (least < before) {
+    if (best_value < before) {
       step *= -kGrowth;
       continue;
     }

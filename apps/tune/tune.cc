@@ -28,7 +28,7 @@ constexpr double kFirstTrialTimeShare = 1.0 / 8;
 // A shorter trial would only show which settings learn fastest at the start.
 constexpr size_t kMinTrialEpochs = 3;
 
-bool is_named(const JobText& text, const std::string& key) {
+bool is_set_by_user(const JobText& text, const std::string& key) {
   const auto& all = text.entries();
   return std::any_of(all.begin(), all.end(),
                      [&](const auto& entry) { return entry.key == key && !entry.guessed; });
@@ -45,15 +45,15 @@ JobText trial_text(const JobText& text, const Job& job) {
     if (!is_about_nodes || entry.key == "cluster.workers") trial.add(entry);
   }
   trial.set("train.save=false");
-  if (!is_named(text, "train.evaluate_every")) trial.set("train.evaluate_every=1");
+  if (!is_set_by_user(text, "train.evaluate_every")) trial.set("train.evaluate_every=1");
   // Keep the test data out of the search if there are validation data.
   if (!job.data.valid.empty()) trial.set("train.evaluate_on=valid");
   return trial;
 }
 
-std::string list_of(const std::vector<std::string>& words, const char* between) {
+std::string join_words(const std::vector<std::string>& words, const char* separator) {
   std::string text;
-  for (const std::string& word : words) text += (text.empty() ? "" : between) + word;
+  for (const std::string& word : words) text += (text.empty() ? "" : separator) + word;
   return text;
 }
 
@@ -79,10 +79,10 @@ class Trials {
       : passed_(passed), events_(events) {
     const Job job = make_job(text);
     text_ = trial_text(text, job);
-    std::vector<std::string> named;
+    std::vector<std::string> set_by_user;
     for (const SearchRange& range : job.model->searched()) {
-      if (is_named(text, range.key)) {
-        named.push_back(range.key);
+      if (is_set_by_user(text, range.key)) {
+        set_by_user.push_back(range.key);
         continue;
       }
       ranges_.push_back(range);
@@ -91,14 +91,15 @@ class Trials {
       start_.push_back(value > 0 ? std::clamp(at, 0.0, 1.0) : 0.5);
     }
     if (!ranges_.empty()) return;
-    throw Error(named.empty() ? "a model of kind " + job.model_name + " has nothing to tune"
-                              : "there is nothing to tune, because the job sets " +
-                                    list_of(named, " and ") + "; leave out what to search");
+    throw Error(set_by_user.empty()
+                    ? "a model of kind " + job.model_name + " has nothing to tune"
+                    : "there is nothing to tune, because the job sets " +
+                          join_words(set_by_user, " and ") + "; leave out what to search");
   }
 
   Tuned run() {
     search(start_, [this](const Point& at) { return error(at); });
-    if (!failed_.empty() && least_ == kNoValue) throw Error(failed_);
+    if (!first_failure_.empty() && least_ == kNoValue) throw Error(first_failure_);
     if (least_ == kNoValue) {
       throw Error("the search was over before the first epoch; give it more time with --time");
     }
@@ -124,12 +125,12 @@ class Trials {
     const auto print_line = [this](const std::string& line) { events_.text(line + "\n"); };
     const LoadedTask loaded =
         load_task(job, thread_runner(job.engine.workers()), {.say = print_line});
-    if (tuned_.trials++ == 0) begin(loaded);
+    if (tuned_.trials++ == 0) begin_search(loaded);
     const double begun = passed_();
     TrialRun run = run_trial(
         job, loaded, [&](auto epochs) { return should_continue(epochs, passed_() - begun); },
         events_);
-    if (!run.failed.empty() && failed_.empty()) failed_ = run.failed;
+    if (!run.failed.empty() && first_failure_.empty()) first_failure_ = run.failed;
     if (!run.result) {
       events_.emit(TrialFinished{tuned_.trials, settings, {}, false});
       return kNoValue;
@@ -147,7 +148,7 @@ class Trials {
     return error;
   }
 
-  void begin(const LoadedTask& loaded) {
+  void begin_search(const LoadedTask& loaded) {
     if (!loaded.holds_out()) {
       throw Error(
           "nothing is held out to judge settings by; set data.hold_out, or name a file with "
@@ -159,14 +160,14 @@ class Trials {
                               : loaded.evaluated_on;
     std::vector<std::string> keys;
     for (const SearchRange& range : ranges_) keys.push_back(range.key);
-    events_.text(loaded.description + "\ntries " + list_of(keys, ", ") + "\n");
+    events_.text(loaded.description + "\ntries " + join_words(keys, ", ") + "\n");
   }
 
   void print_trial(const Tuned::Trial& trial) const {
     const std::string line =
         fmt::format("trial {:<3} {} {:<8.5g} {:>8}  ", tuned_.trials, trial.quality.name,
                     trial.quality.value, human_seconds(best_epochs_.back().elapsed));
-    const std::string settings = list_of(trial.settings, " ");
+    const std::string settings = join_words(trial.settings, " ");
     events_.text(line + (settings.empty() ? "the job as it is" : settings) + "\n");
   }
 
@@ -197,7 +198,7 @@ class Trials {
   std::map<std::vector<std::string>, double> errors_;  // by settings
   double least_ = kNoValue;
   std::vector<EpochRecord> best_epochs_;
-  std::string failed_;  // the error of the first trial that failed
+  std::string first_failure_;  // the error of the first trial that failed
   Tuned tuned_;
 };
 

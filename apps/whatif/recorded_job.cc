@@ -18,8 +18,8 @@ namespace hemiola::whatif {
 namespace {
 
 constexpr uint32_t kEpochs = 2;
-constexpr uint64_t kMostMemory = 4'000'000'000;
-constexpr uint64_t kMostWorkers = 4096;
+constexpr uint64_t kMaxSimulationBytes = 4'000'000'000;
+constexpr uint64_t kMaxSimulatedWorkers = 4096;
 // The processor time of a simulated node for a byte, which is the simulator's default for "rotate".
 constexpr double kNsPerByte = 1;
 
@@ -45,8 +45,8 @@ bool is_taken_from_record(const std::string& key) {
 //
 // If an epoch is short, it measures the whole second one. Otherwise it measures a part of the first
 // one after a warm-up, or all of it if it has too few blocks for that. What is short depends on the
-// *effort*, an estimate of the real seconds that the simulation has taken. A clock would make the
-// result depend on the load of the machine.
+// *effort*, an estimate of the real seconds that the simulation has taken. Measuring them would
+// make the result depend on the load of the machine.
 class Meter {
  public:
   explicit Meter(uint64_t workers) : workers_(workers) {}
@@ -62,11 +62,11 @@ class Meter {
   }
 
   void begin_block(double time) {
-    if (++blocks_ == 1) first_block_ = mark(time);
+    if (++blocks_ == 1) first_block_ = snapshot(time);
     if (end_ || has_finished_epoch_) return;
     if (!begin_) {
-      if (effort_ >= kUsualEffort / 4 && blocks_ > 2 * workers_) begin_ = mark(time);
-    } else if (effort_ >= kUsualEffort && blocks_ >= begin_->blocks + 3 * workers_) {
+      if (effort_ >= kTargetEffort / 4 && blocks_ > 2 * workers_) begin_ = snapshot(time);
+    } else if (effort_ >= kTargetEffort && blocks_ >= begin_->blocks + 3 * workers_) {
       finish(time);
     }
   }
@@ -75,12 +75,12 @@ class Meter {
     if (end_) return;
     if (has_finished_epoch_) return finish(time);
     // The first epoch is less typical, so it counts only if a second one would take too long.
-    if (effort_ >= kMostEffort / 2) {
+    if (effort_ >= kMaxEffort / 2) {
       begin_ = first_block_;
       return finish(time);
     }
     has_finished_epoch_ = true;
-    begin_ = mark(time);
+    begin_ = snapshot(time);
   }
 
   std::stop_token stopped() const { return stop_.get_token(); }
@@ -101,26 +101,26 @@ class Meter {
   }
 
  private:
-  static constexpr double kUsualEffort = 3, kMostEffort = 15;
+  static constexpr double kTargetEffort = 3, kMaxEffort = 15;
   static constexpr double kEffortPerByte = 2e-9, kEffortPerEvent = 3e-6;
 
   struct Step {
     double time, examples, computing_seconds;
   };
-  struct Mark {
+  struct Snapshot {
     double time, bytes;
     uint64_t blocks;
   };
 
-  Mark mark(double time) const { return {time, bytes_, blocks_}; }
+  Snapshot snapshot(double time) const { return {time, bytes_, blocks_}; }
 
   void add_effort(double effort) {
     effort_ += effort;
-    if (effort_ > kMostEffort) stop_.request_stop();
+    if (effort_ > kMaxEffort) stop_.request_stop();
   }
 
   void finish(double time) {
-    end_ = mark(time);
+    end_ = snapshot(time);
     stop_.request_stop();
   }
 
@@ -129,12 +129,12 @@ class Meter {
   double effort_ = 0, bytes_ = 0;
   uint64_t blocks_ = 0;
   bool has_finished_epoch_ = false;
-  std::optional<Mark> first_block_, begin_, end_;
+  std::optional<Snapshot> first_block_, begin_, end_;
   std::stop_source stop_;
 };
 
-// Passes the calls of a model on to the engine, and reports its steps. The record counts the
-// examples of steps too, which for some models are not those of their blocks.
+// Passes the calls of a model on to the engine, and reports its steps. Examples are counted by
+// step, as in the record, because for some models that differs from the count by block.
 class ObservedParameters final : public Parameters {
  public:
   ObservedParameters(Parameters& engine, std::function<void(size_t examples)> after_step)
@@ -167,7 +167,7 @@ class ObservedParameters final : public Parameters {
   }
 
  private:
-  // A model keeps these from one block to the next.
+  // A model keeps this state in its Parameters from one block to the next.
   void swap_worker_state() {
     next_block_samples.swap(engine_.next_block_samples);
     scratch.swap(engine_.scratch);
@@ -206,7 +206,7 @@ void require_memory(const Job& job, const Task& task, uint64_t limit) {
   if (!engine.averages()) {
     const uint64_t cache = std::stoull(engine.text("sync.cache_mb")) << 20;
     const bool caches_rows = !engine.rotates() && !engine.shares_memory();
-    // The rows, their backups, and those that are under way.
+    // The factor 3 covers the rows, their backups, and the rows in transit.
     needed = 3 * model + (caches_rows ? engine.nodes() * std::min(2 * model, cache) : 0);
   }
   if (needed <= limit) return;
@@ -275,7 +275,7 @@ Job RecordedJob::job_for(const Scheme& scheme, size_t nodes) const {
 Throughput RecordedJob::simulate(const Scheme& scheme, const Machines& machines) const {
   const Job job = job_for(scheme, machines.nodes.size());
   const uint64_t workers = uint64_t{job.engine.nodes()} * job.engine.workers();
-  if (workers > kMostWorkers) throw Error(fmt::format("{} workers are too many", workers));
+  if (workers > kMaxSimulatedWorkers) throw Error(fmt::format("{} workers are too many", workers));
   Meter meter(workers);
   Config config =
       config_for(job, {.writes_files = false, .output = {.quiet = true, .log = nullptr}});
@@ -284,7 +284,7 @@ Throughput RecordedJob::simulate(const Scheme& scheme, const Machines& machines)
   config.cancel = meter.stopped();
   LoadedTask loaded;
   const auto load = [&](const Preparation& process) {
-    const uint64_t memory = std::min(process.memory_bytes / 2, kMostMemory);
+    const uint64_t memory = std::min(process.memory_bytes / 2, kMaxSimulationBytes);
     if (data_bytes_ > memory) {
       throw Error(fmt::format("its data ({}) are too large to be read without a cache",
                               human_bytes(data_bytes_)));

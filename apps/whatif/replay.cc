@@ -21,17 +21,17 @@ constexpr double kTypicalSecondsPerMessage = 5e-6, kTypicalHandOverSeconds = 10e
 // How real nodes cut a dense model into messages.
 constexpr uint32_t kChunkValues = 32 << 10, kWindow = 16;
 // These bound the work of a replay.
-constexpr uint64_t kSmallestMiniature = 8 << 10, kLargestShrinking = 256;
-constexpr uint64_t kMostEpochs = 6, kMostSteps = 1'000'000;
+constexpr uint64_t kMinMiniatureValues = 8 << 10, kMaxShrinkFactor = 256;
+constexpr uint64_t kMaxMeasuredEpochs = 6, kMaxReplaySteps = 1'000'000;
 constexpr double kMessageBudget = 150'000;
-constexpr double kMostKeys = 128, kMostRows = 100'000, kLargestDim = 8;
+constexpr double kMaxKeysPerStep = 128, kMaxMiniatureRows = 100'000, kMaxMiniatureDim = 8;
 
 // The steps of all workers together are divided into a warm-up and a measured part.
 struct Length {
   uint64_t warm_up_steps = 0, measured_steps = 0;
-  // If this is not 0, the warm-up is one epoch, and the measured part consists of so many.
+  // If this is not 0, the warm-up is one epoch, and the measured part has this many epochs.
   uint64_t measured_epochs = 0;
-  uint64_t exchanges = 0;  // of the whole model by each worker, in both parts; an estimate
+  uint64_t exchanges = 0;  // about how often each worker exchanges the whole model, in both parts
 
   int epochs() const { return static_cast<int>(1 + measured_epochs); }
   uint64_t steps_in_epoch(int epoch) const {
@@ -89,7 +89,8 @@ class Stopwatch {
 };
 
 // Local steps with fewer micro-batches than workers have shares of very uneven sizes, and their
-// steady state would take too long to simulate. So their batch grows to one for each worker.
+// steady state would take too long to simulate. So their batch is enlarged to one micro-batch for
+// each worker.
 uint64_t steps_in_batch(const RunProfile& job, const Scheme& scheme, uint64_t workers) {
   return scheme.name == kExact ? job.micro_batches : std::max<uint64_t>(job.micro_batches, workers);
 }
@@ -109,14 +110,14 @@ Length length_without_epochs(const RunProfile& job, const Scheme& scheme, uint64
           .exchanges = warm_up_cycles + measured_cycles};
 }
 
-// About as long as `usual`, but in epochs of `steps_in_epoch` steps.
-Length length_with_epochs(const Length& usual, uint64_t steps_in_epoch) {
+// About as long as `without_epochs`, but in epochs of `steps_in_epoch` steps.
+Length length_with_epochs(const Length& without_epochs, uint64_t steps_in_epoch) {
   const uint64_t epochs =
-      std::clamp<uint64_t>(usual.measured_steps / steps_in_epoch, 1, kMostEpochs);
-  return {.warm_up_steps = usual.warm_up_steps,
+      std::clamp<uint64_t>(without_epochs.measured_steps / steps_in_epoch, 1, kMaxMeasuredEpochs);
+  return {.warm_up_steps = without_epochs.warm_up_steps,
           .measured_steps = epochs * steps_in_epoch,
           .measured_epochs = epochs,
-          .exchanges = usual.exchanges + 1 + epochs};
+          .exchanges = without_epochs.exchanges + 1 + epochs};
 }
 
 // The sizes of the model that is simulated in place of the job's.
@@ -128,27 +129,28 @@ struct SmallModel {
 };
 
 // The chunks shrink with the model, so that the number of messages stays the same. If there would
-// be more than `most_chunks`, each stands for several real ones, and the window shrinks instead.
-void shrink_dense_values(uint64_t values, uint64_t most_chunks, SmallModel& model) {
-  const uint64_t shrinking =
+// be more than `max_chunks`, each stands for several real ones, and the window shrinks instead.
+void shrink_dense_values(uint64_t values, uint64_t max_chunks, SmallModel& model) {
+  const uint64_t shrink_factor =
       values <= kChunkValues
           ? 1
-          : std::min(std::bit_floor(values / kSmallestMiniature), kLargestShrinking);
+          : std::min(std::bit_floor(values / kMinMiniatureValues), kMaxShrinkFactor);
   Simulation::Miniature& miniature = model.miniature;
-  miniature.chunk_values = static_cast<uint32_t>(kChunkValues / shrinking);
-  model.dense_values = std::min(values / shrinking, most_chunks * miniature.chunk_values);
+  miniature.chunk_values = static_cast<uint32_t>(kChunkValues / shrink_factor);
+  model.dense_values = std::min(values / shrink_factor, max_chunks * miniature.chunk_values);
   miniature.dense_scale = static_cast<double>(values) / static_cast<double>(model.dense_values);
-  const double chunks_in_one = miniature.dense_scale / static_cast<double>(shrinking);
+  const double chunks_in_one = miniature.dense_scale / static_cast<double>(shrink_factor);
   miniature.window = static_cast<uint32_t>(std::max(std::round(kWindow / chunks_in_one), 2.0));
 }
 
 // The table shrinks with the number of keys, so that a step uses the same share of its rows.
 void shrink_tables(const TableTraffic& tables, double traffic, SmallModel& model) {
   const double used = std::min(tables.rows_per_step, tables.rows);
-  const double keys = std::clamp(std::round(used), 1.0, kMostKeys);
-  const double dim = std::clamp(std::round(tables.dim), 1.0, kLargestDim);
+  const double keys = std::clamp(std::round(used), 1.0, kMaxKeysPerStep);
+  const double dim = std::clamp(std::round(tables.dim), 1.0, kMaxMiniatureDim);
   model.keys_per_step = static_cast<size_t>(keys);
-  model.rows = static_cast<uint64_t>(std::clamp(tables.rows * keys / used, keys, kMostRows));
+  model.rows =
+      static_cast<uint64_t>(std::clamp(tables.rows * keys / used, keys, kMaxMiniatureRows));
   model.dim = static_cast<uint64_t>(dim);
   constexpr double kValuesInKey = 2;
   model.miniature.row_scale =
@@ -346,24 +348,24 @@ Throughput replay(const RunProfile& job, const Scheme& scheme, const Machines& m
   const auto simulate = [&](const Length& length) {
     return simulate_for(length, job, scheme, machines, costs);
   };
-  const Length usual = length_without_epochs(job, scheme, workers);
-  if (usual.warm_up_steps + usual.measured_steps > kMostSteps) {
+  const Length without_epochs = length_without_epochs(job, scheme, workers);
+  if (without_epochs.warm_up_steps + without_epochs.measured_steps > kMaxReplaySteps) {
     throw Error(
         fmt::format("{} makes too many steps between two exchanges to be replayed on {} workers",
                     scheme.name, workers));
   }
-  if (!(job.steps_per_epoch > 0)) return simulate(usual);
+  if (!(job.steps_per_epoch > 0)) return simulate(without_epochs);
 
   // An epoch of a program with micro-batches consists of whole batches.
   const auto unit =
       static_cast<double>(job.micro_batches > 0 ? steps_in_batch(job, scheme, workers) : 1);
   const double steps_in_epoch = unit * std::max(std::round(job.steps_per_epoch / unit), 1.0);
-  const auto affordable = static_cast<double>(usual.measured_steps);
+  const auto affordable = static_cast<double>(without_epochs.measured_steps);
   if (steps_in_epoch <= 2 * affordable) {
-    return simulate(length_with_epochs(usual, static_cast<uint64_t>(steps_in_epoch)));
+    return simulate(length_with_epochs(without_epochs, static_cast<uint64_t>(steps_in_epoch)));
   }
-  return mixture(simulate(length_with_epochs(usual, usual.measured_steps)),
-                 affordable / steps_in_epoch, simulate(usual));
+  return mixture(simulate(length_with_epochs(without_epochs, without_epochs.measured_steps)),
+                 affordable / steps_in_epoch, simulate(without_epochs));
 }
 
 }  // namespace hemiola::whatif

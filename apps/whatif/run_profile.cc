@@ -18,8 +18,8 @@ using record::ProcessRecord;
 using record::RunRecord;
 
 constexpr double kSteadyFrom = 0.15, kSteadyTo = 0.9;  // shares of the examples
-constexpr double kFewestSteps = 4;
-constexpr double kLeastPresence = 0.95;  // for RunProfile::had_all_nodes
+constexpr double kMinRecordedSteps = 4;
+constexpr double kMinPresenceShare = 0.95;  // for RunProfile::had_all_nodes
 // Up to this number of steps, the record has the duration of every one.
 constexpr double kFullySampledSteps = 63;
 constexpr double kAssumedSparseRows = 1e7;
@@ -54,7 +54,7 @@ Usage usage_in(const RunRecord& run, TimeSpan span) {
   return usage;
 }
 
-// When the job had computed so many steps.
+// Returns the time at which the job had computed this number of steps.
 double time_of_step(const RunRecord& run, double steps) {
   TimeSpan bounds{0, run.seconds()};
   for (int bisection = 0; bisection < 24; ++bisection) {
@@ -65,10 +65,11 @@ double time_of_step(const RunRecord& run, double steps) {
 }
 
 // A job alternates between computing and communicating, in cycles of `steps_in_cycle` steps of all
-// workers together. The span has a whole number of cycles, so that it has both in their true
-// shares.
+// workers together. The span has a whole number of cycles, so that it contains both activities in
+// their true proportions.
 TimeSpan steady_part(const RunRecord& run, double steps_in_cycle, bool had_fixed_nodes) {
-  // If the run has not ended gracefully, the leader lacks the last moments of the other nodes.
+  // If the run has not ended gracefully, the record lacks the other nodes' last measurements,
+  // which have not reached the leader.
   const double known_until =
       had_fixed_nodes ? std::ranges::min_element(run.processes, {}, &ProcessRecord::ended)->ended
                       : run.seconds();
@@ -258,20 +259,20 @@ const NodeSpeed& RunProfile::typical_node() const {
 RunProfile profile_of(const RunRecord& run) {
   const Usage whole = usage_in(run, kWholeRun);
   const double steps = whole.workers.steps;
-  if (!(steps >= kFewestSteps && whole.workers.examples > 0)) {
+  if (!(steps >= kMinRecordedSteps && whole.workers.examples > 0)) {
     throw Error("it has made too few training steps; let it train for longer");
   }
   RunProfile profile;
   describe_job(run, whole, profile);
-  const double counting = share_of_steps_that_count(run, profile, steps);
+  const double counted_share = share_of_steps_that_count(run, profile, steps);
   const double in_batch = profile.micro_batches > 0
                               ? profile.micro_batches
                               : static_cast<double>(run.facts.nodes) * profile.workers;
-  if (profile.epochs > 0) profile.steps_per_epoch = steps * counting / profile.epochs;
+  if (profile.epochs > 0) profile.steps_per_epoch = steps * counted_share / profile.epochs;
   const double steps_in_cycle = profile.has_measured_epoch_ends()
                                     ? profile.steps_per_epoch
                                     : in_batch * profile.scheme.period();
-  const TimeSpan span = steady_part(run, steps_in_cycle / counting, profile.had_fixed_nodes);
+  const TimeSpan span = steady_part(run, steps_in_cycle / counted_share, profile.had_fixed_nodes);
   profile.nodes = speeds_of(histories_of(run, span), profile.examples_per_step);
   profile.link = link_of(run);
 
@@ -279,11 +280,11 @@ RunProfile profile_of(const RunRecord& run) {
   const auto workers = static_cast<double>(profile.nodes.size() * profile.workers);
   profile.had_all_nodes =
       profile.had_fixed_nodes ||
-      steady.workers.total_seconds() >= kLeastPresence * workers * (span.end - span.begin);
+      steady.workers.total_seconds() >= kMinPresenceShare * workers * (span.end - span.begin);
   const double training = steady.busy_seconds() + steady.workers[Activity::communicating] +
                           steady.workers[Activity::waiting];
   const double seconds = (span.end - span.begin) * training / steady.workers.total_seconds();
-  const double examples = steady.workers.examples * counting;
+  const double examples = steady.workers.examples * counted_share;
   if (!(seconds > 0 && examples > 0)) throw Error("its record has no time spent in training");
   profile.measured = {.examples_per_second = examples / seconds,
                       .computing_share = steady.busy_seconds() / training,

@@ -15,9 +15,10 @@ namespace {
 
 // An Ethernet frame of 1,514 bytes carries 1,448 bytes of a TCP stream.
 constexpr double kPayloadShare = 1448.0 / 1514;
-// Schemes whose throughputs differ by less count as equally fast.
-constexpr double kTie = 0.01;
-// Each simulation of a job reads its data again, so larger data get only the essential ones.
+// Schemes whose throughputs differ by less than this fraction count as equally fast.
+constexpr double kTieTolerance = 0.01;
+// Each simulation of a job reads its data again, so the usual alternative schemes are skipped for
+// data that are larger than this.
 constexpr uint64_t kLargeDataBytes = 200'000'000;
 
 Link default_link() {
@@ -35,14 +36,14 @@ Machines machines_for(const RunProfile& profile, const Question& question) {
     throw Error(fmt::format("a replay has 1 to {} nodes, not {}; set --nodes", kMaxNodes, nodes));
   }
   machines.nodes.resize(nodes, profile.typical_node());
-  for (const auto& [node, times] : question.slow_nodes) {
+  for (const auto& [node, slowdown] : question.slow_nodes) {
     if (node >= nodes) {
       throw Error(
           fmt::format("--slow-node names node {}, but the nodes are 0 to {}", node, nodes - 1));
     }
     NodeSpeed& speed = machines.nodes[node] = profile.typical_node();
-    speed.step_seconds *= times;
-    speed.optimizer_seconds *= times;
+    speed.step_seconds *= slowdown;
+    speed.optimizer_seconds *= slowdown;
   }
   if (question.bytes_per_second) {
     machines.link.bytes_per_second = *question.bytes_per_second * kPayloadShare;
@@ -71,20 +72,20 @@ double fitted_row_traffic(const RunProfile& profile) {
 // from the typical overhead of 1.
 double fitted_overhead(const RunProfile& profile, Costs costs) {
   constexpr double kMeasurementError = 0.02, kSpreadOfMachines = 1;  // of the logarithms
-  constexpr std::array kReplayed = {1.0 / 16, 1.0, 4.0, 32.0};
-  std::array<double, kReplayed.size()> seconds_per_example{};
-  for (size_t i = 0; i < kReplayed.size(); ++i) {
-    costs.overhead = kReplayed[i];
+  constexpr std::array kOverheads = {1.0 / 16, 1.0, 4.0, 32.0};
+  std::array<double, kOverheads.size()> seconds_per_example{};
+  for (size_t i = 0; i < kOverheads.size(); ++i) {
+    costs.overhead = kOverheads[i];
     seconds_per_example[i] = 1 / replay_as_recorded(profile, costs).examples_per_second;
   }
-  const double most = profile.most_ns_per_byte.value_or(HUGE_VAL) / kTypicalNsPerByte;
-  double best = kReplayed[0], least_penalty = HUGE_VAL;
-  for (size_t i = 0; i + 1 < kReplayed.size(); ++i) {
-    for (double overhead = kReplayed[i]; overhead < std::min(kReplayed[i + 1], most);
+  const double max_overhead = profile.most_ns_per_byte.value_or(HUGE_VAL) / kTypicalNsPerByte;
+  double best = kOverheads[0], least_penalty = HUGE_VAL;
+  for (size_t i = 0; i + 1 < kOverheads.size(); ++i) {
+    for (double overhead = kOverheads[i]; overhead < std::min(kOverheads[i + 1], max_overhead);
          overhead *= 1.02) {
       const double seconds =
           std::lerp(seconds_per_example[i], seconds_per_example[i + 1],
-                    (overhead - kReplayed[i]) / (kReplayed[i + 1] - kReplayed[i]));
+                    (overhead - kOverheads[i]) / (kOverheads[i + 1] - kOverheads[i]));
       const double penalty =
           std::hypot(std::log(seconds * profile.measured.examples_per_second) / kMeasurementError,
                      std::log(overhead) / kSpreadOfMachines);
@@ -98,7 +99,7 @@ double fitted_overhead(const RunProfile& profile, Costs costs) {
 
 // Spells the scheme as the engine does, with its default arguments, and without settings that
 // change nothing. Throws Error if it is invalid, or not for a program of this kind.
-Scheme checked(Scheme scheme, const RunProfile& profile, size_t nodes) {
+Scheme normalised_scheme(Scheme scheme, const RunProfile& profile, size_t nodes) {
   if (scheme.name == kExact && profile.micro_batches > 0 && scheme.settings.empty()) return scheme;
   if (scheme.name == kExact) {
     throw Error("the scheme exact is for programs with micro-batches, and has no settings");
@@ -127,7 +128,7 @@ Scheme checked(Scheme scheme, const RunProfile& profile, size_t nodes) {
   return scheme;
 }
 
-// In the order in which they depart from training on one machine, which decides ties.
+// The schemes that are closest to training on one machine come first, so that they win ties.
 std::vector<std::string> usual_schemes(const RunProfile& profile) {
   if (profile.dense_values == 0) return {"bsp", "ssp(3)", "async"};
   return {profile.micro_batches > 0 ? std::string(kExact) : "allreduce",
@@ -166,7 +167,7 @@ std::vector<Scheme> candidates_for(const RunProfile& profile, const Question& qu
                                    size_t nodes) {
   std::vector<Scheme> candidates;
   const auto add = [&](const Scheme& scheme) {
-    Scheme candidate = checked(scheme, profile, nodes);
+    Scheme candidate = normalised_scheme(scheme, profile, nodes);
     if (std::ranges::count(candidates, candidate) == 0) candidates.push_back(std::move(candidate));
   };
   for (const std::string& name : usual_schemes(profile)) add({name});
@@ -181,7 +182,7 @@ void rank(std::vector<Prediction>& predictions) {
   for (auto next = predictions.begin(); next != predictions.end(); ++next) {
     const double best = speed(*std::ranges::max_element(next, predictions.end(), {}, speed));
     const auto chosen = std::find_if(next, predictions.end(), [&](const Prediction& each) {
-      return !(speed(each) < (1 - kTie) * best);
+      return !(speed(each) < (1 - kTieTolerance) * best);
     });
     std::rotate(next, chosen, chosen + 1);
   }
@@ -218,8 +219,8 @@ std::vector<Scheme> usual_schemes(const Model& model) {
   return {{"rotate"}, {"merge"}, {"essp(3)", placement}, {"async", placement}};
 }
 
-// In the order that decides ties: the run's own scheme, the default, the usual ones, and those of
-// the question. Throws Error if one of the latter does not fit the job.
+// Lists the schemes in the order that decides ties: the run's own scheme, the default, the usual
+// ones, and those of the question. Throws Error if a scheme of the question does not fit the job.
 std::vector<Scheme> candidates_for(const RecordedJob& job, Answer& answer) {
   const size_t nodes = answer.machines.nodes.size();
   std::vector<Scheme> candidates;
@@ -230,7 +231,7 @@ std::vector<Scheme> candidates_for(const RecordedJob& job, Answer& answer) {
   const auto add_if_it_fits = [&](const Scheme& scheme) {
     try {
       add(scheme);
-    } catch (const Error&) {  // nobody has asked for this scheme
+    } catch (const Error&) {  // skip it silently, because the user has not asked for it
     }
   };
   add_if_it_fits(answer.profile.scheme);

@@ -12,8 +12,8 @@ namespace hemiola::whatif {
 namespace {
 
 constexpr size_t kLineWidth = 96;
-// A replay of the recorded run that is further off than this gets a warning.
-constexpr double kTolerableMisfit = 0.15;
+// A warning is given if the relative error of the replayed throughput is larger than this.
+constexpr double kMaxReplayError = 0.15;
 
 std::string label_of(const Scheme& scheme) {
   std::string label = scheme.name;
@@ -52,8 +52,8 @@ std::string machines_text(const Answer& answer) {
   }
   const double typical = answer.profile.typical_node().step_seconds;
   for (size_t node = 0; node < machines.nodes.size(); ++node) {
-    const double times = machines.nodes[node].step_seconds / typical;
-    if (times > 1.25) text += fmt::format(", node {} is {:.1f}x slower", node, times);
+    const double slowdown = machines.nodes[node].step_seconds / typical;
+    if (slowdown > 1.25) text += fmt::format(", node {} is {:.1f}x slower", node, slowdown);
   }
   return text;
 }
@@ -87,13 +87,13 @@ std::vector<std::string> warnings_of(const Answer& answer) {
         profile.scheme.name));
   }
   if (answer.replayed) {
-    const double misfit =
+    const double replay_error =
         answer.replayed->examples_per_second / profile.measured.examples_per_second - 1;
-    if (std::abs(misfit) > kTolerableMisfit) {
-      warnings.push_back(
-          fmt::format("The replay of the run as it was {} its throughput by {:.0f} %, so the "
-                      "predictions are rough.",
-                      misfit > 0 ? "overestimates" : "underestimates", 100 * std::abs(misfit)));
+    if (std::abs(replay_error) > kMaxReplayError) {
+      warnings.push_back(fmt::format(
+          "The replay of the run as it was {} its throughput by {:.0f} %, so the "
+          "predictions are rough.",
+          replay_error > 0 ? "overestimates" : "underestimates", 100 * std::abs(replay_error)));
     }
   }
   return warnings;
@@ -176,7 +176,7 @@ std::vector<std::string> assumptions_of(const Answer& answer) {
   return assumptions;
 }
 
-// Breaks the text into lines. The first begins with `bullet`, and the others are indented as far.
+// Wraps the text. The first line begins with `bullet`, and the others are indented by its width.
 std::string paragraph(const std::string& bullet, const std::string& text) {
   std::string lines, line = bullet;
   std::istringstream words(text);

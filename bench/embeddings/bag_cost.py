@@ -76,7 +76,7 @@ def compare(name: str, ours: Turn, theirs: Turn, goal: float) -> bool:
         turns = [torch.from_numpy(draw()) for _ in range(1 + TURNS)]
         times = [(cpu_seconds(ours, bags), cpu_seconds(theirs, bags)) for bags in turns][1:]
         own, other = (turns[0].numel() / statistics.median(side) / 1e6 for side in zip(*times))
-        ratio = statistics.median(other / own for own, other in times)
+        ratio = statistics.median(their_time / our_time for our_time, their_time in times)
         print(f"{distribution} ids: Hemiola {own:.2f}, {name} {other:.2f} million ids per second")
         print(f"RESULT bag_speed_over_{name}_{distribution} {ratio:.2f} ratio >={goal}", flush=True)
         is_success &= ratio >= goal

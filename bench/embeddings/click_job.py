@@ -38,7 +38,7 @@ def main() -> None:
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--kill", action="store_true", help="node 0 fails half way")
     arguments = parser.parse_args()
-    is_doomed = arguments.kill and os.environ["RANK"] == os.environ["HEMIOLA_RESTARTS"] == "0"
+    should_fail = arguments.kill and os.environ["RANK"] == os.environ["HEMIOLA_RESTARTS"] == "0"
 
     held_out = GeneratedClicks(arguments.held_out, FIRST_HELD_OUT)
     torch.manual_seed(arguments.seed)
@@ -51,7 +51,7 @@ def main() -> None:
         for step in loader:
             for counts, ids, labels in step:
                 log_loss(model(counts, ids), labels).backward()
-            if is_doomed and step.index >= len(loader) // 2:
+            if should_fail and step.index >= len(loader) // 2:
                 os.kill(os.getpid(), signal.SIGKILL)
             optimizer.step()
         model.eval()

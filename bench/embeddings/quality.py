@@ -8,7 +8,7 @@ It needs a Python with Hemiola and PyTorch. The cases are:
   nodes   The log loss on 200,000 held-out clicks after training on 500,000: on one node, on four,
           and on four of which the leader is killed half way.
   schemes The same log loss on one node, and on four under each of --schemes (diloco and gossip).
-  large   Tables that are larger than cluster.memory_mb, so that one node must give up. They train
+  large   Tables that are larger than cluster.memory_mb, so that a single node fails. They train
           on four nodes, resume on five for a short epoch, and must give the same predictions from
           the saved model. This takes 7 GB of memory and 10 GB of disk space.
 """

@@ -5,8 +5,8 @@
 //
 // usage: allreduce [--nodes N] [--bytes LIST] [--codec CODEC] [--tcp] [--netns A,B,...] [--stream]
 // With --netns process i runs in network namespace i, at address 10.77.0.(i + 1).
-// bench/engine/allreduce.py runs it beside Open MPI and Gloo; bench/scaling/slow_link.py over a
-// slow link.
+// bench/engine/allreduce.py compares it with Open MPI and Gloo, and bench/scaling/slow_link.py runs
+// it over a slow link.
 #include <fcntl.h>
 #include <sched.h>
 #include <sys/mman.h>
@@ -47,8 +47,8 @@ void enter_namespace(const std::string& name) {
   }
 }
 
-// Binds each process to a core, as long as there are enough. If the system chooses, two processes
-// that talk may share a core, by chance. mpirun also binds its processes.
+// Binds each process to a core, as long as there are enough. Otherwise the operating system may
+// put two communicating processes on the same core. mpirun also binds its processes.
 void pin(uint32_t process) {
   cpu_set_t set;
   CPU_ZERO(&set);
@@ -62,15 +62,15 @@ class Cluster {
     char name[] = "/tmp/hemiola-bench-XXXXXX";
     folder_ = mkdtemp(name);
     if (!job.tcp) return;
-    // Probably free ports: the range depends on the process, so that two benches do not collide.
+    // The ports depend on the process id, so that concurrent benchmarks are unlikely to collide.
     port_ = 20'000 + static_cast<int>(getpid()) % 20'000;
   }
   ~Cluster() { std::filesystem::remove_all(folder_); }
 
   std::string address(uint32_t n) const {
     if (!job_.tcp) return "unix:" + folder_ + "/" + std::to_string(n);
-    const bool apart = !job_.netns.empty();
-    return "tcp:" + (apart ? "10.77.0." + std::to_string(n + 1) : "127.0.0.1") + ":" +
+    const bool has_namespaces = !job_.netns.empty();
+    return "tcp:" + (has_namespaces ? "10.77.0." + std::to_string(n + 1) : "127.0.0.1") + ":" +
            std::to_string(port_ + static_cast<int>(n));
   }
 
@@ -132,7 +132,7 @@ int run_net_node(const Cluster& cluster, uint32_t nodes, std::unique_ptr<NodeCor
   return over.ok ? 0 : 1;
 }
 
-// Bytes per second of all nodes together while each sends to all others.
+// Returns the bytes per second of all nodes together while each sends to all others.
 double streaming_rate(const Job& job) {
   constexpr size_t kFrame = 256 << 10;
   constexpr uint32_t kCopies = 4, kCalls = 400;
@@ -171,7 +171,7 @@ double streaming_rate(const Job& job) {
   return total / slowest;
 }
 
-// Microseconds of a round on node 0: median and minimum. CPU time: sum over all nodes.
+// Returns the median and minimum time of a round on node 0, and the sum of all nodes' CPU times.
 Rounds allreduce(const Job& job, size_t bytes) {
   const Cluster cluster(job);
   const auto figures = cluster.run([&](NodeId self, std::span<double> out) {
@@ -180,15 +180,15 @@ Rounds allreduce(const Job& job, size_t bytes) {
     options.codec = job.codec;
     ReplicaSet replicas({{"values", uint32_t(floats / row), uint32_t(row), 0, {}}},
                         Place{self, job.nodes, 1}, options);
-    ClusterOptions membership;
-    membership.self = self;
-    membership.nodes = job.nodes;
-    membership.workers = 1;
-    membership.address = cluster.address(self.value);
-    membership.rendezvous = cluster.address(0);
-    membership.instance = static_cast<uint64_t>(getpid());
+    ClusterOptions cluster_options;
+    cluster_options.self = self;
+    cluster_options.nodes = job.nodes;
+    cluster_options.workers = 1;
+    cluster_options.address = cluster.address(self.value);
+    cluster_options.rendezvous = cluster.address(0);
+    cluster_options.instance = static_cast<uint64_t>(getpid());
     auto core = std::make_unique<NodeCore>(self);
-    core->add(StateMachineId::cluster, std::make_unique<ClusterStateMachine>(membership));
+    core->add(StateMachineId::cluster, std::make_unique<ClusterStateMachine>(cluster_options));
     core->add(StateMachineId::average, std::make_unique<AverageStateMachine>(replicas));
     return run_net_node(cluster, job.nodes, std::move(core), [&](WorkerPort& port) {
       float* rows = replicas.of(port.worker()).rows();
@@ -257,10 +257,11 @@ void measure(const Job& job) {
   for (const size_t bytes : job.stream_only ? std::vector<size_t>() : job.bytes) {
     const Rounds rounds = allreduce(job, bytes);
     // In a round each of n nodes must send 2 (n - 1) / n of the vector.
-    const double carried = 2.0 * (job.nodes - 1) * double(bytes) / (rounds.median_us * 1e-6);
+    const double payload_rate = 2.0 * (job.nodes - 1) * double(bytes) / (rounds.median_us * 1e-6);
     print_rounds(bytes, rounds);
     if (rate > 0) {
-      std::printf("  %.2f GB/s carried, %.2f of streaming\n", carried * 1e-9, carried / rate);
+      std::printf("  %.2f GB/s carried, %.2f of streaming\n", payload_rate * 1e-9,
+                  payload_rate / rate);
     }
   }
 }

@@ -4,12 +4,16 @@ all of them equally.
 
 usage: bench/engine/allreduce.py [--build DIR] [--rounds N] [--nodes 2,4] [--bytes LIST]
 
-Each process is bound to a core, as far as there are cores: otherwise the placement, and with it the
-result, would vary. Prints, for each number of processes, a table: our median time, the bytes a
-second that all nodes carry together (2 (n - 1) D in a round), the share of what our transport
-streams between the same processes, and our speed as a multiple of each peer's (of times taken in
-the same turn; the median of the turns). Needs Debian's openmpi-bin, libopenmpi-dev and libgloo-dev;
-a library that is not installed is skipped with a notice.
+Each process is bound to a core if there are enough, because otherwise the result would vary with
+their placement. For each number of processes n, the script prints a table with:
+
+- our median and minimum time;
+- the bytes per second that all nodes send together, which is 2 (n - 1) D per all-reduce of D bytes;
+- that rate as a share of the rate at which our transport streams between the same processes;
+- our speed as a multiple of each other library's, as the median of the ratios within each turn.
+
+It needs Debian's openmpi-bin, libopenmpi-dev and libgloo-dev. A library that is not installed is
+skipped with a notice.
 """
 import argparse
 import os
@@ -26,7 +30,7 @@ PEERS = ["mpi shared memory", "mpi tcp", "gloo ring", "gloo halving"]
 
 
 def build(name, compiler, *libraries):
-    """The peer's program, or nothing."""
+    """Compiles the benchmark of another library. Returns its path, or None if that fails."""
     program = OUT / f"allreduce_{name}"
     source = ROOT / f"bench/peers/allreduce_{name}.cc"
     command = [compiler, "-std=c++20", "-O3", f"-I{ROOT}", str(source), "-o", str(program),
@@ -42,7 +46,7 @@ def build(name, compiler, *libraries):
 
 
 def rounds_in(text):
-    """Median microseconds by size."""
+    """Maps each size to the median and the minimum time of a round, in microseconds."""
     lines = [line.split() for line in text.splitlines() if line.startswith("ROUND ")]
     return {int(size): (float(median), float(least)) for _, size, median, least, _ in lines}
 
@@ -70,8 +74,8 @@ def run_gloo(program, nodes, sizes, algorithm):
     return rounds_in(texts[0])
 
 
-def turn(programs, nodes, sizes):
-    """Times by who and size, and our streaming rate in GB/s."""
+def run_turn(programs, nodes, sizes):
+    """Runs each system once. Returns the times by system and size, and our streaming GB/s."""
     ours, mpi, gloo = programs
     times = {}
     times["ours"], rate = run_ours(ours, nodes, sizes)
@@ -89,7 +93,7 @@ def size_text(size):
     return f"{size >> 20} MB" if size >= 1 << 20 else f"{size >> 10} KB"
 
 
-def table(nodes, sizes, turns):
+def print_table(nodes, sizes, turns):
     peers = [peer for peer in PEERS if peer in turns[0][0]]
     rate = statistics.median(rate for _, rate in turns)
     print(f"\n{nodes} processes; our transport streams {rate:.2f} GB/s between them (median)\n")
@@ -97,14 +101,14 @@ def table(nodes, sizes, turns):
           + " | ".join(f"x {p}" for p in peers) + " |")
     print("|---" * (6 + len(peers)) + "|")
     for size in sizes:
-        def median(who, size=size):
-            return statistics.median(times[who][size][0] for times, _ in turns)
+        def median(system, size=size):
+            return statistics.median(times[system][size][0] for times, _ in turns)
 
-        carried = [2e-3 * (nodes - 1) * size / times["ours"][size][0] for times, _ in turns]
-        share = statistics.median(c / r for c, (_, r) in zip(carried, turns))
+        rates = [2e-3 * (nodes - 1) * size / times["ours"][size][0] for times, _ in turns]
+        share = statistics.median(c / r for c, (_, r) in zip(rates, turns))
         least = min(times["ours"][size][1] for times, _ in turns)
         cells = [size_text(size), f"{median('ours'):.0f} us", f"{least:.0f} us",
-                 f"{statistics.median(carried):.2f}", f"{share:.2f}",
+                 f"{statistics.median(rates):.2f}", f"{share:.2f}",
                  f"{median('ours tcp'):.0f} us"]
         for peer in peers:
             ratio = statistics.median(t[peer][size][0] / t["ours"][size][0] for t, _ in turns)
@@ -127,8 +131,8 @@ def main():
     programs = ours, build("mpi", "mpicxx"), build("gloo", "c++", "-lgloo", "-lpthread")
     sizes = [int(size) for size in arguments.bytes.split(",")]
     for nodes in map(int, arguments.nodes.split(",")):
-        turns = [turn(programs, nodes, sizes) for _ in range(arguments.rounds)]
-        table(nodes, sizes, turns)
+        turns = [run_turn(programs, nodes, sizes) for _ in range(arguments.rounds)]
+        print_table(nodes, sizes, turns)
 
 
 if __name__ == "__main__":

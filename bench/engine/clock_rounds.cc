@@ -11,7 +11,7 @@ namespace hemiola::bench {
 namespace {
 
 constexpr uint32_t kRows = 2000;
-constexpr uint32_t kLength = 32;
+constexpr uint32_t kDim = 32;
 constexpr size_t kReads = 1000;
 
 void work(WorkerPort& port, TableSet& tables, int clocks, std::span<double> figures) {
@@ -20,7 +20,7 @@ void work(WorkerPort& port, TableSet& tables, int clocks, std::span<double> figu
   Random random(port.worker().value);
   std::vector<Key> keys(kReads);
   std::vector<float*> rows(kReads);
-  const std::vector<float> delta(kLength, 1e-3f);
+  const std::vector<float> delta(kDim, 1e-3f);
   float sum = 0;
   const auto one_clock = [&] {
     for (Key& key : keys) key = Key{random.below(kRows)};
@@ -28,7 +28,7 @@ void work(WorkerPort& port, TableSet& tables, int clocks, std::span<double> figu
     for (float* row : rows) {
       sum += row[0];
       LatchGuard guard(client.latches(table), row);
-      vec().add(row, delta.data(), kLength);
+      vec().add(row, delta.data(), kDim);
     }
     client.tick();
   };
@@ -44,11 +44,12 @@ void work(WorkerPort& port, TableSet& tables, int clocks, std::span<double> figu
   use(sum);
 }
 
-void measure(const char* scheme, const char* name, const char* rate, const char* cpu_budget) {
+void measure(const char* scheme, const char* name, const char* rate_budget,
+             const char* cpu_budget) {
   constexpr int kClocks = 2000;
   Processes job;
   TableOptions table;
-  table.spec = {"rows", kRows, kLength, 0, {}};
+  table.spec = {"rows", kRows, kDim, 0, {}};
   table.staleness = parse_staleness(scheme);
   job.setup.tables = {table};
   job.work = [&](WorkerPort& port, TableSet& tables, std::span<double> figures) {
@@ -60,7 +61,7 @@ void measure(const char* scheme, const char* name, const char* rate, const char*
   const double us = (figures[0][1] + figures[1][1]) * 1e6 / rows;
   std::printf("%s: %.0f clocks/s, %.3f us of CPU per row read and added, mean staleness %.2f\n",
               scheme, per_second, us, figures[0][2]);
-  result(std::string("clocks_") + name, per_second, "clocks/s", rate);
+  result(std::string("clocks_") + name, per_second, "clocks/s", rate_budget);
   result(std::string("row_cpu_") + name, us, "us", cpu_budget);
 }
 

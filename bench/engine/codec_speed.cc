@@ -1,5 +1,5 @@
-// How fast does one core encode and decode, and how many bytes remain? In gigabytes of floats per
-// second of CPU time.
+// How fast does each codec encode and decode on one core, and how much does it compress? Speeds are
+// in gigabytes of floats per second of CPU time.
 //
 // usage: codec_speed [VALUES]
 #include <algorithm>
@@ -16,21 +16,23 @@ namespace {
 
 constexpr int kRounds = 7;
 
-// The best of some rounds of at least 40 ms. Reading the clock costs as much as 1000 values.
+// Returns the best speed of several rounds of at least 40 ms. The calls are timed in batches,
+// because reading the clock takes as long as processing 1000 values.
 template <class Work>
 double gigabytes_per_second(size_t values, const Work& work) {
   const size_t calls = std::max<size_t>(1, (1 << 18) / std::max<size_t>(1, values));
   double best = 0;
   for (int round = 0; round < kRounds; ++round) {
     const double start = cpu_seconds();
-    double spent = 0;
-    size_t times = 0;
+    double elapsed = 0;
+    size_t total_calls = 0;
     do {
       for (size_t i = 0; i < calls; ++i) work();
-      times += calls;
-      spent = cpu_seconds() - start;
-    } while (spent < 0.04);
-    best = std::max(best, 4e-9 * static_cast<double>(values) * static_cast<double>(times) / spent);
+      total_calls += calls;
+      elapsed = cpu_seconds() - start;
+    } while (elapsed < 0.04);
+    best = std::max(
+        best, 4e-9 * static_cast<double>(values) * static_cast<double>(total_calls) / elapsed);
   }
   return best;
 }

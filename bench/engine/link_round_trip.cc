@@ -30,7 +30,7 @@ double median_trip(Trip trip) {
   return median(times);
 }
 
-double bare(Over over, Cores cores) {
+double bare_round_trip(Over over, Cores cores) {
   double result = 0;
   bare_pair(
       over, cores,
@@ -48,8 +48,9 @@ double bare(Over over, Cores cores) {
   return result;
 }
 
-// far_busy: the far node's worker is not waiting, so that the thread of its loop answers.
-double nodes(Over over, Cores cores, net::TlsSettings::Use tls, bool far_busy) {
+// With `far_busy`, the other node's worker is not waiting for a call, so that the thread of that
+// node's event loop answers.
+double node_round_trip(Over over, Cores cores, net::TlsSettings::Use tls, bool far_busy) {
   double result = 0;
   node_pair(
       over, cores, tls,
@@ -69,17 +70,17 @@ double nodes(Over over, Cores cores, net::TlsSettings::Use tls, bool far_busy) {
 void compare(const char* name, Over over, Cores cores, net::TlsSettings::Use tls) {
   std::vector<double> plain, waiting, busy;
   for (int i = 0; i < kRounds; ++i) {
-    plain.push_back(bare(over, cores));
-    waiting.push_back(nodes(over, cores, tls, false));
-    busy.push_back(nodes(over, cores, tls, true));
+    plain.push_back(bare_round_trip(over, cores));
+    waiting.push_back(node_round_trip(over, cores, tls, false));
+    busy.push_back(node_round_trip(over, cores, tls, true));
   }
   const double reference = median(plain);
-  const double a = median(waiting), b = median(busy);
+  const double waiting_median = median(waiting), busy_median = median(busy);
   std::printf(
       "round trip %-4s on %s: bare %5.1f us   nodes %5.1f us  ratio %.2f   answered by the "
       "loop's thread %5.1f us  ratio %.2f\n",
-      name, cores == Cores::one ? "1 core " : "2 cores", reference * 1e6, a * 1e6, a / reference,
-      b * 1e6, b / reference);
+      name, cores == Cores::one ? "1 core " : "2 cores", reference * 1e6, waiting_median * 1e6,
+      waiting_median / reference, busy_median * 1e6, busy_median / reference);
 }
 
 }  // namespace

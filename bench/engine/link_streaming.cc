@@ -1,6 +1,7 @@
 // How many small messages per second, and how many bytes per second in large ones, can one node
-// send to another, compared with a bare socket? Small: 64 bytes on the socket. The reference copies
-// them one by one into a buffer of 64 KB, writes that, and looks at each on arrival. Large: 1 MB.
+// send to another, compared with a bare socket? A small message takes 64 bytes on the socket, and a
+// large one 1 MB. The reference copies small messages one by one into a buffer of 64 KB, writes the
+// buffer, and reads each message on arrival.
 
 #include <algorithm>
 #include <cstring>
@@ -16,7 +17,7 @@ using namespace hemiola::bench;
 constexpr int kRounds = 5;
 
 // Bytes per second for `writes` writes of `size` bytes, until all have arrived.
-double bare(Over over, size_t size, int writes) {
+double bare_rate(Over over, size_t size, int writes) {
   double rate = 0;
   const size_t total = size * static_cast<size_t>(writes);
   bare_pair(
@@ -31,14 +32,15 @@ double bare(Over over, size_t size, int writes) {
       },
       [&](BareSocket& socket) {
         std::vector<char> into(std::max(size, size_t{64} << 10));
-        for (size_t have = 0; have < total;) have += socket.read_some(into.data(), into.size());
+        for (size_t received = 0; received < total;)
+          received += socket.read_some(into.data(), into.size());
         socket.write_all("!", 1);
       });
   return rate;
 }
 
 // The same for `count` messages of 64 bytes, which begin with their length.
-double bare_gathered(Over over, int count) {
+double bare_batched_rate(Over over, int count) {
   constexpr size_t kMessage = 64, kBuffer = 1000 * kMessage;
   double rate = 0;
   bare_pair(
@@ -61,23 +63,23 @@ double bare_gathered(Over over, int count) {
       },
       [&](BareSocket& socket) {
         std::vector<char> into(kBuffer + kMessage);
-        size_t have = 0, sum = 0;
+        size_t received = 0, sum = 0;
         for (int seen = 0; seen < count;) {
-          have += socket.read_some(into.data() + have, into.size() - have);
+          received += socket.read_some(into.data() + received, into.size() - received);
           size_t at = 0;
-          for (; have - at >= kMessage; at += static_cast<size_t>(into[at]), ++seen) {
+          for (; received - at >= kMessage; at += static_cast<size_t>(into[at]), ++seen) {
             sum += static_cast<size_t>(into[at + 1]);
           }
-          std::memmove(into.data(), into.data() + at, have - at);
-          have -= at;
+          std::memmove(into.data(), into.data() + at, received - at);
+          received -= at;
         }
         socket.write_all(sum == 1 ? "?" : "!", 1);
       });
   return rate;
 }
 
-// `frame`: bytes of a message on the wire.
-double nodes(Over over, net::TlsSettings::Use tls, size_t frame, uint32_t copies, int calls) {
+// Returns the bytes per second between two nodes. `frame` is the size of a message on the wire.
+double node_rate(Over over, net::TlsSettings::Use tls, size_t frame, uint32_t copies, int calls) {
   double rate = 0;
   node_pair(
       over, Cores::two, tls,
@@ -102,20 +104,20 @@ double nodes(Over over, net::TlsSettings::Use tls, size_t frame, uint32_t copies
 }
 
 double best(const std::function<double()>& measure) {
-  double most = 0;
-  for (int i = 0; i < kRounds; ++i) most = std::max(most, measure());
-  return most;
+  double highest = 0;
+  for (int i = 0; i < kRounds; ++i) highest = std::max(highest, measure());
+  return highest;
 }
 
 void compare(const char* name, Over over, net::TlsSettings::Use tls) {
   constexpr double kMessages = 64e6, kMegabytes = 1e6;
-  const double small = best([&] { return bare_gathered(over, 2'000'000); });
-  const double ours = best([&] { return nodes(over, tls, 64, 1'000, 2'000); });
+  const double small = best([&] { return bare_batched_rate(over, 2'000'000); });
+  const double ours = best([&] { return node_rate(over, tls, 64, 1'000, 2'000); });
   std::printf("streaming %-13s  64 B: bare %5.1f M/s  nodes %5.1f M/s  ratio %.2f\n", name,
               small / kMessages, ours / kMessages, ours / small);
   const size_t frame = size_t{1} << 20;
-  const double large = best([&] { return bare(over, frame, 400); });
-  const double ours_large = best([&] { return nodes(over, tls, frame, 20, 20); });
+  const double large = best([&] { return bare_rate(over, frame, 400); });
+  const double ours_large = best([&] { return node_rate(over, tls, frame, 20, 20); });
   std::printf("streaming %-13s  1 MB: bare %5.0f MB/s  nodes %5.0f MB/s  ratio %.2f\n", name,
               large / kMegabytes, ours_large / kMegabytes, ours_large / large);
 }

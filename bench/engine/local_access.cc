@@ -1,8 +1,10 @@
-// What does it cost to pull or push one local row through the client? Rows have 100 and 1000
-// floats. They are hot (one key, 1000 keys) or cold (uniform over 100 000 keys). On one node, and
-// on one of two nodes: for its own rows, for rows that moved there by an intent, and for copies.
-// The budgets are the CPU times of the intent-based reference system: hot, it needs 40 and 600 ns
-// for a pull of 100 floats, 90 ns for a push of 100 and 765 ns for a push of 1000.
+// What does it cost to pull or push one local row through the client? Rows have 100 or 1000 floats.
+// They are hot (one key or 1000 keys) or cold (uniform over 100 000 keys). The benchmark measures a
+// single node, and then one of two nodes with its own rows, with rows that an intent has moved
+// there, and with copies. Times are the CPU time of the worker's thread.
+//
+// The budgets are set to beat the intent-based reference system, which needs 40 and 600 ns for a
+// pull of 100 floats, 90 ns for a push of 100, and 765 ns for a hot push of 1000.
 #include <algorithm>
 #include <cstring>
 
@@ -23,15 +25,15 @@ double thread_seconds() {
   return static_cast<double>(t.tv_sec) + 1e-9 * static_cast<double>(t.tv_nsec);
 }
 
-struct OneKey {
+struct AccessPattern {
   const char* name;
   uint32_t keys;  // the key is drawn from this many
-  uint32_t length;
+  uint32_t dim;
   bool push;
   uint32_t calls;
   const char* budget;
 };
-constexpr OneKey kAccesses[] = {
+constexpr AccessPattern kAccessPatterns[] = {
     {"pull_100_hot_1", 1, 100, false, 1'000'000, "<=25"},
     {"pull_100_hot_1000", 1000, 100, false, 1'000'000, "<=25"},
     {"pull_100_cold", kColdKeys, 100, false, 500'000, "<=250"},
@@ -63,7 +65,7 @@ Key key_at(Where where, uint32_t i) {
   return Key{2 * i + (where == Where::home ? 0 : 1)};
 }
 
-std::vector<Key> draw(Where where, const OneKey& access) {
+std::vector<Key> draw_keys(Where where, const AccessPattern& access) {
   std::vector<Key> keys;
   Random random(17);
   for (uint32_t i = 0; i < access.calls; ++i) {
@@ -72,31 +74,31 @@ std::vector<Key> draw(Where where, const OneKey& access) {
   return keys;
 }
 
-// The same on an array, for reference.
-double plain_ns(const OneKey& access) {
-  const auto keys = draw(Where::one_node, access);
-  const size_t stride = row_stride(access.length);
+// Returns the nanoseconds per access to a plain array, for reference.
+double plain_ns(const AccessPattern& access) {
+  const auto keys = draw_keys(Where::one_node, access);
+  const size_t stride = row_stride(access.dim);
   Arena<float> rows(size_t{access.keys} * stride);
   for (size_t i = 0; i < rows.size(); ++i) rows[i] = 1;
-  std::vector<float> one(access.length);
+  std::vector<float> buffer(access.dim);
   double best = 1e300;
   for (int round = 0; round < kRounds; ++round) {
     const double start = thread_seconds();
     for (const Key key : keys) {
       float* row = rows.data() + key.value * stride;
-      access.push ? vec().add(row, one.data(), one.size())
-                  : vec().copy(one.data(), row, one.size());
-      use(one[0]);
+      access.push ? vec().add(row, buffer.data(), buffer.size())
+                  : vec().copy(buffer.data(), row, buffer.size());
+      use(buffer[0]);
     }
     best = std::min(best, thread_seconds() - start);
-    std::fill(one.begin(), one.end(), 1e-6f);
+    std::fill(buffer.begin(), buffer.end(), 1e-6f);
   }
   return best * 1e9 / access.calls;
 }
 
-double client_ns(Client& client, Where where, const OneKey& access) {
-  const auto keys = draw(where, access);
-  std::vector<float> row(access.length, 1e-6f);
+double client_ns(Client& client, Where where, const AccessPattern& access) {
+  const auto keys = draw_keys(where, access);
+  std::vector<float> row(access.dim, 1e-6f);
   double best = 1e300;
   for (int round = 0; round < kRounds; ++round) {
     const double start = thread_seconds();
@@ -111,29 +113,29 @@ double client_ns(Client& client, Where where, const OneKey& access) {
   return best * 1e9 / access.calls;
 }
 
-// Announces rows without an end and waits for them. Returns the share that arrived.
-double bring(Client& client, WorkerPort& port, Where where, uint32_t count) {
+// Declares an intent that never expires, and waits for its rows. Returns the share that arrived.
+double make_local(Client& client, WorkerPort& port, Where where, uint32_t count) {
   std::vector<Key> keys;
   for (uint32_t i = 0; i < count; ++i) keys.push_back(key_at(where, i));
   client.intend(kTable, keys, client.clock(), kClockNever);
-  uint32_t here = 0;
-  for (int tries = 0; tries < 2000 && here < count; ++tries) {
+  uint32_t arrived = 0;
+  for (int tries = 0; tries < 2000 && arrived < count; ++tries) {
     port.sleep(milliseconds(5));
-    here = 0;
-    for (const Key key : keys) here += client.here(kTable, key) ? 1 : 0;
+    arrived = 0;
+    for (const Key key : keys) arrived += client.here(kTable, key) ? 1 : 0;
   }
-  return static_cast<double>(here) / count;
+  return static_cast<double>(arrived) / count;
 }
 
 void work(WorkerPort& port, TableSet& tables, std::span<double> figures, Where where,
-          const OneKey& access) {
+          const AccessPattern& access) {
   Client client(tables, port);
-  const bool first = port.worker().value == 0;
-  if (where == Where::copy && !first) bring(client, port, where, access.keys);
+  const bool is_first_worker = port.worker().value == 0;
+  if (where == Where::copy && !is_first_worker) make_local(client, port, where, access.keys);
   client.barrier();
-  if (first) {
-    figures[1] = where == Where::one_node ? 1 : bring(client, port, where, access.keys);
-    std::vector<float> row(access.length);
+  if (is_first_worker) {
+    figures[1] = where == Where::one_node ? 1 : make_local(client, port, where, access.keys);
+    std::vector<float> row(access.dim);
     for (uint32_t i = 0; i < access.keys; ++i) {  // fetches rows that did not arrive
       const Key key = key_at(where, i);
       client.pull(kTable, {&key, 1}, row);
@@ -144,11 +146,11 @@ void work(WorkerPort& port, TableSet& tables, std::span<double> figures, Where w
   client.barrier();
 }
 
-void measure(Where where, const OneKey& access, double plain) {
+void measure(Where where, const AccessPattern& access, double plain) {
   Processes job;
   job.nodes = where == Where::one_node ? 1 : 2;
   TableOptions table;
-  table.spec = {"rows", job.nodes * access.keys, access.length, 0, {}};
+  table.spec = {"rows", job.nodes * access.keys, access.dim, 0, {}};
   table.spec.init = {Initialiser::Kind::constant, 1, 0, 0, 0};
   table.staleness = parse_staleness("async");
   table.placement = parse_placement("intent");
@@ -167,7 +169,7 @@ void measure(Where where, const OneKey& access, double plain) {
 
 int main() {
   using namespace hemiola::bench;
-  for (const OneKey& access : kAccesses) {
+  for (const AccessPattern& access : kAccessPatterns) {
     const double plain = plain_ns(access);
     for (const Where where : {Where::one_node, Where::home, Where::moved, Where::copy}) {
       measure(where, access, plain);

@@ -1,6 +1,6 @@
-// What does a local row cost? Reads and adds 64 floats through a table on one node, compared with
-// the same loop over a plain array; rows are in the cache or not; 1 and 2 threads. Also measures
-// the index: the same with the code path for several nodes, for rows that this node owns.
+// What does access to a local row cost? The benchmark reads and adds to rows of 64 floats through a
+// table on one node, and compares that with the same loop over a plain array, for rows that fit in
+// the CPU cache and rows that do not. It also measures the speedup of two threads over one.
 #include <algorithm>
 #include <memory>
 #include <thread>
@@ -14,9 +14,9 @@
 namespace hemiola::bench {
 namespace {
 
-constexpr uint32_t kLength = 64;
+constexpr uint32_t kDim = 64;
 constexpr size_t kBatch = 256;
-constexpr size_t kAhead = 8;
+constexpr size_t kPrefetchAhead = 8;
 
 // For a worker that never needs the node's loop.
 class NoPort final : public WorkerPort {
@@ -29,9 +29,9 @@ class NoPort final : public WorkerPort {
   void sleep(Duration) override {}
 };
 
-float touch(float* row, const float* delta, const VecKernels& kernels) {
-  const float read = kernels.dot(row, delta, kLength);
-  kernels.add(row, delta, kLength);
+float read_and_add(float* row, const float* delta, const VecKernels& kernels) {
+  const float read = kernels.dot(row, delta, kDim);
+  kernels.add(row, delta, kDim);
   return read;
 }
 
@@ -48,11 +48,11 @@ double plain_ns(float* base, const Keys& keys, const float* delta, bool prefetch
   const double start = wall_seconds();
   float sum = 0;
   for (size_t i = 0; i < keys.keys.size(); ++i) {
-    if (prefetch && i + kAhead < keys.keys.size()) {
-      const float* next = base + size_t{keys.keys[i + kAhead].value} * kLength;
-      for (uint32_t c = 0; c < kLength; c += 16) __builtin_prefetch(next + c);
+    if (prefetch && i + kPrefetchAhead < keys.keys.size()) {
+      const float* next = base + size_t{keys.keys[i + kPrefetchAhead].value} * kDim;
+      for (uint32_t c = 0; c < kDim; c += 16) __builtin_prefetch(next + c);
     }
-    sum += touch(base + size_t{keys.keys[i].value} * kLength, delta, kernels);
+    sum += read_and_add(base + size_t{keys.keys[i].value} * kDim, delta, kernels);
   }
   use(sum);
   return (wall_seconds() - start) * 1e9 / static_cast<double>(keys.keys.size());
@@ -68,11 +68,11 @@ double table_ns(Client& client, const Keys& keys, const float* delta) {
     client.rows(TableId{0}, {keys.keys.data() + from, n}, Access::write, {rows, n});
     Latches& latches = client.latches(TableId{0});
     for (size_t i = 0; i < n; ++i) {
-      if (i + kAhead < n) {
-        for (uint32_t c = 0; c < kLength; c += 16) __builtin_prefetch(rows[i + kAhead] + c);
+      if (i + kPrefetchAhead < n) {
+        for (uint32_t c = 0; c < kDim; c += 16) __builtin_prefetch(rows[i + kPrefetchAhead] + c);
       }
       LatchGuard guard(latches, rows[i]);
-      sum += touch(rows[i], delta, kernels);
+      sum += read_and_add(rows[i], delta, kernels);
     }
   }
   use(sum);
@@ -81,7 +81,7 @@ double table_ns(Client& client, const Keys& keys, const float* delta) {
 
 TableOptions options(uint32_t rows, bool exact) {
   TableOptions table;
-  table.spec = {"rows", rows, kLength, 0, {Initialiser::Kind::uniform, -1, 1, 0, 1}};
+  table.spec = {"rows", rows, kDim, 0, {Initialiser::Kind::uniform, -1, 1, 0, 1}};
   table.staleness = parse_staleness("async");
   table.exact = exact;
   return table;
@@ -96,26 +96,26 @@ double best_of(int rounds, Run run) {
 
 void one_thread(const char* name, uint32_t rows, size_t count, const char* budget) {
   const Keys keys(rows, count, 7);
-  const std::vector<float> delta(kLength, 1e-6f);
-  Arena<float> plain(size_t{rows} * kLength);
+  const std::vector<float> delta(kDim, 1e-6f);
+  Arena<float> plain(size_t{rows} * kDim);
   for (size_t i = 0; i < plain.size(); ++i) plain[i] = 1;
   TableSet tables({.tables = {options(rows, true)}}, {NodeId{0}, 1, 1});
   NoPort port;
   Client client(tables, port);
-  double reference = 1e300, table = 1e300, ahead = 1e300;
+  double reference = 1e300, table = 1e300, prefetched = 1e300;
   for (int round = 0; round < 5; ++round) {  // in turns, so that other load disturbs all alike
     reference = std::min(reference, plain_ns(plain.data(), keys, delta.data(), false));
     table = std::min(table, table_ns(client, keys, delta.data()));
-    ahead = std::min(ahead, plain_ns(plain.data(), keys, delta.data(), true));
+    prefetched = std::min(prefetched, plain_ns(plain.data(), keys, delta.data(), true));
   }
   std::printf("%s: plain %.1f ns, plain with prefetch %.1f ns, table %.1f ns a row\n", name,
-              reference, ahead, table);
+              reference, prefetched, table);
   result(std::string("local_row_") + name, table / reference, "ratio", budget);
 }
 
 // Two threads with disjoint halves of the keys, with latches and without.
 void two_threads(uint32_t rows, size_t count) {
-  const std::vector<float> delta(kLength, 1e-6f);
+  const std::vector<float> delta(kDim, 1e-6f);
   for (const bool exact : {false, true}) {
     TableSet tables({.tables = {options(rows, exact)}}, {NodeId{0}, 1, 2});
     std::vector<Keys> keys;

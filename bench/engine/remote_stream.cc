@@ -1,8 +1,11 @@
-// What do random rows cost that are announced in time? In each clock a worker pulls and pushes 10
-// uniformly random rows of 100 000, with 100 floats each, which it announced 1000 clocks before.
-// Measures CPU time of all processes per row, and the share of rows that were local when needed,
-// with one process and two. Then the same, announced far too early; and rows that nobody announced,
-// 100 per call. The intent-based reference system needs 0.68 and 7.9 us, and 4.1 us for the last.
+// What does access to random rows cost if their intents are declared in time? In each clock a
+// worker pulls and pushes 10 uniformly random rows of 100 000, with 100 floats each, for which it
+// declared an intent 1000 clocks earlier. The benchmark measures the CPU time of all processes per
+// row, and the share of rows that were local when needed, with one process and with two. It also
+// measures intents that come far too early, and rows without an intent in calls of 100.
+//
+// The intent-based reference system needs 0.68 us per row with one process, 7.9 us with two, and
+// 4.1 us in calls of 100.
 #include <algorithm>
 
 #include "bench/support/processes.h"
@@ -13,13 +16,13 @@ namespace hemiola::bench {
 namespace {
 
 constexpr uint32_t kRows = 100'000;
-constexpr uint32_t kLength = 100;
+constexpr uint32_t kDim = 100;
 constexpr uint32_t kPerClock = 10;
 constexpr TableId kTable{0};
 
 struct Stream {
   uint32_t nodes = 2;
-  int32_t ahead = 1000;  // 0: rows are not announced
+  int32_t ahead = 1000;  // how many clocks early intents are declared; 0 for no intents
   int32_t clocks = 120'000;
   const char* placement = "intent";
 };
@@ -31,9 +34,9 @@ struct Cost {
   double bytes = 0;       // sent by the tables' clients, per row
 };
 
-TableOptions table(const char* placement) {
+TableOptions table_options(const char* placement) {
   TableOptions options;
-  options.spec = {"rows", kRows, kLength, 0, {}};
+  options.spec = {"rows", kRows, kDim, 0, {}};
   options.spec.init = {Initialiser::Kind::constant, 1, 0, 0, 0};
   options.staleness = parse_staleness("async");
   options.placement = parse_placement(placement);
@@ -50,20 +53,22 @@ void work(WorkerPort& port, TableSet& tables, std::span<double> figures, const S
   Client client(tables, port);
   const uint32_t self = port.worker().value;
   std::vector<Key> keys;
-  std::vector<float> values(size_t{kPerClock} * kLength), deltas(values.size(), 1e-6f);
+  std::vector<float> values(size_t{kPerClock} * kDim), deltas(values.size(), 1e-6f);
   client.barrier();
   const Clock start = client.clock();
-  const auto say = [&](int32_t clock) {
+  const auto declare_intent = [&](int32_t clock) {
     keys_of(self, clock, keys);
     client.intend(kTable, keys, start + clock, start + (clock + 1));
   };
   const double cpu = cpu_seconds(), wall = wall_seconds();
-  for (int32_t clock = 0; clock < std::min(stream.ahead, stream.clocks); ++clock) say(clock);
-  uint64_t here = 0;
+  for (int32_t clock = 0; clock < std::min(stream.ahead, stream.clocks); ++clock)
+    declare_intent(clock);
+  uint64_t local_rows = 0;
   for (int32_t clock = 0; clock < stream.clocks; ++clock) {
-    if (stream.ahead > 0 && clock + stream.ahead < stream.clocks) say(clock + stream.ahead);
+    if (stream.ahead > 0 && clock + stream.ahead < stream.clocks)
+      declare_intent(clock + stream.ahead);
     keys_of(self, clock, keys);
-    for (const Key key : keys) here += client.here(kTable, key) ? 1 : 0;
+    for (const Key key : keys) local_rows += client.here(kTable, key) ? 1 : 0;
     client.pull(kTable, keys, values);
     client.push(kTable, keys, deltas);
     client.tick();
@@ -71,7 +76,7 @@ void work(WorkerPort& port, TableSet& tables, std::span<double> figures, const S
   client.barrier();
   const double rows = double(stream.clocks) * kPerClock;
   figures[0] = cpu_seconds() - cpu;
-  figures[1] = static_cast<double>(here) / rows;
+  figures[1] = static_cast<double>(local_rows) / rows;
   figures[2] = wall_seconds() - wall;
   figures[3] = static_cast<double>(client.stats()[0].bytes_out) / rows;
 }
@@ -79,7 +84,7 @@ void work(WorkerPort& port, TableSet& tables, std::span<double> figures, const S
 Cost measure(const Stream& stream) {
   Processes job;
   job.nodes = stream.nodes;
-  job.setup.tables = {table(stream.placement)};
+  job.setup.tables = {table_options(stream.placement)};
   job.work = [&](WorkerPort& port, TableSet& tables, std::span<double> figures) {
     work(port, tables, figures, stream);
   };
@@ -99,8 +104,9 @@ Cost measure(const Stream& stream) {
   return cost;
 }
 
-// Each is the best of three, in turns, so that other load disturbs all alike.
-double early_over_late() {
+// Returns the cost with intents 100 000 clocks ahead, relative to the mean cost with 100 and 1000.
+// Each cost is the best of three runs, which alternate so that other load affects all alike.
+double early_intent_cost_ratio() {
   constexpr int32_t kAheads[] = {100, 1000, 100'000};
   double best[] = {1e300, 1e300, 1e300};
   for (int round = 0; round < 3; ++round) {
@@ -111,17 +117,17 @@ double early_over_late() {
   return best[2] / (0.5 * (best[0] + best[1]));
 }
 
-// Rows of the other node that do not move, 100 per call.
-void batch(bool push) {
+// Pulls or pushes the other node's rows under static placement, 100 per call.
+void measure_batches(bool push) {
   constexpr int kCalls = 20'000;
   Processes job;
-  job.setup.tables = {table("static")};
-  job.setup.tables[0].staleness = parse_staleness("bsp");  // each clock fetches anew
+  job.setup.tables = {table_options("static")};
+  job.setup.tables[0].staleness = parse_staleness("bsp");  // each clock fetches rows again
   job.work = [&](WorkerPort& port, TableSet& tables, std::span<double> figures) {
     Client client(tables, port);
     Random random(3);
     std::vector<Key> keys(100);
-    std::vector<float> rows(keys.size() * kLength, 1e-6f);
+    std::vector<float> rows(keys.size() * kDim, 1e-6f);
     client.barrier();
     const double cpu = cpu_seconds();
     for (int i = 0; port.worker().value == 0 && i < kCalls; ++i) {
@@ -149,7 +155,7 @@ int main() {
   result("stream_2_processes", two.us_per_row, "us/row", "<=7.9");
   result("stream_2_processes_local", two.local, "share", ">=0.984");
   result("stream_2_processes_unannounced", none.us_per_row, "us/row");
-  result("stream_said_too_early", early_over_late(), "x", "<=1.05");
-  batch(false);
-  batch(true);
+  result("stream_said_too_early", early_intent_cost_ratio(), "x", "<=1.05");
+  measure_batches(false);
+  measure_batches(true);
 }

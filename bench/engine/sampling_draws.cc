@@ -1,6 +1,6 @@
-// What does a sample cost? Each rule draws through a client while all, half, or 5 % of the table's
-// rows are local; the reference draws from the same distribution directly. CPU time of the worker
-// only: nothing is sent.
+// What does it cost to sample a key? Each sampling rule draws through a client while all, half, or
+// 5 % of the table's rows are local. The reference draws from the same distribution directly.
+// Nothing is sent, so this measures only the worker's CPU time.
 #include <algorithm>
 #include <cmath>
 #include <string>
@@ -12,8 +12,8 @@
 namespace hemiola::bench {
 namespace {
 
-constexpr uint32_t kAnnounced = 1000;
-constexpr uint32_t kAtOnce = 20;
+constexpr uint32_t kDrawsPerTicket = 1000;
+constexpr uint32_t kDrawsPerCall = 20;
 constexpr uint32_t kDraws = 2'000'000;
 
 // For a worker that never receives rows.
@@ -27,7 +27,7 @@ class NoPort final : public WorkerPort {
   void sleep(Duration) override {}
 };
 
-SamplerSpec words(uint32_t count) {
+SamplerSpec word_sampler(uint32_t count) {
   auto weights = std::make_shared<std::vector<float>>(count);
   for (uint32_t i = 0; i < count; ++i) {
     (*weights)[i] = std::pow(1.0F + static_cast<float>(i), -0.75F);
@@ -37,9 +37,9 @@ SamplerSpec words(uint32_t count) {
 
 double plain_ns(const Distribution& distribution) {
   Random random(3);
-  std::vector<Key> keys(kAtOnce);
+  std::vector<Key> keys(kDrawsPerCall);
   const double start = cpu_seconds();
-  for (uint32_t i = 0; i < kDraws; i += kAtOnce) {
+  for (uint32_t i = 0; i < kDraws; i += kDrawsPerCall) {
     for (Key& key : keys) key = distribution.draw(random);
     use(keys[0]);
   }
@@ -47,12 +47,12 @@ double plain_ns(const Distribution& distribution) {
 }
 
 double draw_ns(Client& client) {
-  std::vector<Key> keys(kAtOnce);
+  std::vector<Key> keys(kDrawsPerCall);
   const double start = cpu_seconds();
-  for (uint32_t i = 0; i < kDraws; i += kAnnounced) {
+  for (uint32_t i = 0; i < kDraws; i += kDrawsPerTicket) {
     const Clock first = client.clock() + 1'000'000;
-    const auto ticket = client.prepare_sample(0, kAnnounced, first, first + 1);
-    for (uint32_t j = 0; j < kAnnounced; j += kAtOnce) {
+    const auto ticket = client.prepare_sample(0, kDrawsPerTicket, first, first + 1);
+    for (uint32_t j = 0; j < kDrawsPerTicket; j += kDrawsPerCall) {
       client.sample(ticket, keys);
       use(keys[0]);
     }
@@ -76,8 +76,8 @@ void measure(const SamplerSpec& spec, const std::string& rule, uint32_t nodes) {
     ns = std::min(ns, draw_ns(client));
   }
   const char* share = nodes == 1 ? "all" : nodes == 2 ? "half" : "5%";
-  const std::string word = rule.substr(0, rule.find('('));
-  const std::string name = "draw_" + word + "_" + spec.name + "_" + share + "_here";
+  const std::string rule_name = rule.substr(0, rule.find('('));
+  const std::string name = "draw_" + rule_name + "_" + spec.name + "_" + share + "_here";
   const char* budget = nodes == 1 || (nodes == 2 && rule == "local") ? "<=20" : "-";
   result(name, ns, "ns", budget);
   if (rule == "independent" && nodes == 1) result("draw_plain_" + spec.name, plain, "ns");
@@ -88,8 +88,8 @@ void measure(const SamplerSpec& spec, const std::string& rule, uint32_t nodes) {
 
 int main() {
   using namespace hemiola;
-  for (const SamplerSpec& spec :
-       {SamplerSpec{"uniform", TableId{0}, Key{0}, 1'000'000, nullptr}, bench::words(100'000)}) {
+  for (const SamplerSpec& spec : {SamplerSpec{"uniform", TableId{0}, Key{0}, 1'000'000, nullptr},
+                                  bench::word_sampler(100'000)}) {
     for (const char* rule : {"independent", "pool(16, 250)", "postponed", "local"}) {
       for (const uint32_t nodes : {1U, 2U, 20U}) bench::measure(spec, rule, nodes);
     }

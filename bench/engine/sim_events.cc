@@ -1,4 +1,4 @@
-// How many protocol events a second does the simulator handle?
+// How many protocol events per second does the simulator handle?
 //
 // Nodes send each other requests through the whole path: fiber, call, event loop, network, state
 // machine, and back. The reference is a bare event loop with a std::priority_queue that holds as
@@ -26,30 +26,30 @@ struct Request : Call {
   NodeId to;
 };
 
-// Answers questions. Both messages have the index of the call in asked_.
+// Sends and answers requests. A request and its answer both contain the call's index in calls_.
 class Responder : public StateMachine {
  public:
   void on(Event& event, Instant, Outbox& out) override {
     if (auto* posted = std::get_if<CallPosted>(&event)) {
       Writer writer(8);
-      writer.put(asked_.size());
-      asked_.push_back(static_cast<Request*>(posted->call));
-      out.send(asked_.back()->to, kToyRequest, std::move(writer).take());
+      writer.put(calls_.size());
+      calls_.push_back(static_cast<Request*>(posted->call));
+      out.send(calls_.back()->to, kToyRequest, std::move(writer).take());
     } else if (auto* arrived = std::get_if<MessageArrived>(&event)) {
       Envelope& envelope = arrived->envelope;
       if (envelope.kind == kToyRequest) {
         out.send(envelope.from, kToyAnswer, std::move(envelope.body));
       } else {
-        out.complete(*asked_[Reader(envelope.body).get<size_t>()]);
+        out.complete(*calls_[Reader(envelope.body).get<size_t>()]);
       }
     }
   }
 
  private:
-  std::vector<Request*> asked_;
+  std::vector<Request*> calls_;
 };
 
-void ask_all(WorkerPort& port) {
+void send_requests(WorkerPort& port) {
   std::vector<std::unique_ptr<Request>> window(kWindow);
   for (auto& call : window) call = std::make_unique<Request>();
   for (int round = 0; round < kRounds; ++round) {
@@ -69,7 +69,7 @@ double simulated_rate() {
   for (uint32_t n = 0; n < kNodes; ++n) {
     auto core = std::make_unique<NodeCore>(NodeId{n});
     core->add(StateMachineId::table, std::make_unique<Responder>());
-    world.add_node(std::move(core), ask_all);
+    world.add_node(std::move(core), send_requests);
     membership.members.push_back({NodeId{n}, "", 1, WorkerId{n}});
   }
   world.start_without_cluster(membership);

@@ -7,8 +7,8 @@ usage: bench/faults/chaos.py [--jobs kge,2nn,count] [--every 15] [--seconds 300]
 Trains each job twice on this machine, with one worker per node: first undisturbed for about
 --seconds, then for the same number of epochs while a random node gets SIGKILL every 15 seconds.
 Goodput is the training time of the first run divided by that of the second. A pause is the time by
-which an epoch with a failure or a restart exceeds the median of the other epochs. The job `count`
-adds up integers, none of which may be missing at the end.
+which the slowest epoch in the 5 seconds after a kill exceeds the median epoch. The job `count` adds
+up integers, none of which may be missing at the end.
 """
 
 import argparse
@@ -24,7 +24,7 @@ import tempfile
 import time
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-SURVIVES = ["train.save=false", "sync.copies=2"]
+COMMON_SETTINGS = ["train.save=false", "sync.copies=2"]
 
 
 def jobs(data):
@@ -45,22 +45,22 @@ def jobs(data):
 
 
 def nodes_of(launcher):
-    """The processes of its nodes."""
+    """Returns the process ids of the nodes, given that of their launcher."""
     found = []
     for stat in pathlib.Path("/proc").glob("[0-9]*/stat"):
         try:
             fields = stat.read_text().rpartition(")")[2].split()
-            words = (stat.parent / "cmdline").read_bytes().split(b"\0")
+            arguments = (stat.parent / "cmdline").read_bytes().split(b"\0")
         except OSError:
             continue
-        if int(fields[1]) == launcher and fields[0] != "Z" and b"node" in words:
+        if int(fields[1]) == launcher and fields[0] != "Z" and b"node" in arguments:
             found.append(int(stat.parent.name))
     return found
 
 
 class Job:
     def __init__(self, name, args, folder):
-        self.says, self.metric, self.file, self.settings = jobs(args.data)[name]
+        self.description, self.metric, self.file, self.settings = jobs(args.data)[name]
         if self.file is None:
             self.file = folder / "count.toml"
             self.file.touch()
@@ -68,7 +68,7 @@ class Job:
         self.out = folder / name
 
     def start(self, epochs):
-        command = [self.args.program, "train", self.file, *self.settings, *SURVIVES,
+        command = [self.args.program, "train", self.file, *self.settings, *COMMON_SETTINGS,
                    "train.evaluate_every=0", f"train.epochs={epochs}", "--nodes",
                    str(self.args.nodes), "--workers", "1", "--quiet", "--out", self.out]
         return subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE,
@@ -81,18 +81,18 @@ class Job:
             return []
         return [json.loads(line) for line in lines]
 
-    def end(self, run):
-        said = run.communicate()[1]
+    def wait_for_summary(self, run):
+        errors = run.communicate()[1]
         if run.returncode != 0:
-            sys.exit(f"chaos.py: {said.strip()}")
+            sys.exit(f"chaos.py: {errors.strip()}")
         return json.loads((self.out / "summary.json").read_text(encoding="utf-8"))
 
     def run(self, epochs, kills):
-        """The summary, how long it trained by this clock, and when since then nodes were killed."""
+        """Returns the summary, the seconds of training, and the kill times since its start."""
         shutil.rmtree(self.out, ignore_errors=True)
         run = self.start(epochs)
         killed, lines, begun, ended = [], 0, None, None
-        chance = random.Random(1)
+        rng = random.Random(1)
         while run.poll() is None:
             time.sleep(0.02)
             history = self.history()
@@ -104,22 +104,22 @@ class Job:
                 continue
             nodes = nodes_of(run.pid)
             if nodes:
-                subprocess.run(["kill", f"-{signal.SIGKILL.value}", str(chance.choice(nodes))],
+                subprocess.run(["kill", f"-{signal.SIGKILL.value}", str(rng.choice(nodes))],
                                check=False)
                 killed.append(time.monotonic() - begun)
-        return self.end(run), ended - begun, killed
+        return self.wait_for_summary(run), ended - begun, killed
 
 
-def pauses(summary, killed, reach=5.0):
-    """By kill: how much longer the slowest epoch soon after it was than the median epoch."""
+def pauses(summary, killed, window=5.0):
+    """For each kill, by how much the slowest epoch within `window` seconds exceeds the median."""
     epochs = summary["epochs"][:-1]
-    usual = statistics.median(e["seconds"] for e in epochs)
+    median_seconds = statistics.median(e["seconds"] for e in epochs)
     found = []
     for moment in killed:
         near = [e["seconds"] for e in epochs
-                if e["elapsed"] >= moment and e["elapsed"] - e["seconds"] <= moment + reach]
+                if e["elapsed"] >= moment and e["elapsed"] - e["seconds"] <= moment + window]
         if near:
-            found.append(max(near) - usual)
+            found.append(max(near) - median_seconds)
     return found
 
 
@@ -135,22 +135,22 @@ def main():
     with tempfile.TemporaryDirectory() as folder:
         for name in args.jobs.split(","):
             job = Job(name, args, pathlib.Path(folder))
-            short = job.run(3, False)[1] / 3
-            epochs = max(4, round(args.seconds / short))
-            calm, calm_seconds, _ = job.run(epochs, False)
+            epoch_seconds = job.run(3, False)[1] / 3
+            epochs = max(4, round(args.seconds / epoch_seconds))
+            fault_free, fault_free_seconds, _ = job.run(epochs, False)
             chaos, chaos_seconds, killed = job.run(epochs, True)
             survived = chaos["survived"]
             found = pauses(chaos, killed)
-            print(f"{job.says}: {args.nodes} nodes, {epochs} epochs", flush=True)
-            print(f"  undisturbed {calm_seconds:.1f} s, {job.metric} "
-                  f"{calm['final']['metrics'][job.metric]:.4g}")
+            print(f"{job.description}: {args.nodes} nodes, {epochs} epochs", flush=True)
+            print(f"  undisturbed {fault_free_seconds:.1f} s, {job.metric} "
+                  f"{fault_free['final']['metrics'][job.metric]:.4g}")
             print(f"  {len(killed)} nodes killed: {chaos_seconds:.1f} s, {job.metric} "
                   f"{chaos['final']['metrics'][job.metric]:.4g}, "
                   f"{chaos['view_changes']} membership changes, in which all stood still for "
                   f"{survived['seconds_paused']:.1f} s, {survived['longest_pause']:.2f} s at most; "
                   f"{survived['blocks_again']} blocks done again, "
                   f"{survived['rows_lost']} rows lost")
-            print(f"  goodput {calm_seconds / chaos_seconds:.3f}", end="")
+            print(f"  goodput {fault_free_seconds / chaos_seconds:.3f}", end="")
             if found:
                 print(f", pause {statistics.median(found):.2f} s in the median, "
                       f"{max(found):.2f} s at most", end="")

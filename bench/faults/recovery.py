@@ -5,9 +5,9 @@ usage: bench/faults/recovery.py [--rows 10000000] [--examples 20000] [--program 
                          [SETTING ...]
 
 Four processes train `mf` on rows of 16 floats. After two epochs one is killed; the launcher starts
-it again, and it joins. The bench prints the longest pause of the others, and their peak memory
+it again, and it joins. The benchmark prints the longest pause of the others, and their peak memory
 relative to that before the failure. With more examples, more rows change while the copies are
-filled.
+being filled.
 """
 
 import argparse
@@ -34,9 +34,9 @@ def peak_mb(pid):
     return int(re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{pid}/status").read_text())[1]) // 1024
 
 
-def await_lines(launcher, log, text, more):
-    """Returns when the log has this text so many times more."""
-    goal = log.read_text().count(text) + more
+def wait_for_output(launcher, log, text, count):
+    """Waits until `text` has appeared `count` more times in the log."""
+    goal = log.read_text().count(text) + count
     while log.read_text().count(text) < goal:
         if launcher.poll() is not None:
             sys.exit(log.read_text())
@@ -53,13 +53,13 @@ def measure(args, folder):
                "--out", folder / "run", *args.settings]
     with log.open("w") as file, subprocess.Popen(command, stdout=file, stderr=file) as launcher:
         try:
-            await_lines(launcher, log, "samples/s", 2)
+            wait_for_output(launcher, log, "samples/s", 2)
             nodes = nodes_of(launcher)
             victim = nodes.pop(1)
             before = [peak_mb(pid) for pid in nodes]
             os.kill(victim, signal.SIGKILL)
-            await_lines(launcher, log, "with 4 nodes", 1)
-            await_lines(launcher, log, "samples/s", 1)
+            wait_for_output(launcher, log, "with 4 nodes", 1)
+            wait_for_output(launcher, log, "samples/s", 1)
             after = [peak_mb(pid) for pid in nodes]
         finally:
             launcher.terminate()

@@ -19,12 +19,12 @@ import tempfile
 ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
 SEEDS = (1, 2, 3)
 PROGRAM = [f"{ROOT}/build/hemiola"]
-# Their ranges are those of `hemiola tune`, and the data's kind of model decides which fit.
+# The settings that are searched for each kind of model. Most ranges are those of `hemiola tune`.
 MF = {"train.learning_rate": (0.01, 1), "model.l2": (0.005, 0.5), "model.dim": (8, 128)}
 KGE = {"train.learning_rate": (0.01, 1), "model.n3": (0.01, 1), "model.dim": (32, 256)}
 LINEAR = {"train.learning_rate": (0.05, 5), "model.l2": (1e-7, 1e-2)}
-# By name: files with training and test data (the same one: a fifth of its lines is for the test),
-# what is searched, and the metric.
+# For each data set: the training file, the test file, the search ranges, and the metric. Without a
+# test file, a fifth of the training file's lines is used for the test.
 SETS = {
     "ml-100k": ("ml-100k/u.data*", None, MF, "rmse"),
     "epinions": ("epinions/*.tsv*", None, MF, "rmse"),
@@ -37,7 +37,7 @@ SETS = {
 
 
 def lines_of(pattern):
-    """The lines of a compressed file. Those of Vowpal Wabbit become libsvm's."""
+    """Returns the lines of a compressed file, with Vowpal Wabbit's format converted to libsvm."""
     found = subprocess.run(f"zstd -dcf {pattern}", shell=True, capture_output=True, text=True,
                            check=True)
     return [line.replace("|f ", "") for line in found.stdout.splitlines(keepends=True)]
@@ -57,38 +57,38 @@ def write_parts(data, name, folder):
             file.writelines(text)
 
 
-def hemiola(*words):
-    run = subprocess.run([PROGRAM[0], *words], capture_output=True, text=True)
+def hemiola(*arguments):
+    run = subprocess.run([PROGRAM[0], *arguments], capture_output=True, text=True)
     return run.returncode, run.stdout, run.stderr
 
 
-def held_out(folder, settings, metric):
-    """The quality on the part that training held out; None if it diverged."""
+def held_out_metric(folder, settings, metric):
+    """Trains and returns the metric on the held-out data, or None if the run failed."""
     status, out, _ = hemiola("train", f"{folder}/train.txt", "--json", "--out", f"{folder}/trial",
                              "train.save=false", *settings)
     subprocess.run(["rm", "-rf", f"{folder}/trial"], check=True)
     return json.loads(out)["final"]["metrics"][metric] if status == 0 else None
 
 
-def on_test(folder, settings, metric):
+def test_metric(folder, settings, metric):
     values = []
     for seed in SEEDS:
-        place = f"{folder}/final"
-        status, _, errors = hemiola("train", f"{folder}/train.txt", "--out", place, "--seed",
-                                    str(seed), *settings)
+        run_folder = f"{folder}/final"
+        status, _, errors = hemiola("train", f"{folder}/train.txt", "--out", run_folder,
+                                    "--seed", str(seed), *settings)
         if status != 0:
             sys.exit(errors)
         if metric == "mrr":
-            values.append(reciprocal_ranks(place, folder))
+            values.append(mean_reciprocal_rank(run_folder, folder))
         else:
-            values.append(prediction_error(place, folder, metric))
-        subprocess.run(["rm", "-rf", place], check=True)
+            values.append(prediction_error(run_folder, folder, metric))
+        subprocess.run(["rm", "-rf", run_folder], check=True)
     return sum(values) / len(values)
 
 
-def prediction_error(place, folder, metric):
-    """predict prints a rating or a probability for each line."""
-    out = hemiola("predict", place, "--input", f"{folder}/test.txt")[1]
+def prediction_error(run_folder, folder, metric):
+    """Returns the RMSE or log loss. `predict` prints a rating or a probability for each line."""
+    out = hemiola("predict", run_folder, "--input", f"{folder}/test.txt")[1]
     with open(f"{folder}/test.txt", encoding="utf-8") as test:
         pairs = list(zip(map(float, out.split()), map(str.split, test), strict=True))
     if metric == "rmse":
@@ -97,15 +97,15 @@ def prediction_error(place, folder, metric):
                             for p, fields in pairs)
 
 
-def reciprocal_ranks(place, folder):
-    """predict prints a score and the ranks of tail and head."""
-    out = hemiola("predict", place, "--input", f"{folder}/test.txt")[1]
+def mean_reciprocal_rank(run_folder, folder):
+    """Returns the mean reciprocal rank. `predict` prints a score and the tail and head ranks."""
+    out = hemiola("predict", run_folder, "--input", f"{folder}/test.txt")[1]
     ranks = [float(rank) for line in out.splitlines() for rank in line.split("\t")[1:3]
              if rank != "nan"]
     return sum(1 / rank for rank in ranks) / len(ranks)
 
 
-def draw(rng, ranges):
+def draw_settings(rng, ranges):
     settings = []
     for key, (low, high) in ranges.items():
         value = low * (high / low) ** rng.random()
@@ -125,20 +125,20 @@ def main():
     print("|---|---|---|---|---|---|", flush=True)
     for name in arguments.only.split(","):
         _, _, ranges, metric = SETS[name]
-        rises = metric == "mrr"
+        higher_is_better = metric == "mrr"
         rng = random.Random(7)
         with tempfile.TemporaryDirectory() as folder:
             write_parts(arguments.data, name, folder)
             trials = []
             for _ in range(arguments.trials):
-                settings = draw(rng, ranges)
-                value = held_out(folder, settings, metric)
+                settings = draw_settings(rng, ranges)
+                value = held_out_metric(folder, settings, metric)
                 if value is not None:
-                    trials.append((-value if rises else value, settings))
+                    trials.append((-value if higher_is_better else value, settings))
             best = min(trials)[1]
-            usual, searched = on_test(folder, [], metric), on_test(folder, best, metric)
-        worse = (1 - usual / searched) if rises else usual / searched - 1
-        print(f"| {name} | {metric} | {usual:.4f} | {searched:.4f} | {worse:+.1%} | "
+            default, searched = test_metric(folder, [], metric), test_metric(folder, best, metric)
+        worse = (1 - default / searched) if higher_is_better else default / searched - 1
+        print(f"| {name} | {metric} | {default:.4f} | {searched:.4f} | {worse:+.1%} | "
               f"{' '.join(best)} |", flush=True)
 
 

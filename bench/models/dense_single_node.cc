@@ -16,11 +16,12 @@
 namespace hemiola::bench {
 namespace {
 
-struct Set {
+struct RandomImages {
   DenseImageShape shape;
   std::vector<uint8_t> pixels, labels;
 
-  Set(const DenseImageShape& of, size_t n) : shape(of), pixels(n * of.values()), labels(n) {
+  RandomImages(const DenseImageShape& image_shape, size_t n)
+      : shape(image_shape), pixels(n * image_shape.values()), labels(n) {
     Random random(1);
     for (uint8_t& p : pixels) p = static_cast<uint8_t>(random.below(256));
     for (uint8_t& l : labels) l = static_cast<uint8_t>(random.below(10));
@@ -28,34 +29,37 @@ struct Set {
   DenseData data() const { return {{pixels, labels}, {}, shape, 10}; }
 };
 
-struct Way {
+struct Variant {
   const char* suffix;
   bool latched, by_pointer;
   float momentum;
 };
 
 // The best of several passes, in samples per CPU second.
-double speed(const Set& set, DenseOptions options, const Way& way, int passes) {
+double speed(const RandomImages& images, DenseOptions options, const Variant& variant, int passes) {
   options.rate = 1e-4f;
-  options.momentum = way.momentum;
-  const DenseTask task(set.data(), options);
-  LocalTables tables(task.tables(), way.latched);
-  LocalParameters params(tables, way.by_pointer);
+  options.momentum = variant.momentum;
+  const DenseTask task(images.data(), options);
+  LocalTables tables(task.tables(), variant.latched);
+  LocalParameters params(tables, variant.by_pointer);
   double best = 0;
   for (int pass = 0; pass < passes; ++pass) {
     const double start = cpu_seconds();
     for (uint32_t b = 0; b < task.plan(1).blocks.size(); ++b) {
       task.train({b, static_cast<uint32_t>(pass), {}}, params);
     }
-    best = std::max(best, static_cast<double>(set.labels.size()) / (cpu_seconds() - start));
+    best = std::max(best, static_cast<double>(images.labels.size()) / (cpu_seconds() - start));
   }
   return best;
 }
 
-void measure(const std::string& name, const Set& set, const DenseOptions& options, int passes) {
-  for (const Way& way : {Way{"", false, false, 0}, Way{"_momentum", false, false, 0.9f},
-                         Way{"_latched", true, false, 0}, Way{"_by_pointer", false, true, 0}}) {
-    result("dense_" + name + way.suffix, speed(set, options, way, passes), "samples/s/core");
+void measure(const std::string& name, const RandomImages& images, const DenseOptions& options,
+             int passes) {
+  for (const Variant& variant :
+       {Variant{"", false, false, 0}, Variant{"_momentum", false, false, 0.9f},
+        Variant{"_latched", true, false, 0}, Variant{"_by_pointer", false, true, 0}}) {
+    result("dense_" + name + variant.suffix, speed(images, options, variant, passes),
+           "samples/s/core");
   }
 }
 
@@ -65,13 +69,14 @@ void measure(const std::string& name, const Set& set, const DenseOptions& option
 int main() {
   using namespace hemiola::bench;
   using hemiola::DenseOptions;
-  const Set grey({28, 28, 1}, 60'000), few({28, 28, 1}, 6'000), colour({32, 32, 3}, 4'000);
+  const RandomImages grey({28, 28, 1}, 60'000), few_grey({28, 28, 1}, 6'000),
+      colour({32, 32, 3}, 4'000);
   DenseOptions softmax, mlp, cnn;
   mlp.hidden = {256, 128};
   cnn.filters = {32, 64};
   cnn.hidden = {128};
   measure("softmax", grey, softmax, 5);
   measure("mlp", grey, mlp, 3);
-  measure("cnn", few, cnn, 3);
+  measure("cnn", few_grey, cnn, 3);
   result("dense_cnn_colour", speed(colour, cnn, {"", false, false, 0}, 2), "samples/s/core");
 }

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Do the shipped examples learn the same on any number of nodes? Trains each with the settings of
 its job file on one node, on 4 processes, and on 16 simulated nodes, under the scheme that the
-program takes. Prints the table of docs/reference/steps.md.
+program chooses. Prints the table of docs/reference/steps.md.
 
     bench/models/examples.py [--data ../shared/data] [--job NAME] [--no-sim]
 """
@@ -13,12 +13,12 @@ import sys
 import tempfile
 
 ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
-EPOCHS = 10  # where a job leaves their number open: all runs must do the same
-RISES = ("accuracy", "mrr", "auc")
+EPOCHS = 10  # for jobs that do not set it, because all runs must train equally long
+HIGHER_IS_BETTER = ("accuracy", "mrr", "auc")
 
 
 def jobs(data):
-    """By name: the metric, and settings that say where the data are."""
+    """Maps each example's name to its metric and the settings that locate its data."""
     return {
         "ratings": ("rmse", []),
         "movielens": ("rmse", [f"data.train={data}/ml-1m/ratings.tsv.zst", "data.test=",
@@ -34,13 +34,14 @@ def jobs(data):
     }
 
 
-def quality(name, metric, settings, place):
-    """What the run reaches, and its scheme; or the error that it ended with."""
+def quality(name, metric, settings, setup):
+    """Returns the run's scheme and final metric, or its error message and None if it failed."""
     with tempfile.TemporaryDirectory() as out:
         with open(f"{ROOT}/examples/{name}.toml", encoding="utf-8") as file:
-            named = "epochs" in file.read() or name == "lasso"  # which ends at its solution
-        epochs = [] if named else [f"train.epochs={EPOCHS}"]
-        command = [f"{ROOT}/build/hemiola", place[0], f"{ROOT}/examples/{name}.toml", *place[1:],
+            # The lasso stops when it has found its solution.
+            has_own_end = "epochs" in file.read() or name == "lasso"
+        epochs = [] if has_own_end else [f"train.epochs={EPOCHS}"]
+        command = [f"{ROOT}/build/hemiola", setup[0], f"{ROOT}/examples/{name}.toml", *setup[1:],
                    "--out", out, "--quiet", "train.save=false", *epochs, *settings]
         run = subprocess.run(command, capture_output=True, text=True, timeout=1800)
         if run.returncode != 0:
@@ -56,25 +57,25 @@ def main():
     parser.add_argument("--job")
     parser.add_argument("--no-sim", action="store_true")
     arguments = parser.parse_args()
-    places = [("train", "--nodes", "1"), ("train", "--nodes", "4")]
+    setups = [("train", "--nodes", "1"), ("train", "--nodes", "4")]
     if not arguments.no_sim:
-        places.append(("sim", "--nodes", "16", "cluster.workers=1"))
+        setups.append(("sim", "--nodes", "16", "cluster.workers=1"))
     print("| example | metric | one node | 4 processes | 16 simulated nodes | scheme |")
     print("|---|---|---|---|---|---|")
     worse = 0
     for name, (metric, settings) in jobs(os.path.abspath(arguments.data)).items():
         if arguments.job not in (None, name):
             continue
-        cells, one = [], None
-        for place in places:
-            scheme, value = quality(name, metric, settings, place)
+        cells, baseline = [], None
+        for setup in setups:
+            scheme, value = quality(name, metric, settings, setup)
             if value is None:
                 cells.append(scheme)
                 worse += 1
                 continue
-            one = one or value
-            change = value - one if metric == "accuracy" else value / one - 1
-            worse += (-change if metric in RISES else change) > 0.01
+            baseline = baseline or value
+            change = value - baseline if metric == "accuracy" else value / baseline - 1
+            worse += (-change if metric in HIGHER_IS_BETTER else change) > 0.01
             cells.append(f"{value:.4f}" + (f" ({change:+.1%})" if cells else ""))
         cells += ["-"] * (3 - len(cells))
         print(f"| {name} | {metric} | {' | '.join(cells)} | {scheme} |", flush=True)

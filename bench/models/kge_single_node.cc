@@ -1,10 +1,11 @@
-// How fast does a knowledge graph train in one process on one core, how long does it take to a
-// known quality, and how fast are answers ranked?
+// How fast does a knowledge graph model train on one core, how long does it take to reach a known
+// quality, and how fast does the evaluation rank entities?
 //
-// Data: fb15k-237 if it is at ../shared/data, else generated triples, for speeds only. ComplEx with
-// 128 complex numbers per row and AdaGrad, like the reference for the budgets. That is a simple
-// PyTorch script: it trains 51.5 k triples/s with 64 shared negatives, 7.4 k with 10 + 10 own ones,
-// and needs 59 s to a validation MRR of 0.29 with 1,000 shared ones.
+// The data are fb15k-237 if it is at ../shared/data. Otherwise triples are generated, and only the
+// training speed is measured. The model is ComplEx with 128 complex numbers per row and AdaGrad, as
+// in the simple PyTorch script on which the budgets are based. That script trains 51.5 k triples/s
+// with 64 shared negatives and 7.4 k with 10 + 10 negatives per triple, and needs 59 s to reach a
+// validation MRR of 0.29 with 1,000 shared negatives.
 #include <cstdio>
 #include <filesystem>
 #include <map>
@@ -25,7 +26,7 @@ const std::string kFolder = "../shared/data/fb15k-237/";
 struct Graph {
   Triples train, valid, test;
   uint32_t entities = 0, relations = 0;
-  bool real = false;
+  bool is_real_data = false;
 };
 
 Graph read_graph() {
@@ -74,7 +75,7 @@ class Trial {
     return cpu_seconds() - start;
   }
 
-  std::map<std::string, double> measure() {
+  std::map<std::string, double> evaluate() {
     std::vector<double> sums(task_.metric_sums());
     for (uint32_t p = 0; p < task_.evaluation_parts(); ++p) task_.evaluate(p, params_, sums);
     std::map<std::string, double> found;
@@ -119,7 +120,7 @@ void measure_quality(const Graph& graph) {
   for (int e = 0; e < 8 && mrr < 0.29; ++e) {
     seconds += trial.epoch();
     const double start = cpu_seconds();
-    mrr = trial.measure()["valid_mrr"];
+    mrr = trial.evaluate()["valid_mrr"];
     ranking = cpu_seconds() - start;
   }
   result("kge_valid_mrr", mrr, "mrr", ">=0.29");
@@ -135,5 +136,5 @@ int main() {
   using namespace hemiola::bench;
   const Graph graph = read_graph();
   measure_speed(graph);
-  if (graph.real) measure_quality(graph);
+  if (graph.is_real_data) measure_quality(graph);
 }

@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
-"""The figures of docs/models/lda.md. Needs zstd; `peer` also `pip install tomotopy numpy`.
+"""Measures the figures of docs/models/lda.md.
+
+It needs zstd, and `peer` also needs `pip install tomotopy numpy`.
 
     bench/models/lda.py [--data ../shared/data] [--topics K] [peer] [stale] [cores]
 
-peer    NIPS, one thread: CPU seconds to a held-out perplexity, against tomotopy's
-stale   NIPS: the likelihood on 4 processes under ssp(3), against that of one thread
-cores   20news: two processes with a core each against one; needs a quiet machine
+peer    the CPU seconds in which one thread reaches a held-out perplexity on NIPS, against tomotopy
+stale   the likelihood on NIPS with 4 processes under ssp(3), against that with one thread
+cores   the speedup on 20news of two processes with a core each over one; needs an idle machine
 """
 import argparse
 import json
@@ -25,8 +27,9 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 from compare import ROOT, within  # noqa: E402
 
 ALPHA, BETA, HELD_OUT = 0.1, 0.01, 150
-TARGETS = {100: (1610, 150, "<=1"), 1000: (1298, 60, "<=0.6")}  # perplexity, most epochs, budget
-LOOK = 5  # epochs between two evaluations
+# For each number of topics: the target perplexity, the maximum number of epochs, and the budget.
+TARGETS = {100: (1610, 150, "<=1"), 1000: (1298, 60, "<=0.6")}
+EVAL_EVERY = 5  # epochs between two evaluations
 
 
 def result(name, value, budget):
@@ -35,7 +38,7 @@ def result(name, value, budget):
 
 
 def split_nips(data):
-    """Writes both parts as docword files. Returns their tokens, and the number of words."""
+    """Writes the training and held-out docword files. Returns their tokens and vocabulary size."""
     compressed = data / "nips/docword.nips.txt.zst"
     lines = subprocess.check_output(["zstd", "-dc", compressed]).splitlines()
     bags, words = [[] for _ in range(int(lines[0]))], int(lines[1])
@@ -55,8 +58,8 @@ def command(topics, epochs, *more):
             "train.evaluate_every=0", "train.save=false", "checkpoint.every=none", *more]
 
 
-def summary():
-    """Of the last run, whose folder is then free for the next."""
+def take_summary():
+    """Returns the summary of the last run, and removes its folder for the next run."""
     text = pathlib.Path("out/summary.json").read_text()
     shutil.rmtree("out")
     return json.loads(text)
@@ -65,11 +68,11 @@ def summary():
 def on_nips(topics, epochs, *more):
     subprocess.run(command(topics, epochs, "data.train=nips", "data.test=held",
                            f"model.alpha={ALPHA}", f"model.beta={BETA}", *more), check=True)
-    return summary()
+    return take_summary()
 
 
-def tomotopy_to(target, topics, train, test, words):
-    """Epochs, and the CPU seconds of their sampling alone."""
+def tomotopy_seconds(target, topics, train, test, words):
+    """Returns the CPU seconds that tomotopy samples until it reaches the target perplexity."""
     os.environ["OPENBLAS_NUM_THREADS"] = "1"
     import numpy as np
     import tomotopy
@@ -82,23 +85,24 @@ def tomotopy_to(target, topics, train, test, words):
     used = [int(w) for w in model.used_vocabs]
 
     def perplexity():
-        chances = np.full((words, topics), BETA, np.float32)
-        chances[used] = np.array([model.get_topic_word_dist(k, False) for k in range(topics)]).T
-        chances /= chances.sum(0, dtype=np.float64)
+        word_probs = np.full((words, topics), BETA, np.float32)
+        word_probs[used] = np.array([model.get_topic_word_dist(k, False)
+                                     for k in range(topics)]).T
+        word_probs /= word_probs.sum(0, dtype=np.float64)
         logs = []
         for document in test:
             seen, counts = np.unique(document[::2], return_counts=True)
-            rows, counts = chances[seen], counts.astype(np.float32)
+            rows, counts = word_probs[seen], counts.astype(np.float32)
             shares = np.ones(topics, np.float32)
             for _ in range(50):
                 shares = shares * (counts / (rows @ shares) @ rows) + ALPHA
-            logs.extend(np.log(chances[document[1::2]] @ shares / shares.sum()))
+            logs.extend(np.log(word_probs[document[1::2]] @ shares / shares.sum()))
         return np.exp(-np.mean(logs, dtype=np.float64))
 
     seconds = 0
-    for epochs in range(LOOK, 1000, LOOK):
+    for epochs in range(EVAL_EVERY, 1000, EVAL_EVERY):
         start = time.process_time()
-        model.train(LOOK, workers=1)
+        model.train(EVAL_EVERY, workers=1)
         seconds += time.process_time() - start
         if perplexity() <= target:
             print(f"  tomotopy {tomotopy.__version__}: {epochs} epochs, {seconds:.1f} s")
@@ -107,18 +111,19 @@ def tomotopy_to(target, topics, train, test, words):
 
 
 def peer(data, topics):
-    target, most, budget = TARGETS[topics]
+    target, max_epochs, budget = TARGETS[topics]
     nips = split_nips(data)
-    curve = on_nips(topics, most, f"train.evaluate_every={LOOK}")["epochs"][LOOK - 1::LOOK]
+    curve = on_nips(topics, max_epochs,
+                    f"train.evaluate_every={EVAL_EVERY}")["epochs"][EVAL_EVERY - 1::EVAL_EVERY]
     reached = [e["epoch"] for e in curve if e["metrics"]["perplexity"] <= target]
     if not reached:
-        sys.exit(f"hemiola did not reach {target} in {most} epochs")
-    # The same run again, without evaluations on the way. Reading the file counts too.
+        sys.exit(f"hemiola did not reach {target} in {max_epochs} epochs")
+    # Time the same run without intermediate evaluations. The time includes reading the file.
     start = sum(os.times()[2:4])
     assert on_nips(topics, reached[0])["final"]["metrics"]["perplexity"] <= target
     seconds = sum(os.times()[2:4]) - start
     print(f"{topics} topics to {target}\n  hemiola: {reached[0]} epochs, {seconds:.1f} s")
-    return result(f"lda_time_{topics}", seconds / tomotopy_to(target, topics, *nips), budget)
+    return result(f"lda_time_{topics}", seconds / tomotopy_seconds(target, topics, *nips), budget)
 
 
 def stale(data, topics):
@@ -130,18 +135,19 @@ def stale(data, topics):
 
 
 def on_cores(topics, nodes):
-    """Seconds from the start of training to its end."""
+    """Trains with one core for each node, and returns the seconds that the training took."""
     with socket.socket() as probe:
         probe.bind(("127.0.0.1", 0))
         port = probe.getsockname()[1]
-    words = command(topics, 40, "data.train=20news", "cluster.secret_file=secret")
-    meeting = {"WORLD_SIZE": str(nodes), "MASTER_ADDR": "127.0.0.1", "MASTER_PORT": str(port)}
-    runs = [subprocess.Popen(["taskset", "-c", str(core), *words],
-                             env={**os.environ, **meeting, "RANK": str(n)} if nodes > 1 else None)
+    arguments = command(topics, 40, "data.train=20news", "cluster.secret_file=secret")
+    rendezvous = {"WORLD_SIZE": str(nodes), "MASTER_ADDR": "127.0.0.1", "MASTER_PORT": str(port)}
+    runs = [subprocess.Popen(["taskset", "-c", str(core), *arguments],
+                             env={**os.environ, **rendezvous, "RANK": str(n)}
+                             if nodes > 1 else None)
             for n, core in enumerate(sorted(os.sched_getaffinity(0))[:nodes])]
     if any([run.wait() for run in runs]):
         sys.exit("a node failed")
-    run = summary()
+    run = take_summary()
     print(f"  {nodes} x 1: {run['seconds']:.2f} s, {run['cpu_seconds']:.2f} s of CPU, "
           f"{run['bytes_sent'] / 1e6:.0f} MB sent, {run['final']['metrics']}")
     return run["seconds"]
@@ -164,16 +170,16 @@ def main():
     parser.add_argument("--data", type=pathlib.Path, default=ROOT / "../shared/data")
     parser.add_argument("--topics", type=int, choices=TARGETS)
     parser.add_argument("parts", nargs="*", default=list(parts))
-    asked = parser.parse_args()
-    if not set(asked.parts) <= set(parts):
+    args = parser.parse_args()
+    if not set(args.parts) <= set(parts):
         parser.error("the parts are " + ", ".join(parts))
-    data = asked.data.resolve()
+    data = args.data.resolve()
     with tempfile.TemporaryDirectory() as folder:
         os.chdir(folder)
         pathlib.Path("job.toml").touch()
-        kept = [part(data, topics) for part, usual in map(parts.get, asked.parts)
-                for topics in ([asked.topics] if asked.topics else usual)]
-    return 0 if all(kept) else 1
+        passed = [part(data, topics) for part, default_topics in map(parts.get, args.parts)
+                for topics in ([args.topics] if args.topics else default_topics)]
+    return 0 if all(passed) else 1
 
 
 if __name__ == "__main__":

@@ -15,7 +15,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// Wall seconds of a shell command; negative if it failed.
+// Returns the wall-clock seconds that a shell command takes, or -1 if it fails.
 double seconds_of(const std::string& command) {
   const double start = wall_seconds();
   return std::system(command.c_str()) == 0 ? wall_seconds() - start : -1;
@@ -32,9 +32,9 @@ double last_number(const fs::path& file, const std::string& name) {
 
 void run(const fs::path& program, const fs::path& folder) {
   {
-    const auto made = make_clicks({});
-    write_libsvm(folder / "train", made.train);
-    write_libsvm(folder / "test", made.test);
+    const auto clicks = make_clicks({});
+    write_libsvm(folder / "train", clicks.train);
+    write_libsvm(folder / "test", clicks.test);
   }
   std::ofstream(folder / "job.toml") << "[data]\nkind = \"libsvm\"\ntrain = \"train\"\n"
                                         "test = \"test\"\n[model]\nkind = \"linear\"\nl2 = 1e-5\n"
@@ -64,7 +64,7 @@ int main(int, char** argv) {
   namespace fs = std::filesystem;
   char name[] = "/tmp/hemiola-clicks-XXXXXX";
   const fs::path folder = mkdtemp(name);
-  // The build puts build/bench/linear_from_text and build/hemiola there.
+  // This program is build/bench/linear_from_text, and the command to run is build/hemiola.
   hemiola::bench::run(fs::canonical(argv[0]).parent_path().parent_path() / "hemiola", folder);
   fs::remove_all(folder);
 }

@@ -84,8 +84,8 @@ void measure(const std::string& name, const SparseExamples& data, const SparseEx
   const Run one = train(data, test, epochs, 1, false), two = train(data, test, epochs, 2, false);
   const Run pointers = train(data, test, 1, 1, true);
   for (const Metric& m : one.metrics) {
-    const bool bar = name == "a9a" && m.name == "accuracy";
-    result(name + "_" + m.name, m.value, m.name.c_str(), bar ? ">=0.849" : "-");
+    const bool has_budget = name == "a9a" && m.name == "accuracy";
+    result(name + "_" + m.name, m.value, m.name.c_str(), has_budget ? ">=0.849" : "-");
   }
   result(name + "_seconds", one.wall_seconds, "s");
   result(name + "_step", 1e9 * one.wall_seconds / entries, "ns/nonzero", speed_budget);
@@ -110,11 +110,11 @@ int main() {
     std::printf("no %s.zst: skipped\n", a9a.c_str());
   }
   {
-    const GeneratedExamples made = make_clicks({});
-    result("clicks_best_possible", made.floor, "log_loss");
-    measure("clicks", made.train, made.test, 4, "<=4");
+    const GeneratedExamples generated = make_clicks({});
+    result("clicks_best_possible", generated.floor, "log_loss");
+    measure("clicks", generated.train, generated.test, 4, "<=4");
   }
-  const GeneratedExamples made = make_logistic({});
-  result("sparse_best_possible", made.floor, "log_loss");
-  measure("sparse", made.train, made.test, 3, "-");
+  const GeneratedExamples generated = make_logistic({});
+  result("sparse_best_possible", generated.floor, "log_loss");
+  measure("sparse", generated.train, generated.test, 3, "-");
 }

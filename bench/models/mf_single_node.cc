@@ -1,7 +1,7 @@
 // How fast does matrix factorisation train in one process, compared with a simple loop over arrays,
 // how good is the result, and how much faster are two threads?
 //
-// Data: ml-1m (folds 1-4 train, 5 tests) if it is at ../shared/data, else generated ratings.
+// Data: ml-1m if it is at ../shared/data, with fold 5 as the test set, else generated ratings.
 #include <algorithm>
 #include <condition_variable>
 #include <cstdio>
@@ -36,28 +36,29 @@ RatingSpans spans(const Ratings& r) { return {r.user, r.item, r.value}; }
 class BlockScheduler {
  public:
   explicit BlockScheduler(const BlockPlan& plan, uint64_t seed) : plan_(plan) {
-    for (uint32_t b = 0; b < plan.blocks.size(); ++b) left_.push_back(b);
+    for (uint32_t b = 0; b < plan.blocks.size(); ++b) remaining_.push_back(b);
     Random random(seed);
-    shuffle(left_, random);
+    shuffle(remaining_, random);
   }
 
-  // Returns the number of blocks if none is left. `done`: the worker's last block, or none.
+  // Releases the worker's previous block `done`, and returns its next one. For both, the total
+  // number of blocks stands for "no block".
   uint32_t next(uint32_t done) {
     std::unique_lock lock(mutex_);
     const auto none = static_cast<uint32_t>(plan_.blocks.size());
     if (done != none) std::erase(busy_, done);
     changed_.notify_all();
     for (;;) {
-      if (left_.empty()) return none;
-      const auto free = std::find_if(left_.begin(), left_.end(), [&](uint32_t b) {
+      if (remaining_.empty()) return none;
+      const auto free = std::find_if(remaining_.begin(), remaining_.end(), [&](uint32_t b) {
         return std::none_of(busy_.begin(), busy_.end(), [&](uint32_t other) {
           return plan_.blocks[b].row_group == plan_.blocks[other].row_group ||
                  plan_.blocks[b].column_group == plan_.blocks[other].column_group;
         });
       });
-      if (free != left_.end()) {
+      if (free != remaining_.end()) {
         const uint32_t block = *free;
-        left_.erase(free);
+        remaining_.erase(free);
         busy_.push_back(block);
         return block;
       }
@@ -69,7 +70,7 @@ class BlockScheduler {
   const BlockPlan& plan_;
   std::mutex mutex_;
   std::condition_variable changed_;
-  std::vector<uint32_t> left_, busy_;
+  std::vector<uint32_t> remaining_, busy_;
 };
 
 struct Run {
@@ -137,17 +138,17 @@ void measure(const RatingsSplit& data, uint32_t factors, const char* rmse_budget
              const char* rate_budget) {
   constexpr uint32_t kEpochs = 30;
   const std::string name = "mf_" + std::to_string(factors) + "_";
-  const double million = 1e-6 * static_cast<double>(data.train.size());
+  const double million_ratings = 1e-6 * static_cast<double>(data.train.size());
   double plain = 1e9;
   for (int i = 0; i < 3; ++i) plain = std::min(plain, plain_epoch(data.train, factors));
   MfOptions options;
   options.factors = factors;
   const Run one = train(data, options, kEpochs, 1), two = train(data, options, kEpochs, 2);
-  const double rate = million * kEpochs / one.wall_seconds;
+  const double rate = million_ratings * kEpochs / one.wall_seconds;
   result(name + "rmse", one.rmse, "rmse", rmse_budget);
   result(name + "rmse_2_threads", two.rmse, "rmse", rmse_budget);
   result(name + "rate", rate, "M_ratings/s/core", rate_budget);
-  result(name + "over_plain_loop", rate * plain / million, "x", ">=1");
+  result(name + "over_plain_loop", rate * plain / million_ratings, "x", ">=1");
   result(name + "2_threads_wall", one.wall_seconds / two.wall_seconds, "x", ">=1.8");
   // Distinguishes a slow kernel from a second core that is busy with something else.
   result(name + "2_threads_cpu", 2 * one.cpu_seconds / two.cpu_seconds, "x", ">=1.8");

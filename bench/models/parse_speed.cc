@@ -1,6 +1,6 @@
 // How fast is text parsed, compared with a loop that only counts the lines of the same bytes?
 //
-// On one core; the files are in the page cache.
+// It runs on one core, and the files are in the page cache.
 #include <algorithm>
 #include <cstdio>
 #include <cstring>
@@ -40,7 +40,7 @@ size_t count_lines(const std::string& text) {
   return lines;
 }
 
-void compare(const char* what, const std::string& path, const std::function<void()>& read) {
+void compare(const char* name, const std::string& path, const std::function<void()>& read) {
   std::ifstream file(path, std::ios::binary);
   const std::string text{std::istreambuf_iterator<char>(file), {}};
   const auto megabytes = static_cast<double>(text.size()) * 1e-6;
@@ -50,10 +50,10 @@ void compare(const char* what, const std::string& path, const std::function<void
     use(lines);
   });
   const double parsing = best_seconds(read);
-  std::printf("%s: %.1f MB in %zu lines\n", what, megabytes, lines);
-  result(std::string(what) + "_speed", megabytes / parsing, "MB/s", ">=300");
-  result(std::string(what) + "_counting_lines", megabytes / reference, "MB/s");
-  result(std::string(what) + "_over_counting", parsing / reference, "x");
+  std::printf("%s: %.1f MB in %zu lines\n", name, megabytes, lines);
+  result(std::string(name) + "_speed", megabytes / parsing, "MB/s", ">=300");
+  result(std::string(name) + "_counting_lines", megabytes / reference, "MB/s");
+  result(std::string(name) + "_over_counting", parsing / reference, "x");
 }
 
 void measure(const std::filesystem::path& folder) {

@@ -4,8 +4,8 @@
 usage: bench/models/two_builds.py OLD_PROGRAM [--program build/hemiola] [--data ../shared/data]
                                   [--runs 3] [--models mf,kge] [--setups one,four]
 
-Trains each model with two builds of `hemiola` in turn. It prints the CPU time of all processes, of
-which it takes the least of several runs, and the final training loss. The setups are one node, four
+Trains each model with two builds of `hemiola` in turn. It prints the CPU time of all processes and
+the final training loss, both from the fastest of several runs. The setups are one node, four
 nodes with the default scheme, and four nodes with tables under two placements.
 """
 

@@ -30,7 +30,7 @@ namespace {
 constexpr const char* kWiki = "../shared/data/wiki100m/wiki100m.bz2";
 constexpr const char* kQuestions = "../shared/data/word-eval/";
 
-// At most two threads: made for machines with two cores.
+// Runs the tasks on two threads, because the benchmark is meant for machines with two cores.
 void on_threads(size_t count, const std::function<void(size_t)>& task) {
   std::atomic<size_t> next{0};
   const auto work = [&] {
@@ -40,7 +40,7 @@ void on_threads(size_t count, const std::function<void(size_t)>& task) {
   work();
 }
 
-// The text's first `bytes`, cut at a blank.
+// Writes the first `bytes` of the text, cut at a space, to a temporary file and returns its path.
 std::string head_of_wiki(size_t bytes) {
   const std::string path = std::filesystem::temp_directory_path() / "hemiola_wiki_head.txt";
   std::string text(bytes, ' ');
@@ -54,12 +54,12 @@ std::string head_of_wiki(size_t bytes) {
   return path;
 }
 
-struct Loaded {
+struct Dataset {
   Corpus corpus;
   Analogies analogies;
   std::vector<Similarities> similarities;
 
-  explicit Loaded(const std::string& path) {
+  explicit Dataset(const std::string& path) {
     const double start = wall_seconds(), cpu = cpu_seconds();
     read_text({&path, 1}, {}, on_threads, corpus);
     std::printf("%s: %zu words of %llu, %u different; read in %.2f s, %.2f CPU s\n", path.c_str(),
@@ -114,12 +114,12 @@ void print_metrics(const Word2VecTask& task, LocalTables& tables, const std::str
   result(name + "_evaluation", seconds, "cpu_s");
 }
 
-void measure_speed(const Loaded& loaded, Word2VecOptions::Sharing sharing, const char* name,
+void measure_speed(const Dataset& dataset, Word2VecOptions::Sharing sharing, const char* name,
                    bool by_pointer) {
   Word2VecOptions options;
   options.sharing = sharing;
   options.epochs = 1;
-  const Word2VecTask task(loaded.data(), options);
+  const Word2VecTask task(dataset.data(), options);
   double best = 0;
   for (int i = 0; i < 3; ++i) {
     LocalTables tables(task.tables(), false);
@@ -127,12 +127,12 @@ void measure_speed(const Loaded& loaded, Word2VecOptions::Sharing sharing, const
     const double loss = train_epoch(task, tables, 0, 1, by_pointer);
     const double seconds = cpu_seconds() - start;
     std::printf("%s: %.3f CPU s, loss %.4f\n", name, seconds, loss);
-    best = std::max(best, static_cast<double>(loaded.corpus.words_read) / seconds);
+    best = std::max(best, static_cast<double>(dataset.corpus.words_read) / seconds);
   }
   result(std::string("word2vec_") + name, best / 1000, "k_words/s/core");
 }
 
-void measure_quality(const Loaded& loaded, const std::string& sharing, uint32_t epochs,
+void measure_quality(const Dataset& dataset, const std::string& sharing, uint32_t epochs,
                      uint32_t threads, float subsample) {
   Word2VecOptions options;
   options.sharing =
@@ -140,7 +140,7 @@ void measure_quality(const Loaded& loaded, const std::string& sharing, uint32_t 
   options.epochs = epochs;
   options.workers = threads;
   options.subsample = subsample;
-  const Word2VecTask task(loaded.data(), options);
+  const Word2VecTask task(dataset.data(), options);
   LocalTables tables(task.tables(), false);
   const double start = cpu_seconds();
   for (uint32_t e = 0; e < epochs; ++e) {
@@ -150,28 +150,28 @@ void measure_quality(const Loaded& loaded, const std::string& sharing, uint32_t 
   }
   const double seconds = cpu_seconds() - start;
   const std::string name = "word2vec_" + sharing;
-  result(name + "_rate", 1e-3 * static_cast<double>(loaded.corpus.words_read) * epochs / seconds,
+  result(name + "_rate", 1e-3 * static_cast<double>(dataset.corpus.words_read) * epochs / seconds,
          "k_words/s/core");
   print_metrics(task, tables, name);
 }
 
 // The file has a line `words dim`, then lines `word value ...`.
-void evaluate_file(const Loaded& loaded, const std::string& path) {
+void evaluate_file(const Dataset& dataset, const std::string& path) {
   std::ifstream file(path);
   size_t words = 0;
   Word2VecOptions options;
   file >> words >> options.dim;
   if (!file || options.dim == 0) throw Error(path + " is no word2vec text file");
-  const Word2VecTask task(loaded.data(), options);
+  const Word2VecTask task(dataset.data(), options);
   LocalTables tables(task.tables(), false);
   std::string word;
   for (size_t found = 0; file >> word;) {
-    const uint32_t id = loaded.corpus.words.find(word);
+    const uint32_t id = dataset.corpus.words.find(word);
     std::vector<float> row(options.dim);
     for (float& v : row) file >> v;
     if (id == Dictionary::kNone) continue;
     std::ranges::copy(row, tables.row(Word2VecTask::kInput, Key{id}).begin());
-    if (++found == loaded.corpus.words.size()) break;
+    if (++found == dataset.corpus.words.size()) break;
   }
   print_metrics(task, tables, "word2vec_file");
 }
@@ -189,16 +189,16 @@ int main(int argc, char** argv) {
   }
   try {
     if (args.empty()) {
-      const Loaded loaded(head_of_wiki(15'000'000));
-      measure_speed(loaded, Word2VecOptions::Sharing::own, "own", false);
-      measure_speed(loaded, Word2VecOptions::Sharing::own, "own_by_pointer", true);
-      measure_speed(loaded, Word2VecOptions::Sharing::window, "window", false);
+      const Dataset dataset(head_of_wiki(15'000'000));
+      measure_speed(dataset, Word2VecOptions::Sharing::own, "own", false);
+      measure_speed(dataset, Word2VecOptions::Sharing::own, "own_by_pointer", true);
+      measure_speed(dataset, Word2VecOptions::Sharing::window, "window", false);
     } else if (args[0] == "train" && args.size() >= 4) {
-      measure_quality(Loaded(kWiki), args[1], static_cast<uint32_t>(std::stoul(args[2])),
+      measure_quality(Dataset(kWiki), args[1], static_cast<uint32_t>(std::stoul(args[2])),
                       static_cast<uint32_t>(std::stoul(args[3])),
                       args.size() > 4 ? std::stof(args[4]) : 1e-4f);
     } else if (args[0] == "evaluate" && args.size() == 2) {
-      evaluate_file(Loaded(kWiki), args[1]);
+      evaluate_file(Dataset(kWiki), args[1]);
     } else {
       std::printf("usage: see the head of bench/models/word2vec_single_node.cc\n");
       return 2;

@@ -6,8 +6,8 @@ usage: bench/peers/dense_peer.py [BENCH]
 BENCH is the path of dense_single_node; with it, the ratios to Hemiola are printed too.
 
 Both sides count CPU seconds, and take the best of several passes; they take turns, so that a busy
-machine slows both. Ours shuffles and normalises bytes; PyTorch gets prepared floats, in
-order. Needs Debian's python3-torch.
+machine slows both. Hemiola's time includes shuffling the examples and normalising their bytes,
+while PyTorch gets one prepared batch of floats. It needs Debian's python3-torch.
 """
 
 import re
@@ -30,7 +30,7 @@ def cnn(channels, side):
 
 
 def nets():
-    """Name, net, shape of an image, steps to time."""
+    """Yields the name, the net, the shape of an image, and the number of steps to time."""
     yield "softmax", nn.Sequential(nn.Flatten(), nn.Linear(784, 10)), (1, 28, 28), 1500
     yield "mlp", nn.Sequential(nn.Flatten(), nn.Linear(784, 256), nn.ReLU(), nn.Linear(256, 128),
                                nn.ReLU(), nn.Linear(128, 10)), (1, 28, 28), 500
@@ -39,7 +39,7 @@ def nets():
 
 
 def speed(net, shape, steps):
-    """Samples a CPU second."""
+    """Returns the samples per CPU second."""
     optimizer = torch.optim.SGD(net.parameters(), 1e-4)
     loss = nn.CrossEntropyLoss()
     images, labels = torch.rand(BATCH, *shape), torch.randint(0, 10, (BATCH,))
@@ -73,9 +73,9 @@ def main(args):
         print(f"RESULT torch_{name} {value:.4g} samples/s/core -")
     for name, value in ours.items():
         print(f"RESULT dense_{name} {value:.4g} samples/s/core -")
-        for plain in peer:
-            if re.fullmatch(plain + "(_momentum|_latched|_by_pointer)?", name):
-                print(f"RESULT dense_{name}_over_torch {value / peer[plain]:.3g} x >=1")
+        for net_name in peer:
+            if re.fullmatch(net_name + "(_momentum|_latched|_by_pointer)?", name):
+                print(f"RESULT dense_{name}_over_torch {value / peer[net_name]:.3g} x >=1")
 
 
 if __name__ == "__main__":

@@ -2,9 +2,10 @@
 """Compares the estimators with other libraries: CPU time and memory of `fit` at equal quality.
 
 `make bench-peers` installs all of them and runs this. Each has one thread, and the same data in
-memory. The goal is the quality of a task's first peer at its usual effort, less a small tolerance.
-Each program gets the least effort (mostly epochs) of a ladder that reaches it. Memory is the peak
-above that before `fit`, plus the peak of the process that it starts.
+memory. The target is the quality that a task's first library reaches with its usual effort (mostly
+a number of epochs), less a small tolerance. Each library is measured at the lowest effort from a
+fixed list that reaches the target. Memory is the peak above the level before `fit`, plus the peak
+of the process that `fit` starts.
 """
 
 import argparse
@@ -22,7 +23,7 @@ os.environ.update(OMP_NUM_THREADS="1", OPENBLAS_NUM_THREADS="1", MKL_NUM_THREADS
 
 import libraries_tasks as tasks
 
-LADDER = [1, 2, 3, 4, 5, 6, 8, 10, 12, 15, 20, 25, 30, 40, 60]
+EFFORTS = [1, 2, 3, 4, 5, 6, 8, 10, 12, 15, 20, 25, 30, 40, 60]
 
 
 def megabytes(pid, field):
@@ -36,26 +37,26 @@ def cpu_seconds():
 
 
 def trial(fit, quality):
-    """Quality, seconds and megabytes, in a process of its own."""
-    def inside():
+    """Runs `fit` in a child process, and returns the quality, CPU seconds and megabytes."""
+    def run_in_child():
         ctypes.CDLL(None).malloc_trim(0)
         Path("/proc/self/clear_refs").write_text("5")
         memory, begun = megabytes("self", "VmRSS"), cpu_seconds()
         model = fit()
         cost = cpu_seconds() - begun, megabytes("self", "VmHWM") - memory
-        theirs.send((quality(model), *cost))
-    ours, theirs = multiprocessing.Pipe()
-    process, started = multiprocessing.get_context("fork").Process(target=inside), 0
+        sender.send((quality(model), *cost))
+    receiver, sender = multiprocessing.Pipe()
+    process, engine_mb = multiprocessing.get_context("fork").Process(target=run_in_child), 0
     process.start()
-    theirs.close()
-    while not ours.poll(0.01):
+    sender.close()
+    while not receiver.poll(0.01):
         with contextlib.suppress(OSError):
             for pid in Path(f"/proc/{process.pid}/task/{process.pid}/children").read_text().split():
                 if Path(f"/proc/{pid}/comm").read_text() == "hemiola\n":
-                    started = max(started, megabytes(pid, "VmHWM"))
-    reached, seconds, memory = ours.recv()
+                    engine_mb = max(engine_mb, megabytes(pid, "VmHWM"))
+    reached, seconds, memory = receiver.recv()
     process.join()
-    return reached, seconds, memory + started
+    return reached, seconds, memory + engine_mb
 
 
 def compare(name, task, repeats):
@@ -63,34 +64,34 @@ def compare(name, task, repeats):
     def run(program, effort, _repeat):
         fit, quality = task.programs[program]
         return trial(lambda: fit(effort), quality)
-    usual = run(next(iter(task.programs)), task.effort, 0)[0]
-    goal, costs = usual - task.tolerance * abs(usual), {}
+    usual_quality = run(next(iter(task.programs)), task.effort, 0)[0]
+    goal, costs = usual_quality - task.tolerance * abs(usual_quality), {}
     print(f"\n{name}: {task.measure} of {abs(goal):.4f}", flush=True)
     for program in task.programs:
-        for effort in [step for step in LADDER if step <= 3 * task.effort]:
-            if arrives := run(program, effort, 0)[0] >= goal:
+        for effort in [step for step in EFFORTS if step <= 3 * task.effort]:
+            if reaches_goal := run(program, effort, 0)[0] >= goal:
                 break
         quality, *cost = map(statistics.median,
                              zip(*(run(program, effort, n) for n in range(repeats))))
-        costs[program] = cost if arrives else [float("inf"), cost[1]]
+        costs[program] = cost if reaches_goal else [float("inf"), cost[1]]
         print(f"  {program:13} effort {effort:2}  {abs(quality):.4f}  {cost[0]:7.2f} s  "
-              f"{cost[1]:5.0f} MB{'' if arrives else '  does not reach it'}", flush=True)
+              f"{cost[1]:5.0f} MB{'' if reaches_goal else '  does not reach it'}", flush=True)
     ours, best = costs.pop("hemiola"), min(costs.values())
     print(f"RESULT {name}_time {ours[0] / best[0]:.2f} x <=0.5")
     print(f"RESULT {name}_memory {ours[1] / best[1]:.2f} x <=1")
 
 
 def frame_memory():
-    """20 M events with ids of text: the frame and the peak of one epoch, against the frame."""
-    frame = tasks.made_clicks(1_000_000, 20_000_000)
+    """Measures the peak memory of an epoch on 20 M events with string ids, relative to the data."""
+    frame = tasks.generated_clicks(1_000_000, 20_000_000)
     for column in frame:
         names = tasks.pd.array([f"{column}-{n}" for n in range(frame[column].max() + 1)], "str")
         frame[column] = names.take(frame[column].to_numpy())
     size = frame.memory_usage(deep=True).sum() / 1e6
     model = tasks.hm.Recommender(epochs=1, refit=False, settings={"data.hold_out": 0.1})
-    _, seconds, more = trial(lambda: model.fit(frame), lambda _: 0)
-    print(f"\nframe: {size:.0f} MB; fit takes {more:.0f} MB more, and {seconds:.1f} s")
-    print(f"RESULT frame_memory {1 + more / size:.2f} x <=2")
+    _, seconds, extra_mb = trial(lambda: model.fit(frame), lambda _: 0)
+    print(f"\nframe: {size:.0f} MB; fit takes {extra_mb:.0f} MB more, and {seconds:.1f} s")
+    print(f"RESULT frame_memory {1 + extra_mb / size:.2f} x <=2")
 
 
 def main():
@@ -99,16 +100,16 @@ def main():
     parser.add_argument("tasks", nargs="*", default=names, help=", ".join(names))
     parser.add_argument("-r", "--repeats", type=int, default=5, help="`large` runs once")
     parser.add_argument("--data", type=Path, default="../shared/data")
-    given = parser.parse_args()
-    for name in given.tasks:
+    args = parser.parse_args()
+    for name in args.tasks:
         if name not in names:
             parser.error(f"there is no task {name}; there are {', '.join(names)}")
         elif name == "frame":
             frame_memory()
-        elif name != "large" and not given.data.exists():
-            print(f"{name} is skipped: there are no data in {given.data} (--data)")
+        elif name != "large" and not args.data.exists():
+            print(f"{name} is skipped: there are no data in {args.data} (--data)")
         else:
-            compare(name, getattr(tasks, name)(given.data), 1 if name == "large" else given.repeats)
+            compare(name, getattr(tasks, name)(args.data), 1 if name == "large" else args.repeats)
 
 
 if __name__ == "__main__":

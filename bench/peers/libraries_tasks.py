@@ -11,23 +11,24 @@ import pandas as pd
 import pyarrow as pa
 import scipy.sparse
 
-# programs: by name, fit(effort) and quality(model), of which more is better.
+# `programs` maps a library's name to the functions fit(effort) and quality(model). A higher quality
+# is better.
 Task = collections.namedtuple("Task", "measure effort tolerance programs")
-ALONE = {"workers": 1, "verbose": False}
+SERIAL = {"workers": 1, "verbose": False}
 
 
-def unpacked(path):
+def decompressed(path):
     return io.BytesIO(pa.input_stream(path).read())
 
 
 def movielens(data):
-    rows = pd.read_csv(unpacked(data / "ml-1m/ratings.tsv.zst"), sep="\t",
+    rows = pd.read_csv(decompressed(data / "ml-1m/ratings.tsv.zst"), sep="\t",
                        names=["user", "item", "rating", "fold"])
     train = rows[rows.fold < 5]
     return train.iloc[:, :3], rows[(rows.fold == 5) & rows.item.isin(train.item)].iloc[:, :3]
 
 
-def made_clicks(users, events):
+def generated_clicks(users, events):
     """Each user has two of 100 tastes, and each taste 1000 items, of which few are popular."""
     random = np.random.default_rng(1)
     user = random.integers(users, size=events, dtype=np.int32)
@@ -36,7 +37,7 @@ def made_clicks(users, events):
     return pd.DataFrame({"user": user, "item": item.astype(np.int32)})
 
 
-def of_clicks(train, test):
+def click_task(train, test):
     from implicit.cpu.als import AlternatingLeastSquares
     matrix = scipy.sparse.csr_matrix((np.ones(len(train), np.float32), (train.user, train.item)))
     wanted = test[test.user <= 6040].groupby("user").item.agg(set)
@@ -52,17 +53,17 @@ def of_clicks(train, test):
         return model
     return Task("recall@20", 15, 0.01, {
         "implicit": (als, lambda m: recall(m.recommend(users, matrix[users], 20)[0])),
-        "hemiola": (lambda effort: hm.Recommender(epochs=effort, **ALONE).fit(matrix),
+        "hemiola": (lambda effort: hm.Recommender(epochs=effort, **SERIAL).fit(matrix),
                     lambda m: recall(map(dict, m.recommend(users, 20))))})
 
 
 def clicks(data):
-    return of_clicks(*movielens(data))
+    return click_task(*movielens(data))
 
 
 def large(_data):
-    events = made_clicks(1_000_000, 50_000_000).drop_duplicates()
-    return of_clicks(events[:-len(events) // 10], events[-len(events) // 10:])
+    events = generated_clicks(1_000_000, 50_000_000).drop_duplicates()
+    return click_task(events[:-len(events) // 10], events[-len(events) // 10:])
 
 
 def ratings(data):
@@ -78,11 +79,11 @@ def ratings(data):
         users = np.ctypeslib.as_array(learnt.P, (learnt.m, 32))
         return users, np.ctypeslib.as_array(learnt.Q, (learnt.n, 32))
 
-    def quality(guesses):
-        return -np.sqrt(np.mean((guesses - test.rating.to_numpy()) ** 2))
+    def quality(predictions):
+        return -np.sqrt(np.mean((predictions - test.rating.to_numpy()) ** 2))
     return Task("RMSE", 30, 0.01, {
         "LIBMF": (libmf, lambda m: quality((m[0][test.user] * m[1][test.item]).sum(1))),
-        "hemiola": (lambda effort: hm.Recommender(epochs=effort, **ALONE).fit(array),
+        "hemiola": (lambda effort: hm.Recommender(epochs=effort, **SERIAL).fit(array),
                     lambda m: quality(m.predict(test)))})
 
 
@@ -90,18 +91,18 @@ def words(data):
     from gensim.models import Word2Vec
     text = bz2.open(data / "wiki100m/wiki100m.bz2", "rt").read(12_000_000).split()
     sentences = [text[at:at + 1000] for at in range(0, len(text), 1000)]
-    same = {"vector_size": 100, "window": 5, "negative": 5, "sample": 1e-4, "min_count": 5}
+    common = {"vector_size": 100, "window": 5, "negative": 5, "sample": 1e-4, "min_count": 5}
 
     def quality(vectors):
         return vectors.evaluate_word_pairs(data / "word-eval/EN-MEN-TR-3k.txt", None)[1][0]
     return Task("Spearman on MEN", 5, 0.01, {
-        "gensim": (lambda n: Word2Vec(sentences, sg=1, workers=1, epochs=n, **same).wv, quality),
-        "hemiola": (lambda n: hm.Word2Vec(epochs=n, **same, **ALONE).fit(sentences),
+        "gensim": (lambda n: Word2Vec(sentences, sg=1, workers=1, epochs=n, **common).wv, quality),
+        "hemiola": (lambda n: hm.Word2Vec(epochs=n, **common, **SERIAL).fit(sentences),
                     lambda model: quality(model.to_gensim()))})
 
 
 def torch_distmult(train, entities, relations, epochs):
-    """As Hemiola: softmax against 1000 shared negatives on both sides, N3, sparse AdaGrad."""
+    """Trains like Hemiola: softmax over 1000 shared negatives per side, N3 and sparse AdaGrad."""
     import torch
     torch.manual_seed(1)
     entity, relation = (torch.nn.Embedding.from_pretrained(0.01 * torch.randn(rows, 64), False,
@@ -111,9 +112,9 @@ def torch_distmult(train, entities, relations, epochs):
     for _ in range(epochs):
         for batch in torch.tensor(train)[torch.randperm(len(train))].split(512):
             h, r, t = entity(batch[:, 0]), relation(batch[:, 1]), entity(batch[:, 2])
-            right = (h * r * t).sum(1).repeat(2)
-            wrong = torch.cat([h * r, t * r]) @ entity(torch.randint(entities, (1000,))).T
-            loss = torch.nn.functional.softplus(wrong.logsumexp(1) - right).sum()
+            positive = (h * r * t).sum(1).repeat(2)
+            negative = torch.cat([h * r, t * r]) @ entity(torch.randint(entities, (1000,))).T
+            loss = torch.nn.functional.softplus(negative.logsumexp(1) - positive).sum()
             optimizer.zero_grad()
             (loss + 0.1 * torch.cat([h, r, t]).abs().pow(3).sum()).backward()
             optimizer.step()
@@ -121,7 +122,7 @@ def torch_distmult(train, entities, relations, epochs):
 
 
 def graph(data):
-    train, test = (np.loadtxt(unpacked(data / f"wn18rr/{name}.txt.zst"), str)
+    train, test = (np.loadtxt(decompressed(data / f"wn18rr/{name}.txt.zst"), str)
                    for name in ("train", "test"))
     names = [pd.Index(np.unique(train[:, columns])) for columns in ([0, 2], 1)]
     train, test = (np.column_stack([names[c % 2].get_indexer(rows[:, c]) for c in range(3)])
@@ -129,7 +130,7 @@ def graph(data):
     test, tails = test[test.min(1) >= 0][:1000], collections.defaultdict(list)
     for h, r, t in np.vstack([train, test]):
         tails[h, r].append(t)
-    torch_distmult(train[:1], *map(len, names), 1)  # torch imports much at its first step
+    torch_distmult(train[:1], *map(len, names), 1)  # warms up the lazy imports of torch
 
     def mrr(entity, relation):
         scores = (entity[test[:, 0]] * relation[test[:, 1]]) @ entity.T
@@ -141,37 +142,38 @@ def graph(data):
     return Task("MRR of tails", 8, 0.01, {
         "torch loop": (lambda n: torch_distmult(train, *map(len, names), n), lambda m: mrr(*m)),
         "hemiola": (
-            lambda n: hm.KnowledgeGraph(model="distmult", dim=64, epochs=n, **ALONE).fit(train),
+            lambda n: hm.KnowledgeGraph(model="distmult", dim=64, epochs=n, **SERIAL).fit(train),
             lambda m: mrr(*(in_order(*m.run_.vectors(table)) for table in m.run_.tables)))})
 
 
-def of_classes(X, y, tested, right):
+def classification_task(X, y, X_test, y_test):
     from liblinear import liblinearutil
     from sklearn.linear_model import LogisticRegression
     from sklearn.metrics import log_loss
     warnings.filterwarnings("ignore", "lbfgs failed")
 
     def quality(model):
-        return -log_loss(right, model.predict_proba(tested))
+        return -log_loss(y_test, model.predict_proba(X_test))
 
-    def of_liblinear(model):
+    def liblinear_quality(model):
         labels = model.get_labels()
         w, b = map(np.array, zip(*map(model.get_decfun, range(len(labels)))))
-        chances = (1 / (1 + np.exp(-(tested @ w.T + b))))[:, np.argsort(labels)]
-        return -log_loss(right, chances / chances.sum(1, keepdims=True))
+        probabilities = (1 / (1 + np.exp(-(X_test @ w.T + b))))[:, np.argsort(labels)]
+        return -log_loss(y_test, probabilities / probabilities.sum(1, keepdims=True))
     programs = {
         "scikit-learn": (lambda n: LogisticRegression(max_iter=3 * n).fit(X, y), quality),
-        "hemiola": (lambda n: hm.LogisticRegression(epochs=n, **ALONE).fit(X, y), quality)}
-    if len(set(y)) == 2:  # for more it minimises something else
+        "hemiola": (lambda n: hm.LogisticRegression(epochs=n, **SERIAL).fit(X, y), quality)}
+    if len(set(y)) == 2:  # with more classes, LIBLINEAR minimises a different objective
         programs["LIBLINEAR"] = (lambda n: liblinearutil.train(y, X, f"-q -s 0 -B 1 -e {0.5**n}"),
-                                 of_liblinear)
+                                 liblinear_quality)
     return Task("log loss", 30, 0.01, programs)
 
 
 def two_classes(data):
     from sklearn.datasets import load_svmlight_files
-    X, y, *test = load_svmlight_files([unpacked(data / f"a9a/{n}.zst") for n in ("a9a", "a9a.t")])
-    return of_classes(scipy.sparse.csr_matrix(X), y, *test)
+    X, y, *test = load_svmlight_files([decompressed(data / f"a9a/{n}.zst")
+                                       for n in ("a9a", "a9a.t")])
+    return classification_task(scipy.sparse.csr_matrix(X), y, *test)
 
 
 def many_classes(data):
@@ -179,6 +181,6 @@ def many_classes(data):
     text, word, count = pd.read_csv(data / "20news/docword.20news.txt.xz", sep=" ", skiprows=3,
                                     header=None).to_numpy().T
     X = TfidfTransformer().fit_transform(scipy.sparse.csr_matrix((count, (text - 1, word - 1))))
-    y = np.loadtxt(unpacked(data / "20news/labels.20news.txt.zst"), str)
-    tested = np.arange(len(y)) % 5 == 0
-    return of_classes(X[~tested], y[~tested], X[tested], y[tested])
+    y = np.loadtxt(decompressed(data / "20news/labels.20news.txt.zst"), str)
+    is_test = np.arange(len(y)) % 5 == 0
+    return classification_task(X[~is_test], y[~is_test], X[is_test], y[is_test])

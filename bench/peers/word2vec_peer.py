@@ -22,18 +22,18 @@ from gensim.models.word2vec import Word2Vec
 WIKI = Path("../shared/data/wiki100m/wiki100m.bz2")
 SETTINGS = dict(vector_size=100, window=5, negative=5, sample=1e-4, min_count=5, sg=1, hs=0,
                 alpha=0.025, min_alpha=0.025 * 1e-4)
-SENTENCE = 10_000  # gensim cuts off what is longer
+SENTENCE_WORDS = 10_000  # gensim truncates longer sentences
 
 
 def sentences(size=None):
-    """The text, of which `size` bytes, in pieces that gensim takes whole."""
+    """Returns the text, or its first `size` characters, split into sentences for gensim."""
     with bz2.open(WIKI, "rt") as file:
         words = file.read(size if size else -1).split()
-    return [words[i:i + SENTENCE] for i in range(0, len(words), SENTENCE)]
+    return [words[i:i + SENTENCE_WORDS] for i in range(0, len(words), SENTENCE_WORDS)]
 
 
 def train(text, epochs, seed=1):
-    """A trained model, CPU seconds of training and words of the text."""
+    """Returns the trained model, the CPU seconds of training, and the number of words."""
     model = Word2Vec(workers=1, epochs=epochs, seed=seed, **SETTINGS)
     model.build_vocab(text)
     start, wall = time.process_time(), time.time()
@@ -44,7 +44,7 @@ def train(text, epochs, seed=1):
 
 
 def speed(bench):
-    """Words a second and CPU, ours beside gensim's."""
+    """Prints gensim's words per CPU second and, if `bench` is given, compares Hemiola with it."""
     _, seconds, words = train(sentences(15_000_000), 1)
     rate = words / seconds / 1000
     print(f"RESULT gensim_own {rate:.4g} k_words/s/core -")

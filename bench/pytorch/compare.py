@@ -42,20 +42,20 @@ def main() -> int:
     parser.add_argument("cases", nargs="*", default=CASES, help="default: all")
     parser.add_argument("--quick", action="store_true",
                         help="only check that the benchmark works; the figures mean nothing")
-    given = parser.parse_args()
-    for name in given.cases:
+    args = parser.parse_args()
+    for name in args.cases:
         if name not in CASES:
             parser.error(f"there is no case {name}; there are {', '.join(CASES)}")
 
     # The cases with unequal speeds share their processes, because those take long to start.
-    unequal = [name for name in speeds.CASES if name in given.cases]
+    unequal = [name for name in speeds.CASES if name in args.cases]
     parts = [functools.partial(speeds.compare, unequal)] if unequal else []
-    parts += [case for name, case in OTHER_CASES.items() if name in given.cases]
-    report = Report(ROOT / "bench-results/pytorch.txt", has_budgets=not given.quick)
+    parts += [case for name, case in OTHER_CASES.items() if name in args.cases]
+    report = Report(ROOT / "bench-results/pytorch.txt", has_budgets=not args.quick)
     began = time.monotonic()
     for part in parts:
         try:
-            part(report, given.quick)
+            part(report, args.quick)
         except (OSError, RuntimeError):
             report.fail(traceback.format_exc())
         report.say(f"({time.monotonic() - began:.0f} s since the start)")

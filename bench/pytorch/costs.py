@@ -44,9 +44,9 @@ def alone(report: Report, quick: bool) -> None:
 def kill(report: Report, quick: bool) -> None:
     """Kills worker 0, which is Hemiola's leader, after three quarters of a step.
 
-    The extra time is the pause between two committed steps, less a usual step of three workers. So
-    it includes that only two workers finish the step. The quotas keep those from getting the CPU
-    time of the third.
+    The extra time is the pause between two committed steps, less a usual step of three workers. It
+    therefore includes the cost of finishing the step with only two workers. The quotas prevent
+    those two from using the CPU time of the third.
     """
     report.say("\nOne of three equal workers is killed")
     for system in ("hemiola", "torchft"):
@@ -59,13 +59,13 @@ def kill(report: Report, quick: bool) -> None:
             time.sleep(max(0.0, before[-1].time + 0.75 * usual - time.monotonic()))
             os.kill(pids[0], signal.SIGKILL)
             killed = time.monotonic()
-            job.wait_for_steps(3)  # when a step is the last in the log, some parts may be missing
+            job.wait_for_steps(3)  # the last step in the log may still be incomplete
             after = job.steps(after=killed)[:2]
             last = max(step.time for step in job.steps() if step.time <= killed)
             dropped = sum(event["rank"] == 1 and event["time"] > killed
                           for event in job.events("dropped_step"))
             size = job.events("model")[0]["micro_batch_size"]
-        # If the step was all but committed, the failure affects only the next one.
+        # If the step was almost committed, the failure affects only the next one.
         pause = max(after[0].time - last, after[1].time - after[0].time)
         lost = size * ((dropped + 1) * MICRO_BATCHES - after[0].micro_batches)
         report.say(f"  {system}: a usual step takes {usual:.2f} s, and the longest pause is "

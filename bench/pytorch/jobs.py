@@ -20,8 +20,8 @@ from typing import Any, NamedTuple, Self
 
 ROOT = Path(__file__).resolve().parents[2]
 TORCHFT = ROOT / "build/bench-torchft"
-SILENCE_S = 150  # a job that logs nothing for so long has hung
-TIMEOUT_S = 900  # and so has one that keeps training but never does what is waited for
+SILENCE_S = 150  # a job that logs nothing for this long has hung
+TIMEOUT_S = 900  # the longest wait for a condition, even if the job keeps logging
 MICRO_BATCHES = 32
 
 Event = dict[str, Any]
@@ -31,7 +31,7 @@ class Step(NamedTuple):
     """A step that the job has committed."""
 
     time: float  # when the first worker had finished it
-    micro_batches: int  # that counted
+    micro_batches: int  # how many contributed to the step
 
 
 def install_torchft() -> None:
@@ -117,11 +117,11 @@ class Job:
                  for events in by_number.values()]
         return [step for step in steps if step.time > after]
 
-    def wait_until(self, holds: Callable[[], Any]) -> Any:
-        """Waits until `holds` returns something true, and returns that."""
+    def wait_until(self, condition: Callable[[], Any]) -> Any:
+        """Waits until `condition` returns something true, and returns that."""
         deadline = time.monotonic() + TIMEOUT_S
         (self._folder / "events.jsonl").touch()  # the workers may have been suspended until now
-        while not (value := holds()):
+        while not (value := condition()):
             has_failed = any(process.poll() not in (None, -signal.SIGKILL)
                              for process in self._processes)
             silence = time.time() - (self._folder / "events.jsonl").stat().st_mtime
@@ -132,7 +132,7 @@ class Job:
         return value
 
     def wait_for_steps(self, count: int) -> list[Step]:
-        """Waits for so many more steps, and returns them."""
+        """Waits for `count` more steps, and returns them."""
         now = time.monotonic()
         self.wait_until(lambda: len(self.steps(after=now)) >= count)
         return self.steps(after=now)[:count]

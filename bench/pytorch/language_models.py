@@ -3,7 +3,7 @@
 import torch
 from training import SHAPES, Shape, Transformer
 
-# By their millions of parameters. The largest has the shape of GPT-2.
+# The keys are millions of parameters. The largest has the shape of GPT-2.
 SIZES = {3: Shape(2500, 256, 3, positions=64, tokens=8, micro_batch_size=1),
          25: Shape(11800, 512, 6, positions=64, tokens=8, micro_batch_size=1),
          124: SHAPES["large"]}
@@ -11,7 +11,7 @@ _WORDS_IN_USE = 16
 
 
 class LanguageModel:
-    """A model with AdamW, and random texts of so few words that the loss falls within steps."""
+    """A model with AdamW, and random texts whose tiny vocabulary makes the loss fall quickly."""
 
     def __init__(self, millions: int, tokens: int, texts: int) -> None:
         torch.manual_seed(0)

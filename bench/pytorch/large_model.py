@@ -3,8 +3,9 @@
 
     python bench/pytorch/large_model.py [survival] [memory] [--schemes diloco] [--parameters 25]
 
-Two nodes train a transformer with AdamW. Its batches are tiny, so that activations hide no memory.
-To keep the runs short, diloco has a warm start of 2 steps and rounds of 4. The cases are:
+Two nodes train a transformer with AdamW. Its batches are tiny, so that activations do not dominate
+the peak memory. To keep the runs short, diloco has a warm start of 2 steps and rounds of 4. The
+cases are:
 
     survival  124 M parameters, in the shape of GPT-2. Node 1 is killed with SIGKILL after the warm
               start and a round, and a new process replaces it. That one must take part in the
@@ -86,14 +87,14 @@ def measure_plain(report: Report, millions: int) -> Event:
     return plain
 
 
-def beyond(plain: Event, event: Event) -> float:
+def excess(plain: Event, event: Event) -> float:
     return (event["peak_bytes"] - plain["peak_bytes"]) / (4 * plain["parameters"])
 
 
 def survive(report: Report, millions: int, scheme: str, plain: Event) -> None:
     with nodes_for(millions, scheme, SURVIVAL_STEPS, {}) as nodes:
         nodes.wait_until(lambda: nodes.events("step", rank=1, number=KILL_AFTER))
-        before = max(beyond(plain, event) for event in nodes.events("step"))
+        before = max(excess(plain, event) for event in nodes.events("step"))
         nodes.kill(1)
         nodes.start(1)
         nodes.wait_for_end()
@@ -102,7 +103,7 @@ def survive(report: Report, millions: int, scheme: str, plain: Event) -> None:
     are_equal = survivor["digest"] == replacement["digest"]
     report.say(f"{scheme:16}{seconds:<9.0f}{survivor['first_loss']:5.2f} to "
                f"{survivor['last_loss']:<7.2f}{'equal' if are_equal else 'DIFFER':8}"
-               f"{before:<17.2f}{beyond(plain, survivor):<10.2f}{beyond(plain, replacement):.2f}")
+               f"{before:<17.2f}{excess(plain, survivor):<10.2f}{excess(plain, replacement):.2f}")
     name = result_name("survival", scheme)
     report.result(f"{name}_equal_models", are_equal, "bool", ">=1")
     report.result(f"{name}_replacement_trained", replacement["micro_batches"], "batches", ">=1")
@@ -127,7 +128,7 @@ def memory(report: Report, schemes: list[str], millions: int = 25) -> None:
             with (reporting_failure(report),
                   nodes_for(millions, scheme, MEMORY_STEPS, {"sync.compress": codec}) as nodes):
                 nodes.wait_for_end()
-                peaks = [beyond(plain, event) for event in nodes.events("done")]
+                peaks = [excess(plain, event) for event in nodes.events("done")]
                 report.say(f"{scheme:16}{codec:14}{' and '.join(f'{peak:.2f}' for peak in peaks)}")
                 report.result(result_name("memory", scheme, codec), max(peaks), "x", "<=3")
 
@@ -141,14 +142,14 @@ def main() -> int:
     parser.add_argument("cases", nargs="*", default=list(CASES), help="default: all")
     parser.add_argument("--schemes", nargs="+", default=SCHEMES)
     parser.add_argument("--parameters", type=int, choices=SIZES, help="in millions, for all cases")
-    given = parser.parse_args()
-    if not set(given.cases) <= set(CASES):
+    args = parser.parse_args()
+    if not set(args.cases) <= set(CASES):
         parser.error(f"the cases are {', '.join(CASES)}")
 
     report = Report(ROOT / "bench-results/large_model.txt", has_budgets=True)
-    size = {"millions": given.parameters} if given.parameters else {}
-    for name in given.cases:
-        CASES[name](report, given.schemes, **size)
+    size = {"millions": args.parameters} if args.parameters else {}
+    for name in args.cases:
+        CASES[name](report, args.schemes, **size)
     return 0 if report.is_success else 1
 
 

@@ -120,12 +120,12 @@ class Nodes:
     def summary(self) -> dict[str, Any]:
         return json.loads((self._folder / "run/summary.json").read_text())
 
-    def wait_until(self, holds: Callable[[], Any]) -> Any:
-        """Waits until `holds` returns something true, and returns that. No node may fail."""
+    def wait_until(self, condition: Callable[[], Any]) -> Any:
+        """Waits until `condition` returns something true, and returns that. No node may fail."""
         deadline = time.monotonic() + TIMEOUT_S
         while True:
             codes = self._exit_codes()
-            if value := holds():
+            if value := condition():
                 return value
             if any(codes) or None not in codes or time.monotonic() > deadline:
                 raise RuntimeError(f"the job has ended or hung, with the exit codes {codes}:\n"

@@ -5,7 +5,7 @@
 
 Eight nodes train a small CNN on the first 10,000 images of MNIST and of CIFAR-10, as the built-in
 models do in docs/reference/reproduction.md. They sleep until a micro-batch has taken 40 ms, so that
-the competition for cores does not decide. The cases are:
+competition for cores does not affect the result. The cases are:
 
     groups  Yan and Shao (2015): a worker that is slow, is lost or joins hardly disturbs the others.
             The slow one takes four times as long, and also runs under allreduce. The loss and the
@@ -60,7 +60,7 @@ class Task(NamedTuple):
 
 
 class Case(NamedTuple):
-    """The scheme of a run, and what disturbs it. A single worker is always the last one."""
+    """The scheme of a run, and what disturbs it. A slow, lost or joining worker is the last."""
 
     scheme: str
     disturbance: str = "none"  # or "slow", "lost", "joining" or "stalls"
@@ -101,10 +101,10 @@ def train(task: Task, case: Case, node: Node) -> None:
     model = make_cnn(*task.training[0][0].shape[:2])
     optimizer = torch.optim.SGD(model.parameters(), LEARNING_RATES[task.name], momentum=0.9)
     scheduler = torch.optim.lr_scheduler.ExponentialLR(optimizer, 0.8)
-    chance = random.Random(NODES * case.seed + node.rank)
+    rng = random.Random(NODES * case.seed + node.rank)
 
     def micro_batch_seconds() -> float:
-        if case.disturbance == "stalls" and chance.random() < STALL_CHANCE:
+        if case.disturbance == "stalls" and rng.random() < STALL_CHANCE:
             return STALL_FACTOR * task.micro_batch_seconds
         is_slow = case.disturbance == "slow" and node.rank == NODES - 1
         return (SLOWDOWN if is_slow else 1) * task.micro_batch_seconds
@@ -168,7 +168,7 @@ def groups(report: Report, task: Task) -> None:
 
 
 def seconds_to(target: float, curve: list[Point]) -> float:
-    """Infinite if the target is not reached. An untrained model guesses one class in ten."""
+    """Returns the seconds to the target accuracy, or infinity. The initial accuracy is 0.1."""
     for before, after in itertools.pairwise([Point(0, 0.1), *curve]):
         if after.accuracy >= target:
             share = (target - before.accuracy) / (after.accuracy - before.accuracy)
@@ -202,20 +202,20 @@ def main() -> int:
     parser.add_argument("--seeds", nargs="+", type=int, default=[1, 2], help="for backup")
     parser.add_argument("--epochs", type=int, default=6)
     parser.add_argument("--micro-batch-ms", type=float, default=40)
-    given = parser.parse_args()
-    cases = {"groups": groups, "backup": functools.partial(backup, seeds=given.seeds)}
-    if not set(given.cases) <= set(cases):
+    args = parser.parse_args()
+    cases = {"groups": groups, "backup": functools.partial(backup, seeds=args.seeds)}
+    if not set(args.cases) <= set(cases):
         parser.error(f"the cases are {', '.join(cases)}")
 
     report = Report(ROOT / "bench-results/papers.txt", has_budgets=True)
-    for name in given.images:
+    for name in args.images:
         try:
-            parts = [read_images(given.data / name, name, is_test) for is_test in (False, True)]
+            parts = [read_images(args.data / name, name, is_test) for is_test in (False, True)]
         except Failed as reason:
             report.say(f"Skipped {name}, because {reason}.")
             continue
-        task = Task(name, *parts, given.epochs, given.micro_batch_ms / 1000)
-        for case in given.cases:
+        task = Task(name, *parts, args.epochs, args.micro_batch_ms / 1000)
+        for case in args.cases:
             with reporting_failure(report):
                 cases[case](report, task)
     return 0 if report.is_success else 1

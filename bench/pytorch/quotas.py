@@ -1,4 +1,4 @@
-"""Gives processes the speeds of unequal machines, with CPU quotas of control groups.
+"""Emulates machines of unequal speeds by limiting processes with the CPU quotas of cgroups.
 
 Unlike a sleep in the training loop, a quota also slows the optimizer and the communication. It is
 harsher than a slow machine in one respect: a process that has used up its quota answers no message
@@ -19,7 +19,7 @@ CGROUPS = Path("/sys/fs/cgroup")
 class Quotas:
     """One control group for each share of a core.
 
-    The first share has a core to itself, and the others must fit into a second one.
+    The first group has a core to itself, and the shares of the others must fit into a second core.
     """
 
     def __init__(self, shares: Sequence[float]) -> None:

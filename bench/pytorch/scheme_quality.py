@@ -37,8 +37,9 @@ from worker import log
 
 LETTERS, CONTEXT, WIDTH, HEADS, LAYERS = 27, 32, 64, 4, 2
 MICRO_BATCH_SIZE, BATCH_SIZE = 8, 32
-WARM_UP = 0.05  # of the steps
-BUDGETS = {"diloco": "<=5", "gossip": "<=2", "groups": "<=2", "backup_workers": "<=2"}  # in %
+WARM_UP = 0.05  # the fraction of the steps in which the learning rate rises
+# The permitted excess loss over exact steps, in percent.
+BUDGETS = {"diloco": "<=5", "gossip": "<=2", "groups": "<=2", "backup_workers": "<=2"}
 CONTROLS = {"never": "gossip(1000000)"}
 
 
@@ -81,12 +82,12 @@ class CharacterModel(nn.Module):
 
 
 class Task(NamedTuple):
-    """What all runs have in common."""
+    """The data and the settings that all runs share."""
 
     training: torch.Tensor  # all windows of the text, which overlap
     validation: torch.Tensor
     steps: int
-    step_seconds: float  # that a step would take if no node ever waited
+    step_seconds: float  # the time that a step would take if no node ever waited
 
 
 def read_task(path: Path, steps: int, step_seconds: float) -> Task:
@@ -101,7 +102,7 @@ def read_task(path: Path, steps: int, step_seconds: float) -> Task:
 
 
 def rate_factor(steps: int, step: int) -> float:
-    """A linear warm-up, and then a cosine down to zero."""
+    """The factor of the learning rate: a linear warm-up, and then a cosine decay to zero."""
     done = min(1.0, (step + 1) / steps)
     return min(done / WARM_UP, math.cos(math.pi / 2 * max(0, done - WARM_UP) / (1 - WARM_UP)) ** 2)
 
@@ -133,7 +134,8 @@ def train(task: Task, scheme: str, seed: int, micro_batch_seconds: list[float], 
 
 
 def exact_losses(task: Task, seeds: list[int]) -> list[float]:
-    """The runs of all seeds are made at the same time, because their timing does not matter."""
+    """Returns the validation loss under exact steps for each seed. The runs are concurrent, because
+    their timing does not matter."""
     with contextlib.ExitStack() as stack:
         jobs = [stack.enter_context(Nodes(functools.partial(train, task, "exact", seed, [0]), 1))
                 for seed in seeds]
@@ -143,10 +145,10 @@ def exact_losses(task: Task, seeds: list[int]) -> list[float]:
 
 
 class Outcome(NamedTuple):
-    """Of one run under an averaging scheme. The arrays have an entry for each node."""
+    """The result of one run under an averaging scheme. The arrays have an entry for each node."""
 
     loss: float
-    bytes_to_allreduce: float
+    bytes_to_allreduce: float  # the bytes sent, relative to an all-reduce in every step
     speeds: np.ndarray
     micro_batches: np.ndarray
 
@@ -195,22 +197,22 @@ def main() -> int:
     parser.add_argument("--step-ms", type=float, default=36,
                         help="of the whole job; raise it if the nodes do not reach their speeds")
     parser.add_argument("--output", type=Path, default=ROOT / "bench-results/scheme_quality.txt")
-    given = parser.parse_args()
-    if not given.text.exists():
-        print(f"Skipped, because there is no {given.text}. Name a file of English with --text.")
+    args = parser.parse_args()
+    if not args.text.exists():
+        print(f"Skipped, because there is no {args.text}. Name a file of English with --text.")
         return 0
 
-    report = Report(given.output, has_budgets=given.steps == parser.get_default("steps"))
-    task = read_task(given.text, given.steps, given.step_ms / 1000)
-    exact = exact_losses(task, given.seeds)
+    report = Report(args.output, has_budgets=args.steps == parser.get_default("steps"))
+    task = read_task(args.text, args.steps, args.step_ms / 1000)
+    exact = exact_losses(task, args.seeds)
     report.say(f"Exact steps reach the loss {', '.join(f'{loss:.4f}' for loss in exact)}.")
     report.result("quality_exact_loss", fmean(exact), "nats")
     report.say(f"{'scheme':16}{'speeds':10}{'real speeds':18}{'shares, %':14}{'bytes':8}{'loss':8}"
                "above exact steps, % (by seed)")
-    for scheme in given.schemes:
-        for speeds in given.speeds:
+    for scheme in args.schemes:
+        for speeds in args.speeds:
             with reporting_failure(report):
-                compare(report, task, scheme, speeds, given.seeds, exact)
+                compare(report, task, scheme, speeds, args.seeds, exact)
     return 0 if report.is_success else 1
 
 

@@ -6,10 +6,10 @@
 The nodes are real processes with one thread each, in network namespaces whose link is shaped by
 `tc tbf`. They train a transformer with AdamW, on 128 tokens for each node and step. The cases are:
 
-    diloco   25 M parameters at 100 Mbit/s under diloco, without its warm start. The figures are
-             those of two whole rounds after the first.
-    torchft  the same with torchft's DiLoCo, whose rounds also have 30 steps and overlap with 5. It
-             sends float32, because its quantisation needs a GPU.
+    diloco   25 M parameters at 100 Mbit/s under diloco, without its warm start. The figures
+             cover the length of two rounds, from the middle of the second round on.
+    torchft  the same with torchft's DiLoCo, whose rounds also have 30 steps, of which 5 overlap
+             with communication. It sends float32, because its quantisation needs a GPU.
     links    the examples per second of each scheme on each link, for 3 M parameters. Exact steps at
              100 Mbit/s run for longer, and must then have reported that they mostly communicate.
 
@@ -40,7 +40,7 @@ from jobs import ROOT, TORCHFT, Event, install_torchft
 from language_models import SIZES, LanguageModel
 from nodes import Node, Nodes, reporting_failure, result_name
 from report import Report
-from scaling.slow_link import SPACES, build_link, sh, take_down
+from scaling.slow_link import NAMESPACES, build_link, sh, remove_link
 from worker import log, rank
 
 TOKENS, MICRO_BATCH_SIZE, TEXTS = 32, 4, 2**16
@@ -48,20 +48,20 @@ ROUND, OVERLAP = 30, 5  # steps
 ADDRESSES = ["10.77.0.1", "10.77.0.2"]  # as build_link() assigns them
 LINKS = ["100mbit", "1gbit", "unshaped"]
 LINK_SCHEMES = ["exact", "gossip", "gossip(8)", "groups", "backup_workers", "diloco"]
-ADVICE_S = 15  # a run gets advice after ten seconds
+ADVICE_S = 15  # a run reports that it mostly communicates only after ten seconds
 
 
 @contextlib.contextmanager
 def link(rate: str) -> Iterator[None]:
-    take_down()
+    remove_link()
     try:
         build_link("1gbit" if rate == "unshaped" else rate)
         if rate == "unshaped":
-            for number, space in enumerate(SPACES):
-                sh(f"ip netns exec {space} tc qdisc delete dev veth{number} root")
+            for number, namespace in enumerate(NAMESPACES):
+                sh(f"ip netns exec {namespace} tc qdisc delete dev veth{number} root")
         yield
     finally:
-        take_down()
+        remove_link()
 
 
 class Meter:
@@ -141,11 +141,11 @@ def train_torchft(millions: int, node: Node) -> None:
 
 def nodes_for(program: Callable[[Node], None], scheme: str = "") -> Nodes:
     settings = {"sync.warm_start": 0} if scheme.startswith("diloco") else {}
-    return Nodes(program, 2, settings, SPACES, ADDRESSES[0])
+    return Nodes(program, 2, settings, NAMESPACES, ADDRESSES[0])
 
 
 class Rates(NamedTuple):
-    """Of a job, between two steps."""
+    """The rates of a job, measured between two steps."""
 
     computing: float  # the share of the time, as the mean of the nodes
     examples_per_second: float
@@ -169,8 +169,8 @@ def rates_between(nodes: Nodes, first: int, last: int) -> Rates:
 
 def steady_rounds(report: Report, system: str, millions: int, rounds: int) -> None:
     """Measures from the middle of a round to the middle of another, when the link is idle."""
-    is_ours = system == "diloco"
-    if is_ours:
+    is_hemiola = system == "diloco"
+    if is_hemiola:
         program = functools.partial(train_hemiola, millions, f"diloco({ROUND})")
     else:
         install_torchft()
@@ -182,13 +182,13 @@ def steady_rounds(report: Report, system: str, millions: int, rounds: int) -> No
                f"{rates.step_seconds:.3f} s, of which {rates.computing * rates.step_seconds:.3f} s "
                "are computing")
     report.result(f"slow_link_{system}_computing", 100 * rates.computing, "%",
-                  ">=90" if is_ours else "-")
+                  ">=90" if is_hemiola else "-")
     report.result(f"slow_link_{system}_allreduce_to_bytes", rates.allreduce_to_bytes, "x",
-                  ">=100" if is_ours else "-")
+                  ">=100" if is_hemiola else "-")
 
 
 def measure_link(report: Report, scheme: str, rate: str, seconds: float) -> Rates:
-    """Skips the first two steps, and measures for at least so many seconds."""
+    """Skips the first two steps, and measures for at least `seconds`."""
     expects_advice = (scheme, rate) == ("exact", "100mbit")
     program = functools.partial(train_hemiola, min(SIZES), scheme)
     with link(rate), nodes_for(program, scheme) as nodes:
@@ -230,20 +230,20 @@ def main() -> int:
     parser.add_argument("--schemes", nargs="+", default=LINK_SCHEMES, help="for links")
     parser.add_argument("--links", nargs="+", default=LINKS, help="rates as tc takes them")
     parser.add_argument("--seconds", type=float, default=6, help="for each scheme and link")
-    given = parser.parse_args()
-    if not set(given.cases) <= set(cases):
+    args = parser.parse_args()
+    if not set(args.cases) <= set(cases):
         parser.error(f"the cases are {', '.join(cases)}")
     if os.geteuid() != 0 or not shutil.which("tc"):
         print("Skipped, because network namespaces need root and iproute2.")
         return 0
 
     report = Report(ROOT / "bench-results/pytorch_slow_link.txt", has_budgets=True)
-    for name in given.cases:
+    for name in args.cases:
         with reporting_failure(report):
             if name == "links":
-                links(report, given.schemes, given.links, given.seconds)
+                links(report, args.schemes, args.links, args.seconds)
             else:
-                steady_rounds(report, name, given.parameters, given.rounds)
+                steady_rounds(report, name, args.parameters, args.rounds)
     return 0 if report.is_success else 1
 
 

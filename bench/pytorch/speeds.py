@@ -1,9 +1,10 @@
 """How much of the throughput of three unequal workers does each system deliver?
 
-The reference is the solo sum: what the three compute when each runs the plain loop by itself,
-undisturbed. It is measured before and after each system, because the speed of a shared host drifts.
-Each share is also given "by CPU time", which is corrected for what a micro-batch cost at that time.
-That figure does not drift, but it would hide a system's effect on the caches, so it has no budget.
+The reference is the solo sum: the total throughput of the three when each runs the plain loop by
+itself, undisturbed. It is measured before and after each system, because the speed of a shared host
+drifts. Each system's share of the solo sum is also given "by CPU time", which corrects for the CPU
+time that a micro-batch took during that measurement. That figure does not drift, but it would hide
+a system's effect on the caches, so it has no budget.
 
 Hand-tuned DDP and torchft get the best split of the batch for the measured steady speeds.
 """
@@ -21,13 +22,14 @@ from quotas import Quotas
 from report import Report
 
 CASES = ["speeds", "stalls", "changes"]
-SHARES = (0.8, 0.4, 0.2)  # of a core. Worker 0, which is Hemiola's leader, is the fastest.
-CYCLE_S = 9.0  # after which stalls and changes have affected all workers equally
+# Each worker's share of a core. Worker 0, which is Hemiola's leader, is the fastest.
+SHARES = (0.8, 0.4, 0.2)
+CYCLE_S = 9.0  # in a cycle of this length, stalls and speed changes affect all workers equally
 STALL_S = 0.5
 
 
 class Throughput(NamedTuple):
-    """What counted in a window of time."""
+    """The useful work that was completed in a time window."""
 
     micro_batches: float  # per second
     cores: float  # the CPU seconds that they took, per second
@@ -37,7 +39,7 @@ def _sleep_until(moment: float) -> None:
     time.sleep(max(0.0, moment - time.monotonic()))
 
 
-def _impose(case: str, quotas: Quotas, pids: list[int], cycles: float) -> tuple[float, float]:
+def _run_case(case: str, quotas: Quotas, pids: list[int], cycles: float) -> tuple[float, float]:
     """Runs the workers under the conditions of a case, and returns when that began and ended."""
     began = time.monotonic()
     ticks_in_cycle = 6
@@ -55,7 +57,8 @@ def _impose(case: str, quotas: Quotas, pids: list[int], cycles: float) -> tuple[
 
 def _throughput(job: Job, steps: Callable[[], Sequence[Step]], began: float,
                 ended: float) -> Throughput:
-    """A step that lies partly in the window counts in proportion."""
+    """Returns the throughput from `began` to `ended`. A step that lies partly in this window counts
+    in proportion."""
     job.wait_until(lambda: steps()[-1].time > ended)
     done = sum(step.micro_batches * max(0.0, min(step.time, ended) - max(before.time, began))
                / (step.time - before.time) for before, step in itertools.pairwise(steps()))
@@ -77,8 +80,8 @@ class Solo:
         """Returns the throughput of each worker."""
         self._quotas.assign(self._pids)
         self._signal(signal.SIGCONT)
-        time.sleep(0.5)  # for the micro-batches that were suspended
-        window = _impose(case, self._quotas, self._pids, cycles)
+        time.sleep(0.5)  # lets the suspended micro-batches finish
+        window = _run_case(case, self._quotas, self._pids, cycles)
         results = [self._throughput_of(pid, *window) for pid in self._pids]
         self._signal(signal.SIGSTOP)
         return results
@@ -102,7 +105,7 @@ def _measure(job: Job, quotas: Quotas, cycles: dict[str, float]) -> dict[str, Th
         quotas.assign(pids[::-1] if case == "speeds_slow_leader" else pids)
         if case.startswith("speeds") or not results:
             job.wait_for_steps(2)  # until the speeds have taken effect
-        results[case] = _throughput(job, job.steps, *_impose(case, quotas, pids, count))
+        results[case] = _throughput(job, job.steps, *_run_case(case, quotas, pids, count))
     return results
 
 

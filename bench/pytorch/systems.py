@@ -119,11 +119,11 @@ def torchft_loop(options: Options) -> Loop:
 
 
 def interleave(options: Options) -> None:
-    """Alternates between Hemiola and its reference, so that both see the same changes of the host.
+    """Alternates between Hemiola and a reference, so that drift of the host affects both alike.
 
-    Alone, the reference is the plain loop and the measure is CPU time, which for Hemiola includes
-    the engine's threads. Otherwise it is DDP, by the clock, and each worker has one core.
-    """
+    With one worker, the reference is the plain loop and the measure is CPU time, which for Hemiola
+    includes the engine's threads. With several, the reference is DDP, the measure is wall time, and
+    each worker has one core."""
     is_alone = options.workers == 1
     if not is_alone:
         os.sched_setaffinity(0, {sorted(os.sched_getaffinity(0))[rank()]})

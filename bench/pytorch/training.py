@@ -23,7 +23,8 @@ class Shape(NamedTuple):
 SHAPES = {
     "tiny": Shape(256, 64, 1, positions=32, tokens=32, micro_batch_size=4),
     "small": Shape(1024, 128, 4, positions=64, tokens=64, micro_batch_size=4),
-    # GPT-2. Its micro-batches are short, so that activations hide no memory that is used later.
+    # GPT-2. Its micro-batches are short, so that the peak memory of the activations does not hide
+    # memory that is used later in the step.
     "large": Shape(50257, 768, 12, positions=1024, tokens=8, micro_batch_size=1),
 }
 

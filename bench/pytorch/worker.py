@@ -11,15 +11,15 @@ from typing import Any, NamedTuple
 
 
 class Options(NamedTuple):
-    """What the benchmark tells the workers of a job."""
+    """The options that the benchmark passes to the workers of a job."""
 
     model: str  # a key of training.SHAPES
     micro_batches: int  # in a step of the whole job
     workers: int
     port: int
     split: Sequence[int] = ()  # DDP and torchft: the micro-batches of each worker
-    heartbeat_timeout_ms: int = 500  # of torchft, whose default is 5,000
-    rejoins: bool = False  # whether a node that Hemiola's launcher restarts comes back
+    heartbeat_timeout_ms: int = 500  # for torchft, whose default is 5,000
+    rejoins: bool = False  # whether a node that Hemiola's launcher restarts joins the job again
     block_steps: int = 1  # the steps after which `interleaved` changes to the other system
 
 
@@ -48,7 +48,7 @@ def main(role: str, options: Options) -> None:
     if role == "lighthouse":
         lighthouse(options)
     elif int(os.environ.get("HEMIOLA_RESTARTS", 0)) and not options.rejoins:
-        signal.pause()  # as in the other systems, the killed worker stays away
+        signal.pause()  # as in the other systems, the killed worker does not rejoin
     else:
         importlib.import_module("systems").ROLES[role](options)
 

@@ -1,4 +1,5 @@
-"""The data of the experiments. Each function returns the settings that name them."""
+"""The data sets of the experiments. blogs(), graph(), images() and large_graph() prepare one each,
+and return the job settings that name its files."""
 
 import functools
 import gzip
@@ -13,10 +14,11 @@ from pathlib import Path
 from .lab import Failed
 
 FASHION = Path("/usr/share/datasets/fashion-mnist")
-TRAIN, TEST = 10_000, 2_000  # images: a curve has a point for each epoch, so epochs are short
+# The numbers of images. They keep epochs short, because a curve has only one point per epoch.
+TRAIN, TEST = 10_000, 2_000
 
 
-def found(folder, pattern):
+def find_file(folder, pattern):
     for path in sorted(folder.rglob(pattern)):
         return path
     raise Failed(f"{folder} has no {pattern}; "
@@ -24,33 +26,36 @@ def found(folder, pattern):
 
 
 def blogs(lab):
-    return [f"data.train={found(lab.data / 'kos', 'docword.kos.txt*')}"]
+    return [f"data.train={find_file(lab.data / 'kos', 'docword.kos.txt*')}"]
 
 
 def graph(lab):
-    """Each of 40 relations links two kinds of 200 entities, which are drawn by a power law."""
-    chance = random.Random(1)
-    law = list(itertools.accumulate(1 / rank for rank in range(1, 201)))
+    """Generates a knowledge graph with 40 entity types of 200 entities each. Each of 40 relations
+    links one type to the next, and the entities of a fact are drawn from a power law."""
+    rng = random.Random(1)
+    power_law = list(itertools.accumulate(1 / rank for rank in range(1, 201)))
     pairs = {}
     while len(pairs) < 21_000:
-        pairs[chance.randrange(40), *chance.choices(range(200), cum_weights=law, k=2)] = 1
+        pairs[rng.randrange(40), *rng.choices(range(200), cum_weights=power_law, k=2)] = 1
     facts = [f"e{c}.{a}\tr{c}\te{(c + 1) % 40}.{b}\n".encode() for c, a, b in pairs]
-    chance.shuffle(facts)
+    rng.shuffle(facts)
     return [f"data.train={lab.file('graph-train', lambda: b''.join(facts[1000:]))}",
             f"data.test={lab.file('graph-test', lambda: b''.join(facts[:1000]))}"]
 
 
 def first_of_idx(folder, name, count):
-    with gzip.open(found(folder, name + ".gz")) as file:
+    """Returns the bytes of an IDX file that has only the first `count` images or labels."""
+    with gzip.open(find_file(folder, name + ".gz")) as file:
         rest = 8 + 28 * 28 * count if "images" in name else count
         return file.read(8)[:4] + struct.pack(">I", count) + file.read(rest)
 
 
 def first_of_cifar(folder, name, count):
-    """From a binary batch, or from a picture of its 100 x 100 images beside their labels."""
+    """Returns the first `count` records of a CIFAR-10 batch in its binary format. The source is the
+    binary batch, or a WebP mosaic of its 100 x 100 images with a file of labels beside it."""
     picture = (folder / name).with_suffix(".webp")
     if not picture.exists():
-        return found(folder, name).read_bytes()[:3073 * count]
+        return find_file(folder, name).read_bytes()[:3073 * count]
     if not shutil.which("dwebp"):
         raise Failed(f"{picture} needs dwebp; install Debian's package webp")
     pixels = subprocess.check_output(["dwebp", "-quiet", "-ppm", picture, "-o", "-"])[-9600 * 3200:]
@@ -63,19 +68,19 @@ def first_of_cifar(folder, name, count):
 
 
 def images(lab, kind):
-    """The first ones of "fashion", "mnist" or "cifar10"."""
+    """Prepares the first TRAIN and TEST images of "fashion", "mnist" or "cifar10"."""
     folder = FASHION if kind == "fashion" else lab.data / kind
 
-    def cut(first_of, name, count):
+    def truncated(first_of, name, count):
         return lab.file(f"{kind}-{name}", lambda: first_of(folder, name, count))
 
     if kind == "cifar10":
-        return [f"data.train={cut(first_of_cifar, 'data_batch_1.bin', TRAIN)}",
-                f"data.test={cut(first_of_cifar, 'test_batch.bin', TEST)}"]
-    cut(first_of_idx, "train-labels-idx1-ubyte", TRAIN)
-    cut(first_of_idx, "t10k-labels-idx1-ubyte", TEST)
-    return [f"data.train={cut(first_of_idx, 'train-images-idx3-ubyte', TRAIN)}",
-            f"data.test={cut(first_of_idx, 't10k-images-idx3-ubyte', TEST)}"]
+        return [f"data.train={truncated(first_of_cifar, 'data_batch_1.bin', TRAIN)}",
+                f"data.test={truncated(first_of_cifar, 'test_batch.bin', TEST)}"]
+    truncated(first_of_idx, "train-labels-idx1-ubyte", TRAIN)
+    truncated(first_of_idx, "t10k-labels-idx1-ubyte", TEST)
+    return [f"data.train={truncated(first_of_idx, 'train-images-idx3-ubyte', TRAIN)}",
+            f"data.test={truncated(first_of_idx, 't10k-images-idx3-ubyte', TEST)}"]
 
 
 def pooled_digits(lab, count):
@@ -104,35 +109,35 @@ def large_graph_facts(entities=2_000_000, facts=2_500_000, tests=512):
     entity of the same kind, so one fact about an entity predicts its others. Every entity is the
     head of one fact, and the other heads follow a power law with the exponent 0.5."""
     kinds, relations = 200, 4
-    chance = random.Random(1)
+    rng = random.Random(1)
     zipf = list(itertools.accumulate(1 / rank for rank in range(1, kinds + 1)))
-    kind_of = chance.choices(range(kinds), cum_weights=zipf, k=entities)
+    kind_of = rng.choices(range(kinds), cum_weights=zipf, k=entities)
     members = [[] for _ in range(kinds)]
     for entity, kind in enumerate(kind_of):
         members[kind].append(entity)
 
     def fact(head):
-        own = members[kind_of[head]]
-        relation = int(chance.random() * relations)
-        tail = own[relation if chance.random() < 0.8 else int(chance.random() * len(own))]
+        same_kind = members[kind_of[head]]
+        relation = int(rng.random() * relations)
+        tail = same_kind[relation if rng.random() < 0.8 else int(rng.random() * len(same_kind))]
         return f"{head}\tr{relation}\t{tail}\n"
 
     seen = dict.fromkeys(map(fact, range(entities)))
     while len(seen) < facts:
-        seen[fact(int(entities * chance.random() ** 2))] = None
+        seen[fact(int(entities * rng.random() ** 2))] = None
     train = list(seen)
-    chance.shuffle(train)
+    rng.shuffle(train)
     while len(seen) < facts + tests:
-        seen[fact(chance.randrange(entities))] = None
+        seen[fact(rng.randrange(entities))] = None
     return "".join(train).encode(), "".join(list(seen)[facts:]).encode()
 
 
 def large_graph(lab):
     @functools.cache
-    def both():
+    def train_and_test():
         # In another process, because this one's peak memory would count as that of its children.
         with ProcessPoolExecutor(1) as pool:
             return pool.submit(large_graph_facts).result()
 
-    return [f"data.train={lab.file('large-graph-train', lambda: both()[0])}",
-            f"data.test={lab.file('large-graph-test', lambda: both()[1])}"]
+    return [f"data.train={lab.file('large-graph-train', lambda: train_and_test()[0])}",
+            f"data.test={lab.file('large-graph-test', lambda: train_and_test()[1])}"]

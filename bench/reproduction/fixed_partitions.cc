@@ -1,9 +1,9 @@
-// One simulated run of the experiment "does a staleness bound pay when data cannot move?".
+// One simulated run of the experiment "does a staleness bound help when data cannot move?".
 //
 // Sixteen workers train softmax regression on one shared row. As in the original SSP system, each
 // keeps its own partition of the data and goes through it at its own pace, with no barrier between
 // passes. Without a bound, fast workers then make more updates than slow ones, so the model fits
-// their partitions better than the whole data. fixed_partitions.py has the design and runs it:
+// their partitions better than the whole data. fixed_partitions.py designs and runs the experiment:
 //
 //   fixed_partitions EXAMPLES optimum
 //   fixed_partitions EXAMPLES SCHEME data=by_label rate=2 seed=1 target=1.1 seconds=20
@@ -88,7 +88,8 @@ Model gradient(const Model& model, std::span<const Example> examples, float fact
   return sum;
 }
 
-// The objective is strongly convex, so gradient descent with momentum converges long before this.
+// Returns the minimum of the objective. It is strongly convex, so gradient descent with momentum
+// converges in far fewer than these 400 steps.
 double optimum(std::span<const Example> examples) {
   Model model{}, velocity{};
   for (int i = 0; i < 400; ++i) {
@@ -104,16 +105,16 @@ struct Options {
   // "by_label" and "shuffled" are fixed partitions. Under "blocks" the engine assigns batches of
   // the sorted examples to whichever worker is free, and every pass ends with a barrier.
   std::string data = "by_label";
-  double rate = 1;      // of all workers together
-  double slowdown = 3;  // of the slow workers
+  double rate = 1;      // the learning rate of all workers together
+  double slowdown = 3;  // how many times as long a slow worker takes
   double scaled = 0;    // 1: a slow worker multiplies its updates by `slowdown`
-  double batches = 1;   // in a clock
+  double batches = 1;   // the number of batches in a clock
   double seed = 1;
-  double target = 0;  // of the objective
+  double target = 0;  // the value of the objective to reach
   double seconds = 20;
 };
 
-// Follows the sum of all updates, and evaluates it at times that are 3 % apart.
+// Tracks the sum of all updates, and evaluates it at times that are 3 % apart.
 class Monitor {
  public:
   Monitor(std::span<const Example> examples, const Options& options)
@@ -126,8 +127,8 @@ class Monitor {
     slow_updates_ += by_slow_worker;
   }
 
-  // The time is over, the run has diverged, or it has kept the target for as long as it took to
-  // reach it.
+  // True if the time limit has passed, the run has diverged, or it has stayed at the target for as
+  // long as it took to reach it.
   bool done() const { return done_; }
 
   void verify(const std::vector<float>& table) const {
@@ -208,7 +209,7 @@ class Trainer {
     const auto factor = static_cast<float>(-options_.rate * weight / kWorkers);
     Model model, update{};
     std::ranges::copy(table_.pull({0})[0], model.begin());
-    size_t charged = 0;  // a stall is charged as more examples
+    size_t charged = 0;  // a stall is simulated by reporting more examples
     for (int i = 0; i < options_.batches; ++i) {
       const Model change = gradient(model, next_batch(), factor);
       add_scaled(model, change, 1);

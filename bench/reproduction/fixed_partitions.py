@@ -1,7 +1,7 @@
 """Does a staleness bound beat both lockstep and no bound, when data stay with their workers?
 
 The target, the schemes, the controls and the claims below were fixed before the first run.
-fixed_partitions.cc simulates one run, and has the model and the machines.
+fixed_partitions.cc simulates one run, and defines the model and the machines.
 """
 
 import hashlib
@@ -12,25 +12,25 @@ from statistics import median
 
 from . import data
 from .claims import Finding
-from .lab import Failed, soonest
+from .lab import Failed, target_sort_key
 from .picture import lines, svg
 
 EXAMPLES = 3200
 TOLERANCE = 0.01  # the target is the optimum of the training objective plus this share of it
-SECONDS = 20  # a run that has not kept the target by then has not reached it
+SECONDS = 20  # the time limit of a run, by which it must reach the target and stay there
 RATES = [0.125, 0.18, 0.25, 0.35, 0.5, 0.7, 1, 1.4, 2, 2.8, 4, 5.6, 8, 11, 16, 22, 32]
 TUNING_SEEDS, SEEDS = range(101, 104), range(1, 11)
 
 BOUNDS = {f"essp({s})": s for s in (1, 3, 10, 30, 100)}
-# By name, the arguments of the program. Owners push changes eagerly under all of them but bsp.
+# The program's arguments for each scheme. Owners push changes eagerly under all of them but bsp.
 SCHEMES = {"bsp": ["bsp"], **{name: [name] for name in BOUNDS}, "async": ["async"],
            "async, scaled": ["async", "scaled=1"], "bsp, 3 batches": ["bsp", "batches=3"],
            "bsp, 10 batches": ["bsp", "batches=10"]}
-MAIN, FEW = "by label", ["bsp", "essp(3)", "essp(30)", "async"]
-# By name, further arguments and the schemes to compare.
+MAIN, KEY_SCHEMES = "by label", ["bsp", "essp(3)", "essp(30)", "async"]
+# For each scenario: further arguments, and the schemes to compare.
 SCENARIOS = {MAIN: (["data=by_label"], SCHEMES),
-             "shuffled": (["data=shuffled"], FEW),
-             "by label, equal speeds": (["data=by_label", "slowdown=1"], FEW),
+             "shuffled": (["data=shuffled"], KEY_SCHEMES),
+             "by label, equal speeds": (["data=by_label", "slowdown=1"], KEY_SCHEMES),
              "assigned blocks": (["data=blocks"], ["bsp", "essp(3)", "async"])}
 
 
@@ -44,42 +44,43 @@ class Experiment:
         self.optimum = self.output(["optimum"])["optimum"]
         self.target = self.optimum * (1 + TOLERANCE)
 
-    def output(self, words):
+    def output(self, args):
         def simulate():
-            done = subprocess.run([self.program, self.examples, *words], capture_output=True,
+            done = subprocess.run([self.program, self.examples, *args], capture_output=True,
                                   check=False)
             if done.returncode != 0:
-                raise Failed(f"{' '.join(words)}: {done.stderr.decode().strip()}")
+                raise Failed(f"{' '.join(args)}: {done.stderr.decode().strip()}")
             return done.stdout
 
-        key = hashlib.sha256(repr((self.version, words)).encode()).hexdigest()[:16]
+        key = hashlib.sha256(repr((self.version, args)).encode()).hexdigest()[:16]
         return json.loads(self.lab.file(f"fixed-{key}.json", simulate).read_bytes())
 
-    def lateness(self, run):
-        return soonest(run["curve"], self.target)
+    def sort_key(self, run):
+        return target_sort_key(run["curve"], self.target)
 
-    def runs(self, words, rate, seeds):
-        """One run for each seed, from the best to the worst."""
+    def runs(self, args, rate, seeds):
+        """Returns one run for each seed, sorted from the best to the worst."""
         fixed = [f"rate={rate}", f"target={self.target:.6f}", f"seconds={SECONDS}"]
-        return sorted((self.output([*words, *fixed, f"seed={seed}"]) for seed in seeds),
-                      key=self.lateness)
+        return sorted((self.output([*args, *fixed, f"seed={seed}"]) for seed in seeds),
+                      key=self.sort_key)
 
-    def best_rate(self, words):
-        """Walks both ways from the rate 2, as long as the median of the tuning seeds improves."""
-        def badness(i):
-            return self.lateness(self.runs(words, RATES[i], TUNING_SEEDS)[len(TUNING_SEEDS) // 2])
+    def best_rate(self, args):
+        """Tries lower and higher learning rates, starting from 2, for as long as the median run of
+        the tuning seeds improves."""
+        def cost(i):
+            return self.sort_key(self.runs(args, RATES[i], TUNING_SEEDS)[len(TUNING_SEEDS) // 2])
 
-        def walk(i, by):
-            while 0 <= i + by < len(RATES) and badness(i + by) < badness(i):
-                i += by
+        def walk(i, step):
+            while 0 <= i + step < len(RATES) and cost(i + step) < cost(i):
+                i += step
             return i
 
-        return RATES[min((walk(RATES.index(2), by) for by in (-1, 1)), key=badness)]
+        return RATES[min((walk(RATES.index(2), step) for step in (-1, 1)), key=cost)]
 
-    def measure(self, words):
-        rate = self.best_rate(words)
-        runs = self.runs(words, rate, SEEDS)
-        times = [self.lateness(run)[0] for run in runs]
+    def measure(self, args):
+        rate = self.best_rate(args)
+        runs = self.runs(args, rate, SEEDS)
+        times = [self.sort_key(run)[0] for run in runs]
         excess = [[(t, 100 * (y / self.optimum - 1)) for t, y in run["curve"]] for run in runs]
         return {"rate": rate, "seconds": median(times), "times": times,
                 "excess": median(points[-1][1] for points in excess),
@@ -87,12 +88,12 @@ class Experiment:
                 "curve": excess[len(runs) // 2]}
 
 
-def in_brief(cell):
+def time_and_rate(cell):
     seconds = f"{cell['seconds']:.2f}" if math.isfinite(cell["seconds"]) else "not reached"
     return f"{seconds} ({cell['rate']:g})"
 
 
-def details(name, cell):
+def detail_row(name, cell):
     reached = [t for t in cell["times"] if math.isfinite(t)]
     scheme, comma, variant = name.partition(", ")
     return [f"`{scheme}`{comma}{variant}", cell["seconds"],
@@ -103,25 +104,27 @@ def details(name, cell):
 
 def fixed_partitions(lab):
     experiment = Experiment(lab)
-    cells = {scenario: {name: experiment.measure([*SCHEMES[name], *words]) for name in names}
-             for scenario, (words, names) in SCENARIOS.items()}
+    cells = {scenario: {name: experiment.measure([*SCHEMES[name], *args]) for name in names}
+             for scenario, (args, names) in SCENARIOS.items()}
     times = {scenario: {name: cell["seconds"] for name, cell in row.items()}
              for scenario, row in cells.items()}
     main = [["by label", "seconds to the target", "range", "seeds that reach it", "best rate",
              "slow workers' updates", "above the optimum at the end"],
-            *(details(name, cell) for name, cell in cells[MAIN].items())]
-    controls = [["seconds to the target (best rate)", *(f"`{name}`" for name in FEW)],
-                *([scenario, *(in_brief(row[name]) if name in row else "" for name in FEW)]
+            *(detail_row(name, cell) for name, cell in cells[MAIN].items())]
+    controls = [["seconds to the target (best rate)", *(f"`{name}`" for name in KEY_SCHEMES)],
+                *([scenario, *(time_and_rate(row[name]) if name in row else ""
+                               for name in KEY_SCHEMES)]
                   for scenario, row in cells.items())]
     by_bound = {scenario: [(s + 1, row[name]) for name, s in {"bsp": 0, **BOUNDS}.items()
                            if name in row] for scenario, row in list(times.items())[:3]}
     panels = [lines("time to the target", "bound + 1", "seconds", by_bound, log="x")] + [
         lines(f"{scenario}: the median run", "seconds", "% above the optimum",
-              {name: cells[scenario][name]["curve"] for name in FEW}, 100 * TOLERANCE, top=10)
+              {name: cells[scenario][name]["curve"] for name in KEY_SCHEMES}, 100 * TOLERANCE,
+              top=10)
         for scenario in (MAIN, "shuffled")]
 
-    def bound_wins(scenario, over):
-        return 1.1 * times[scenario]["essp(3)"] < times[scenario][over]
+    def bound_wins(scenario, rival):
+        return 1.1 * times[scenario]["essp(3)"] < times[scenario][rival]
 
     beats_lockstep = "by label: bsp takes over 1.1 times as long as essp(3)"
     return Finding(svg([panels]), [main, controls], {

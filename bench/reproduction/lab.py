@@ -12,19 +12,19 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 RATES = [2e-4, 5e-4, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.3, 0.5, 0.7, 1, 1.5, 2]
-BEST = re.compile(r"^# best for (.+): train\.learning_rate=(\S+)\n", re.MULTILINE)
+BEST_RATE_LINE = re.compile(r"^# best for (.+): train\.learning_rate=(\S+)\n", re.MULTILINE)
 
 
 class Failed(Exception):
-    """With a sentence for the user, and the error codes of the run if one has failed."""
+    """A failure with a message for the user. If a run has failed, `codes` has its error codes."""
 
-    def __init__(self, sentence, codes=()):
-        super().__init__(sentence)
+    def __init__(self, message, codes=()):
+        super().__init__(message)
         self.codes = codes
 
 
 class Diverged(Failed):
-    """The rate was too high."""
+    """The run has diverged, because its learning rate was too high."""
 
 
 def failure_codes(events):
@@ -34,7 +34,8 @@ def failure_codes(events):
 
 
 def execute(command):
-    """The run's summary, with the CPU time of all its processes and the memory of the largest."""
+    """Runs the command and returns its summary, to which it adds the CPU time of all processes and
+    the peak memory of the largest."""
     with tempfile.TemporaryDirectory() as folder:
         output, errors, events = (Path(folder) / name for name in ("output", "errors", "events"))
         with output.open("wb") as stdout, errors.open("wb") as stderr, subprocess.Popen(
@@ -51,12 +52,13 @@ def execute(command):
 
 
 def curve(summary, metric):
-    """(seconds, value) after each epoch that was evaluated."""
+    """Returns a point (seconds, value of the metric) for each epoch that was evaluated."""
     return [(e["elapsed"], e["metrics"][metric]) for e in summary["epochs"] if e["metrics"]]
 
 
 def reaches(points, target, rises=False):
-    """From where on a curve has the target, by a straight line between points; else infinity."""
+    """Returns the x from which the curve meets the target and never misses it again, or infinity.
+    It interpolates linearly between points. `rises` means that higher values are better."""
     misses = [i for i, (_, y) in enumerate(points) if not (y >= target if rises else y <= target)]
     if not misses:
         return points[0][0]
@@ -66,13 +68,19 @@ def reaches(points, target, rises=False):
     return x0 + (x1 - x0) * (target - y0) / (y1 - y0)
 
 
-def soonest(points, target, rises=False):
-    """Less is better. Of curves that miss the target the one that ends nearer wins."""
+def target_sort_key(points, target, rises=False):
+    """A sort key that orders curves by when they reach the target. Curves that miss the target
+    are ordered by their final distance from it."""
     return reaches(points, target, rises), abs(points[-1][1] - target)
 
 
 class Lab:
-    """`without`: (pattern, replacement) for the words of each run, to switch a mechanism off."""
+    """Runs jobs with `program`, and caches their results in `folder`.
+
+    `data` is the folder of the data sets. `short` asks the experiments for only their decisive
+    runs, and `search` for a new search of the learning rates. `without` is a pair (pattern,
+    replacement) that is applied to the arguments of each simulated run, to switch a mechanism
+    off."""
 
     def __init__(self, program, folder, data=None, short=False, search=False, without=None):
         self.program, self.folder, self.data = Path(program).resolve(), Path(folder).resolve(), data
@@ -81,7 +89,7 @@ class Lab:
         self.folder.mkdir(parents=True, exist_ok=True)
 
     def file(self, name, make):
-        """The path of a file with the bytes of make(), which is called only if it is not there."""
+        """Returns the path of a cached file. If it is missing, make() provides its bytes."""
         path = self.folder / name
         if not path.exists():
             part = self.folder / f"{name}.part"
@@ -89,47 +97,53 @@ class Lab:
             part.rename(path)
         return path
 
-    def run(self, job, words):
-        """The summary. The job file's lines `# world:` have the flags of the simulator."""
-        world = re.findall(r"^# world: (.+)", (HERE / f"{job}.toml").read_text(), re.MULTILINE)
+    def run(self, job, args):
+        """Simulates a job and returns its summary. The simulator's flags come from the lines of the
+        job file that begin with `# world:`."""
+        flags = re.findall(r"^# world: (.+)", (HERE / f"{job}.toml").read_text(), re.MULTILINE)
         if self.without:
-            words = filter(None, (re.sub(*self.without, word) for word in words))
-        return self.summary("sim", job, [*" ".join(world).split(), *words])
+            args = filter(None, (re.sub(*self.without, arg) for arg in args))
+        return self.summary("sim", job, [*" ".join(flags).split(), *args])
 
-    def run_real(self, job, words):
-        """The summary of a run with real processes."""
-        return self.summary("train", job, words)
+    def run_real(self, job, args):
+        """Runs a job with real processes and returns its summary."""
+        return self.summary("train", job, args)
 
-    def summary(self, verb, job, words):
+    def summary(self, subcommand, job, args):
         path = HERE / f"{job}.toml"
-        command = [str(self.program), verb, str(path), "--workers=1", "train.save=false", *words]
-        identity = repr((self.version, BEST.sub("", path.read_text()), command[1], command[3:]))
+        command = [str(self.program), subcommand, str(path), "--workers=1", "train.save=false",
+                   *args]
+        identity = repr((self.version, BEST_RATE_LINE.sub("", path.read_text()), command[1],
+                         command[3:]))
         key = hashlib.sha256(identity.encode()).hexdigest()[:16]
         cached = self.file(f"{job}-{key}.json", lambda: json.dumps(execute(command)).encode())
         return json.loads(cached.read_bytes())
 
-    def rate(self, job, case, badness, most=math.inf):
-        """The setting with the best rate for a case. A search walks from the job's rate both ways,
-        as long as badness(setting) falls, and writes what it finds into the job file."""
+    def best_rate(self, job, case, cost, max_rate=math.inf):
+        """Returns the setting with the best learning rate for a case, as the job file records it.
+
+        With `search`, it first tries lower and higher rates than the job's own, up to `max_rate`,
+        for as long as cost(setting) does not rise, and records the best one in the job file."""
         path = HERE / f"{job}.toml"
         text = path.read_text()
-        best = dict(BEST.findall(text))
+        best = dict(BEST_RATE_LINE.findall(text))
 
-        def tried(i):
+        def cost_at(i):
             try:
-                return badness(f"train.learning_rate={RATES[i]}")
+                return cost(f"train.learning_rate={RATES[i]}")
             except Diverged:
                 return math.inf, math.inf
 
-        def walk(i, by):
-            while 0 <= i + by < len(RATES) and RATES[i + by] <= most and tried(i + by) <= tried(i):
-                i += by
+        def walk(i, step):
+            while 0 <= i + step < len(RATES) and RATES[i + step] <= max_rate \
+                    and cost_at(i + step) <= cost_at(i):
+                i += step
             return i
 
         if self.search:
             first = RATES.index(float(re.search(r"(?m)^learning_rate = (\S+)", text)[1]))
-            best[case] = RATES[min(walk(first, -1), walk(first, 1), key=tried)]
-            path.write_text(BEST.sub("", text) + "".join(
+            best[case] = RATES[min(walk(first, -1), walk(first, 1), key=cost_at)]
+            path.write_text(BEST_RATE_LINE.sub("", text) + "".join(
                 f"# best for {name}: train.learning_rate={rate}\n" for name, rate in best.items()))
         if self.without and re.sub(*self.without, case) in best:
             case = re.sub(*self.without, case)
@@ -137,9 +151,10 @@ class Lab:
             raise Failed(f"{path} has no best rate for {case}; run bench/reproduce.py --search")
         return f"train.learning_rate={best[case]}"
 
-    def rate_of_run(self, job, case, words, badness):
-        """For the least badness(summary) of one run."""
-        return self.rate(job, case, lambda rate: badness(self.run(job, [*words, rate])))
+    def best_rate_for_run(self, job, case, args, cost):
+        """Like best_rate(), where the cost of a rate is cost(summary) of one run with that rate."""
+        return self.best_rate(job, case, lambda rate: cost(self.run(job, [*args, rate])))
 
-    def at_best(self, job, case, words, badness):
-        return self.run(job, [*words, self.rate_of_run(job, case, words, badness)])
+    def run_at_best_rate(self, job, case, args, cost):
+        """Returns the summary of the run with the best learning rate."""
+        return self.run(job, [*args, self.best_rate_for_run(job, case, args, cost)])

@@ -12,9 +12,9 @@ from .picture import lines, svg
 
 JOB = "large_graph"
 PLACEMENTS = ["static", "relocate", "replicate(1000)", "nups", "intent"]
-LIMIT_MB, CACHE_MB = 350, 32  # of each node; the single node of the baseline has no limit
+LIMIT_MB, CACHE_MB = 350, 32  # per node; the single node of the baseline has no limit
 SIMULATED_NODES, REAL_NODES = [4, 16], 4
-# The target is this share of the MRR that one node has after so many epochs.
+# The target is this share of the MRR that one node has after this many epochs.
 TARGET_SHARE, TARGET_EPOCHS = 0.9, 2
 
 
@@ -24,9 +24,10 @@ def training_curve(summary):
     return [(0, 0), *zip(seconds, (epoch["metrics"]["mrr"] for epoch in summary["epochs"]))]
 
 
-def is_refused(lab, words):
+def is_out_of_memory(lab, args):
+    """Returns whether the job fails with the error out_of_memory."""
     try:
-        lab.run(JOB, words)
+        lab.run(JOB, args)
     except Failed as failure:
         if "out_of_memory" in failure.codes:
             return True
@@ -42,8 +43,8 @@ def large_graph(lab):
         return [*limited, f"--nodes={nodes}", "sync.scheme=async", "sync.copies=1",
                 f"sync.cache_mb={CACHE_MB}", f"sync.placement={placement}"]
 
-    alone, real_alone = lab.run(JOB, graph), lab.run_real(JOB, graph)
-    target = TARGET_SHARE * training_curve(alone)[TARGET_EPOCHS][1]
+    baseline, real_baseline = lab.run(JOB, graph), lab.run_real(JOB, graph)
+    target = TARGET_SHARE * training_curve(baseline)[TARGET_EPOCHS][1]
     simulated = {n: {p: lab.run(JOB, sharded(p, n)) for p in PLACEMENTS} for n in SIMULATED_NODES}
     real = {p: lab.run_real(JOB, sharded(p, REAL_NODES)) for p in PLACEMENTS}
 
@@ -60,25 +61,26 @@ def large_graph(lab):
 
     columns = [f"seconds to MRR {target:.3f}", "seconds per epoch", "final MRR", "bytes per fact"]
     tables = [
-        [["simulated", *columns], row("1 node, no limit", alone),
+        [["simulated", *columns], row("1 node, no limit", baseline),
          *(row(f"{n} nodes, `{p}`", run) for n in simulated for p, run in simulated[n].items())],
         [["real processes", *columns, "CPU seconds", "peak MB of a node"],
-         real_row("1 node, no limit", real_alone),
+         real_row("1 node, no limit", real_baseline),
          *(real_row(f"{REAL_NODES} nodes, `{p}`", run) for p, run in real.items())]]
-    over_nodes = {p: [(1, seconds(alone)), *((n, seconds(simulated[n][p])) for n in simulated)]
+    over_nodes = {p: [(1, seconds(baseline)), *((n, seconds(simulated[n][p])) for n in simulated)]
                   for p in PLACEMENTS}
     panels = [lines("time to the target", "nodes", "seconds", over_nodes, log="xy")] + [
         lines(f"{n} simulated nodes", "seconds", "MRR",
               {p: training_curve(run) for p, run in runs.items()}, target)
         for n, runs in simulated.items()]
-    most = {p: seconds(run) for p, run in simulated[16].items()}
-    scales = {f"16 nodes: {p} reaches the target sooner than static, relocate and one node":
-              most[p] < min(most["static"], most["relocate"], seconds(alone))
-              for p in ("nups", "intent")}
+    time_at_16 = {p: seconds(run) for p, run in simulated[16].items()}
+    scaling_claims = {
+        f"16 nodes: {p} reaches the target sooner than static, relocate and one node":
+            time_at_16[p] < min(time_at_16["static"], time_at_16["relocate"], seconds(baseline))
+        for p in ("nups", "intent")}
     return Finding(svg([panels]), tables, {
         f"with {LIMIT_MB} MB, one node and the replicas of `merge` are refused":
-            is_refused(lab, limited)
-            and is_refused(lab, [*limited, "--nodes=4", "sync.scheme=merge"]),
+            is_out_of_memory(lab, limited)
+            and is_out_of_memory(lab, [*limited, "--nodes=4", "sync.scheme=merge"]),
         f"no real node takes more than {LIMIT_MB} MB":
             all(run["peak_mb"] <= LIMIT_MB for run in real.values()),
-        **scales}, refuted=list(scales))
+        **scaling_claims}, refuted=list(scaling_claims))

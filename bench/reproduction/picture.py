@@ -6,7 +6,7 @@ from support.scale_plot import FAINT, GRID, line, text
 
 COLOURS = ["#222222", "#0072b2", "#009e73", "#e69f00", "#cc79a7", "#d62f00", "#999999"]
 WIDTH, HEIGHT = 340, 300  # of a panel
-LEFT, RIGHT, TOP, BOTTOM = 62, 322, 62, 252  # of its axes
+LEFT, RIGHT, TOP, BOTTOM = 62, 322, 62, 252  # the edges of its plot area
 
 
 class Axis:
@@ -32,25 +32,26 @@ def box(x, y, width, height, colour):
             f'fill="{colour}"/>')
 
 
-def heading(title, names, colours):
+def title_and_legend(title, names, colours):
     parts = [text(WIDTH / 2 + 15, 18, title, more=' font-weight="bold"')]
-    in_row = 3 if len(names) <= 6 else 4
+    per_row = 3 if len(names) <= 6 else 4
     for i, (name, colour) in enumerate(zip(names, colours)):
-        x, y = 40 + i % in_row * 296 / in_row, 36 + i // in_row * 14
+        x, y = 40 + i % per_row * 296 / per_row, 36 + i // per_row * 14
         parts += [box(x, y - 7, 10, 6, colour), text(x + 14, y, name, "start", size=11)]
     return parts
 
 
-def lines(title, across, up, curves, target=None, log="", top=math.inf):
-    """`curves`: points by name. `log`: "x", "y" or both. What is above `top` is cut off."""
+def lines(title, x_label, y_label, curves, target=None, log="", top=math.inf):
+    """Returns a panel with a line plot. `curves` maps each name to its points. `log` contains "x",
+    "y" or both for logarithmic axes. Values above `top` are cut off."""
     curves = {name: [p for p in points if math.isfinite(p[1])] for name, points in curves.items()}
     xs, ys = zip(*(point for points in curves.values() for point in points))
     x = Axis(xs if "x" in log else [0, *xs], LEFT, RIGHT, "x" in log)
     y = Axis([min(v, top) for v in (*ys, ys[0] if target is None else target)], BOTTOM, TOP,
              "y" in log)
-    parts = heading(title, curves, COLOURS) + [
-        text((LEFT + RIGHT) / 2, BOTTOM + 32, across),
-        text(-(TOP + BOTTOM) / 2, 16, up, more=' transform="rotate(-90)"')]
+    parts = title_and_legend(title, curves, COLOURS) + [
+        text((LEFT + RIGHT) / 2, BOTTOM + 32, x_label),
+        text(-(TOP + BOTTOM) / 2, 16, y_label, more=' transform="rotate(-90)"')]
     for t in x.ticks:
         parts += [line(x(t), TOP, x(t), BOTTOM, GRID), text(x(t), BOTTOM + 15, f"{t:g}", size=10)]
     for t in y.ticks:
@@ -65,9 +66,10 @@ def lines(title, across, up, curves, target=None, log="", top=math.inf):
     return parts
 
 
-def bars(title, rows, names=(), form=".3g", left=90, apart=29):
-    """`rows`: by name, the lengths of a bar's parts, which `names` explains."""
-    parts = heading(title, names, COLOURS[1::2])
+def bars(title, rows, names=(), number_format=".3g", left=90, apart=29):
+    """Returns a panel with stacked horizontal bars. `rows` maps the name of each bar to the lengths
+    of its segments, and `names` labels the segments. `apart` is the distance between bars."""
+    parts = title_and_legend(title, names, COLOURS[1::2])
     unit = (RIGHT - 28 - left) / max(map(sum, rows.values()))
     for i, (name, values) in enumerate(rows.items()):
         x, y = left, TOP + i * apart
@@ -75,17 +77,18 @@ def bars(title, rows, names=(), form=".3g", left=90, apart=29):
         for value, colour in zip(values, COLOURS[1::2]):
             parts.append(box(x, y - apart / 3, value * unit, apart * 2 / 3, colour))
             x += value * unit
-        parts.append(text(x + 4, y + 4, format(sum(values), form), "start", size=10))
+        parts.append(text(x + 4, y + 4, format(sum(values), number_format), "start", size=10))
     return parts
 
 
 def svg(rows, height=HEIGHT):
-    """`rows`: lists of panels."""
+    """Returns an SVG document with a grid of panels. Each of the `rows` is a list of panels."""
     wide, high = WIDTH * max(map(len, rows)), height * len(rows)
     parts = [f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {wide} {high}" width="{wide}" '
              f'height="{high}" font-family="sans-serif">', box(0, 0, wide, high, "white"),
              f'<clipPath id="axes">{box(0, TOP - 1, WIDTH, height, "white")}</clipPath>']
-    for down, row in enumerate(rows):
-        for along, panel in enumerate(row):
-            parts += [f'<g transform="translate({along * WIDTH} {down * height})">', *panel, "</g>"]
+    for row_index, row in enumerate(rows):
+        for column, panel in enumerate(row):
+            parts += [f'<g transform="translate({column * WIDTH} {row_index * height})">',
+                      *panel, "</g>"]
     return "\n".join([*parts, "</svg>\n"])

@@ -4,12 +4,13 @@
 usage: bench/scaling/backup_workers.py [--jobs NAMES] [--epochs N] [--real] [--set SETTING]...
                                [--program build/hemiola]
 
-Trains each job under `consensus` (each waits for all neighbours) and under `backup_workers` (the
-slowest neighbours are left out, their number chosen anew in every round) on the same random graph
-of degree 4. In the simulator, with real gradients and steps of 20 ms, give or take 30 %; with
---real in ten processes on this machine whose delays are slept.
+Trains each job under two schemes, on the same random graph of degree 4. Under `consensus` each
+worker waits for all its neighbours. Under `backup_workers` it leaves out the slowest ones, whose
+number is chosen again in every round. By default the jobs are simulated, with real gradients and
+steps of 20 ms that vary by up to 30 %. With --real they run in ten processes on this machine, which
+sleep to emulate the stalls.
 
-Data: ../shared/data/mnist and ../shared/data/cifar10, or --data FOLDER that holds both.
+The data are in the folders mnist and cifar10 of ../shared/data, or of --data FOLDER.
 """
 
 import argparse
@@ -23,16 +24,16 @@ ROOT = Path(__file__).resolve().parents[2]
 NODES = 10
 BATCH = 64
 STEP_MS = 20
-SLOW = 6
+STALL_FACTOR = 6
 SPREAD = 0.3
 MODELS = {"softmax": 'model.hidden=', "2nn": "model.hidden=256, 128"}
-# The rate, and what it is multiplied by each epoch.
+# The learning rate of each job, and the factor by which it decays in each epoch.
 RATES = {"mnist-softmax": (0.1, 1), "mnist-2nn": (0.1, 1), "cifar10-softmax": (0.03, 0.8),
          "cifar10-2nn": (0.1, 0.8)}
 TARGETS = {"mnist-softmax": 0.90, "mnist-2nn": 0.94, "cifar10-softmax": 0.35, "cifar10-2nn": 0.42}
 
 
-def files(data, kind):
+def data_settings(data, kind):
     if kind == "mnist":
         folder = data / "mnist"
         return [f"data.train={folder}/train-images-idx3-ubyte.gz",
@@ -47,18 +48,18 @@ def files(data, kind):
 
 def run(args, job, scheme):
     kind, model = job.split("-")
-    found = files(args.data, kind)
-    if found is None or not Path(found[0].split("=")[1].split(",")[0]).exists():
+    settings = data_settings(args.data, kind)
+    if settings is None or not Path(settings[0].split("=")[1].split(",")[0]).exists():
         return None
     with tempfile.TemporaryDirectory() as out:
         command = [args.program, "train" if args.real else "sim", out + "/empty.toml",
-                   "data.kind=images", *found, "model.kind=dense", MODELS[model],
+                   "data.kind=images", *settings, "model.kind=dense", MODELS[model],
                    f"train.batch_size={BATCH}", f"train.learning_rate={RATES[job][0]}",
                    f"train.decay={RATES[job][1]}", f"train.epochs={args.epochs}",
                    "train.save=false", f"sync.scheme={scheme}", "sync.topology=random(4)",
                    "train.scaling=none",
                    *args.set, "--nodes", str(NODES), "--workers", "1",
-                   "--stall-chance", str(1 / NODES), "--stall", f"{STEP_MS * (SLOW - 1)}ms",
+                   "--stall-chance", str(1 / NODES), "--stall", f"{STEP_MS * (STALL_FACTOR - 1)}ms",
                    "--out", out]
         if not args.real:
             command += ["--cost-per-example", f"{STEP_MS * 1000 / BATCH}us",
@@ -71,7 +72,8 @@ def run(args, job, scheme):
 
 
 def time_to(summary, target):
-    """Seconds of training until the accuracy is there, between epochs by a straight line."""
+    """Returns the seconds of training until the accuracy reaches the target, interpolated linearly
+    between epochs, or None if it never does."""
     spent, before = 0, (0, 0)
     for epoch in summary["epochs"]:
         spent += epoch["seconds"]
@@ -103,19 +105,19 @@ def main():
     print("|---|---|---|---|---|---|")
     for job in args.jobs.split(","):
         target = TARGETS[job]
-        both = {}
+        results = {}
         for scheme in ("consensus", "backup_workers"):
             summary = run(args, job, scheme)
             if summary is None:
                 print(f"skipped {job}: its data are not in {args.data}")
                 break
-            both[scheme] = f = figures(summary, target)
+            results[scheme] = f = figures(summary, target)
             reached = f"{f['target']:.2f} s to {target}" if f["target"] else f"never {target}"
             print(f"| {job} | {scheme} | {1e3 * f['round']:.1f} ms | {f['rate']:.0f} | {reached} | "
                   f"{f['accuracy']:.4f} |", flush=True)
-        if len(both) < 2:
+        if len(results) < 2:
             continue
-        full, part = both["consensus"], both["backup_workers"]
+        full, part = results["consensus"], results["backup_workers"]
         print(f"RESULT backup_{job}_round_cut {1 - part['round'] / full['round']:.3g} >=0.55")
         if full["target"] and part["target"]:
             print(f"RESULT backup_{job}_to_target {full['target'] / part['target']:.3g} x >=1.5")

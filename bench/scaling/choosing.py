@@ -4,11 +4,11 @@
 usage: bench/scaling/choosing.py [--jobs dense,sparse] [--situations NAMES] [--schemes NAMES]
                          [--program build/hemiola] [--data FOLDER]
 
-dense: a net of 25 k weights on MNIST, 8 workers, 1.3 ms a step. sparse: factors of 20,000 users and
-5,000 items, 8 workers. A table adds up what all workers did where averages take the mean, so the
-dense job has an eighth of the rate under schemes of tables. Each cell is what was reached in the
-same number of epochs, and the virtual time that it took. What was measured is kept in
-bench-results/choosing.json.
+Both jobs have 8 workers. `dense` trains a network of 25 k weights on MNIST, in steps of 1.3 ms.
+`sparse` factorises the ratings of 20,000 users and 5,000 items. The parameter server's schemes sum
+the updates of all workers, whereas the averaging schemes take their mean, so the dense job uses an
+eighth of the learning rate under the former. Each cell shows the simulated time for a fixed number
+of epochs, and the quality after them. The results are saved in bench-results/choosing.json.
 """
 
 import argparse
@@ -19,7 +19,7 @@ import tempfile
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-KEPT = ROOT / "bench-results" / "choosing.json"
+RESULTS_FILE = ROOT / "bench-results" / "choosing.json"
 NODES = 8
 SITUATIONS = {
     "even": ("eight even machines, 10 Gbit/s", ["--bandwidth", "10Gbit"]),
@@ -33,7 +33,8 @@ SCHEMES = {
     "sparse": ["bsp", "essp(3)", "async", "async intent", "allreduce", "local(8)", "outer(8)",
                "gossip"],
 }
-# The metric, whether less is better, the stall of six steps, and the settings.
+# For each job: the metric, the length of a stall (which makes a step six times as long), the
+# settings, and the simulated time per example.
 JOBS = {
     "dense": ("accuracy", "6.5ms",
               ["data.kind=images", "data.train={data}/mnist/train-images-idx3-ubyte.gz",
@@ -51,10 +52,10 @@ def simulate(args, job, situation, scheme):
     if job == "dense" and scheme.split("(")[0].split()[0] in ("bsp", "essp", "async"):
         settings = [*settings, f"train.learning_rate={0.1 / NODES}"]
     scheme, _, codec = scheme.partition(" + ")
-    word, _, placement = scheme.partition(" ")
+    sync_scheme, _, placement = scheme.partition(" ")
     if "(" in scheme:
-        word, placement = scheme, ""
-    if word.startswith(("bsp", "essp", "async")):
+        sync_scheme, placement = scheme, ""
+    if sync_scheme.startswith(("bsp", "essp", "async")):
         placement = placement or "static"
     with tempfile.TemporaryDirectory() as out:
         Path(out, "empty.toml").touch()
@@ -62,7 +63,7 @@ def simulate(args, job, situation, scheme):
         if situation == "stalls":
             extra += ["--stall", stall]
         command = [args.program, "sim", out + "/empty.toml",
-                   *[s.format(data=args.data) for s in settings], f"sync.scheme={word}",
+                   *[s.format(data=args.data) for s in settings], f"sync.scheme={sync_scheme}",
                    "sync.copies=1", "train.scaling=none",
                    *([f"sync.placement={placement}"] if placement else []),
                    f"sync.compress={codec or 'none'}",
@@ -77,7 +78,7 @@ def simulate(args, job, situation, scheme):
             "bytes_per_sample": summary["bytes_sent"] / summary["samples"]}
 
 
-def print_table(kept, job, situations):
+def print_table(results, job, situations):
     metric = JOBS[job][0]
     print(f"\n| {job} | " + " | ".join(SITUATIONS[s][0] for s in situations) +
           " | bytes a sample |")
@@ -85,11 +86,11 @@ def print_table(kept, job, situations):
     for scheme in SCHEMES[job]:
         cells = []
         for situation in situations:
-            found = kept.get(f"{job} {situation} {scheme}")
-            cells.append(f"{found['seconds']:.3g} s, {metric} {found['quality']:.4g}"
-                         if found else "-")
-        even = kept.get(f"{job} {situations[0]} {scheme}")
-        sent = f"{even['bytes_per_sample']:.0f}" if even else "-"
+            result = results.get(f"{job} {situation} {scheme}")
+            cells.append(f"{result['seconds']:.3g} s, {metric} {result['quality']:.4g}"
+                         if result else "-")
+        first = results.get(f"{job} {situations[0]} {scheme}")
+        sent = f"{first['bytes_per_sample']:.0f}" if first else "-"
         print(f"| {scheme} | " + " | ".join(cells) + f" | {sent} |")
 
 
@@ -102,17 +103,17 @@ def main():
     parser.add_argument("--data", type=Path, default=ROOT.parent / "shared" / "data")
     parser.add_argument("--again", action="store_true", help="only print what was kept")
     args = parser.parse_args()
-    KEPT.parent.mkdir(exist_ok=True)
-    kept = json.loads(KEPT.read_text(encoding="utf-8")) if KEPT.exists() else {}
+    RESULTS_FILE.parent.mkdir(exist_ok=True)
+    results = json.loads(RESULTS_FILE.read_text(encoding="utf-8")) if RESULTS_FILE.exists() else {}
     jobs, situations = args.jobs.split(","), args.situations.split(",")
     for job in jobs:
         if args.schemes:
             SCHEMES[job] = [scheme.strip() for scheme in args.schemes.split(";")]
         for situation in situations if not args.again else []:
             for scheme in SCHEMES[job]:
-                kept[f"{job} {situation} {scheme}"] = simulate(args, job, situation, scheme)
-                KEPT.write_text(json.dumps(kept, indent=1), encoding="utf-8")
-        print_table(kept, job, situations)
+                results[f"{job} {situation} {scheme}"] = simulate(args, job, situation, scheme)
+                RESULTS_FILE.write_text(json.dumps(results, indent=1), encoding="utf-8")
+        print_table(results, job, situations)
     return 0
 
 

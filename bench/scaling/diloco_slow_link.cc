@@ -3,10 +3,11 @@
 //
 //   diloco_slow_link [MILLIONS OF FLOATS]
 //
-// The figures are those of two whole rounds after the first. Their bytes are the difference between
-// a run with these rounds and one without, because each run ends with an exact mean. The simulator
-// charges time for messages, but not for compressing them; bench/pytorch/slow_link.py includes
-// that. The default size needs about 4 GB of memory.
+// The figures cover the length of two rounds, from the middle of the second round on. The bytes are
+// the difference between a run with these steps and one without, because each run ends by computing
+// an exact mean, which must not count. The simulator charges time for messages, but not for
+// compressing them; bench/pytorch/slow_link.py includes that. The default size needs about 4 GB of
+// memory.
 #include <cstdio>
 #include <cstdlib>
 #include <fstream>

@@ -4,9 +4,9 @@
 usage: bench/scaling/placement_cost.py [--data ../shared/data] [--jobs kge,word2vec,traffic]
                                        [--nodes 4] [--program build/hemiola]
 
-Trains on 1 node of N workers and on N nodes of 1 worker, all on this machine. CPU seconds of an
-epoch are those of a run of three less those of a run of one, over two: loading drops out. Local is
-the share of the accesses to rows that did not have to wait for another node.
+Trains on 1 node of N workers and on N nodes of 1 worker, all on this machine. The CPU time of an
+epoch is half the difference between a run of three epochs and a run of one, which cancels the time
+for loading. "Local" is the share of the row accesses that did not have to wait for another node.
 """
 
 import argparse
@@ -21,10 +21,10 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 TEXT_BYTES = 20_000_000
-SPREAD = ["sync.scheme=async", "sync.updates=lockfree", "sync.sampling=local", "sync.copies=1"]
+DISTRIBUTED = ["sync.scheme=async", "sync.updates=lockfree", "sync.sampling=local", "sync.copies=1"]
 
 
-def graph(data, name):
+def kge_settings(data, name):
     return ["data.kind=triples", *(f"data.{part}={data}/{name}/{part}.txt.zst"
                                    for part in ("train", "valid", "test")),
             "model.kind=kge", "model.dim=128", "model.negatives=1000", "model.n3=0",
@@ -33,7 +33,7 @@ def graph(data, name):
 
 def jobs(data):
     return {
-        "kge": graph(data, "fb15k-237"),
+        "kge": kge_settings(data, "fb15k-237"),
         "word2vec": ["data.kind=text", "data.train={folder}/text.txt", "model.kind=word2vec"],
     }
 
@@ -43,7 +43,7 @@ def make_text(data, folder):
         (folder / "text.txt").write_bytes(file.read(TEXT_BYTES))
 
 
-def summary(program, folder, settings, nodes, workers):
+def train(program, folder, settings, nodes, workers):
     (folder / "empty.toml").touch()
     shutil.rmtree(folder / "out", ignore_errors=True)
     settings = [s.format(folder=folder) for s in settings]
@@ -56,9 +56,9 @@ def summary(program, folder, settings, nodes, workers):
     return json.loads((folder / "out" / "summary.json").read_text(encoding="utf-8"))
 
 
-def epoch(program, folder, settings, nodes, workers):
-    """CPU seconds of an epoch, and the summary of three."""
-    one, three = (summary(program, folder, [*settings, f"train.epochs={epochs}"], nodes, workers)
+def epoch_cpu(program, folder, settings, nodes, workers):
+    """Returns the CPU seconds of one epoch, and the summary of the run of three epochs."""
+    one, three = (train(program, folder, [*settings, f"train.epochs={epochs}"], nodes, workers)
                   for epochs in (1, 3))
     return (three["cpu_seconds"] - one["cpu_seconds"]) / 2, three
 
@@ -68,28 +68,30 @@ def share_local(rows):
 
 
 def cost(args, folder, name, settings):
-    # Their evaluation is none, but for that of a text's last epoch, which drops out.
-    alone, _ = epoch(args.program, folder, [*settings, "sync.updates=lockfree"], 1, args.nodes)
-    print(f"{name}: 1 node of {args.nodes} workers: {alone:.2f} CPU s an epoch", flush=True)
+    # Evaluation does not count: kge has none, and word2vec is evaluated only after the last epoch,
+    # which cancels in the difference between the two runs.
+    baseline, _ = epoch_cpu(args.program, folder, [*settings, "sync.updates=lockfree"], 1,
+                            args.nodes)
+    print(f"{name}: 1 node of {args.nodes} workers: {baseline:.2f} CPU s an epoch", flush=True)
     for placement in ("intent", "nups"):
-        spread = [*settings, *SPREAD, f"sync.placement={placement}"]
-        cpu, run = epoch(args.program, folder, spread, args.nodes, 1)
+        distributed = [*settings, *DISTRIBUTED, f"sync.placement={placement}"]
+        cpu, run = epoch_cpu(args.program, folder, distributed, args.nodes, 1)
         rows = run["rows"]
         accesses = rows["local"] + rows["remote"]
         print(f"{name}: {args.nodes} nodes, {placement}: {cpu:.2f} CPU s; {accesses / 1e6:.1f} M "
               f"accesses, {rows['moved'] / 1e6:.2f} M times a row moved, "
               f"{run['messages'] / 1e6:.2f} M messages, "
               f"{run['bytes_sent'] / run['samples']:.0f} B sent for an example", flush=True)
-        print(f"RESULT placement_cost_{name}_{placement}_cpu {cpu / alone:.4g} x <=1.25")
+        print(f"RESULT placement_cost_{name}_{placement}_cpu {cpu / baseline:.4g} x <=1.25")
         local = 100 * share_local(rows)
         print(f"RESULT placement_cost_{name}_{placement}_local {local:.4g} % >=98", flush=True)
 
 
 def traffic(args, folder):
-    settings = [*graph(args.data, "wn18"), "model.dim=100", "model.negatives=10",
-                "model.sharing=own", "train.state=row", "train.epochs=3", *SPREAD]
+    settings = [*kge_settings(args.data, "wn18"), "model.dim=100", "model.negatives=10",
+                "model.sharing=own", "train.state=row", "train.epochs=3", *DISTRIBUTED]
     for placement in ("intent", "nups"):
-        run = summary(args.program, folder, [*settings, f"sync.placement={placement}"], 2, 1)
+        run = train(args.program, folder, [*settings, f"sync.placement={placement}"], 2, 1)
         sent = run["bytes_sent"] / run["samples"] / 1000
         print(f"RESULT placement_cost_wn18_2_nodes_{placement}_sent {sent:.4g} kB/triple <=1.0",
               flush=True)

@@ -5,13 +5,13 @@ usage: bench/scaling/placement_scale.py [--jobs kge,word2vec,mf] [--placements N
                                         [--nodes 8,16,64] [--program build/hemiola]
                                         [--again] [--plot]
 
-Trains each job in the simulator on 1, 8, 16 and 64 nodes of 8 workers under each placement. Its
-data are made here, with keys drawn by a power law of exponent 1.1. The speed-up is the time of the
-last epoch on one node over that on many; what an example costs is the same everywhere.
+Trains each job in the simulator on 1, 8, 16 and 64 nodes of 8 workers under each placement. The
+data are generated, with keys drawn from a power law of exponent 1.1. The speed-up is the time of
+the last epoch on one node divided by that on many. An example costs the same time in all runs.
 
-What was measured is kept in bench-results/placement_scale.json and not measured again, so that it
-can be done in parts; --again measures all. --plot only draws docs/img/placement_scale.svg and
-prints the tables again.
+Results are cached in bench-results/placement_scale.json, so the benchmark can be run in parts.
+--again ignores the cache. --plot only draws docs/img/placement_scale.svg and prints the tables from
+the cached results.
 """
 
 import argparse
@@ -27,7 +27,7 @@ sys.path.append(str(Path(__file__).resolve().parents[1]))
 from support import scale_plot  # noqa: E402
 
 ROOT = Path(__file__).resolve().parents[2]
-KEPT = ROOT / "bench-results" / "placement_scale.json"
+RESULTS_FILE = ROOT / "bench-results" / "placement_scale.json"
 DATA = ROOT / "bench-results" / "placement_scale"
 PLOT = ROOT / "docs" / "img" / "placement_scale.svg"
 PLACEMENTS = {"intent": "intent", "nups": "nups", "relocate": "relocate",
@@ -35,8 +35,9 @@ PLACEMENTS = {"intent": "intent", "nups": "nups", "relocate": "relocate",
 WORKERS = 8
 SKEW = 1.1
 
-# cost: CPU time of an example on one core, measured by `hemiola train` with one worker.
-# none: (placement, nodes) that are left out, since every node would hold the whole model.
+# "cost" is the CPU time of an example on one core, measured by `hemiola train` with one worker.
+# "none" lists the pairs (placement, nodes) that are skipped, because every node would hold the
+# whole model. "says" describes the model.
 JOBS = {
     "kge": {
         "cost": "37us",
@@ -72,12 +73,12 @@ def power_law(keys):
 
 
 def make_triples(folder, entities=60_000, relations=500, triples=2**19):
-    chance = random.Random(1)
+    rng = random.Random(1)
     names = list(range(entities))
-    chance.shuffle(names)
+    rng.shuffle(names)
 
     def draw(keys):
-        return chance.choices(range(keys), cum_weights=power_law(keys), k=triples)
+        return rng.choices(range(keys), cum_weights=power_law(keys), k=triples)
 
     with open(folder / "triples.txt", "w", encoding="ascii") as file:
         for head, relation, tail in zip(draw(entities), draw(relations), draw(entities)):
@@ -86,11 +87,11 @@ def make_triples(folder, entities=60_000, relations=500, triples=2**19):
 
 
 def make_text(folder, vocabulary=100_000, words=8_000_000, line=1000):
-    chance = random.Random(2)
-    law = power_law(vocabulary)
+    rng = random.Random(2)
+    weights = power_law(vocabulary)
     with open(folder / "text.txt", "w", encoding="ascii") as file:
         for _ in range(words // line):
-            drawn = chance.choices(range(vocabulary), cum_weights=law, k=line)
+            drawn = rng.choices(range(vocabulary), cum_weights=weights, k=line)
             file.write(" ".join(f"w{word}" for word in drawn) + "\n")
 
 
@@ -105,17 +106,17 @@ def make_data():
 
 def command(program, job, placement, nodes):
     spec = JOBS[job]
-    with_jobs = [s.format(data=DATA) for s in spec["settings"]]
-    spread = ["sync.scheme=async", "sync.sampling=local", "sync.copies=1",
-              f"sync.placement={placement}"]
-    return [program, "sim", DATA / "empty.toml", *with_jobs, *(spread if nodes > 1 else []),
+    settings = [s.format(data=DATA) for s in spec["settings"]]
+    distributed = ["sync.scheme=async", "sync.sampling=local", "sync.copies=1",
+                   f"sync.placement={placement}"]
+    return [program, "sim", DATA / "empty.toml", *settings, *(distributed if nodes > 1 else []),
             "train.epochs=2", "train.evaluate_every=0", "train.save=false", "--nodes", str(nodes),
             "--workers", str(WORKERS), "--latency", "50us", "--bandwidth", "10Gbit",
             "--cost-per-example", spec["cost"]]
 
 
 def simulate(program, job, placement, nodes):
-    """Figures of one run, or the sentence that it ended with."""
+    """Returns the figures of one run, or {"error": message} if it has failed."""
     (DATA / "empty.toml").touch()
     with tempfile.TemporaryDirectory() as out:
         run = subprocess.run([*command(program, job, placement, nodes), "--out", out],
@@ -132,55 +133,55 @@ def simulate(program, job, placement, nodes):
             "time": summary["time"], "busy": busy[0] if busy else ""}
 
 
-def one_node(kept, job):
-    return kept.get(f"{job} one 1", {}).get("seconds")
+def one_node(results, job):
+    return results.get(f"{job} one 1", {}).get("seconds")
 
 
-def speed_up(kept, job, placement, nodes):
-    """None: not run, or it failed."""
-    one, many = one_node(kept, job), kept.get(f"{job} {placement} {nodes}", {}).get("seconds")
+def speed_up(results, job, placement, nodes):
+    """Returns None if one of the two runs is missing or has failed."""
+    one, many = one_node(results, job), results.get(f"{job} {placement} {nodes}", {}).get("seconds")
     return one / many if one and many else None
 
 
-def print_table(kept, job, counts):
+def print_table(results, job, counts):
     print(f"\n| {job} | " + " | ".join(f"{n} nodes" for n in counts) +
           f" | missed, bytes an example at {counts[-1]} |")
     print("|---" * (len(counts) + 2) + "|")
     for placement, name in PLACEMENTS.items():
         cells = []
         for nodes in counts:
-            found = speed_up(kept, job, placement, nodes)
-            cells.append(f"{found:.1f}" if found else "-")
-        last = kept.get(f"{job} {placement} {counts[-1]}", {})
+            factor = speed_up(results, job, placement, nodes)
+            cells.append(f"{factor:.1f}" if factor else "-")
+        last = results.get(f"{job} {placement} {counts[-1]}", {})
         share = f"{last['missed']:.2%}, {last['bytes_per_sample']:.0f}" if "missed" in last else "-"
         print(f"| {name} | " + " | ".join(cells) + f" | {share} |")
 
 
-def print_results(kept, job):
-    intent, static = speed_up(kept, job, "intent", 16), speed_up(kept, job, "static", 16)
+def print_results(results, job):
+    intent, static = speed_up(results, job, "intent", 16), speed_up(results, job, "static", 16)
     if intent:
         print(f"RESULT placement_scale_{job}_intent_16_over_linear {intent / 16:.4g} x >=0.8")
     if intent and static:
         print(f"RESULT placement_scale_{job}_intent_over_static_16 {intent / static:.4g} x >=8")
 
 
-def run_all(kept, args, jobs, placements, counts):
+def run_all(results, args, jobs, placements, counts):
     make_data()
     for job in jobs:
         wanted = [("one", 1)] + [(p, n) for n in counts for p in placements]
         for placement, nodes in wanted:
             if (placement, nodes) in JOBS[job]["none"]:
                 continue
-            if "seconds" in kept.get(f"{job} {placement} {nodes}", {}) and not args.again:
+            if "seconds" in results.get(f"{job} {placement} {nodes}", {}) and not args.again:
                 continue
             print(f"{job} {placement} {nodes}: ", end="", flush=True)
-            found = simulate(args.program, job, placement, nodes)
-            kept[f"{job} {placement} {nodes}"] = found
-            KEPT.write_text(json.dumps(kept, indent=1), encoding="utf-8")
-            if "error" in found:
-                print(found["error"])
+            result = simulate(args.program, job, placement, nodes)
+            results[f"{job} {placement} {nodes}"] = result
+            RESULTS_FILE.write_text(json.dumps(results, indent=1), encoding="utf-8")
+            if "error" in result:
+                print(result["error"])
                 continue
-            print(f"{found['seconds']:.4g} s, loss {found['loss']:.4g}; {found['busy']}",
+            print(f"{result['seconds']:.4g} s, loss {result['loss']:.4g}; {result['busy']}",
                   flush=True)
 
 
@@ -195,15 +196,15 @@ def main():
     args = parser.parse_args()
     jobs, placements = args.jobs.split(","), args.placements.split(",")
     counts = [int(n) for n in args.nodes.split(",")]
-    KEPT.parent.mkdir(exist_ok=True)
-    kept = json.loads(KEPT.read_text(encoding="utf-8")) if KEPT.exists() else {}
+    RESULTS_FILE.parent.mkdir(exist_ok=True)
+    results = json.loads(RESULTS_FILE.read_text(encoding="utf-8")) if RESULTS_FILE.exists() else {}
     if not args.plot:
-        run_all(kept, args, jobs, placements, counts)
+        run_all(results, args, jobs, placements, counts)
     for job in jobs:
-        print_table(kept, job, counts)
+        print_table(results, job, counts)
     for job in jobs:
-        print_results(kept, job)
-    panels = [(job, {name: [(n, speed_up(kept, job, p, n)) for n in counts]
+        print_results(results, job)
+    panels = [(job, {name: [(n, speed_up(results, job, p, n)) for n in counts]
                      for p, name in PLACEMENTS.items()}) for job in JOBS]
     PLOT.parent.mkdir(parents=True, exist_ok=True)
     PLOT.write_text(scale_plot.draw(panels), encoding="utf-8")

@@ -27,7 +27,7 @@ def jobs(data):
 
 
 def train(job, settings, scheme, nodes):
-    """The summary of a run, or the error that it ended with."""
+    """Returns the summary of a run, or its error message if it has failed."""
     with tempfile.TemporaryDirectory() as out:
         command = [f"{ROOT}/build/hemiola", "train", f"{ROOT}/{job}", f"sync.scheme={scheme}",
                    "sync.copies=1", "sync.placement=static",

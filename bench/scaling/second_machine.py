@@ -1,22 +1,25 @@
 #!/usr/bin/env python3
-"""Does a second machine pay? Trains each model on 1, 2 and 4 real nodes and on 4, 16 and 64
+"""Does a second machine help? Trains each model on 1, 2 and 4 real nodes and on 4, 16 and 64
 simulated ones, and prints the table of docs/reference/results.md.
 
     bench/scaling/second_machine.py [--only mf,kge] [--runs 5]
     bench/scaling/second_machine.py --two      only 1 and 2 nodes
     bench/scaling/second_machine.py --short    generated data, 1 and 2 nodes
     bench/scaling/second_machine.py --long     a minute of work for one node, and 16 simulated ones
-    bench/scaling/second_machine.py --cpu      the CPU of 4 processes against that of one
+    bench/scaling/second_machine.py --cpu      the CPU time of 4 processes against that of one
 
-A real node is a process on a core of its own, as far as there are cores; nodes talk by TCP.
-Simulated nodes have 10 Gbit/s and 50 us. Seconds are those of training, without reading and
-measuring. "Same quality" is the best that both runs reach; between epochs it is interpolated.
-Cores of a machine may slow each other, so the prediction starts from a run beside another run.
-The host of a virtual machine takes cores away, most of all from nodes that wait for each other.
-The kernel counts that time. The table names it, and a prediction may be too low by as much.
+A real node is a process with a core of its own, if there are enough cores, and the nodes
+communicate over TCP. Simulated nodes have 10 Gbit/s and 50 us. "Seconds" is the training time,
+without loading and evaluation. "Same quality" is the time to the best quality that all compared
+runs reach, interpolated between epochs.
 
-The bench fails if 2 simulated nodes and 2 real ones differ by more than the factor --most, or if
-another scheme is a fifth faster on 2 nodes than the one that the program takes.
+The cores of a machine may slow each other down, so the prediction for 2 nodes is based on a run
+that has a second, independent run beside it. The host of a virtual machine steals CPU time, most of
+all from nodes that wait for each other. The table shows the stolen time as the kernel counts it,
+and a prediction may be too low by that much.
+
+The benchmark fails if the times of 2 simulated and 2 real nodes differ by more than the factor
+--most, or if another scheme is 1.2 times as fast on 2 nodes as the default scheme.
 """
 import argparse
 import concurrent.futures
@@ -34,7 +37,7 @@ import time
 ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
 CORES = sorted(os.sched_getaffinity(0))
 LOOPBACK = ["--latency", "20us", "--bandwidth", "40Gbit"]
-RIVALS = ["merge", "local(8)", "async"]
+OTHER_SCHEMES = ["merge", "local(8)", "async"]
 
 
 class Jobs:
@@ -46,22 +49,24 @@ class Jobs:
     def unpacked(self, path, pipe="cat"):
         if not os.path.exists(f"{self.data}/{path}"):
             sys.exit(f"{self.data}/{path} is missing; name its folder by --data, or take --short")
-        to = f"{self.folder}/{os.path.basename(path)}.txt"
+        output = f"{self.folder}/{os.path.basename(path)}.txt"
         tool = "bzip2" if path.endswith("bz2") else "zstd"
-        subprocess.run(f"{tool} -dc '{self.data}/{path}' | {pipe} > {to}", shell=True, check=True)
-        return to
+        subprocess.run(f"{tool} -dc '{self.data}/{path}' | {pipe} > {output}", shell=True,
+                       check=True)
+        return output
 
-    def made(self, name, examples):
-        to = f"{self.folder}/{name}"
-        subprocess.run([self.program, "data", name, "--examples", examples, "--out", to],
+    def generated(self, name, examples):
+        output = f"{self.folder}/{name}"
+        subprocess.run([self.program, "data", name, "--examples", examples, "--out", output],
                        check=True, stdout=subprocess.DEVNULL)
-        return [f"data.train={to}/train.txt", f"data.test={to}/test.txt",
+        return [f"data.train={output}/train.txt", f"data.test={output}/test.txt",
                 f"data.cache={self.folder}/packed"]
 
     def mf(self, size):
         data = (["data.examples=100000000", "data.users=500000", "data.items=20000",
                  "data.test_share=0.01"] if size == "long" else
-                [*self.made("ratings", "2e6" if size == "short" else "1e7"), "data.kind=ratings"])
+                [*self.generated("ratings", "2e6" if size == "short" else "1e7"),
+                 "data.kind=ratings"])
         return [*data, "model.dim=32", "train.epochs=20"]
 
     def kge(self, size):
@@ -75,12 +80,13 @@ class Jobs:
     def linear(self, size):
         data = (["data.generator=clicks", "data.examples=25000000", "data.test_share=0.01"]
                 if size == "long" else
-                [*self.made("clicks", "5e5" if size == "short" else "3e6"), "data.kind=libsvm"])
+                [*self.generated("clicks", "5e5" if size == "short" else "3e6"),
+                 "data.kind=libsvm"])
         return [*data, "model.kind=linear", "train.epochs=8"]
 
     def word2vec(self, size):
         megabytes, epochs = (100, 5) if size == "long" else (30, 3)
-        # Lines, so that some can be held out.
+        # The text is split into lines, so that some of them can be held out.
         text = self.unpacked("wiki100m/wiki100m.bz2", f"head -c {megabytes}MB | fold -s -w 1000")
         return ["data.kind=text", f"data.train={text}", "model.kind=word2vec",
                 "data.hold_out=0.02", f"train.epochs={epochs}"]
@@ -93,17 +99,18 @@ class Jobs:
                 "train.epochs=8", *more]
 
 
-def stolen():
-    """Seconds for which the host has taken the first two cores away."""
+def stolen_seconds():
+    """Returns the total seconds that the host has stolen from the first two cores."""
     with open("/proc/stat", encoding="ascii") as file:
-        lines = {words[0]: words for words in map(str.split, file)}
+        lines = {fields[0]: fields for fields in map(str.split, file)}
     return sum(int(lines[f"cpu{core}"][8]) for core in CORES[:2]) / os.sysconf("SC_CLK_TCK")
 
 
 class Run:
-    """One run of the program. `cost`: it is simulated, and an example takes so many seconds."""
+    """One run of the program. If `cost` is given, the run is simulated, and an example takes that
+    many seconds. A run that takes longer than `timeout` raises subprocess.TimeoutExpired."""
 
-    def __init__(self, program, settings, nodes=1, workers=1, cost=None, patience=None,
+    def __init__(self, program, settings, nodes=1, workers=1, cost=None, timeout=None,
                  cores=CORES):
         with tempfile.TemporaryDirectory() as out:
             command = self.command(program, out, settings, workers)
@@ -111,11 +118,11 @@ class Run:
                 command[1] = "sim"
                 command += ["--nodes", str(nodes), "--cost-per-example", f"{1e9 * cost:.2f}ns"]
             before, begun = resource.getrusage(resource.RUSAGE_CHILDREN), time.time()
-            self.stolen = -stolen()
+            self.stolen = -stolen_seconds()
             processes = self.start(command, out, 1 if cost else nodes,
                                    cores if workers == 1 and not cost else [])
             try:
-                if any(process.wait(patience) for process in processes):
+                if any(process.wait(timeout) for process in processes):
                     sys.exit(f"this failed: {' '.join(command)}")
             finally:
                 for process in processes:
@@ -123,7 +130,7 @@ class Run:
                 for process in processes:
                     process.wait()
             self.whole = time.time() - begun
-            self.stolen += stolen()
+            self.stolen += stolen_seconds()
             after = resource.getrusage(resource.RUSAGE_CHILDREN)
             self.cpu = after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
             with open(f"{out}/run/summary.json", encoding="utf-8") as file:
@@ -145,49 +152,51 @@ class Run:
 
     @staticmethod
     def start(command, out, nodes, cores):
-        places = [{}]
+        environments = [{}]
         if nodes > 1:
             with tempfile.NamedTemporaryFile("w", dir=out, delete=False) as secret:
                 secret.write(os.urandom(16).hex())
             command = [*command, f"cluster.secret_file={secret.name}"]
             with socket.create_server(("127.0.0.1", 0)) as free:
                 port = str(free.getsockname()[1])
-            places = [{"RANK": str(rank), "WORLD_SIZE": str(nodes), "MASTER_ADDR": "127.0.0.1",
-                       "MASTER_PORT": port} for rank in range(nodes)]
+            environments = [{"RANK": str(rank), "WORLD_SIZE": str(nodes),
+                             "MASTER_ADDR": "127.0.0.1", "MASTER_PORT": port}
+                            for rank in range(nodes)]
         pins = [["taskset", "-c", str(core)] for core in cores]
         return [subprocess.Popen([*(pins[rank] if nodes <= len(cores) else []), *command,
-                                  "--quiet"], env={**os.environ, **place})
-                for rank, place in enumerate(places)]
+                                  "--quiet"], env={**os.environ, **environment})
+                for rank, environment in enumerate(environments)]
 
-    def seconds_to(self, wanted):
+    def seconds_to(self, target):
         spent, last = 0, None
         for seconds, quality in self.curve:
-            if quality >= wanted:
-                return spent + seconds * (1 if last is None else (wanted - last) / (quality - last))
+            if quality >= target:
+                return spent + seconds * (1 if last is None else (target - last) / (quality - last))
             spent, last = spent + seconds, quality
-        raise ValueError(f"the run never reaches {wanted}")
+        raise ValueError(f"the run never reaches {target}")
 
 
-def median(runs, what):
-    return statistics.median(getattr(run, what) for run in runs)
+def median(runs, field):
+    return statistics.median(getattr(run, field) for run in runs)
 
 
-def cost_on(nodes, program, settings, one):
-    """Seconds for an example. Several nodes may take smaller steps, in which it costs more."""
+def cost_per_example(nodes, program, settings, one):
+    """Returns the seconds per example on `nodes` nodes. Several nodes may use smaller batches than
+    one, which makes an example more expensive, so the cost is measured at their batch size."""
     if not {"model.kind=kge", "model.kind=dense"} & set(settings):
         return median(one, "cost")
     with tempfile.TemporaryDirectory() as out:
         command = [program, "sim", *Run.command(program, out, settings)[2:], "--nodes", str(nodes),
                    "--cost-per-example", "1us"]
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
-            said = next(line for line in process.stdout if "takes steps of" in line)
+            scaling_line = next(line for line in process.stdout if "takes steps of" in line)
             process.kill()
-    batch = re.search(r"steps of (\d+)", said)[1]
+    batch = re.search(r"steps of (\d+)", scaling_line)[1]
     return Run(program, [*settings, f"train.batch_size={batch}", "train.epochs=1"]).cost
 
 
 def side_by_side(program, settings):
-    """Seconds of two runs that share nothing but the machine."""
+    """Returns the mean seconds of two independent runs on two cores at the same time."""
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
         runs = pool.map(lambda core: Run(program, settings, cores=[core]), CORES[:2])
         return statistics.mean(run.seconds for run in runs)
@@ -203,73 +212,75 @@ def heading(*cells):
 
 
 def show(name, nodes, runs, one, real=True, predicted=None):
-    wanted = min(run.best for run in runs + one)
-    alone, there = (statistics.median(run.seconds_to(wanted) for run in r) for r in (one, runs))
+    target = min(run.best for run in runs + one)
+    one_time, run_time = (statistics.median(run.seconds_to(target) for run in r)
+                          for r in (one, runs))
     row(f"`{name}`", f"{nodes}" if real else f"{nodes} simulated",
         f"{median(runs, 'seconds'):.2f}", f"{predicted:.2f}" if predicted else "",
         f"{median(one, 'seconds') / median(runs, 'seconds'):.2f} x",
-        f"{there:.2f} s, {alone / there:.2f} x",
-        *(f"{median(runs, what):.1f}" if real else "" for what in ("whole", "cpu", "stolen")),
+        f"{run_time:.2f} s, {one_time / run_time:.2f} x",
+        *(f"{median(runs, field):.1f}" if real else "" for field in ("whole", "cpu", "stolen")),
         f"{median(runs, 'megabytes'):.0f}", f"{runs[0].metric} {abs(median(runs, 'best')):.4f}")
 
 
 def compare(name, settings, arguments):
-    """Prints the rows of a model. Yields what is wrong."""
+    """Prints the table's rows for a model, and yields a message for each check that fails."""
     program, size = arguments.program, arguments.size
     real = {nodes: [] for nodes in {"usual": (1, 2, 4), "long": (1,)}.get(size, (1, 2))}
-    crowded = []
+    paired_times = []
     for nodes in real if any(s.startswith("data.cache") for s in settings) else ():
         Run(program, [*settings, "train.epochs=1"], nodes)  # fills the data cache
     for _ in range(1 if size == "long" else arguments.runs):
         for nodes, runs in real.items():
             runs.append(Run(program, settings, nodes))
         if 2 in real:
-            crowded.append(side_by_side(program, settings))
+            paired_times.append(side_by_side(program, settings))
     one = real[1]
     for nodes, runs in real.items():
         predicted = None
         if nodes == 2:
-            beside = statistics.median(crowded)
-            row(f"`{name}`", "1, beside another run", f"{beside:.2f}", *[""] * 8)
-            cost = cost_on(nodes, program, settings, one) * beside / median(one, "seconds")
+            paired = statistics.median(paired_times)
+            row(f"`{name}`", "1, beside another run", f"{paired:.2f}", *[""] * 8)
+            cost = cost_per_example(nodes, program, settings, one) * paired / median(one, "seconds")
             predicted = Run(program, settings + LOOPBACK, nodes, cost=cost).seconds
-            off = predicted / median(runs, "seconds")
+            ratio = predicted / median(runs, "seconds")
             undisturbed = statistics.median(run.seconds - run.stolen for run in runs)
-            if max(off, undisturbed / predicted) > arguments.most:
-                yield f"{name}: 2 simulated nodes take {off:.2f} times as long as real ones"
+            if max(ratio, undisturbed / predicted) > arguments.most:
+                yield f"{name}: 2 simulated nodes take {ratio:.2f} times as long as real ones"
         show(name, nodes, runs, one, predicted=predicted)
-    many = {"usual": (64, 16, 4), "long": (16,)}.get(size, ())
-    costs = {nodes: cost_on(nodes, program, settings, one) for nodes in many}
+    simulated_nodes = {"usual": (64, 16, 4), "long": (16,)}.get(size, ())
+    costs = {nodes: cost_per_example(nodes, program, settings, one) for nodes in simulated_nodes}
     with concurrent.futures.ThreadPoolExecutor(len(CORES)) as pool:  # their time is virtual
         runs = {n: pool.submit(Run, program, settings, n, cost=cost) for n, cost in costs.items()}
     for nodes in sorted(runs):
         show(name, nodes, [runs[nodes].result()], one, real=False)
-    for scheme in RIVALS if size == "usual" else ():
+    for scheme in OTHER_SCHEMES if size == "usual" else ():
         if scheme == real[2][0].scheme:
             continue
         try:
-            # Against a run just before it, since the machine's speed changes.
+            # The timeout comes from a run just before, because the machine's speed drifts.
             Run(program, [*settings, f"sync.scheme={scheme}"], 2,
-                patience=Run(program, settings, 2).whole / 1.2)
+                timeout=Run(program, settings, 2).whole / 1.2)
             yield f"{name}: {scheme} is faster than {real[2][0].scheme}, which config/sync.cc takes"
         except subprocess.TimeoutExpired:
             pass
 
 
 def compare_cpu(jobs, arguments):
-    """`epochs`: only training counts, as the difference to a run of one epoch."""
-    def case(name, settings, workers, apart=(), epochs=None):
-        def measure(words, *place):
+    """Compares the CPU time of four processes with that of one. In a case with `epochs`, only that
+    many epochs of training count: a run of one epoch is subtracted from a longer run."""
+    def case(name, settings, workers, distributed=(), epochs=None):
+        def measure(args, *layout):
             if not epochs:
-                return Run(jobs.program, words, *place)
-            words = [*words, "train.evaluate_every=0"]
-            long, short = (Run(jobs.program, [*words, f"train.epochs={e}"], *place)
+                return Run(jobs.program, args, *layout)
+            args = [*args, "train.evaluate_every=0"]
+            long, short = (Run(jobs.program, [*args, f"train.epochs={e}"], *layout)
                            for e in (epochs + 1, 1))
             long.cpu -= short.cpu
             return long
         if name.split("`")[1] not in arguments.only.split(","):
             return
-        sides = list(zip(*((measure(settings, 1, workers), measure([*settings, *apart], 4))
+        sides = list(zip(*((measure(settings, 1, workers), measure([*settings, *distributed], 4))
                            for _ in range(arguments.runs))))
         one, four = (median(side, "cpu") for side in sides)
         row(name, f"1 x {workers}", f"{one:.2f}", f"{four:.2f}", f"{four / one:.2f}",
@@ -315,9 +326,9 @@ def main():
             return compare_cpu(jobs, arguments)
         heading("model", "nodes", "seconds", "predicted", "faster", "same quality",
                 "whole program, s", "CPU s", "stolen s", "MB sent", "best quality")
-        wrong = [line for name in arguments.only.split(",")
-                 for line in compare(name, getattr(jobs, name)(arguments.size), arguments)]
-    return "\n".join(wrong) or None
+        failures = [line for name in arguments.only.split(",")
+                    for line in compare(name, getattr(jobs, name)(arguments.size), arguments)]
+    return "\n".join(failures) or None
 
 
 if __name__ == "__main__":

@@ -15,8 +15,8 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 
 
-def compare(program, *words):
-    command = [sys.executable, HERE / "second_machine.py", "--short", "--program", program, *words]
+def compare(program, *args):
+    command = [sys.executable, HERE / "second_machine.py", "--short", "--program", program, *args]
     return subprocess.run(command, stderr=subprocess.PIPE, text=True, check=False)
 
 

@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""All-reduce of 16 MB over a link of 1 Gbit/s: floats as they are against a codec.
+"""All-reduce of 16 MB over a link of 1 Gbit/s: uncompressed floats compared with a codec.
 
 usage: sudo bench/scaling/slow_link.py [--build DIR] [--rate 1gbit] [--codec 'quantise(4)']
                                        [--turns N]
 
-Makes two network namespaces joined by a pair of virtual interfaces, both shaped by `tc tbf`, runs
-build/bench/allreduce with a process in each, and removes them. The two variants take turns; the
-ratio is the median over the turns. Needs root, iproute2.
+Creates two network namespaces joined by a pair of virtual interfaces, both shaped by `tc tbf`, runs
+build/bench/allreduce with a process in each, and removes them. The two variants take turns, and the
+ratio is the median over the turns. It needs root and iproute2.
 """
 import argparse
 import statistics
@@ -15,7 +15,7 @@ import sys
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-SPACES = ["hemiola-slow-0", "hemiola-slow-1"]
+NAMESPACES = ["hemiola-slow-0", "hemiola-slow-1"]
 BYTES = 16 << 20
 
 
@@ -24,26 +24,26 @@ def sh(command):
 
 
 def build_link(rate):
-    for space in SPACES:
-        sh(f"ip netns add {space}")
-    sh(f"ip link add veth0 netns {SPACES[0]} type veth peer name veth1 netns {SPACES[1]}")
-    for i, space in enumerate(SPACES):
-        inside = f"ip netns exec {space}"
+    for namespace in NAMESPACES:
+        sh(f"ip netns add {namespace}")
+    sh(f"ip link add veth0 netns {NAMESPACES[0]} type veth peer name veth1 netns {NAMESPACES[1]}")
+    for i, namespace in enumerate(NAMESPACES):
+        inside = f"ip netns exec {namespace}"
         sh(f"{inside} ip address add 10.77.0.{i + 1}/24 dev veth{i}")
         sh(f"{inside} ip link set veth{i} up")
         sh(f"{inside} ip link set lo up")
-        # No more than a bucket of 128 KB above the rate; a queue of at most 20 ms.
+        # Bursts may exceed the rate by 128 KB, and a packet is queued for at most 20 ms.
         sh(f"{inside} tc qdisc add dev veth{i} root tbf rate {rate} burst 128kb latency 20ms")
 
 
-def take_down():
-    for space in SPACES:
-        subprocess.run(["ip", "netns", "delete", space], stderr=subprocess.DEVNULL, check=False)
+def remove_link():
+    for namespace in NAMESPACES:
+        subprocess.run(["ip", "netns", "delete", namespace], stderr=subprocess.DEVNULL, check=False)
 
 
 def seconds(program, codec):
-    """Median time of a round."""
-    command = [program, "--nodes", "2", "--bytes", str(BYTES), "--netns", ",".join(SPACES),
+    """Returns the median time of one all-reduce."""
+    command = [program, "--nodes", "2", "--bytes", str(BYTES), "--netns", ",".join(NAMESPACES),
                "--codec", codec]
     text = subprocess.run(command, capture_output=True, text=True, check=True).stdout
     return next(float(line.split()[2]) * 1e-6 for line in text.splitlines()
@@ -61,17 +61,17 @@ def main():
     program = ROOT / arguments.build / "bench/allreduce"
     if not program.exists():
         sys.exit(f"there is no {program}: build bench_allreduce first")
-    take_down()
+    remove_link()
     try:
         build_link(arguments.rate)
         turns = [(seconds(program, "none"), seconds(program, arguments.codec))
                  for _ in range(arguments.turns)]
     finally:
-        take_down()
-    dense, coded = (statistics.median(times) for times in zip(*turns))
+        remove_link()
+    dense, compressed = (statistics.median(times) for times in zip(*turns))
     ratio = statistics.median(a / b for a, b in turns)
     print(f"16 MB over {arguments.rate}: dense {1e3 * dense:.1f} ms, {arguments.codec} "
-          f"{1e3 * coded:.1f} ms")
+          f"{1e3 * compressed:.1f} ms")
     print(f"RESULT slow_link_codec_over_dense {ratio:.3g} x >=3")
 
 

@@ -17,7 +17,7 @@ namespace hemiola::bench {
 namespace {
 
 constexpr uint32_t kRows = 500;
-constexpr uint32_t kLength = 32;
+constexpr uint32_t kDim = 32;
 constexpr size_t kReads = 50;
 constexpr uint64_t kSeed = 100;
 constexpr int kClocks = 200;
@@ -27,8 +27,9 @@ struct Case {
   int work_ms;
 };
 
-// The ideal time, if messages and computing cost nothing: a worker starts a clock when it has ended
-// its last one and the other worker is near enough. No implementation of the bound can be faster.
+// The ideal time, if messages and computing cost nothing: a worker starts a clock when it has
+// finished its previous one and the other worker is at most `bound` clocks behind. No
+// implementation of the bound can be faster.
 double ideal_seconds(int32_t bound, int work_ms) {
   Random random[2] = {Random(mix(kSeed, 0)), Random(mix(kSeed, 1))};
   std::vector<double> ends[2] = {{0.0}, {0.0}};
@@ -50,7 +51,7 @@ double work(WorkerPort& port, TableSet& tables, int work_ms) {
   Random keys_random(port.worker().value);
   std::vector<Key> keys(kReads);
   std::vector<float*> rows(kReads);
-  const std::vector<float> delta(kLength, 1.0f);
+  const std::vector<float> delta(kDim, 1.0f);
   client.barrier();
   const Instant start = port.now();
   for (int c = 0; c < kClocks; ++c) {
@@ -58,7 +59,7 @@ double work(WorkerPort& port, TableSet& tables, int work_ms) {
     client.rows(table, keys, Access::write, rows);
     for (float* row : rows) {
       LatchGuard guard(client.latches(table), row);
-      vec().add(row, delta.data(), kLength);
+      vec().add(row, delta.data(), kDim);
     }
     port.sleep(milliseconds(work_ms + (random.chance(0.1) ? 50 : 0)));
     client.tick();
@@ -69,7 +70,7 @@ double work(WorkerPort& port, TableSet& tables, int work_ms) {
 
 TableOptions table_for(const char* scheme) {
   TableOptions table;
-  table.spec = {"rows", kRows, kLength, 0, {}};
+  table.spec = {"rows", kRows, kDim, 0, {}};
   table.staleness = parse_staleness(scheme);
   return table;
 }

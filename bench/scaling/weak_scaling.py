@@ -34,8 +34,8 @@ JOBS = {"diloco": "dense model, diloco", "gossip": "dense model, gossip",
 # draws users with the exponent 0.6, so the uniform ratings come from write_uniform_ratings().
 MF_SKEW = {"mf": 0.9, "mf_users": 0, "mf_uniform": None}
 CURVE_COLOURS = [*COLOURS, INK, "#e08a00", "#00a0b0"]
-LEAST_EFFICIENCY, LONGEST_PAUSE = 0.8, 1.0
-MOST_CPU_SECONDS, MOST_BYTES = 300, 8e9
+MIN_EFFICIENCY, MAX_PAUSE = 0.8, 1.0
+MAX_CPU_SECONDS, MAX_BYTES = 300, 8e9
 
 # Each node of `mf` has 10 M ratings of its own users, which take 20 ns each. One simulated rating
 # stands for 500, so the simulation needs little memory, and its messages have the real sizes.
@@ -105,24 +105,24 @@ def throughput(build: Path, job: str, nodes: int, folder: str) -> tuple[float, M
 def draw(efficiencies: dict[str, list[float]], counts: list[int]) -> str:
     left, top, width, height = 60, 20, 400, 260
 
-    def across(nodes: int) -> float:
+    def x_of(nodes: int) -> float:
         return left + width * math.log(nodes / counts[0]) / math.log(counts[-1] / counts[0])
 
-    def up(share: float) -> float:
+    def y_of(share: float) -> float:
         return top + height * (1 - share)
 
     parts = ['<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 740 330" width="740" '
              'height="330" font-family="Helvetica, Arial, sans-serif">',
              '<rect width="740" height="330" fill="#ffffff"/>',
              text(left + width / 2, top + height + 40, "simulated nodes", colour=FAINT),
-             text(14, up(0.5), "weak-scaling efficiency", colour=FAINT,
-                  more=f' transform="rotate(-90 14 {up(0.5):.0f})"')]
+             text(14, y_of(0.5), "weak-scaling efficiency", colour=FAINT,
+                  more=f' transform="rotate(-90 14 {y_of(0.5):.0f})"')]
     for percent in range(0, 101, 20):
-        parts += [line(left, up(percent / 100), left + width, up(percent / 100), GRID),
-                  text(left - 8, up(percent / 100) + 4, f"{percent} %", "end")]
-    parts += [text(across(nodes), top + height + 20, str(nodes)) for nodes in counts]
+        parts += [line(left, y_of(percent / 100), left + width, y_of(percent / 100), GRID),
+                  text(left - 8, y_of(percent / 100) + 4, f"{percent} %", "end")]
+    parts += [text(x_of(nodes), top + height + 20, str(nodes)) for nodes in counts]
     for row, ((job, shares), colour) in enumerate(zip(efficiencies.items(), CURVE_COLOURS)):
-        points = [(across(nodes), up(share)) for nodes, share in zip(counts, shares)]
+        points = [(x_of(nodes), y_of(share)) for nodes, share in zip(counts, shares)]
         path = " ".join(f"{x:.1f},{y:.1f}" for x, y in points)
         parts.append(f'<polyline points="{path}" fill="none" stroke="{colour}" stroke-width="2"/>')
         parts += [f'<circle cx="{x:.1f}" cy="{y:.1f}" r="3.5" fill="{colour}"/>' for x, y in points]
@@ -151,9 +151,9 @@ def main() -> int:
             last = points[-1][1]
             print(f"| {JOBS[job]} |", *(f"{100 * share:.0f} % |" for share in shares),
                   f"{last.cpu_seconds:.0f} CPU s, {last.peak_bytes / 1e9:.1f} GB |", flush=True)
-            if job != "exact" and shares[-1] < LEAST_EFFICIENCY:
+            if job != "exact" and shares[-1] < MIN_EFFICIENCY:
                 misses.append(f"the efficiency of {job}")
-            if last.cpu_seconds > MOST_CPU_SECONDS or last.peak_bytes > MOST_BYTES:
+            if last.cpu_seconds > MAX_CPU_SECONDS or last.peak_bytes > MAX_BYTES:
                 misses.append(f"the cost of simulating {job}")
         if not options.no_picture and len(counts) > 1:
             PICTURE.write_text(draw(efficiencies, counts), encoding="utf-8")
@@ -163,7 +163,7 @@ def main() -> int:
             program = str(build / "bench/scaling/weak_scaling_job")
             pause = float(run([program, job, str(counts[-1]), "kill"], folder).output)
             print(f"| {JOBS[job]} | {pause:.2f} s |", flush=True)
-            if pause > LONGEST_PAUSE:
+            if pause > MAX_PAUSE:
                 misses.append(f"the pause of {job}")
     for miss in misses:
         print(f"missed: {miss}")

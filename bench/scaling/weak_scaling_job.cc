@@ -33,7 +33,8 @@ constexpr size_t kTinyValues = 1024;
 constexpr size_t kClickBatch = 512, kClickKeys = 1024;
 constexpr double kClickStepSeconds = 0.02, kClickRowScale = 4.0 * (16 + 2) / (2 + 2);
 
-// Counts the steps or micro-batches of all nodes, and ends the simulation after the measured ones.
+// Counts the steps or micro-batches of all nodes, measures the time from number `first` to number
+// `last`, and then ends the simulation.
 struct Stopwatch {
   void add_step(double now) {
     longest_gap = std::max(longest_gap, steps > first ? now - last_step_at : 0);
@@ -89,7 +90,7 @@ void train_click_model(Run& run, Stopwatch& stopwatch) {
 int measure(const std::string& job, int nodes, bool kills) {
   const bool clicks = job == "clicks";
   const bool is_tiny = job == "micro_batches";
-  const uint32_t parts = is_tiny ? kShortMicroBatches : 1;  // of a node's step
+  const uint32_t parts = is_tiny ? kShortMicroBatches : 1;  // micro-batches per node and step
   const double step_seconds = clicks ? kClickStepSeconds : kDenseStepSeconds;
   const auto batch = static_cast<double>(clicks ? kClickBatch : kDenseBatch);
   // A round of diloco has 30 steps.

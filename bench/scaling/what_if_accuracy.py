@@ -30,9 +30,9 @@ from typing import NamedTuple
 
 ROOT = Path(__file__).resolve().parents[2]
 EXAMPLES_PER_STEP = 16
-SPACE = f"what-if-{os.getpid()}"
-SSH = f'#!/bin/sh\nexec ip netns exec {SPACE}-$((${{1##*.}} - 1)) sh -c "$2"\n'
-# The nodes stand for machines of their own, so other programs must not delay their waking up.
+NAMESPACE = f"what-if-{os.getpid()}"
+SSH = f'#!/bin/sh\nexec ip netns exec {NAMESPACE}-$((${{1##*.}} - 1)) sh -c "$2"\n'
+# Each node stands for a separate machine, so other programs must not delay it when it wakes up.
 REAL_TIME = ["chrt", "--rr", "1"]
 EXIT_STOPPED = 130
 
@@ -72,35 +72,36 @@ HELD_OUT = [SetUp("dense", 4, 200), SetUp("dense", 3, 500, "2:2x"), SetUp("dense
             SetUp("table", 2, 500, "1:3x")]
 
 
-def ip(words: str) -> None:
-    subprocess.run(["ip", *words.split()], check=True)
+def ip(arguments: str) -> None:
+    subprocess.run(["ip", *arguments.split()], check=True)
 
 
 @contextlib.contextmanager
 def machines(count: int, megabits: int) -> Iterator[list[str]]:
     """Network namespaces on one switch, with this rate in each direction. Yields the addresses."""
-    switch, spaces = f"{SPACE}-switch", [f"{SPACE}-{n}" for n in range(count)]
+    switch, namespaces = f"{NAMESPACE}-switch", [f"{NAMESPACE}-{n}" for n in range(count)]
     addresses = [f"10.79.0.{n + 1}" for n in range(count)]
-    # What fits into the bucket passes at once, as on no real link, so it holds only half a
-    # millisecond. The kernel's packets must fit into it, because cutting them up keeps a core busy.
+    # Data that fit into the token bucket pass instantly, unlike on a real link, so the bucket holds
+    # only half a millisecond of traffic. The kernel's packets must fit into it, because splitting
+    # them keeps a core busy.
     bucket = 63 * megabits
     shape = f"root tbf rate {megabits}mbit burst {bucket} latency 50ms"
     try:
         ip(f"netns add {switch}")
         ip(f"-n {switch} link add bridge up type bridge")
-        for n, space in enumerate(spaces):
-            ip(f"netns add {space}")
-            ip(f"link add own netns {space} type veth peer name port{n} netns {switch}")
-            ip(f"-n {space} address add {addresses[n]}/24 dev own")
-            ip(f"-n {space} link set own up gso_max_size {bucket * 3 // 4}")
-            ip(f"-n {space} link set lo up")
+        for n, namespace in enumerate(namespaces):
+            ip(f"netns add {namespace}")
+            ip(f"link add own netns {namespace} type veth peer name port{n} netns {switch}")
+            ip(f"-n {namespace} address add {addresses[n]}/24 dev own")
+            ip(f"-n {namespace} link set own up gso_max_size {bucket * 3 // 4}")
+            ip(f"-n {namespace} link set lo up")
             ip(f"-n {switch} link set port{n} master bridge up")
-            ip(f"netns exec {space} tc qdisc add dev own {shape}")
+            ip(f"netns exec {namespace} tc qdisc add dev own {shape}")
             ip(f"netns exec {switch} tc qdisc add dev port{n} {shape}")
         yield addresses
     finally:
-        for space in (switch, *spaces):
-            subprocess.run(["ip", "netns", "delete", space], check=False)
+        for namespace in (switch, *namespaces):
+            subprocess.run(["ip", "netns", "delete", namespace], check=False)
 
 
 def steady_throughput(times: list[float], steps_in_cycle: int) -> float:
@@ -152,7 +153,7 @@ class Bench:
         return steady_throughput(times, in_batch * (int(period[1]) if period else 1))
 
     def predict(self, set_up: SetUp) -> dict[str, float]:
-        """The examples per second by scheme, the first choice first."""
+        """Returns the predicted examples per second of each scheme, in the order of the ranking."""
         if set_up.job not in self._records:
             scheme = "exact" if JOBS[set_up.job].kind == "dense" else "ssp(3)"
             self._records[set_up.job] = self._train(SetUp(set_up.job, 2, 1000), scheme) / "run"
@@ -182,24 +183,24 @@ def main() -> int:
     parser.add_argument("--build", type=Path, default=ROOT / "build")
     parser.add_argument("--development", action="store_true")
     parser.add_argument("--seconds", type=float, default=4, help="of each run")
-    given = parser.parse_args()
+    args = parser.parse_args()
     if os.geteuid() != 0 or not shutil.which("tc"):
         print("Skipped, because network namespaces need root and iproute2.")
         return 0
-    set_ups = DEVELOPMENT if given.development else HELD_OUT
+    set_ups = DEVELOPMENT if args.development else HELD_OUT
     with tempfile.TemporaryDirectory() as folder:
-        bench = Bench(given.build.resolve(), Path(folder), given.seconds)
+        bench = Bench(args.build.resolve(), Path(folder), args.seconds)
         errors, choices = zip(*(compare(bench, set_up) for set_up in set_ups))
 
-    each = [error for of_set_up in errors for error in of_set_up]
-    accurate = sum(max(of_set_up) <= 0.15 for of_set_up in errors)
+    each = [error for group in errors for error in group]
+    accurate = sum(max(group) <= 0.15 for group in errors)
     well_chosen = sum(choice >= 0.9 for choice in choices)
-    least_accurate, least_chosen = int(0.8 * len(set_ups)), int(0.9 * len(set_ups))
+    min_accurate, min_chosen = int(0.8 * len(set_ups)), int(0.9 * len(set_ups))
     print(f"\n{sum(error <= 0.15 for error in each)} of {len(each)} predictions are within 15 %.")
     print(f"RESULT what_if_median_error {100 * statistics.median(each):.1f} % -")
-    print(f"RESULT what_if_all_schemes_within_15_percent {accurate} set-ups >={least_accurate}")
-    print(f"RESULT what_if_first_choice_within_10_percent {well_chosen} set-ups >={least_chosen}")
-    return 0 if accurate >= least_accurate and well_chosen >= least_chosen else 1
+    print(f"RESULT what_if_all_schemes_within_15_percent {accurate} set-ups >={min_accurate}")
+    print(f"RESULT what_if_first_choice_within_10_percent {well_chosen} set-ups >={min_chosen}")
+    return 0 if accurate >= min_accurate and well_chosen >= min_chosen else 1
 
 
 if __name__ == "__main__":

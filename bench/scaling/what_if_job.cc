@@ -24,7 +24,7 @@ namespace hemiola {
 namespace {
 
 constexpr size_t kExamplesPerStep = 16, kDim = 32;
-constexpr double kOptimizerShare = 0.2;  // of the time of a micro-batch
+constexpr double kOptimizerShare = 0.2;  // an optimizer step's time, relative to a micro-batch
 
 class SleepingWorker {
  public:
@@ -43,7 +43,7 @@ class SleepingWorker {
       bool has_trained = false;
       for ([[maybe_unused]] const uint32_t index : exact.micro_batches(micro_batches)) {
         compute(1);
-        if (exact.contribute({.tensors = {gradient}, .examples = kExamplesPerStep})) note_step();
+        if (exact.contribute({.tensors = {gradient}, .examples = kExamplesPerStep})) log_step();
         has_trained = true;
       }
       if (exact.is_local() && !has_trained) continue;
@@ -64,7 +64,7 @@ class SleepingWorker {
           table.pull(keys);
           compute(1);
           table.push(keys, updates);
-          note_step();
+          log_step();
           run_.step(kExamplesPerStep);
         }
       }
@@ -77,7 +77,7 @@ class SleepingWorker {
     std::this_thread::sleep_for(std::chrono::duration<double, std::milli>(duration));
   }
 
-  void note_step() {
+  void log_step() {
     const std::chrono::duration<double> now = std::chrono::steady_clock::now().time_since_epoch();
     log_ << fmt::format("{:.6f}\n", now.count());
   }

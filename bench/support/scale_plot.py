@@ -8,9 +8,9 @@ COLOURS = ["#0b6e4f", "#d1495b", "#2e5eaa", "#8e5ea2", "#777777"]
 INK, FAINT, GRID = "#222222", "#888888", "#e6e6e6"
 
 
-def text(x, y, words, anchor="middle", colour=INK, size=12, more=""):
+def text(x, y, content, anchor="middle", colour=INK, size=12, more=""):
     return (f'<text x="{x:.1f}" y="{y:.1f}" text-anchor="{anchor}" fill="{colour}" '
-            f'font-size="{size}"{more}>{words}</text>')
+            f'font-size="{size}"{more}>{content}</text>')
 
 
 def line(x1, y1, x2, y2, colour, more=""):
@@ -19,15 +19,15 @@ def line(x1, y1, x2, y2, colour, more=""):
 
 
 class Axes:
-    """Where a number of nodes and a speed-up are in the panel whose left edge is `x`."""
+    """Maps a number of nodes and a speed-up to coordinates in the panel whose left edge is `x`."""
 
     def __init__(self, x, counts, low, high):
         self.x, self.counts, self.low, self.high = x, counts, low, high
 
-    def across(self, nodes):
+    def x_of(self, nodes):
         return self.x + PANEL_WIDTH * math.log(nodes) / math.log(self.counts[-1])
 
-    def up(self, value):
+    def y_of(self, value):
         share = math.log(value / self.low) / math.log(self.high / self.low)
         return TOP + PANEL_HEIGHT * (1 - share)
 
@@ -36,29 +36,30 @@ class Axes:
                       more=' font-weight="bold"')]
         value = self.low
         while value <= self.high:
-            parts.append(line(self.x, self.up(value), self.x + PANEL_WIDTH, self.up(value), GRID))
+            parts.append(line(self.x, self.y_of(value), self.x + PANEL_WIDTH, self.y_of(value),
+                              GRID))
             if first:
-                parts.append(text(self.x - 8, self.up(value) + 4, f"{value:g}", "end"))
+                parts.append(text(self.x - 8, self.y_of(value) + 4, f"{value:g}", "end"))
             value *= 2
         for nodes in self.counts:
-            at = self.across(nodes)
+            at = self.x_of(nodes)
             parts.append(line(at, TOP, at, TOP + PANEL_HEIGHT, GRID))
             parts.append(text(at, TOP + PANEL_HEIGHT + 18, str(nodes)))
         start = max(1, self.low)
-        parts.append(line(self.across(start), self.up(start), self.across(self.counts[-1]),
-                          self.up(self.counts[-1]), FAINT, ' stroke-dasharray="4 4"'))
+        parts.append(line(self.x_of(start), self.y_of(start), self.x_of(self.counts[-1]),
+                          self.y_of(self.counts[-1]), FAINT, ' stroke-dasharray="4 4"'))
         parts.append(text(self.x + PANEL_WIDTH / 2, TOP + PANEL_HEIGHT + 38,
                           "nodes of 8 workers", colour=FAINT))
         return parts
 
     def curve(self, points, colour):
-        known = [(self.across(n), self.up(s)) for n, s in points if s]
+        known = [(self.x_of(n), self.y_of(s)) for n, s in points if s]
         if not known:
             return []
         path = " ".join(f"{x:.1f},{y:.1f}" for x, y in known)
-        marks = [f'<circle cx="{x:.1f}" cy="{y:.1f}" r="3.5" fill="{colour}"/>' for x, y in known]
+        markers = [f'<circle cx="{x:.1f}" cy="{y:.1f}" r="3.5" fill="{colour}"/>' for x, y in known]
         return [f'<polyline points="{path}" fill="none" stroke="{colour}" stroke-width="2"/>',
-                *marks]
+                *markers]
 
 
 def legend(names, x):
@@ -73,11 +74,12 @@ def legend(names, x):
 
 
 def draw(panels):
-    """panels: (title, {name: [(nodes, speed-up or None)]}) of each, with the same names."""
+    """Returns the SVG document. Each panel is a pair (title, {name: [(nodes, speed-up or None)]}),
+    and all panels have the same names."""
     points = [p for _, curves in panels for c in curves.values() for p in c]
     counts = [1, *sorted({nodes for nodes, _ in points})]
-    least = min([s for _, s in points if s], default=1)
-    low = 2.0 ** math.floor(math.log2(min(1.0, least)))
+    lowest = min([s for _, s in points if s], default=1)
+    low = 2.0 ** math.floor(math.log2(min(1.0, lowest)))
     width = LEFT + len(panels) * (PANEL_WIDTH + GAP)
     height = TOP + PANEL_HEIGHT + BELOW
     parts = [f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {height}" '

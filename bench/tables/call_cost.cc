@@ -4,7 +4,8 @@
 //   call_cost IDS_FILE DIM
 //
 // The file has the 64-bit ids of all batches. Each line of the input, "pull FIRST COUNT" or "push
-// FIRST COUNT", names some batches, and is answered with the CPU microseconds of one call.
+// FIRST COUNT", names a range of batches. The program makes that call for each of them, and prints
+// the mean CPU time of a call in microseconds.
 #include <hemiola/hemiola.h>
 
 #include <fstream>

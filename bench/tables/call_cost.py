@@ -6,7 +6,8 @@ usage: bench/tables/call_cost.py [--build DIR]    in a Python that has Hemiola
 It needs `scripts/build.sh bench_call_cost`. Both sides use the same ids on a sparse table with
 AdaGrad. Each is a job of one node, where the engine is fastest and the binding's share is therefore
 largest. They take turns on one core every 50 calls, so that other load on the machine affects them
-alike, and the ratio is the median over the turns. Zipf ids repeat in a batch; uniform ones hardly.
+alike, and the ratio is the median over the turns. Ids from the Zipf distribution repeat within a
+batch, whereas uniform ids rarely do.
 """
 
 import argparse

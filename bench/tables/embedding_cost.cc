@@ -39,13 +39,13 @@ struct Options {
   double workers = 1;  // in each node
   double rows = 2e7;
   double dim = 16;
-  double steps = 256;  // of all workers together, after a warm-up of a quarter as many
-  double ahead = 2;    // keys are announced so many steps early; 0: never
+  double steps = 256;  // the total of all workers, after a warm-up of a quarter as many
+  double ahead = 2;    // keys are announced this many steps early; 0: never
   double skew = 1.05;  // the exponent of the keys' power law, other than 1; 0 is uniform
-  double work_us = 0;  // of computation for each example
+  double work_us = 0;  // microseconds of computation for each example
   double dense = 0;    // 1: the keys are 0 to rows - 1 instead of raw 64-bit ids
   double adagrad = 1;  // 0: the table adds what is pushed instead of applying row-wise AdaGrad
-  double prefill = 1;  // 0: rows are created while the clock runs
+  double prefill = 1;  // 0: rows are created during training instead of beforehand
   double copies = 1;
   double cache_mb = 64;
   std::vector<std::string> settings;
@@ -145,7 +145,7 @@ class EmbeddingLayer {
   }
 
   // The CPU time that this worker has spent on drawing keys and on simulated computation.
-  double seconds_outside() const { return seconds_outside_; }
+  double excluded_seconds() const { return excluded_seconds_; }
 
  private:
   // Scatters the frequent keys over the table, as hashing features does.
@@ -163,7 +163,7 @@ class EmbeddingLayer {
       key = key_of(std::min(rank, rows_) - 1);
     }
     Keys keys(drawn);
-    seconds_outside_ += thread_seconds() - begin;
+    excluded_seconds_ += thread_seconds() - begin;
     return keys;
   }
 
@@ -171,7 +171,7 @@ class EmbeddingLayer {
     const double seconds = 1e-6 * options_.work_us * kExamples, begin = thread_seconds();
     while (thread_seconds() - begin < seconds) {
     }
-    seconds_outside_ += thread_seconds() - begin;
+    excluded_seconds_ += thread_seconds() - begin;
   }
 
   void step() {
@@ -205,7 +205,7 @@ class EmbeddingLayer {
   Random random_;
   std::vector<float> gradients_;
   std::deque<Keys> upcoming_;  // the keys of this step and of those that are announced
-  double seconds_outside_ = 0;
+  double excluded_seconds_ = 0;
 };
 
 void report(const Options& options, double cpu, double bytes, double wall,
@@ -224,9 +224,11 @@ void measure(Run& run, const Options& options) {
   EmbeddingLayer layer(run, options);
   const auto steps = static_cast<size_t>(options.steps);
   const auto workers = static_cast<int>(options.workers);
-  const bool speaks_for_node = run.id() % workers == 0;
-  const auto cpu = [&] { return (speaks_for_node ? cpu_seconds() : 0) - layer.seconds_outside(); };
-  const auto bytes = [&] { return speaks_for_node ? bytes_received() : 0; };
+  const bool reports_for_node = run.id() % workers == 0;
+  const auto cpu = [&] {
+    return (reports_for_node ? cpu_seconds() : 0) - layer.excluded_seconds();
+  };
+  const auto bytes = [&] { return reports_for_node ? bytes_received() : 0; };
 
   if (options.prefill != 0) layer.create_rows();
   layer.train(steps / 4);
@@ -236,7 +238,7 @@ void measure(Run& run, const Options& options) {
   const std::vector<double> totals = run.sum({cpu() - cpu_before, bytes() - bytes_before});
 
   std::vector<double> peaks(static_cast<size_t>(options.nodes));
-  if (speaks_for_node) peaks[run.id() / workers] = peak_mb();
+  if (reports_for_node) peaks[run.id() / workers] = peak_mb();
   peaks = run.sum(peaks);
   run.once([&] { report(options, totals[0], totals[1], wall, peaks); });
 }

@@ -1,4 +1,4 @@
-// The program that large_table.py runs: it trains a sparse table whose right result is known.
+// The program that large_table.py runs: it trains a sparse table whose correct result is known.
 //
 //   hemiola run -n 4 --out RUN build/bench/tables/large_table train ROWS EPOCHS
 //   build/bench/tables/large_table check ROWS EPOCHS RUN
@@ -54,12 +54,12 @@ void train(Run& run, size_t rows, int epochs) {
       }
     }
   }
-  const double trained = peak_megabytes();
+  const double training_peak = peak_megabytes();
   const Result result = run.finish();
   std::printf(
       "{\"node\": %d, \"longest_pause\": %.3f, \"peak_in_training\": %.0f, \"peak\": %.0f, "
       "\"nodes_lost\": %u}\n",
-      run.id(), longest_pause, trained, peak_megabytes(), result.nodes_lost);
+      run.id(), longest_pause, training_peak, peak_megabytes(), result.nodes_lost);
 }
 
 void check(size_t rows, size_t epochs, const std::string& folder) {
@@ -81,13 +81,14 @@ void check(size_t rows, size_t epochs, const std::string& folder) {
 
 int main(int argc, char** argv) {
   using namespace hemiola;
-  const std::vector<std::string> words(argv + 1, argv + argc);
+  const std::vector<std::string> arguments(argv + 1, argv + argc);
   try {
-    if (words.size() == 3 && words[0] == "train") {
-      run({.output = {.quiet = true}},
-          [&](Run& worker) { bench::train(worker, std::stoul(words[1]), std::stoi(words[2])); });
-    } else if (words.size() == 4 && words[0] == "check") {
-      bench::check(std::stoul(words[1]), std::stoul(words[2]), words[3]);
+    if (arguments.size() == 3 && arguments[0] == "train") {
+      run({.output = {.quiet = true}}, [&](Run& worker) {
+        bench::train(worker, std::stoul(arguments[1]), std::stoi(arguments[2]));
+      });
+    } else if (arguments.size() == 4 && arguments[0] == "check") {
+      bench::check(std::stoul(arguments[1]), std::stoul(arguments[2]), arguments[3]);
     } else {
       throw Error("write `train ROWS EPOCHS` or `check ROWS EPOCHS RUN`, or run large_table.py");
     }

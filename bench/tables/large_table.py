@@ -6,7 +6,8 @@ usage: bench/tables/large_table.py [--memory-mb 2000] [--cgroup FOLDER] [SCENARI
   large     Four nodes train a table of twice one node's memory, with sync.copies=1.
   failure   Four nodes train two copies of a table that fits on three. One is killed and does not
             come back. The job finishes, and is resumed on five nodes for another epoch.
-  outgrown  The table of `large` on two nodes ends with a checkpoint, which resumes on four.
+  outgrown  Two nodes run out of memory with the table of `large`, and stop with a checkpoint. The
+            job is then resumed on four nodes.
 
 Each scenario checks every value of the saved model, and prints each node's peak memory and its
 longest time between two steps. It needs disk space for three times the table.
@@ -30,7 +31,8 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 ROW_BYTES = 64 * 4
-# Runs in front of each node. A node that was killed stays away, although the launcher restarts it.
+# Wraps each node's command, and moves the process into its control group if there is one. When the
+# launcher restarts a killed node, the wrapper kills itself, so that the node does not rejoin.
 WRAPPER = """[ "$HEMIOLA_RESTARTS" = 0 ] || kill -9 $$
 [ -z "$0" ] || echo $$ > "$0/hemiola-node-$RANK/cgroup.procs" || exit 1
 exec "$@"
@@ -62,7 +64,8 @@ def peak_bytes(pid):
 
 
 class Job:
-    """The launches of one run, whose table has `share` times the memory of a node."""
+    """One run, which may be launched several times. Its table has `share` times the memory of a
+    node."""
 
     def __init__(self, args, folder, share, copies):
         self.args, self.folder, self.copies = args, folder, copies

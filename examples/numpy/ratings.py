@@ -14,7 +14,7 @@ import numpy as np
 
 
 def generated_ratings(count):
-    """Raw 64-bit ids of users, names of items, and ratings that follow from four hidden tastes."""
+    """Returns raw 64-bit user ids, item names, and ratings generated from four latent factors."""
     random = np.random.default_rng(0)  # every node must have the same data
     user_ids = random.integers(-2**63, 2**63, 2000)
     item_names = np.array([f"item-{number}" for number in range(500)])
@@ -26,7 +26,7 @@ def generated_ratings(count):
 
 epochs = int(sys.argv[1]) if len(sys.argv) > 1 else 10
 user, item, stars = generated_ratings(120_000)
-item = hemiola.hash_ids(item)  # tables take strings too, but this hashes each only once
+item = hemiola.hash_ids(item)  # tables take strings too, but would hash them in every call
 training, held_out = 100_000, (user[100_000:], item[100_000:], stars[100_000:])
 
 run = hemiola.join()

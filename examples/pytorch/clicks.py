@@ -40,7 +40,7 @@ class ClickModel(nn.Module):
         return self.top(torch.cat([dense, products], dim=1)).squeeze(1)
 
 
-def scrambled(numbers: np.ndarray) -> np.ndarray:
+def hash64(numbers: np.ndarray) -> np.ndarray:
     """The hash function of SplitMix64."""
     numbers = (numbers ^ numbers >> 30) * np.uint64(0xBF58476D1CE4E5B9)
     numbers = (numbers ^ numbers >> 27) * np.uint64(0x94D049BB133111EB)
@@ -52,7 +52,7 @@ def as_uniform(hashes: np.ndarray) -> np.ndarray:
 
 
 class GeneratedClicks(torch.utils.data.Dataset):
-    """Any number of examples that take no memory, because each is a function of its number.
+    """Synthetic examples that take no memory, because each is computed from its index.
 
     The features have between 10 and 100 million values, which follow Zipf's law. Every value has a
     hidden effect on the odds of a click, and so have the counts and one pair of features.
@@ -70,12 +70,12 @@ class GeneratedClicks(torch.utils.data.Dataset):
         return tuple(column[0] for column in self.__getitems__([index]))
 
     def __getitems__(self, indices: list[int]) -> tuple[torch.Tensor, ...]:
-        """A whole batch of counts, ids and labels, which needs no collating."""
+        """Returns a whole batch of counts, ids and labels, which needs no collating."""
         numbers = np.array(indices, np.uint64)[:, None] + np.uint64(self.first)
         draws = np.arange(CATEGORIES + COUNTS + 1, dtype=np.uint64)
-        random = as_uniform(scrambled(numbers * np.uint64(len(draws)) + draws))
+        random = as_uniform(hash64(numbers * np.uint64(len(draws)) + draws))
         values = np.exp(random[:, :CATEGORIES] * self.LOG_SIZES).astype(np.uint64)
-        ids = scrambled(values * np.uint64(CATEGORIES) + draws[:CATEGORIES])
+        ids = hash64(values * np.uint64(CATEGORIES) + draws[:CATEGORIES])
         counts, effects = 2 * random[:, CATEGORIES:-1], as_uniform(ids) - 0.5
         odds = np.exp(effects.sum(axis=1) + 8 * effects[:, 0] * effects[:, 1]
                       + counts[:, 0] - counts[:, 1] * counts[:, 2] - 1.5)
@@ -88,7 +88,7 @@ def already_a_batch(batch: tuple[torch.Tensor, ...]) -> tuple[torch.Tensor, ...]
 
 
 def read_criteo(path: Path) -> torch.utils.data.TensorDataset:
-    """A line has the label, the counts and the categories, separated by tabs. Any may be empty."""
+    """Reads tab-separated lines of a label, counts and categories. Features may be empty."""
     lines = [line.split("\t") for line in path.read_text().splitlines()]
     counts = torch.tensor([[float(text or 0) for text in line[1:1 + COUNTS]] for line in lines])
     ids = hemiola.hash_ids([[f"{feature}={text}" for feature, text in enumerate(line[1 + COUNTS:])]

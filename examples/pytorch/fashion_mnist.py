@@ -19,7 +19,7 @@ from torch import nn
 
 
 class Images(torch.utils.data.Dataset):
-    """The part "train", whose images are mirrored at random, or the part "t10k"."""
+    """The training set ("train"), whose images are mirrored at random, or the test set ("t10k")."""
 
     def __init__(self, folder: Path, part: str, limit: int | None) -> None:
         def read(name: str, header: int) -> torch.Tensor:
@@ -35,7 +35,7 @@ class Images(torch.utils.data.Dataset):
 
     def __getitem__(self, index: int) -> tuple[torch.Tensor, torch.Tensor]:
         image = self.images[index] / 255
-        if self.augment and random.random() < 0.5:  # the same on whichever node loads it
+        if self.augment and random.random() < 0.5:  # the draw is the same on any node
             image = image.flip(-1)
         return image, self.labels[index]
 

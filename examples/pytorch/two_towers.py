@@ -18,7 +18,10 @@ ITEMS, GENRES, DIM, NEGATIVES = 2000, 50, 32, 200
 
 
 def generated_visits(count: int) -> list[tuple[int, list[int], int]]:
-    """A user's raw id, up to five earlier items, and the next item, mostly of the user's genre."""
+    """Returns synthetic visits, whose items are mostly of the user's favourite genre.
+
+    A visit consists of a user's raw id, up to five earlier items, and the next item.
+    """
     random = np.random.default_rng(0)  # every node must have the same data
     users = random.integers(count // 10, size=count)
     popular = (ITEMS // GENRES * random.random((count, 6)) ** 2).astype(np.int64)
@@ -45,19 +48,19 @@ class TwoTowers(nn.Module):
         self.history = hemiola.torch.EmbeddingBag("history", DIM, mode="mean",
                                                   optimizer=hemiola.Adagrad(lr=0.1))
         self.user_tower = nn.Linear(2 * DIM, DIM)
-        # A sampler must know the ids of its table, so this one has a number of rows.
+        # A sampler must know the ids of its table, so this table has a fixed number of rows.
         self.items = hemiola.torch.Embedding("items", DIM, optimizer=hemiola.Adagrad(lr=0.1),
                                              rows=ITEMS)
 
     def forward(self, batch: dict[str, torch.Tensor]) -> torch.Tensor:
-        """The vectors of the users."""
+        """Returns the vectors of the users."""
         history = self.history(batch["history"], batch["offsets"])
         return self.user_tower(torch.cat([self.users(batch["user"]), history], dim=1))
 
 
 def sampled_softmax(model: TwoTowers, batch: dict[str, torch.Tensor], negatives: torch.Tensor,
                     log_frequency: torch.Tensor) -> torch.Tensor:
-    """Subtracting the log of how often an item is drawn removes the bias of the sampling."""
+    """Returns the loss. Subtracting each item's log frequency removes the bias of the sampling."""
     users, items = model(batch), batch["item"]
     positive = (users * model.items(items)).sum(dim=1) - log_frequency[items]
     negative = users @ model.items(negatives).T - log_frequency[negatives]

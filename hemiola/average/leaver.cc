@@ -4,17 +4,17 @@ namespace hemiola {
 
 void AverageLeaver::on(Event& event, Instant, Outbox& out) {
   if (!streams_.admit(event, out)) return;
-  const size_t first = out.sends.size();
-  bool over = false;
+  const size_t first_send = out.sends.size();
+  bool has_mean = false;
   if (auto* arrived = std::get_if<MessageArrived>(&event)) {
     const Envelope& message = arrived->envelope;
     if (message.kind != Kind::chunk_part && message.kind != Kind::chunk_mean) return;
-    over = mean_.on_message(message, out);
+    has_mean = mean_.on_message(message, out);
   } else if (const auto* notice = std::get_if<Notice>(&event)) {
-    over = std::holds_alternative<Connected>(*notice) && mean_.begin(out);
+    has_mean = std::holds_alternative<Connected>(*notice) && mean_.begin(out);
   }
-  streams_.send_all(self_, first, out);
-  if (over) out.notify(StateReady{StateMachineId::average});
+  streams_.send_all(self_, first_send, out);
+  if (has_mean) out.notify(StateReady{StateMachineId::average});
 }
 
 }  // namespace hemiola

@@ -41,9 +41,9 @@ AverageStateMachine::AverageStateMachine(ReplicaSet& replicas, bool membership_c
   if (membership_changed) at_start_.emplace(replicas_);
 }
 
-// The program of a worker that is in a call will continue from its rows as they are. The values
-// already have that worker's changes, which the next collect_changes() would add again, or they are
-// in the middle of a mean. So only the rows are kept.
+// A worker that is blocked in a call will continue from its rows as they are. Its values must be
+// discarded, because they either include its changes already, which the next collect_changes()
+// would add again, or hold an incomplete mean.
 void AverageStateMachine::prepare_borrowed_handover() {
   mean_in_place_->abandon();
   for (const WorkerId w : replica_group_.local()) {
@@ -58,7 +58,7 @@ void AverageStateMachine::prepare_borrowed_handover() {
 
 void AverageStateMachine::prepare_handover() {
   if (replicas_.is_borrowed()) return prepare_borrowed_handover();
-  if (at_start_ && !ready_) return;  // unchanged since the last membership change
+  if (at_start_ && !ready_) return;  // no worker has run since the last membership change
   for (const WorkerId w : replica_group_.local()) {
     if (!replica_group_.state(w).has_all_changes()) replicas_.of(w).collect_changes();
   }
@@ -88,12 +88,12 @@ void AverageStateMachine::end_of_mean_at_start(Outbox& out) {
 void AverageStateMachine::on(Event& event, Instant now, Outbox& out) {
   const auto* arrived = std::get_if<MessageArrived>(&event);
   const Kind kind = arrived ? arrived->envelope.kind : Kind{};
-  const bool twice =
+  const bool allows_duplicate =
       kind == Kind::accept && replica_group_.options().sabotage == AverageSabotage::answers_twice;
-  if (!streams_.admit(event, out) && !twice) return;
-  const size_t first = out.sends.size();
+  if (!streams_.admit(event, out) && !allows_duplicate) return;
+  const size_t first_send = out.sends.size();
   handle(event, now, out);
-  streams_.send_all(replica_group_.place().self, first, out);
+  streams_.send_all(replica_group_.place().self, first_send, out);
   // The chunks of a mean travel in both directions and so acknowledge each other. An `accept` is
   // acknowledged at once, because no reply need follow it, and its sender would otherwise keep a
   // chunk in memory for each partner.
@@ -154,7 +154,8 @@ void AverageStateMachine::on_call(AverageCall& call, Instant now, Outbox& out) {
   }
 }
 
-// A weight belongs to one step, so with weights each step must be collected by itself.
+// A delay rule gives each step its own weight, so the changes must then be collected after every
+// step.
 void AverageStateMachine::on_step(StepCall& call, Instant now, Outbox& out) {
   const WorkerId worker = call.worker;
   const DelayRule& delay = replica_group_.options().delay;
@@ -174,12 +175,12 @@ void AverageStateMachine::on_step(StepCall& call, Instant now, Outbox& out) {
 // on all nodes. These values are therefore replaced by the mean while the strategy is constructed.
 void AverageStateMachine::resume(StateFields* fields) {
   const ReplicaLayout& layout = replicas_.layout();
-  const std::span<float> first = replica_group_.values(replica_group_.local()[0]);
-  std::vector<float> own(layout.values());
-  pack(layout, replicas_.of(replica_group_.local()[0]).rows(), own);
-  pack(layout, replicas_.mean(), first);
+  const std::span<float> first_values = replica_group_.values(replica_group_.local()[0]);
+  std::vector<float> saved_values(layout.values());
+  pack(layout, replicas_.of(replica_group_.local()[0]).rows(), saved_values);
+  pack(layout, replicas_.mean(), first_values);
   strategy_ = make_strategy(replica_group_);
-  std::copy(own.begin(), own.end(), first.begin());
+  std::copy(saved_values.begin(), saved_values.end(), first_values.begin());
   for (const WorkerId w : replica_group_.local()) {
     pack(layout, replicas_.of(w).rows(), replica_group_.values(w));
     replicas_.of(w).update_rows();
@@ -190,19 +191,19 @@ void AverageStateMachine::resume(StateFields* fields) {
 void AverageStateMachine::on_message(const Envelope& message, Instant now, Outbox& out) {
   try {
     if (message.kind == Kind::idle) return on_idle(message);
-    const bool chunk = message.kind == Kind::chunk_part || message.kind == Kind::chunk_mean;
+    const bool is_chunk = message.kind == Kind::chunk_part || message.kind == Kind::chunk_mean;
     Reader reader(message.body);
-    const uint32_t lane = chunk ? reader.get<ChunkHead>().lane : 0;
-    if (chunk && lane == kLaneOfMeanAtStart) {
+    const uint32_t lane = is_chunk ? reader.get<ChunkHead>().lane : 0;
+    if (is_chunk && lane == kLaneOfMeanAtStart) {
       if (at_start_ && at_start_->on_message(message, out)) end_of_mean_at_start(out);
       return;
     }
     if (message.from.value >= replica_group_.place().nodes) return;
-    if (chunk && mean_in_place_ && MeanInPlace::uses(lane)) {
+    if (is_chunk && mean_in_place_ && MeanInPlace::uses(lane)) {
       if (mean_in_place_->on_message(lane, message, out)) end_mean_in_place(out);
       return;
     }
-    if (chunk && lane == kLaneOfMean) {
+    if (is_chunk && lane == kLaneOfMean) {
       if (mean_.on_message(message, out)) end_mean(out);
       return;
     }
@@ -217,10 +218,10 @@ void AverageStateMachine::on_message(const Envelope& message, Instant now, Outbo
 void AverageStateMachine::on_idle(const Envelope& message) {
   Reader reader(message.body);
   const auto head = reader.get<IdleHead>();
-  const bool all = head.worker == kNoWorker && message.from == NodeId{0};
-  const bool one = head.worker.value < replica_group_.size() &&
-                   replica_group_.node_of(head.worker) == message.from;
-  if (!reader.finished() || !(all || one) || head.pass < pass_)
+  const bool is_for_all_workers = head.worker == kNoWorker && message.from == NodeId{0};
+  const bool is_for_one_worker = head.worker.value < replica_group_.size() &&
+                                 replica_group_.node_of(head.worker) == message.from;
+  if (!reader.finished() || !(is_for_all_workers || is_for_one_worker) || head.pass < pass_)
     throw std::runtime_error("an invalid idle worker");
   idle_workers_[head.pass].insert(head.worker);
 }
@@ -275,7 +276,8 @@ void AverageStateMachine::try_mean(Outbox& out) {
   if (mean_.begin(sum_, replica_group_.place().workers_per_node, out)) end_mean(out);
 }
 
-// With a strategy, the workers come from an IdleCall, which has collected their changes.
+// If there is a strategy, the workers have just made an IdleCall, which has collected their
+// changes.
 void AverageStateMachine::begin_mean_in_place(Outbox& out) {
   const bool are_equal = replica_group_.state(replica_group_.local()[0]).mean->are_equal;
   std::vector<MeanInPlace::Part> parts;

@@ -8,6 +8,7 @@
 #include "hemiola/core/random.h"
 
 namespace hemiola {
+
 uint64_t hash_of(const BlockPlan& plan) {
   uint64_t hash = mix(plan.blocks.size());
   if (plan.in_order) hash = mix(hash);
@@ -55,10 +56,10 @@ BlockScheduler::BlockScheduler(std::shared_ptr<const BlockPlan> plan, uint32_t w
 }
 
 BlockScheduler::Left& BlockScheduler::left_of(uint32_t pass, uint64_t seed) {
-  auto [at, first] = left_.try_emplace(pass);
+  auto [at, is_new] = left_.try_emplace(pass);
   Left& left = at->second;
-  if (!first) return left;
-  // Nobody works in an earlier pass any more.
+  if (!is_new) return left;
+  // A new pass begins, so no worker is using a block of an earlier pass any more.
   for (WorkerState& state : workers_) {
     for (const uint32_t b : std::exchange(state.blocks, {})) {
       if (grid_) grid_->end_use(b);
@@ -81,8 +82,9 @@ BlockScheduler::Left& BlockScheduler::left_of(uint32_t pass, uint64_t seed) {
 uint32_t BlockScheduler::Left::take(NodeId node) {
   auto& own = by_node[node.value % by_node.size()];
   if (own.empty()) {
-    auto& most = *std::ranges::max_element(by_node, {}, [](auto& of) { return of.size(); });
-    own.push_back(most.back()), most.pop_back();
+    auto& longest =
+        *std::ranges::max_element(by_node, {}, [](auto& queue) { return queue.size(); });
+    own.push_back(longest.back()), longest.pop_back();
   }
   const uint32_t block = own.front();
   own.pop_front();
@@ -129,7 +131,8 @@ std::optional<uint32_t> BlockScheduler::next(WorkerId worker, uint32_t pass, uin
   if (!grid_) {
     state.last = left->take(node);
   } else {
-    // The worker's own blocks conflict only with those of other workers.
+    // The blocks that this worker holds must not restrict its own choice, so they are released
+    // while the grid chooses.
     for (const uint32_t b : state.blocks) grid_->end_use(b);
     const auto taken =
         grid_->take(*left->in_grid, node, state.last, finished_nodes(pass, workers_per_node_));
@@ -153,28 +156,31 @@ std::vector<uint32_t> BlockScheduler::several(WorkerId worker, uint32_t pass, ui
   }
   while (const auto block = next(worker, pass, seed, holds++)) {
     blocks.push_back(*block);
-    // In a grid the blocks of one worker keep others from their rows.
+    // In a grid, the blocks that a worker holds keep other workers from using their rows, so fewer
+    // blocks are handed out at once.
     const size_t left = left_.at(pass).blocks;
     const size_t spare = grid_ ? std::min(left / 2, grid_->rows()) : left;
-    // If the blocks are its own, waiting for a few short ones costs less than another request.
+    // A worker that takes blocks from its own queue may still get most / 8 at the end of the pass,
+    // because waiting for a few short blocks costs less than another request.
     const auto& by_node = left_.at(pass).by_node;
-    const bool own = by_node.size() == workers_.size() && !by_node[worker.value].empty();
-    const size_t fair = std::max<size_t>(spare / workers_.size() / 2, own ? most / 8 : 0);
-    if (blocks.size() >= std::min<size_t>(most, fair)) break;
+    const bool has_own_blocks = by_node.size() == workers_.size() && !by_node[worker.value].empty();
+    const size_t fair_share =
+        std::max<size_t>(spare / workers_.size() / 2, has_own_blocks ? most / 8 : 0);
+    if (blocks.size() >= std::min<size_t>(most, fair_share)) break;
   }
   return blocks;
 }
 
-// The nodes whose workers have all ended the pass.
 NumberSet BlockScheduler::finished_nodes(uint32_t pass, uint32_t workers_per_node) const {
   const auto workers = static_cast<uint32_t>(workers_.size());
-  NumberSet away(workers);
-  for (uint32_t w = 0; w < workers; ++w) away.add(w / workers_per_node);
+  NumberSet finished(workers);
+  for (uint32_t w = 0; w < workers; ++w) finished.add(w / workers_per_node);
   for (uint32_t w = 0; w < workers && w < active_workers_; ++w) {
     const WorkerState& state = workers_[w];
-    if (state.pass < pass || (state.pass == pass && !state.over)) away.remove(w / workers_per_node);
+    if (state.pass < pass || (state.pass == pass && !state.over))
+      finished.remove(w / workers_per_node);
   }
-  return away;
+  return finished;
 }
 
 bool BlockScheduler::any_left(uint32_t pass) const {

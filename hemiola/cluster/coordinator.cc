@@ -40,8 +40,8 @@ void Coordinator::on_message(const Envelope& message, Instant now, Outbox& out) 
     if (finished && known) return on_finished(from, finished->worker, now, out);
   }
   if (!known || (phase_ != Phase::connecting && phase_ != Phase::running)) return;
-  // Earlier messages of the node may have been lost, so its state counts only from the next
-  // membership on.
+  // The node is being removed, or earlier messages from it may have been lost. Its messages count
+  // again only under the next membership.
   if (planner_.ignores(from)) return;
   if (!on_member_message(message, now, out)) {
     on_failed(protocol_error(from, "a message that makes no sense"), options_.self, now, out);
@@ -123,7 +123,8 @@ void Coordinator::on_ready(NodeId from, const Ready& ready, Instant now, Outbox&
                std::string(kModelIsLost) + "; continue from the last checkpoint with --resume", now,
                out, ErrorCode::state_lost);
   }
-  // This is checked before any worker starts, so that no checkpoint or model ever has such rows.
+  // This is checked before any worker starts, so that rows that were reset to their initial values
+  // never get into a checkpoint or the saved model.
   if (work_.rows_recovered().initial > 0 && !options_.allow_row_reset) {
     return end(Result::retryable,
                fmt::format("{} rows were lost with all nodes that had them, and no checkpoint has "
@@ -138,7 +139,8 @@ void Coordinator::on_ready(NodeId from, const Ready& ready, Instant now, Outbox&
   send_start(now, out);
 }
 
-// If the leaving nodes are still needed, this is called a second time when they may go.
+// If members still need the state of leaving nodes, this is called a second time when those nodes
+// may exit.
 void Coordinator::send_start(Instant now, Outbox& out) {
   const Bytes start =
       Start{.progress_log = work_.log(), .needs_leaving_nodes = !need_leavers_.empty()}.encode();
@@ -209,8 +211,9 @@ void Coordinator::on_lost(NodeId node, const std::string& why, Instant now, Outb
 void Coordinator::on_tick(Instant now, Outbox& out, const std::set<NodeId>& loading,
                           std::optional<Instant> all_heard) {
   const Duration in_phase = now - phase_since_;
-  const auto late = phase_ == Phase::connecting ? unready() : std::vector<NodeId>();
-  const bool any_loading = std::ranges::any_of(late, [&](NodeId n) { return loading.contains(n); });
+  const auto unready_nodes = phase_ == Phase::connecting ? unready() : std::vector<NodeId>();
+  const bool any_loading =
+      std::ranges::any_of(unready_nodes, [&](NodeId n) { return loading.contains(n); });
   if (any_loading || planner_.is_blocked()) excused_until_ = now;
   if (phase_ == Phase::gathering && early_failure_) {
     end_after_early_failure(now, out);
@@ -219,11 +222,11 @@ void Coordinator::on_tick(Instant now, Outbox& out, const std::set<NodeId>& load
     end(Result::retryable, judge_absence(absent(), options_).reason, now, out);
   } else if (phase_ == Phase::connecting &&
              now - std::max(phase_since_, excused_until_) >= options_.join_timeout) {
-    const std::string reason = judge_unready(late, options_).reason;
+    const std::string reason = judge_unready(unready_nodes, options_).reason;
     if (!options_.survives_failures) return end(Result::retryable, reason, now, out);
-    // It is not known which of the late nodes holds up the others, so the newest one is removed.
+    // It is not known which of these nodes holds up the others, so the newest one is removed.
     phase_since_ = now;
-    if (late.back() != options_.self) remove(late.back(), reason, now, out);
+    if (unready_nodes.back() != options_.self) remove(unready_nodes.back(), reason, now, out);
   } else if (phase_ == Phase::connecting) {
     log_unready(loading, now, out);
   } else if (phase_ == Phase::ending && in_phase >= options_.end_wait) {
@@ -262,10 +265,10 @@ void Coordinator::end(Result result, const std::string& reason, Instant now, Out
   const bool ok = result == Result::succeeded;
   const bool early = ok ? !shutdown_reason_.empty() : result == Result::retryable;
   end_message_ = End{ok, 0, reason, early, code}.encode();
-  std::set<NodeId> all;
-  for (const auto& [node, join] : planner_.joining()) all.insert(node);
-  for (size_t i = 0; i < membership_.parties(); ++i) all.insert(membership_.party(i).node);
-  for (const NodeId node : all) {
+  std::set<NodeId> recipients;
+  for (const auto& [node, join] : planner_.joining()) recipients.insert(node);
+  for (size_t i = 0; i < membership_.parties(); ++i) recipients.insert(membership_.party(i).node);
+  for (const NodeId node : recipients) {
     if (node == options_.self || disconnected_.contains(node)) continue;
     out.send(node, Kind::end, end_message_);
     unconfirmed_.insert(node);

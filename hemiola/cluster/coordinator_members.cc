@@ -24,8 +24,8 @@ std::string number_of(size_t count, const char* noun) {
 void Coordinator::on_join(NodeId from, const Join& join, Instant now, Outbox& out) {
   if (membership_.has(from, join.instance) && phase_ != Phase::ending) return;  // a duplicate
   const bool started = phase_ != Phase::gathering;
-  // An earlier process that was waiting to join may have failed unnoticed, if this node has closed
-  // the connection itself.
+  // Forget any request of an earlier process of that node. If this node closed the connection
+  // itself, it has not noticed that process's failure.
   if (started && options_.survives_failures) planner_.drop_joining(from);
   std::optional<std::string> why = refusal(options_, from, join, planner_.joining());
   if (!why && phase_ == Phase::ending) return out.send(from, Kind::end, end_message_);
@@ -87,15 +87,15 @@ void Coordinator::remove(NodeId node, const std::string& reason, Instant now, Ou
                          Result otherwise, ErrorCode code) {
   if (phase_ == Phase::ending) return on_end_confirmed(node, out);
   if (phase_ == Phase::over || planner_.removed().contains(node) || !membership_.has(node)) return;
-  const size_t left = planner_.members_without(node);
-  const bool too_few = membership_.rank_of(node) && left < options_.min_nodes;
+  const size_t remaining = planner_.members_without(node);
+  const bool too_few = membership_.rank_of(node) && remaining < options_.min_nodes;
   // Only a roll call may remove the leader itself.
   const bool is_needed = node == options_.self && !planner_.is_excluded(node);
   if (!options_.survives_failures || too_few || is_needed) {
     std::string why = reason;
-    if (options_.survives_failures && left > 0 && left < options_.min_nodes) {
-      why += fmt::format("; {} {} left and the job wants at least {}", number_of(left, "node"),
-                         left == 1 ? "is" : "are", options_.min_nodes);
+    if (options_.survives_failures && remaining > 0 && remaining < options_.min_nodes) {
+      why += fmt::format("; {} {} left and the job wants at least {}", number_of(remaining, "node"),
+                         remaining == 1 ? "is" : "are", options_.min_nodes);
     }
     return end(otherwise, why, now, out, code);
   }
@@ -131,20 +131,20 @@ void Coordinator::let_nodes_leave(Instant all_heard, Instant now, Outbox& out) {
   if (phase_ != Phase::running || !shutdown_reason_.empty() || defers_departures_) return;
   const auto departure = planner_.next_departure(now, out);
   if (!departure) return;
-  const std::string who = names_of(departure->leaving);
-  const bool one = departure->leaving.size() == 1;
+  const std::string names = names_of(departure->leaving);
+  const bool is_singular = departure->leaving.size() == 1;
   const std::string staying = number_of(departure->staying, "node");
   if (!options_.survives_failures || departure->staying < std::max(options_.min_nodes, 1u)) {
     return shut_down_gracefully(
-        fmt::format("ended early: {} {} asked to leave, and the job cannot continue with {}", who,
-                    one ? "was" : "were", staying),
+        fmt::format("ended early: {} {} asked to leave, and the job cannot continue with {}", names,
+                    is_singular ? "was" : "were", staying),
         out);
   }
   // Wait for a heartbeat from every member, so that no state is handed to a node that has failed.
   if (all_heard < departure->first_request) return;
   planner_.approve(*departure);
   out.log(Level::warning,
-          fmt::format("{} {}: going on with {}", who, one ? "leaves" : "leave", staying));
+          fmt::format("{} {}: going on with {}", names, is_singular ? "leaves" : "leave", staying));
   propose_membership(now, out);
 }
 
@@ -169,19 +169,21 @@ void Coordinator::log_unready(const std::set<NodeId>& loading, Instant now, Outb
   const Duration waited = now - phase_since_;
   if (waited < logged_wait_ + options_.log_wait) return;
   logged_wait_ = waited;
-  auto late = unready();
-  if (late.empty()) return;
-  const char* what = " to connect to all other nodes and to get its rows";
-  if (std::ranges::any_of(late, [&](NodeId n) { return loading.contains(n); })) {
-    std::erase_if(late, [&](NodeId n) { return !loading.contains(n); });
-    if (late.size() == membership_.parties()) return;  // nobody is waiting for another node
-    what = late.size() == 1 ? ", which still reads its data" : ", which still read their data";
+  auto unready_nodes = unready();
+  if (unready_nodes.empty()) return;
+  const char* detail = " to connect to all other nodes and to get its rows";
+  if (std::ranges::any_of(unready_nodes, [&](NodeId n) { return loading.contains(n); })) {
+    std::erase_if(unready_nodes, [&](NodeId n) { return !loading.contains(n); });
+    // If all nodes are still loading, none is waiting for another.
+    if (unready_nodes.size() == membership_.parties()) return;
+    detail = unready_nodes.size() == 1 ? ", which still reads its data"
+                                       : ", which still read their data";
   }
   out.log(Level::warning,
-          fmt::format("waiting {} for {}{}", text_of(waited), names_of(late), what));
+          fmt::format("waiting {} for {}{}", text_of(waited), names_of(unready_nodes), detail));
 }
 
-// The first nodes that have not asked to join yet.
+// The initial nodes that have not asked to join yet.
 std::vector<NodeId> Coordinator::absent() const {
   std::vector<NodeId> nodes;
   for (uint32_t n = 0; n < options_.nodes; ++n) {

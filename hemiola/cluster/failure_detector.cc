@@ -7,8 +7,8 @@
 namespace hemiola {
 namespace {
 
-constexpr int64_t kLimitOverUsualGap = 4;
-constexpr int64_t kOverdueBeats = 3;
+constexpr int64_t kSilenceLimitFactor = 4;  // times the longest recent gap between heartbeats
+constexpr int64_t kOverdueHeartbeats = 3;
 constexpr Duration kShortestLimit = seconds(2);
 constexpr int64_t kDecayPercent = 2;  // how much the longest gap decays with each heartbeat
 
@@ -18,20 +18,20 @@ SilenceVerdict judge_silence(NodeId peer, const PeerHistory& history, Instant no
                              const ClusterOptions& o) {
   if (history.expected != Expectation::heartbeats) return {};
   const Duration silence = now - std::max(history.heard, history.expected_since) - o.busy_allowance;
-  const std::string fact = name_of(peer) + " is silent for " + text_of(now - history.heard);
+  const std::string description = name_of(peer) + " is silent for " + text_of(now - history.heard);
   if (o.on_silence == OnSilence::remove) {
-    const Duration usual{kLimitOverUsualGap * history.longest.ns};
-    if (silence >= std::min(o.silence_limit, std::max(kShortestLimit, usual))) {
-      return {Silence::failed, fact};
+    const Duration adaptive_limit{kSilenceLimitFactor * history.longest.ns};
+    if (silence >= std::min(o.silence_limit, std::max(kShortestLimit, adaptive_limit))) {
+      return {Silence::failed, description};
     }
   }
   if (silence < o.silence_warn) return {};
   if (o.on_silence == OnSilence::end && silence >= o.silence_limit) {
-    return {Silence::failed, fact};
+    return {Silence::failed, description};
   }
-  const bool first = history.logged_silence == Duration{};
-  if (!first && silence < history.logged_silence + o.silence_repeat) return {};
-  return {Silence::warn, fact + ": waiting for it"};
+  const bool is_first_warning = history.logged_silence == Duration{};
+  if (!is_first_warning && silence < history.logged_silence + o.silence_repeat) return {};
+  return {Silence::warn, description + ": waiting for it"};
 }
 
 void FailureDetector::expect(NodeId peer, Expectation expected, Instant now) {
@@ -48,8 +48,8 @@ std::optional<std::string> FailureDetector::heard(NodeId peer, Instant now) {
   const auto at = peers_.find(peer);
   if (at == peers_.end() || at->second.expected == Expectation::nothing) return std::nullopt;
   const PeerHistory before = at->second;
-  const Duration faded{before.longest.ns * (100 - kDecayPercent) / 100};
-  at->second = {now, {}, std::max(now - before.heard, faded)};
+  const Duration decayed{before.longest.ns * (100 - kDecayPercent) / 100};
+  at->second = {now, {}, std::max(now - before.heard, decayed)};
   if (before.expected == Expectation::answer) at->second.expected = Expectation::nothing;
   if (before.logged_silence == Duration{}) return std::nullopt;
   return name_of(peer) + " answers again after " + text_of(now - before.heard);
@@ -59,7 +59,7 @@ bool FailureDetector::is_overdue(NodeId peer, Instant now) const {
   const auto at = peers_.find(peer);
   return at != peers_.end() && at->second.expected != Expectation::nothing &&
          (now - at->second.heard - options_.busy_allowance).ns >=
-             kOverdueBeats * options_.heartbeat.ns;
+             kOverdueHeartbeats * options_.heartbeat.ns;
 }
 
 std::optional<Instant> FailureDetector::last_heard(NodeId peer) const {

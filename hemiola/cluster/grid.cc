@@ -19,7 +19,7 @@ constexpr uint32_t kLongestBackoff = 8;
 constexpr double kPassesPerMove = 16;
 // A stripe has enough columns that its worker has a choice. It cannot be taken back if the worker
 // turns out to be slow or the job is stopped, so it is only a small part of a pass.
-constexpr size_t kLeastColumnsInStripe = 3, kLeastStripesInPass = 16;
+constexpr size_t kMinColumnsInStripe = 3, kMinStripesInPass = 16;
 
 }  // namespace
 
@@ -143,9 +143,9 @@ bool Grid::needed_where_it_is(const Left& left, uint32_t group) const {
 std::optional<Grid::Cell> Grid::choose_free(const Left& left, NodeId node, const NumberSet& near,
                                             std::optional<uint32_t> last) const {
   const Side& kept = sides_[kept_side_];
-  const auto cell = [&](uint32_t keeps, uint32_t changes) {
+  const auto cell = [&](uint32_t kept_group, uint32_t changing_group) {
     Cell both;
-    both[kept_side_] = keeps, both[changing_side_] = changes;
+    both[kept_side_] = kept_group, both[changing_side_] = changing_group;
     return both;
   };
   if (last && kept.free.has(cells_[*last][kept_side_])) {
@@ -153,18 +153,21 @@ std::optional<Grid::Cell> Grid::choose_free(const Left& left, NodeId node, const
     if (const auto other = fullest(left, group, near)) return cell(group, *other);
   }
   std::optional<uint32_t> best;
-  std::tuple<bool, int, double, uint32_t> highest;
+  std::tuple<bool, int, double, uint32_t> best_rank;
   NumberSet::any_in_all(kept.free, kept.all, kept.all, [&](uint32_t group) {
-    const bool fits =
+    const bool has_free_block =
         NumberSet::any_in_all(left.across_[kept_side_][group], sides_[changing_side_].free, near,
                               [](uint32_t) { return true; });
-    if (!fits) return false;
-    const int ease = kept.node[group] == node.value ? 2 : needed_where_it_is(left, group) ? 0 : 1;
+    if (!has_free_block) return false;
+    // Prefer a group that is at this node, and then one that its current node no longer needs.
+    const int locality = kept.node[group] == node.value    ? 2
+                         : needed_where_it_is(left, group) ? 0
+                                                           : 1;
     const double examples = left.examples_[kept_side_][group];
     const bool urgent =
         examples * static_cast<double>(taken_by_node_.size()) > kCriticalFraction * left.all_;
-    const std::tuple rank(urgent, ease, examples, left.priority_[kept_side_][group]);
-    if (!best || rank > highest) best = group, highest = rank;
+    const std::tuple rank(urgent, locality, examples, left.priority_[kept_side_][group]);
+    if (!best || rank > best_rank) best = group, best_rank = rank;
     return false;
   });
   if (!best) return std::nullopt;
@@ -177,54 +180,58 @@ void Grid::rebalance_rows() {
   Side& rows = sides_[kRows];
   std::vector<double> load(taken_by_node_.size());
   for (uint32_t r = 0; r < rows.node.size(); ++r) load[rows.node[r]] += rows.examples[r];
-  const auto end = [&](uint32_t n, double more) {
+  const auto finish_time = [&](uint32_t n, double more) {
     return (load[n] + more) / (taken_by_node_[n] + 1e-9);
   };
   std::vector<uint32_t> nodes(load.size());
   std::iota(nodes.begin(), nodes.end(), 0U);
   for (;;) {
-    const uint32_t from = std::ranges::max(nodes, {}, [&](uint32_t n) { return end(n, 0); });
-    uint32_t row = UINT32_MAX;  // its smallest
+    const uint32_t from =
+        std::ranges::max(nodes, {}, [&](uint32_t n) { return finish_time(n, 0); });
+    uint32_t row = UINT32_MAX;  // the smallest row of `from`
     rows.at[from].each([&](uint32_t r) {
       if (row == UINT32_MAX || rows.examples[r] < rows.examples[row]) row = r;
     });
     const double examples = rows.examples[row];
-    const uint32_t to = std::ranges::min(nodes, {}, [&](uint32_t n) { return end(n, examples); });
-    if (kPassesPerMove * examples < least_to_move_ || end(to, examples) >= end(from, 0)) return;
+    const uint32_t to =
+        std::ranges::min(nodes, {}, [&](uint32_t n) { return finish_time(n, examples); });
+    if (kPassesPerMove * examples < least_to_move_ ||
+        finish_time(to, examples) >= finish_time(from, 0))
+      return;
     rows.move(row, to);
     load[from] -= examples, load[to] += examples;
   }
 }
 
-// The rows that a node may take from others: those of nodes that no longer work, and those of nodes
-// that have many blocks left and have done less than `slower_than`. Moving rows does not pay for
-// the last few blocks. `own` is how much the taking node has done.
+// A node that is still working keeps its rows if it has only a few examples left, because moving
+// rows does not pay for the last few blocks.
 NumberSet Grid::rows_to_take(const Left& left, const NumberSet& away, double own,
                              double slower_than) const {
   const Side& rows = sides_[kRows];
-  const double few = std::accumulate(rows.examples.begin(), rows.examples.end(), 0.0) /
-                     static_cast<double>(taken_by_node_.size()) / 16;
-  NumberSet all(static_cast<uint32_t>(rows.node.size()));
+  const double few_examples = std::accumulate(rows.examples.begin(), rows.examples.end(), 0.0) /
+                              static_cast<double>(taken_by_node_.size()) / 16;
+  NumberSet takeable(static_cast<uint32_t>(rows.node.size()));
   for (uint32_t n = 0; n < rows.at.size(); ++n) {
     double examples = 0;
     rows.at[n].each([&](uint32_t row) { examples += left.examples_[kRows][row]; });
-    if (!away.has(n) && (examples <= few || taken_by_node_[n] >= slower_than)) continue;
-    const double slower =
+    if (!away.has(n) && (examples <= few_examples || taken_by_node_[n] >= slower_than)) continue;
+    const double slowdown =
         own == 0 ? kPassesPerMove : std::max(1.0, own / (taken_by_node_[n] + 1e-9));
     rows.at[n].each([&](uint32_t row) {
-      if (away.has(n) || slower * left.examples_[kRows][row] >= least_to_move_) all.add(row);
+      if (away.has(n) || slowdown * left.examples_[kRows][row] >= least_to_move_) takeable.add(row);
     });
   }
-  return all;
+  return takeable;
 }
 
-// Every block that is left in these rows has a group in use. Prefers one conflict to two.
+// Every block that is left in these rows has a group in use. A block with only one group in use is
+// preferred to one whose row and column are both in use.
 std::optional<Grid::Cell> Grid::choose_shared(const Left& left, const NumberSet& near) const {
   std::optional<Cell> best;
-  bool free = false;
+  bool row_is_free = false;
   near.each([&](uint32_t row) {
-    if (free || left.examples_[kRows][row] == 0) return;
-    free = sides_[kRows].free.has(row);
+    if (row_is_free || left.examples_[kRows][row] == 0) return;
+    row_is_free = sides_[kRows].free.has(row);
     const NumberSet& columns = left.across_[kRows][row];
     const auto take = [&](uint32_t column) {
       best = {row, column};
@@ -238,23 +245,24 @@ std::optional<Grid::Cell> Grid::choose_shared(const Left& left, const NumberSet&
 
 std::optional<Grid::Cell> Grid::choose(const Left& left, NodeId node, std::optional<uint32_t> last,
                                        const NumberSet& away) {
-  const NumberSet& here = sides_[kRows].at[node.value];
+  const NumberSet& own_rows = sides_[kRows].at[node.value];
   if (const auto cell = choose_free(left, node, sides_[changing_side_].at[node.value], last))
     return cell;
-  if (const auto cell = choose_shared(left, here)) return cell;
+  if (const auto cell = choose_shared(left, own_rows)) return cell;
   if (taken_by_node_.size() == 1) return std::nullopt;
   const SpareRows spare = on_ran_out(left, node, away);
   const auto cell = choose_free(left, node, spare.if_free, last);
   return cell ? cell : choose_shared(left, spare.even_if_in_use);
 }
 
-// A slow node takes rows from a fast one only when it has none, so that its speed can be measured.
-// A fast node may even take a row that a slower one is using.
+// A slow node takes rows from a much faster one only if it has had no work in this pass and is not
+// backing off, so that its speed can be measured again. A fast node may even take a row that a
+// slower one is using.
 Grid::SpareRows Grid::on_ran_out(const Left& left, NodeId node, const NumberSet& away) {
   const double own = taken_by_node_[node.value];
   some_node_ran_out_ = some_node_ran_out_ || own > 0;
-  const bool tries = own == 0 && backoffs_[node.value].left == 0;
-  return {rows_to_take(left, away, own, tries ? HUGE_VAL : 2 * own),
+  const bool is_on_trial = own == 0 && backoffs_[node.value].left == 0;
+  return {rows_to_take(left, away, own, is_on_trial ? HUGE_VAL : 2 * own),
           rows_to_take(left, away, own, 0.8 * own)};
 }
 
@@ -289,8 +297,8 @@ std::vector<uint32_t> Grid::take_stripe(Left& left, NodeId node, uint32_t blocks
   if (rows.empty()) return {};
   const std::vector<uint32_t>& order = left.priority_[kColumns];
   const size_t start = node.value * columns() / taken_by_node_.size();
-  size_t wanted_columns = std::max(kLeastColumnsInStripe,
-                                   std::min(blocks / rows.size(), columns() / kLeastStripesInPass));
+  size_t wanted_columns =
+      std::max(kMinColumnsInStripe, std::min(blocks / rows.size(), columns() / kMinStripesInPass));
   std::vector<uint32_t> stripe;
   for (size_t i = 0; i < columns() && wanted_columns > 0; ++i) {
     const uint32_t column = order[(start + i) % columns()];

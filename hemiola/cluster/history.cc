@@ -7,21 +7,21 @@ namespace hemiola {
 
 void History::begun(const Membership& membership, double paused, uint64_t blocks_again,
                     const RowsRecovered& rows) {
-  const bool first = working_.empty();
-  const auto in = [](const std::vector<Member>& members, const Process& p) {
+  const bool is_first_start = working_.empty();
+  const auto is_among = [](const std::vector<Member>& members, const Process& p) {
     return std::any_of(members.begin(), members.end(), [&](const Member& m) {
       return m.node == p.node && m.instance == p.instance;
     });
   };
   uint32_t stayed = 0;
   for (const Process& p : working_) {
-    const bool here = in(membership.members, p);
-    stayed += here ? 1 : 0;
-    if (!here) ++(in(membership.leaving, p) ? counts_.left : counts_.lost);
+    const bool is_member = is_among(membership.members, p);
+    stayed += is_member ? 1 : 0;
+    if (!is_member) ++(is_among(membership.leaving, p) ? counts_.left : counts_.lost);
   }
   working_.clear();
   for (const Member& m : membership.members) working_.push_back({m.node, 0, m.instance});
-  if (first) return;
+  if (is_first_start) return;
   ++counts_.changes;
   counts_.joined += static_cast<uint32_t>(membership.nodes()) - stayed;
   counts_.paused += paused;

@@ -51,7 +51,8 @@ bool LinkMonitor::take_report(NodeId from, Generation generation, const Heartbea
                           state_in(report, options_.self).inbound == Reception::failed;
   links_.take_report(from, std::move(report));
   if (roll_call_) roll_call_->take_answer(from, heartbeat.answers);
-  // A review takes time for every member, so most nodes skip it unless their own link has changed.
+  // The cost of a review grows with the number of members, so most nodes skip it unless their own
+  // link to the sender has changed.
   const bool may_have_to_act = !links_.all_good() && most_senior_reachable() == options_.self;
   return roll_call_ || may_have_to_act || has_failed != failed_peers_.contains(from);
 }

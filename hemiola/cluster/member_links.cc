@@ -28,14 +28,14 @@ void MemberLinks::change_membership(const Membership& from, const Membership& to
   for (size_t i = 0; i < to.parties(); ++i) {
     const Member& m = to.party(i);
     if (m.node == options_.self || connected.contains(m.node)) continue;
-    const bool has_met = from.has(m.node, m.instance);
-    if (const Loss* known = has_met ? loss_of(m.node) : nullptr) {
+    const bool was_member = from.has(m.node, m.instance);
+    if (const Loss* known = was_member ? loss_of(m.node) : nullptr) {
       losses[m.node] = *known;
     } else if (opens_on_demand(to, is_large_job, options_.self, m.node)) {
       unopened_.insert(m.node);
     } else {
       const Cause cause =
-          has_met && was_unopened.contains(m.node) ? Cause::not_opened : Cause::never_connected;
+          was_member && was_unopened.contains(m.node) ? Cause::not_opened : Cause::never_connected;
       losses[m.node] = {cause, kNoConnection, now};
     }
   }
@@ -94,8 +94,8 @@ Reception MemberLinks::inbound(NodeId member, Instant now) const {
 
 LinkState MemberLinks::state_of(NodeId member, Instant now) const {
   LinkState link{member, inbound(member, now)};
-  if (const auto said = reports_.find(member); said != reports_.end()) {
-    link.outbound = state_in(said->second, options_.self).inbound;
+  if (const auto peer_report = reports_.find(member); peer_report != reports_.end()) {
+    link.outbound = state_in(peer_report->second, options_.self).inbound;
   }
   return link;
 }
@@ -119,8 +119,9 @@ bool MemberLinks::any_in_doubt(const LinkReport& own) const {
          std::ranges::any_of(reports_, [&](const auto& entry) { return has_doubt(entry.second); });
 }
 
-// An unopened link is left out, which keeps the report short, but that makes it count as good. So
-// it is listed once somebody has lost the peer, for whom this node cannot vouch.
+// An unopened link is normally left out to keep the report short, which makes it count as good.
+// Once another node reports that its link to the peer has failed, the unopened link is listed,
+// because this node has no evidence that the peer is running.
 LinkReport MemberLinks::report(const Membership& membership, Instant now) const {
   LinkReport own;
   const std::set<NodeId> accused = unopened_.empty() ? std::set<NodeId>() : accused_by_peers();

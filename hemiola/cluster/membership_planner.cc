@@ -23,19 +23,20 @@ bool are_same_processes(const std::vector<Member>& a, const std::vector<Member>&
 }  // namespace
 
 void MembershipPlanner::on_membership_changed(Outbox& out) {
-  const size_t gone = std::erase_if(removed_, [&](NodeId node) { return !membership_.has(node); });
+  const size_t removed_count =
+      std::erase_if(removed_, [&](NodeId node) { return !membership_.has(node); });
   std::vector<NodeId> joined;
   std::erase_if(joining_, [&](const auto& entry) {
     const bool admitted = membership_.has(entry.first, entry.second.instance);
     if (admitted) joined.push_back(entry.first);
     return admitted;
   });
-  if (membership_.generation > Generation{1} && (gone > 0 || !joined.empty())) {
-    const std::string who =
+  if (membership_.generation > Generation{1} && (removed_count > 0 || !joined.empty())) {
+    const std::string joined_text =
         names_of(joined) + (joined.size() == 1 ? " has" : " have") + " joined: ";
     out.log(Level::warning,
-            fmt::format("{}going on with {} {}", joined.empty() ? "" : who, membership_.nodes(),
-                        membership_.nodes() == 1 ? "node" : "nodes"));
+            fmt::format("{}going on with {} {}", joined.empty() ? "" : joined_text,
+                        membership_.nodes(), membership_.nodes() == 1 ? "node" : "nodes"));
   }
   for (const NodeId node : std::exchange(excluded_, {})) removed_.erase(node);
   interrupted_.clear();
@@ -147,7 +148,7 @@ bool MembershipPlanner::request_leave(NodeId node, bool may_wait, Instant now) {
   return is_first;
 }
 
-// Nodes that cannot wait always leave. The others leave as long as enough members stay.
+// Nodes that cannot wait always leave. The others leave only if enough members would stay.
 std::optional<MembershipPlanner::Departure> MembershipPlanner::next_departure(Instant now,
                                                                               Outbox& out) {
   if (leave_requests_.empty() || is_blocked()) return std::nullopt;

@@ -35,10 +35,10 @@ void get(Reader& in, std::vector<RestartPoint>& points) { points = decode_restar
 void get(Reader& in, PassTotals& totals) { totals = decode_totals(in); }
 void get(Reader& in, ProgressLog& progress_log) { progress_log = ProgressLog::decode(in); }
 void get(Reader& in, std::optional<uint32_t>& number) {
-  const bool there = in.get<bool>();
+  const bool has_number = in.get<bool>();
   const auto value = in.get<uint32_t>();
-  if (there) number = value;
-  if (!there && value != 0) in.fail();
+  if (has_number) number = value;
+  if (!has_number && value != 0) in.fail();
 }
 void get(Reader& in, ErrorCode& code) {
   code = in.get<ErrorCode>();
@@ -49,9 +49,9 @@ void get(Reader& in, Failed::What& what) {
   if (what > Failed::What::alone) in.fail();
 }
 
-// A message on the wire: these members, in this order.
+// Encodes and decodes a message as the sequence of the listed members.
 template <class Message, auto... kMembers>
-struct Form {
+struct WireFormat {
   static Bytes write(const Message& message) {
     Writer out;
     (put(out, message.*kMembers), ...);
@@ -68,76 +68,85 @@ struct Form {
 
 }  // namespace
 
-using JoinForm =
-    Form<Join, &Join::version, &Join::instance, &Join::rank, &Join::nodes, &Join::workers,
-         &Join::job_hash, &Join::address, &Join::job_summary, &Join::is_loading_data, &Join::data>;
-Bytes Join::encode() const { return JoinForm::write(*this); }
+using JoinFormat = WireFormat<Join, &Join::version, &Join::instance, &Join::rank, &Join::nodes,
+                              &Join::workers, &Join::job_hash, &Join::address, &Join::job_summary,
+                              &Join::is_loading_data, &Join::data>;
+Bytes Join::encode() const { return JoinFormat::write(*this); }
 std::optional<Join> Join::decode(const Bytes& body) {
   Reader in(body);
-  const Join other{.version = in.get<uint16_t>(), .instance = in.get<uint64_t>()};
-  if (in.ok() && other.version != kWireVersion) return other;
-  return JoinForm::read(body);
+  const Join header{.version = in.get<uint16_t>(), .instance = in.get<uint64_t>()};
+  if (in.ok() && header.version != kWireVersion) return header;
+  return JoinFormat::read(body);
 }
 
-using ReadyForm = Form<Ready, &Ready::progress_log, &Ready::blocks_again, &Ready::rows,
-                       &Ready::data, &Ready::needs_leaving_nodes>;
-Bytes Ready::encode() const { return ReadyForm::write(*this); }
-std::optional<Ready> Ready::decode(const Bytes& body) { return ReadyForm::read(body); }
+using ReadyFormat = WireFormat<Ready, &Ready::progress_log, &Ready::blocks_again, &Ready::rows,
+                               &Ready::data, &Ready::needs_leaving_nodes>;
+Bytes Ready::encode() const { return ReadyFormat::write(*this); }
+std::optional<Ready> Ready::decode(const Bytes& body) { return ReadyFormat::read(body); }
 
-using HeartbeatForm =
-    Form<Heartbeat, &Heartbeat::number, &Heartbeat::elapsed, &Heartbeat::blocks_wait_for,
-         &Heartbeat::reduce_waits_for, &Heartbeat::finish_waits_for, &Heartbeat::instance,
-         &Heartbeat::shutting_down, &Heartbeat::is_loading_data, &Heartbeat::waited,
-         &Heartbeat::links, &Heartbeat::roll_call, &Heartbeat::answers, &Heartbeat::alert,
-         &Heartbeat::opens_all_links, &Heartbeat::awaited_sum>;
-Bytes Heartbeat::encode() const { return HeartbeatForm::write(*this); }
-std::optional<Heartbeat> Heartbeat::decode(const Bytes& body) { return HeartbeatForm::read(body); }
+using HeartbeatFormat =
+    WireFormat<Heartbeat, &Heartbeat::number, &Heartbeat::elapsed, &Heartbeat::blocks_wait_for,
+               &Heartbeat::reduce_waits_for, &Heartbeat::finish_waits_for, &Heartbeat::instance,
+               &Heartbeat::shutting_down, &Heartbeat::is_loading_data, &Heartbeat::waited,
+               &Heartbeat::links, &Heartbeat::roll_call, &Heartbeat::answers, &Heartbeat::alert,
+               &Heartbeat::opens_all_links, &Heartbeat::awaited_sum>;
+Bytes Heartbeat::encode() const { return HeartbeatFormat::write(*this); }
+std::optional<Heartbeat> Heartbeat::decode(const Bytes& body) {
+  return HeartbeatFormat::read(body);
+}
 
-using FailedForm = Form<Failed, &Failed::what, &Failed::subject, &Failed::text, &Failed::code>;
-Bytes Failed::encode() const { return FailedForm::write(*this); }
-std::optional<Failed> Failed::decode(const Bytes& body) { return FailedForm::read(body); }
+using FailedFormat =
+    WireFormat<Failed, &Failed::what, &Failed::subject, &Failed::text, &Failed::code>;
+Bytes Failed::encode() const { return FailedFormat::write(*this); }
+std::optional<Failed> Failed::decode(const Bytes& body) { return FailedFormat::read(body); }
 
-using FinishedForm = Form<Finished, &Finished::worker>;
-Bytes Finished::encode() const { return FinishedForm::write(*this); }
-std::optional<Finished> Finished::decode(const Bytes& body) { return FinishedForm::read(body); }
+using FinishedFormat = WireFormat<Finished, &Finished::worker>;
+Bytes Finished::encode() const { return FinishedFormat::write(*this); }
+std::optional<Finished> Finished::decode(const Bytes& body) { return FinishedFormat::read(body); }
 
-using EndForm = Form<End, &End::ok, &End::instance, &End::reason, &End::early, &End::code>;
-Bytes End::encode() const { return EndForm::write(*this); }
-std::optional<End> End::decode(const Bytes& body) { return EndForm::read(body); }
+using EndFormat = WireFormat<End, &End::ok, &End::instance, &End::reason, &End::early, &End::code>;
+Bytes End::encode() const { return EndFormat::write(*this); }
+std::optional<End> End::decode(const Bytes& body) { return EndFormat::read(body); }
 
-using BlocksDoneForm = Form<BlocksDone, &BlocksDone::pass, &BlocksDone::blocks>;
-Bytes BlocksDone::encode() const { return BlocksDoneForm::write(*this); }
+using BlocksDoneFormat = WireFormat<BlocksDone, &BlocksDone::pass, &BlocksDone::blocks>;
+Bytes BlocksDone::encode() const { return BlocksDoneFormat::write(*this); }
 std::optional<BlocksDone> BlocksDone::decode(const Bytes& body) {
-  return BlocksDoneForm::read(body);
+  return BlocksDoneFormat::read(body);
 }
 
-using AskLeaveForm = Form<AskLeave, &AskLeave::whole_job, &AskLeave::may_wait>;
-Bytes AskLeave::encode() const { return AskLeaveForm::write(*this); }
-std::optional<AskLeave> AskLeave::decode(const Bytes& body) { return AskLeaveForm::read(body); }
+using AskLeaveFormat = WireFormat<AskLeave, &AskLeave::whole_job, &AskLeave::may_wait>;
+Bytes AskLeave::encode() const { return AskLeaveFormat::write(*this); }
+std::optional<AskLeave> AskLeave::decode(const Bytes& body) { return AskLeaveFormat::read(body); }
 
-using WantBlockForm =
-    Form<WantBlock, &WantBlock::worker, &WantBlock::pass, &WantBlock::seed, &WantBlock::blocks,
-         &WantBlock::plan_hash, &WantBlock::holds, &WantBlock::most>;
-Bytes WantBlock::encode() const { return WantBlockForm::write(*this); }
-std::optional<WantBlock> WantBlock::decode(const Bytes& body) { return WantBlockForm::read(body); }
+using WantBlockFormat =
+    WireFormat<WantBlock, &WantBlock::worker, &WantBlock::pass, &WantBlock::seed,
+               &WantBlock::blocks, &WantBlock::plan_hash, &WantBlock::holds, &WantBlock::most>;
+Bytes WantBlock::encode() const { return WantBlockFormat::write(*this); }
+std::optional<WantBlock> WantBlock::decode(const Bytes& body) {
+  return WantBlockFormat::read(body);
+}
 
-using GiveBlockForm =
-    Form<GiveBlock, &GiveBlock::worker, &GiveBlock::pass, &GiveBlock::blocks, &GiveBlock::cut>;
-Bytes GiveBlock::encode() const { return GiveBlockForm::write(*this); }
-std::optional<GiveBlock> GiveBlock::decode(const Bytes& body) { return GiveBlockForm::read(body); }
+using GiveBlockFormat = WireFormat<GiveBlock, &GiveBlock::worker, &GiveBlock::pass,
+                                   &GiveBlock::blocks, &GiveBlock::cut>;
+Bytes GiveBlock::encode() const { return GiveBlockFormat::write(*this); }
+std::optional<GiveBlock> GiveBlock::decode(const Bytes& body) {
+  return GiveBlockFormat::read(body);
+}
 
-using ReducePartForm =
-    Form<ReducePart, &ReducePart::worker, &ReducePart::round, &ReducePart::closes,
-         &ReducePart::values, &ReducePart::cut, &ReducePart::restart_points, &ReducePart::workers,
-         &ReducePart::block_reports, &ReducePart::resent>;
-Bytes ReducePart::encode() const { return ReducePartForm::write(*this); }
+using ReducePartFormat =
+    WireFormat<ReducePart, &ReducePart::worker, &ReducePart::round, &ReducePart::closes,
+               &ReducePart::values, &ReducePart::cut, &ReducePart::restart_points,
+               &ReducePart::workers, &ReducePart::block_reports, &ReducePart::resent>;
+Bytes ReducePart::encode() const { return ReducePartFormat::write(*this); }
 std::optional<ReducePart> ReducePart::decode(const Bytes& body) {
-  return ReducePartForm::read(body);
+  return ReducePartFormat::read(body);
 }
 
-using ReduceSumForm = Form<ReduceSum, &ReduceSum::round, &ReduceSum::closes, &ReduceSum::totals,
-                           &ReduceSum::shutting_down>;
-Bytes ReduceSum::encode() const { return ReduceSumForm::write(*this); }
-std::optional<ReduceSum> ReduceSum::decode(const Bytes& body) { return ReduceSumForm::read(body); }
+using ReduceSumFormat = WireFormat<ReduceSum, &ReduceSum::round, &ReduceSum::closes,
+                                   &ReduceSum::totals, &ReduceSum::shutting_down>;
+Bytes ReduceSum::encode() const { return ReduceSumFormat::write(*this); }
+std::optional<ReduceSum> ReduceSum::decode(const Bytes& body) {
+  return ReduceSumFormat::read(body);
+}
 
 }  // namespace hemiola

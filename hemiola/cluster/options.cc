@@ -56,7 +56,7 @@ void validate(const ClusterOptions& o) {
 }
 
 void declare(Settings& s, ClusterOptions& o) {
-  const char* const survives = "cluster.on_loss=continue";
+  const char* const if_fault_tolerant = "cluster.on_loss=continue";
   s.add("train.time", o.time_limit, parse_time_limit,
         "train this long, then shut down; --resume continues: none, N s, N min, N h");
   s.add("cluster.nodes", o.nodes, "nodes (processes)").from(1, 4096);
@@ -85,14 +85,14 @@ void declare(Settings& s, ClusterOptions& o) {
         "a node is lost: go on without it, or end the job");
   s.add("cluster.min_nodes", o.min_nodes, "the job ends with fewer nodes")
       .from(1, 4096)
-      .only(survives);
+      .only(if_fault_tolerant);
   s.add("cluster.allow_row_reset", o.allow_row_reset,
         "go on even if rows were lost with all their copies and got their initial values again")
-      .only(survives);
+      .only(if_fault_tolerant);
   s.add("cluster.max_nodes", o.max_nodes,
         "most nodes at a time, including those that join later; 0: cluster.nodes")
       .from(0, 4096)
-      .only(survives);
+      .only(if_fault_tolerant);
 }
 
 }  // namespace hemiola

@@ -10,7 +10,8 @@ using LossCause = MemberLinks::Cause;
 // Long enough for the other side of a partition to notice the silence of this side and to store its
 // own proposal.
 constexpr Duration kWaitForOtherSide = seconds(3);
-// A pause costs less than lost rows, so a node and the holder of its backups get more time.
+// A pause costs less than losing rows, so the roll call waits longer before it removes both a node
+// and the holder of its backups.
 constexpr Duration kWaitBeforeLosingRows = seconds(10);
 
 bool was_lost_by(const MemberLinks& links, NodeId member, LossCause cause) {
@@ -18,25 +19,27 @@ bool was_lost_by(const MemberLinks& links, NodeId member, LossCause cause) {
   return loss && loss->cause == cause;
 }
 
-// True if a member that cannot be reached has ended, so that it does not count towards the quorum.
-// A node that crashes before it has connected closes no connection. It has not trained with this
-// node, so it holds nothing that this node lacks, provided that this node `has_state`.
+// True if the process of an unreachable member has ended, so that it does not count towards the
+// quorum. A node that crashes before it has connected leaves no closed connection as evidence. It
+// counts as ended if this node `has_state`, because it has not trained with this node and so holds
+// nothing that this node lacks.
 bool is_known_to_have_ended(const MemberLinks& links, NodeId member, bool has_state,
-                            bool trusts_closing) {
+                            bool trusts_closed_connection) {
   return was_lost_by(links, member, LossCause::replaced) ||
          (has_state && was_lost_by(links, member, LossCause::never_connected)) ||
-         (trusts_closing && was_lost_by(links, member, LossCause::closed));
+         (trusts_closed_connection && was_lost_by(links, member, LossCause::closed));
 }
 
-// Such a link works or has failed after ClusterOptions::connect_patience.
+// Waiting for such a link is bounded: after ClusterOptions::connect_patience it either works or
+// counts as failed.
 bool has_link_being_opened(const Connectivity& known) {
   return std::ranges::any_of(known.reports, [](const auto& entry) {
     return std::ranges::count(entry.second, Reception::opening, &LinkState::worst) > 0;
   });
 }
 
-// True if only the deciding node has lost this one, and others could not test it for lack of a
-// link.
+// True if only the deciding node has lost contact with `node`, and some other member cannot tell
+// yet because its link to `node` is not open.
 bool lacks_second_witness(const Connectivity& known, NodeId node) {
   bool untested = false;
   for (const auto& [reporter, report] : known.reports) {
@@ -97,14 +100,17 @@ std::optional<Connectivity> RollCall::gather(const LinkReport& own, bool has_sta
       known.reports[peer] = report == links_.peer_reports().end() ? LinkReport{} : report->second;
       continue;
     }
-    // Without a membership store, a node that loses the leader ends. Then the leader was cut off.
+    // Without a membership store, a node exits when it no longer hears the leader. If the peer has
+    // reported that, its closed connection may mean that the leader is cut off, so the peer still
+    // counts towards the quorum.
     const bool gave_up = leader_stores_membership && link.outbound == Reception::failed;
     if (is_known_to_have_ended(links_, peer, has_state, !gave_up)) known.ended.insert(peer);
   }
   return known;
 }
 
-// The links of a healing partition return one by one, and a choice among them would be arbitrary.
+// Records when a link last failed or recovered. The links of a healing network partition recover
+// one by one, and a decision in the middle of that would be arbitrary.
 void RollCall::note_failed_links(const Connectivity& known, Instant now) {
   std::set<std::pair<NodeId, NodeId>> failed;
   for (const auto& [node, report] : known.reports) {
@@ -135,13 +141,13 @@ Duration RollCall::time_to_wait(const Survivors& survivors, const Connectivity& 
     if (!has_state) wait = wait + kWaitForOtherSide;
     if (wait > Duration{}) return wait;
   }
-  const bool seen_here = std::ranges::all_of(survivors.removed, [&](NodeId node) {
+  const bool confirmed_failed = std::ranges::all_of(survivors.removed, [&](NodeId node) {
     return state_in(known.reports.at(known.self), node).inbound == Reception::failed &&
            !lacks_second_witness(known, node);
   });
-  const bool clear = survivors.only_unreachable_removed && seen_here && !recovering_ &&
-                     !survivors.follows_its_neighbour;
-  return clear ? Duration{} : options_.link_patience;
+  const bool is_clear_case = survivors.only_unreachable_removed && confirmed_failed &&
+                             !recovering_ && !survivors.follows_its_neighbour;
+  return is_clear_case ? Duration{} : options_.link_patience;
 }
 
 bool is_in_minority(const Membership& membership, const MemberLinks& links, const LinkReport& own) {

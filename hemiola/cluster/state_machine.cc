@@ -165,15 +165,15 @@ bool ClusterStateMachine::is_on_alert(Instant now) const {
 }
 
 std::vector<NodeId> ClusterStateMachine::choose_heartbeat_peers(Instant now) {
-  std::set<NodeId> left_alone;
+  std::set<NodeId> skipped_peers;
   if (!is_on_alert(now)) {
     for (size_t position = 1; position < membership_.parties(); ++position) {
-      left_alone.insert(membership_.party(position).node);
+      skipped_peers.insert(membership_.party(position).node);
     }
   }
   std::vector<NodeId> peers;
   for (const NodeId peer : connections_.connected()) {
-    const bool chosen = !left_alone.contains(peer);
+    const bool chosen = !skipped_peers.contains(peer);
     detector_.expect(peer, chosen ? Expectation::heartbeats : Expectation::nothing, now);
     if (chosen) peers.push_back(peer);
   }
@@ -252,7 +252,7 @@ void ClusterStateMachine::on_dial_failed(const PeerLost& lost, Instant now, Outb
     link_monitor_.links().lose(lost.peer, MemberLinks::Cause::closed, lost.why, now);
     return review_links(now, out);
   }
-  // A member that stays unreachable is removed by a roll call, so there is no limit here.
+  // A member that stays unreachable is removed by a roll call, so the attempts need no time limit.
   const bool keeps_trying = options_.survives_failures && phase_ != Phase::joining;
   const bool has_time = connections_.time_dialling(lost.peer, now) < options_.join_timeout;
   if (keeps_trying || (!lost.final && has_time)) return connections_.retry_later(lost, now, out);
@@ -390,7 +390,8 @@ void ClusterStateMachine::on_message(const Envelope& message, Instant now, Outbo
   }
   bool valid = false;
   if (message.kind == Kind::heartbeat && message.body.empty()) {
-    // The link reports that model data are arriving, behind which the real heartbeat may wait.
+    // The network layer generates an empty heartbeat while bulk data arrive from the peer, because
+    // the real heartbeat may be queued behind them.
     valid = true;
     if (auto line = detector_.heard(message.from, now)) out.log(Level::warning, *line);
   } else if (message.kind == Kind::heartbeat) {

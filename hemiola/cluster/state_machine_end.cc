@@ -18,12 +18,12 @@ void ClusterStateMachine::report_failure(Failed failed, Instant now, Outbox& out
   const bool reaches_leader = connections_.is_connected(leader());
   if (is_about_leader || !reaches_leader) {
     // A leader that was only suspended finds this message when it wakes up. In a job that survives
-    // failures it needs none, because the last heartbeat has reported the failed link.
+    // failures, a failed link needs no such message, because the last heartbeat has reported it.
     if (reaches_leader && !(options_.survives_failures && is_retryable(failed))) {
       out.send(leader(), Kind::failed, failed.encode());
     }
-    const bool failed_first = reported_failure_ && reported_failure_->failed.of_worker();
-    const Failed& cause = failed_first ? reported_failure_->failed : failed;
+    const bool worker_failed_first = reported_failure_ && reported_failure_->failed.of_worker();
+    const Failed& cause = worker_failed_first ? reported_failure_->failed : failed;
     return end_with(outcome_of(cause, others_can_continue()), out);
   }
   if (reported_failure_) return;
@@ -34,7 +34,7 @@ void ClusterStateMachine::report_failure(Failed failed, Instant now, Outbox& out
 }
 
 // A node that cannot load its data waits briefly for a connection to the leader, which then informs
-// the others. If there is none by the deadline, the node ends alone.
+// the others. If there is none by the deadline, the node ends without informing them.
 void ClusterStateMachine::report_load_failure(Instant now, Outbox& out) {
   if (!load_failure_) return;
   const bool has_time = now < load_failure_->deadline;
@@ -74,8 +74,8 @@ void ClusterStateMachine::on_leave_requested(const LeaveAsked& request, Outbox& 
 
 void ClusterStateMachine::send_leave_request(Outbox& out) {
   // Before training begins, a leader has nothing to hand over, and the next member can take over.
-  const bool idle = phase_ == Phase::connecting && !membership_.begun;
-  if (coordinates() && idle && !leave_request_->whole_job && others_can_continue()) {
+  const bool before_training = phase_ == Phase::connecting && !membership_.begun;
+  if (coordinates() && before_training && !leave_request_->whole_job && others_can_continue()) {
     return end_after_leaving(out);
   }
   out.send(leader(), Kind::ask_leave,

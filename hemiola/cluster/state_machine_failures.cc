@@ -11,9 +11,10 @@
 namespace hemiola {
 namespace {
 
-// By then all nodes have noticed that the job cannot continue.
-constexpr Duration kUntilBlocked = seconds(3);
-// For a node that has received SIGTERM. Schedulers usually allow 30 seconds.
+// After this time, all nodes have noticed that the job cannot continue.
+constexpr Duration kWaitBeforeReportingBlocked = seconds(3);
+// How long a node that has received SIGTERM waits in a blocked job before it exits. Cluster
+// schedulers usually allow 30 seconds.
 constexpr Duration kPatienceWhenPreempted = seconds(15);
 
 }  // namespace
@@ -22,8 +23,8 @@ bool ClusterStateMachine::tracks_members() const {
   return options_.survives_failures && !membership_.members.empty() && phase_ != Phase::over;
 }
 
-// The node with the higher number makes the connection again. If the link was opened on demand,
-// that node may not know that it is needed, so both try.
+// Of the two nodes, the one with the higher number reconnects. If the link was opened on demand,
+// that node may not know that the link is needed, so both try.
 void ClusterStateMachine::on_member_lost(NodeId peer, MemberLinks::Cause cause,
                                          const std::string& why, Instant now, Outbox& out) {
   link_monitor_.links().lose(peer, cause, why, now);
@@ -48,8 +49,8 @@ void ClusterStateMachine::on_link_report(NodeId from, Generation generation,
   const bool restored = generation == membership_.generation && connections_.is_connected(from) &&
                         link_monitor_.links().restore(from);
   if (restored && from == leader()) {
-    // If the link broke before that node became the leader, it does not know that it has missed
-    // these messages.
+    // Resend these messages. If the link broke before that node became the leader, it does not know
+    // that it has missed them.
     if (phase_ == Phase::connecting && readiness_.sent) {
       out.send(from, Kind::ready, readiness_.message.encode());
     }
@@ -62,7 +63,8 @@ void ClusterStateMachine::on_link_report(NodeId from, Generation generation,
 void ClusterStateMachine::review_links(Instant now, Outbox& out) {
   if (!tracks_members() || (coordinates() && coordinator_->is_ending())) return;
   const MemberLinks& links = link_monitor_.links();
-  // The next leader must be chosen among nodes that know which of the others they reach.
+  // Open all links when the leader has failed, because choosing its successor requires that the
+  // nodes know which of the others they can reach.
   if (!links.unopened().empty() && links.has_failed(leader(), now)) open_all_links(now, out);
   const LinkMonitor::Review review = link_monitor_.review(now);
   const bool can_lead =
@@ -112,14 +114,15 @@ void ClusterStateMachine::act_on_roll_call(const Survivors& survivors, const Lin
   if (!survivors.has_quorum()) {
     if (!coordinates()) return;
     coordinator_->hold_membership();
-    // The nodes that have lost this leader have ended, so there is nothing to wait for.
+    // Without a membership store, the nodes that lost contact with this leader have exited, so
+    // there is nothing to wait for.
     if (options_.membership_storage == MembershipStorage::leader) {
       coordinator_->give_up(kCutOff + link_monitor_.why_no_quorum(), now, out, ErrorCode::cut_off);
     }
     return;
   }
-  // If this node is among the removed ones, it proposes that too. It must not simply exit, because
-  // the store may accept another proposal, which counts on it.
+  // If this node is among those to be removed, it proposes its own removal. It must not simply
+  // exit, because the store may accept a competing proposal that keeps it as a member.
   if (!coordinates()) {
     Membership current = membership_;
     current.begun = current.begun || calls_.knows_of_work();
@@ -131,10 +134,10 @@ void ClusterStateMachine::act_on_roll_call(const Survivors& survivors, const Lin
 
 // Why failed members cannot be removed; empty if they can, or if there are none.
 std::string ClusterStateMachine::why_blocked(Instant now) const {
-  auto missing = coordinates() ? coordinator_->first_removed() : std::nullopt;
-  if (!missing) missing = link_monitor_.links().first_lost();
-  if (missing && store_.unreachable_since()) {
-    return name_of(*missing) + " is lost and the membership store has not answered for " +
+  auto lost_node = coordinates() ? coordinator_->first_removed() : std::nullopt;
+  if (!lost_node) lost_node = link_monitor_.links().first_lost();
+  if (lost_node && store_.unreachable_since()) {
+    return name_of(*lost_node) + " is lost and the membership store has not answered for " +
            text_of(now - *store_.unreachable_since());
   }
   return link_monitor_.why_cut_off(now);
@@ -157,9 +160,10 @@ void ClusterStateMachine::wait_while_blocked(Instant now, Outbox& out) {
     blocked_->log->history().resumed_at = status_.elapsed(now);
   }
   const Duration waited = now - blocked_->since;
-  if (waited < kUntilBlocked) return;
-  // A peer that should dial this node may have been replaced by a process that knows nothing of it.
-  // Finding that process shows that the old one has ended, which may give this node a quorum.
+  if (waited < kWaitBeforeReportingBlocked) return;
+  // A peer that should dial this node may have been replaced by a process that does not know this
+  // node. Reaching the new process proves that the old one has ended, which may give this node a
+  // quorum.
   for (const NodeId peer : failed_peers) {
     if (membership_.has(peer)) redial_member(peer, now, out);
   }

@@ -55,7 +55,7 @@ void ClusterStateMachine::send_join(Outbox& out) {
   out.send(leader(), Kind::join, join.encode());
 }
 
-// The leader does not log this, because its coordinator knows and logs more.
+// The leader does not log this wait, because its coordinator logs a more detailed message.
 void ClusterStateMachine::log_wait_to_join(Instant now, Outbox& out) {
   if ((phase_ != Phase::joining && phase_ != Phase::connecting) || coordinates()) return;
   const bool replaces_leader = phase_ == Phase::joining && leader() == options_.self;
@@ -90,9 +90,10 @@ void ClusterStateMachine::on_prepared(const Prepared& prepared, Instant now, Out
 void ClusterStateMachine::on_membership(Membership membership, Instant now, Outbox& out) {
   const bool included = membership.has(options_.self, options_.instance);
   // Two memberships have the same generation only if the store lost one and the job began again.
-  const bool known = membership.generation < membership_.generation ||
-                     (membership.generation == membership_.generation && included);
-  if (known || (next_membership_ && membership.generation <= next_membership_->generation)) return;
+  const bool is_outdated = membership.generation < membership_.generation ||
+                           (membership.generation == membership_.generation && included);
+  if (is_outdated || (next_membership_ && membership.generation <= next_membership_->generation))
+    return;
   if (!included) {
     if (phase_ == Phase::joining) return;
     const bool leaves_before_training = leave_request_ && !membership_.begun && !workers_run_;
@@ -173,7 +174,8 @@ void ClusterStateMachine::connect_to_members(Instant now, Outbox& out) {
   out.notify(std::move(changed));
 }
 
-// A member has listened at its address since before it asked to join.
+// A member has been listening at its address since before it asked to join, so a refused connection
+// shows that its process has ended.
 void ClusterStateMachine::open_link(NodeId peer, Instant now, Outbox& out) {
   if (!link_monitor_.links().unopened().contains(peer)) return;
   link_monitor_.links().begin_opening(peer, now);
@@ -204,7 +206,8 @@ void ClusterStateMachine::send_ready_if_due(Outbox& out) {
   out.send(leader(), Kind::ready, readiness_.message.encode());
 }
 
-// If leaving nodes are still needed, Start comes a second time when they may go.
+// If members still need the state of leaving nodes, Start arrives a second time when those nodes
+// may exit.
 void ClusterStateMachine::start(const Start& start, Instant now, Outbox& out) {
   const bool leaves = membership_.leaves(options_.self);
   if (!start.needs_leaving_nodes) {

@@ -44,12 +44,12 @@ bool StoreMonitor::is_membership_gone(Instant now) const {
   return absent_since_ && now - *absent_since_ >= kWaitForRestore;
 }
 
-// The multiples of kRestoreStride belong to the nodes in turn.
+// The multiples of kRestoreStride are assigned to the nodes round-robin.
 Generation StoreMonitor::next_restore_generation(NodeId self, uint32_t max_nodes, Generation last) {
   const uint32_t maybe_used = std::max(last, last_restored_).value + kGenerationsToSkip;
-  uint32_t turn = maybe_used / kRestoreStride + 1;
-  while (turn % max_nodes != self.value % max_nodes) ++turn;
-  last_restored_ = Generation{turn * kRestoreStride};
+  uint32_t multiple = maybe_used / kRestoreStride + 1;
+  while (multiple % max_nodes != self.value % max_nodes) ++multiple;
+  last_restored_ = Generation{multiple * kRestoreStride};
   return last_restored_;
 }
 

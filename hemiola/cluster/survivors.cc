@@ -11,9 +11,10 @@
 namespace hemiola {
 namespace {
 
-// The search is exponential in the number of nodes to remove. Its first candidate is the greedy
-// choice, so stopping early still gives a valid one. Each candidate takes time for every failed
-// link, and the event loop must not be held up, so with many links there are fewer candidates.
+// The search is exponential in the number of nodes to remove, so it is limited. Its first candidate
+// is the greedy choice, so stopping early still gives a valid result. The cost of a candidate grows
+// with the number of failed links, and the event loop must not be held up, so fewer candidates are
+// tried when many links have failed.
 constexpr size_t kMaxCandidates = 1024, kMaxCandidatesTimesLinks = 32 * kMaxCandidates;
 
 using NodeSet = std::set<NodeId>;
@@ -86,11 +87,15 @@ class CoverSearch {
   // of a node that has been removed.
   bool has_former_neighbours(const NodeSet& nodes) const {
     const auto is_gone = [&](const Member& m) { return !membership_.has(m.node, m.instance); };
-    const auto goes = [&](const Member& m) { return !is_gone(m) && nodes.contains(m.node); };
+    const auto is_removed_now = [&](const Member& m) {
+      return !is_gone(m) && nodes.contains(m.node);
+    };
     for (const std::vector<Member>& ring : known_.recent_rings) {
       for (size_t rank = 0; rank < ring.size(); ++rank) {
         const Member &a = ring[rank], &b = ring[(rank + 1) % ring.size()];
-        if ((goes(a) && (goes(b) || is_gone(b))) || (is_gone(a) && goes(b))) return true;
+        if ((is_removed_now(a) && (is_removed_now(b) || is_gone(b))) ||
+            (is_gone(a) && is_removed_now(b)))
+          return true;
       }
     }
     return false;
@@ -100,26 +105,27 @@ class CoverSearch {
   bool relies_on_unseen_link(const NodeSet& removed) const {
     const auto is_unseen_and_needed = [&](const Member& m) {
       if (removed.contains(m.node) || known_.reports.contains(m.node)) return false;
-      NodeSet more = removed;
-      more.insert(m.node);
-      return !neighbours_in(more).empty() || has_former_neighbours(more);
+      NodeSet also_removed = removed;
+      also_removed.insert(m.node);
+      return !neighbours_in(also_removed).empty() || has_former_neighbours(also_removed);
     };
     return std::ranges::count_if(membership_.members, is_unseen_and_needed) >= 2;
   }
 
-  // Either the node with the most failed links goes, or all the nodes that it has lost go.
+  // Branches on the node with the most failed links: either it is removed, or all the nodes at the
+  // other ends of those links are.
   void search(const NodeSet& removed) {
     if (candidates_ >= kMaxCandidates || candidates_ * failed_.size() >= kMaxCandidatesTimesLinks)
       return;
-    std::map<NodeId, NodeSet> lost;
+    std::map<NodeId, NodeSet> failed_peers;
     for (const auto& [a, b] : failed_) {
       if (removed.contains(a) || removed.contains(b)) continue;
-      lost[a].insert(b);
-      lost[b].insert(a);
+      failed_peers[a].insert(b);
+      failed_peers[b].insert(a);
     }
-    if (lost.empty()) return consider(removed);
-    const auto& [worst, its_peers] =
-        *std::ranges::max_element(lost, {}, [](const auto& at) { return at.second.size(); });
+    if (failed_peers.empty()) return consider(removed);
+    const auto& [worst, its_peers] = *std::ranges::max_element(
+        failed_peers, {}, [](const auto& at) { return at.second.size(); });
     for (NodeSet next : {NodeSet{worst}, its_peers}) {
       if (known_.self_must_stay && next.contains(known_.self)) continue;
       next.insert(removed.begin(), removed.end());
@@ -157,7 +163,7 @@ class CoverSearch {
   NodeSet unreachable_;
   NodeSet ended_;   // the unreachable nodes that are known to have ended
   Links failed_;    // between nodes that are not unreachable
-  Links doubtful_;  // the same, with the overdue ones
+  Links doubtful_;  // failed_ and the overdue links
   size_t candidates_ = 0;
   NodeSet best_;
   std::optional<Cost> best_cost_;

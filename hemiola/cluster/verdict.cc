@@ -13,8 +13,8 @@ Verdict judge_failure(const Failed& failed, NodeId from, NodeId judge) {
   switch (failed.what) {
     case Failed::What::worker:
     case Failed::What::alone: {
-      const bool whole = failed.subject == kNoWorker.value;
-      const std::string worker = whole ? "" : fmt::format(", worker {}", failed.subject);
+      const bool is_whole_node = failed.subject == kNoWorker.value;
+      const std::string worker = is_whole_node ? "" : fmt::format(", worker {}", failed.subject);
       const bool alone = failed.what == Failed::What::alone;
       return {name_of(from) + worker + ": " + failed.text,
               alone ? std::optional(from) : std::nullopt};

@@ -9,10 +9,11 @@
 namespace hemiola {
 namespace {
 
-constexpr size_t kNamed = 4;  // a line names at most this many, and counts the others
+// A text names at most this many nodes or workers, and only counts the others.
+constexpr size_t kMaxNamed = 4;
 
 // "a", "a and b", "a, b and c"
-std::string listed(const std::vector<std::string>& parts) {
+std::string join_as_list(const std::vector<std::string>& parts) {
   std::string text;
   for (size_t i = 0; i < parts.size(); ++i) {
     if (i > 0) text += i + 1 == parts.size() ? " and " : ", ";
@@ -21,12 +22,14 @@ std::string listed(const std::vector<std::string>& parts) {
   return text;
 }
 
+// "node 2", "nodes 1 and 2", "nodes 1, 2 and 7 more"
 template <class T>
-std::string numbers(const char* one, const char* many, std::span<const T> ids, size_t more = 0) {
+std::string list_ids(const char* singular, const char* plural, std::span<const T> ids,
+                     size_t more = 0) {
   std::vector<std::string> parts;
   for (const T id : ids) parts.push_back(std::to_string(id.value));
   if (more > 0) parts.push_back(fmt::format("{} more", more));
-  return std::string(ids.size() == 1 && more == 0 ? one : many) + " " + listed(parts);
+  return std::string(ids.size() == 1 && more == 0 ? singular : plural) + " " + join_as_list(parts);
 }
 
 }  // namespace
@@ -40,23 +43,23 @@ std::string text_of(Duration d) {
 std::string name_of(NodeId node) { return fmt::format("node {}", node.value); }
 
 std::string names_of(std::span<const NodeId> nodes) {
-  const size_t named = std::min(nodes.size(), kNamed);
-  return numbers("node", "nodes", nodes.first(named), nodes.size() - named);
+  const size_t named = std::min(nodes.size(), kMaxNamed);
+  return list_ids("node", "nodes", nodes.first(named), nodes.size() - named);
 }
 
 std::string names_of(std::span<const WorkerId> workers, const Membership& membership) {
-  const size_t named = std::min(workers.size(), kNamed);
+  const size_t named = std::min(workers.size(), kMaxNamed);
   std::vector<std::string> parts;
   for (size_t i = 0; i < named;) {
     const NodeId node = node_of(workers[i], membership);
     size_t end = i + 1;
     while (end < named && node_of(workers[end], membership) == node) ++end;
-    parts.push_back(numbers("worker", "workers", workers.subspan(i, end - i)) + " on " +
+    parts.push_back(list_ids("worker", "workers", workers.subspan(i, end - i)) + " on " +
                     name_of(node));
     i = end;
   }
   if (workers.size() > named) parts.push_back(fmt::format("{} more", workers.size() - named));
-  return listed(parts);
+  return join_as_list(parts);
 }
 
 NodeId node_of(WorkerId worker, const Membership& membership) {

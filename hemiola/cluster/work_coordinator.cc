@@ -57,7 +57,8 @@ void WorkCoordinator::start(Instant now) {
   if (!running_since_ || elapsed(now) < log_.elapsed()) set_clock(log_.elapsed(), now);
   if (log_.history().empty()) {
     log_.history().resumed_at = elapsed(now);
-    // The first membership had all nodes, and nobody can join before the work has begun.
+    // The first membership had all initial nodes, and no node can join before work has begun, so
+    // those that are missing now have failed or left.
     uint32_t lost = 0, left = 0;
     for (NodeId node{0}; node.value < options_.nodes; ++node.value) {
       if (!membership_.has(node)) ++(left_before_work_.contains(node) ? left : lost);
@@ -150,20 +151,20 @@ void WorkCoordinator::announce_sum_if_due(Instant now, Outbox& out) {
   const bool waits_for_reports =
       block_reports_missing_ > 0 && options_.sabotage != ClusterSabotage::closes_pass_early;
   if (!complete_sum_ || waits_for_reports) return;
-  ReducePart all = *std::exchange(complete_sum_, std::nullopt);
-  ReduceSum sum{all.round, all.cut ? std::nullopt : all.closes, {}, stopping_};
-  if (all.closes) paused_ = false;
+  ReducePart total = *std::exchange(complete_sum_, std::nullopt);
+  ReduceSum sum{total.round, total.cut ? std::nullopt : total.closes, {}, stopping_};
+  if (total.closes) paused_ = false;
   if (sum.closes && *sum.closes == log_.pass()) {
-    sum.totals =
-        log_.close(std::move(all.values), elapsed(now).seconds(), std::move(all.restart_points));
+    sum.totals = log_.close(std::move(total.values), elapsed(now).seconds(),
+                            std::move(total.restart_points));
   } else {
-    sum.totals.reduced = std::move(all.values);
+    sum.totals.reduced = std::move(total.values);
   }
   out.send(options_.self, Kind::reduce_sum, sum.encode());
 }
 
-// One late worker holds up the part of a whole subtree. The heartbeats tell which nodes of that
-// subtree have done their share.
+// One late worker holds up the part of its whole subtree. The heartbeats show which nodes of that
+// subtree have already contributed, and their workers are left out.
 std::vector<WorkerId> WorkCoordinator::late_workers(const Reducer::Waiting& sum) const {
   std::vector<WorkerId> late = sum.missing;
   std::erase_if(late, [&](WorkerId worker) {

@@ -41,7 +41,8 @@ std::optional<uint32_t> WorkerCalls::awaited_sum() const {
 void WorkerCalls::start_work(const ProgressLog& log) {
   unfinished_blocks_.clear();
   log_at_start_ = log;
-  // Merged, because nodes that started earlier may already have reported finished blocks.
+  // The log is merged, not replaced, because nodes that started earlier may already have reported
+  // finished blocks.
   log_.merge(log);
 }
 
@@ -155,7 +156,7 @@ void WorkerCalls::on_reduce_sum(const ReduceSum& sum, Outbox& out) {
   });
 }
 
-// Workers that wait for the same thing share one line.
+// Workers that wait for the same thing share one log line.
 void WorkerCalls::log_long_waits(const Heartbeat& leader_status, Instant now, Outbox& out) {
   std::set<std::string> logged;
   for (const PendingCall& pending : pending_) {

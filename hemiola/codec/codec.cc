@@ -16,32 +16,33 @@ namespace {
 
 constexpr size_t kMaxBucket = 1 << 20, kMaxRank = 256;
 
-uint32_t usual_bucket(uint32_t bits) { return bits == 2 ? 256 : 512; }
+uint32_t default_bucket(uint32_t bits) { return bits == 2 ? 256 : 512; }
 
 template <class T>
-std::optional<T> number(std::string_view text) {
+std::optional<T> parse_argument(std::string_view text) {
   while (text.starts_with(' ')) text.remove_prefix(1);
   T value{};
   if (!parse_all(text, value)) return std::nullopt;
   return value;
 }
 
-[[noreturn]] void refuse(std::string_view whole, const std::string& what) {
-  throw Error("in the codec `" + std::string(whole) + "` " + what);
+[[noreturn]] void refuse(std::string_view codec_text, const std::string& what) {
+  throw Error("in the codec `" + std::string(codec_text) + "` " + what);
 }
 
-void read_quantise(std::string_view inner, std::string_view whole, CodecRule& rule) {
-  const size_t comma = inner.find(',');
-  const auto bits = number<uint32_t>(inner.substr(0, comma));
+void parse_quantise_arguments(std::string_view arguments, std::string_view codec_text,
+                              CodecRule& rule) {
+  const size_t comma = arguments.find(',');
+  const auto bits = parse_argument<uint32_t>(arguments.substr(0, comma));
   if (bits != 2u && bits != 4u && bits != 8u) {
-    refuse(whole, "the bits must be 2, 4 or 8, as in `quantise(4)`");
+    refuse(codec_text, "the bits must be 2, 4 or 8, as in `quantise(4)`");
   }
   rule.bits = *bits;
-  rule.bucket = usual_bucket(*bits);
-  if (comma == inner.npos) return;
-  const auto bucket = number<uint32_t>(inner.substr(comma + 1));
+  rule.bucket = default_bucket(*bits);
+  if (comma == arguments.npos) return;
+  const auto bucket = parse_argument<uint32_t>(arguments.substr(comma + 1));
   if (!bucket || *bucket == 0 || *bucket % kCodecBlock != 0 || *bucket > kMaxBucket) {
-    refuse(whole,
+    refuse(codec_text,
            fmt::format("the bucket must be a multiple of {} up to {}, as in `quantise(4, 512)`",
                        kCodecBlock, kMaxBucket));
   }
@@ -56,35 +57,35 @@ CodecRule::CodecRule(std::string_view text) {
         "the codec `auto` was removed: use none on a fast network, and bf16 or quantise(8) on a "
         "slow one");
   }
-  constexpr std::pair<std::string_view, Kind> kWords[] = {
+  constexpr std::pair<std::string_view, Kind> kNames[] = {
       {"none", Kind::none},         {"bf16", Kind::bf16}, {"sign", Kind::sign},
       {"quantise", Kind::quantise}, {"topk", Kind::topk}, {"lowrank", Kind::lowrank}};
   const size_t open = text.find('(');
-  const bool has_inner = open != text.npos && text.ends_with(')');
-  const std::string_view inner =
-      has_inner ? text.substr(open + 1, text.size() - open - 2) : std::string_view();
-  const auto word = std::find_if(std::begin(kWords), std::end(kWords), [&](const auto& w) {
-    return w.first == text.substr(0, has_inner ? open : text.npos);
+  const bool has_arguments = open != text.npos && text.ends_with(')');
+  const std::string_view arguments =
+      has_arguments ? text.substr(open + 1, text.size() - open - 2) : std::string_view();
+  const auto entry = std::find_if(std::begin(kNames), std::end(kNames), [&](const auto& w) {
+    return w.first == text.substr(0, has_arguments ? open : text.npos);
   });
-  const bool wants_inner =
-      word != std::end(kWords) && (word->second == Kind::quantise || word->second == Kind::topk ||
-                                   word->second == Kind::lowrank);
-  if (word == std::end(kWords) || has_inner != wants_inner) {
+  const bool takes_arguments =
+      entry != std::end(kNames) && (entry->second == Kind::quantise ||
+                                    entry->second == Kind::topk || entry->second == Kind::lowrank);
+  if (entry == std::end(kNames) || has_arguments != takes_arguments) {
     throw Error("unknown codec `" + std::string(text) +
                 "`: use none, bf16, quantise(BITS), quantise(BITS, BUCKET), topk(SHARE), sign "
                 "or lowrank(RANK)");
   }
-  kind = word->second;
-  if (kind == Kind::quantise) read_quantise(inner, text, *this);
+  kind = entry->second;
+  if (kind == Kind::quantise) parse_quantise_arguments(arguments, text, *this);
   if (kind == Kind::topk) {
-    share = number<double>(inner).value_or(0);
+    share = parse_argument<double>(arguments).value_or(0);
     if (!(share > 0) || share > 1) {
       refuse(text,
              "the share of the values to send must be above 0 and at most 1, as in `topk(0.01)`");
     }
   }
   if (kind == Kind::lowrank) {
-    rank = number<uint32_t>(inner).value_or(0);
+    rank = parse_argument<uint32_t>(arguments).value_or(0);
     if (rank == 0 || rank > kMaxRank) {
       refuse(text, fmt::format("the rank must be a whole number from 1 to {}, as in `lowrank(4)`",
                                kMaxRank));
@@ -105,8 +106,8 @@ std::string CodecRule::name() const {
     case Kind::topk:
       return "topk(" + number_text(share) + ")";
     default:
-      return bucket == usual_bucket(bits) ? fmt::format("quantise({})", bits)
-                                          : fmt::format("quantise({}, {})", bits, bucket);
+      return bucket == default_bucket(bits) ? fmt::format("quantise({})", bits)
+                                            : fmt::format("quantise({}, {})", bits, bucket);
   }
 }
 
@@ -122,9 +123,9 @@ std::unique_ptr<const Codec> make_codec(const CodecRule& rule, std::vector<Matri
 
 size_t encode_to(Writer& out, const Codec& codec, std::span<const float> x, CodecMemory& memory,
                  Random& random) {
-  const size_t start = out.size(), most = codec.bytes_for(x.size());
-  std::byte* at = out.skip(most);
-  const size_t used = codec.encode(x, memory, random, {at, most});
+  const size_t start = out.size(), max_bytes = codec.bytes_for(x.size());
+  std::byte* at = out.skip(max_bytes);
+  const size_t used = codec.encode(x, memory, random, {at, max_bytes});
   out.rewind(start + used);
   return used;
 }

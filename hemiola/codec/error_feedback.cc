@@ -19,8 +19,8 @@ size_t ErrorFeedback::encode(std::span<const float> x, Random& random, std::span
 void ErrorFeedback::drain_residual(std::span<float> x, float times, bool unsent) {
   if (residual_.empty()) return;
   HEMIOLA_CHECK(residual_.size() == x.size());
-  const std::vector<float>& left = unsent ? before_ : residual_;
-  for (size_t i = 0; i < left.size(); ++i) x[i] += times * left[i];
+  const std::vector<float>& remainder = unsent ? before_ : residual_;
+  for (size_t i = 0; i < remainder.size(); ++i) x[i] += times * remainder[i];
   residual_.clear();
 }
 

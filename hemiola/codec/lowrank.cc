@@ -12,32 +12,33 @@ namespace hemiola {
 namespace {
 
 // A matrix in the vector; if its last row is short, the rest counts as zeros.
-struct Part {
+struct MatrixPart {
   size_t first = 0, rows = 0, columns = 0, size = 0;
 
   size_t length(size_t row) const { return std::min(columns, size - row * columns); }
 };
 
-// Makes the columns of p, each `rows` long, orthonormal; a column that depends on those before it
-// becomes zero. Twice, since once is not enough when columns are nearly parallel.
+// Makes the columns of p, each `rows` long, orthonormal by Gram-Schmidt. A column that depends on
+// those before it becomes zero. The projections are subtracted twice, because once is not accurate
+// enough when columns are nearly parallel.
 void orthonormalise(std::vector<double>& p, size_t rows, size_t rank) {
   for (size_t k = 0; k < rank; ++k) {
     double* column = p.data() + k * rows;
-    const auto square = [&] {
+    const auto squared_norm = [&] {
       double sum = 0;
       for (size_t i = 0; i < rows; ++i) sum += column[i] * column[i];
       return sum;
     };
-    const double before = square();
-    for (int again = 0; again < 2; ++again) {
+    const double before = squared_norm();
+    for (int sweep = 0; sweep < 2; ++sweep) {
       for (size_t j = 0; j < k; ++j) {
         const double* other = p.data() + j * rows;
-        double along = 0;
-        for (size_t i = 0; i < rows; ++i) along += column[i] * other[i];
-        for (size_t i = 0; i < rows; ++i) column[i] -= along * other[i];
+        double projection = 0;
+        for (size_t i = 0; i < rows; ++i) projection += column[i] * other[i];
+        for (size_t i = 0; i < rows; ++i) column[i] -= projection * other[i];
       }
     }
-    const double after = square();
+    const double after = squared_norm();
     const double scale = after <= 1e-12 * before || after == 0 ? 0 : 1 / std::sqrt(after);
     for (size_t i = 0; i < rows; ++i) column[i] *= scale;
   }
@@ -53,16 +54,17 @@ class LowrankCodec final : public Codec {
   size_t encode(std::span<const float> x, CodecMemory& memory, Random& random,
                 std::span<std::byte> out) const override {
     HEMIOLA_CHECK(out.size() >= bytes_for(x.size()));
-    const std::vector<Part> parts = parts_of(x.size());
-    size_t warm = 0;
-    for (const Part& part : parts) warm += thin(part) ? rank_ * part.columns : 0;
-    if (memory.warm.size() != warm) memory.warm.assign(warm, 0);
+    const std::vector<MatrixPart> parts = parts_of(x.size());
+    size_t warm_size = 0;
+    for (const MatrixPart& part : parts)
+      warm_size += is_factorised(part) ? rank_ * part.columns : 0;
+    if (memory.warm.size() != warm_size) memory.warm.assign(warm_size, 0);
 
     float* right = memory.warm.data();
     std::byte* at = out.data();
-    for (const Part& part : parts) {
+    for (const MatrixPart& part : parts) {
       const float* matrix = x.data() + part.first;
-      if (thin(part)) {
+      if (is_factorised(part)) {
         const std::vector<float> left = iterate(matrix, part, right, random);
         at = put(put(at, left.data(), left.size()), right, rank_ * part.columns);
         right += rank_ * part.columns;
@@ -86,10 +88,10 @@ class LowrankCodec final : public Codec {
     if (!floats.empty()) std::memcpy(floats.data(), message.data(), message.size());
     const float* at = floats.data();
     const float one = 1;
-    for (const Part& part : parts_of(n)) {
+    for (const MatrixPart& part : parts_of(n)) {
       DecodeInto rows = into;
       rows.out += part.first;
-      if (!thin(part)) {
+      if (!is_factorised(part)) {
         kernels_.combine(&one, 1, at, 0, part.size, rows);
         at += part.size;
         continue;
@@ -105,21 +107,24 @@ class LowrankCodec final : public Codec {
 
   size_t bytes_for(size_t n) const override {
     size_t floats = 0;
-    for (const Part& part : parts_of(n)) {
-      floats += thin(part) ? rank_ * (part.rows + part.columns) : part.size;
+    for (const MatrixPart& part : parts_of(n)) {
+      floats += is_factorised(part) ? rank_ * (part.rows + part.columns) : part.size;
     }
     return floats * sizeof(float);
   }
 
-  // What is decoded is the matrix projected on the columns of the left factor.
+  // The decoded matrix is the projection of the input on the columns of the left factor, so the
+  // error is never larger than the input.
   double error_bound(size_t n) const override { return bytes_for(n) < 4 * n ? 1 : 0; }
   bool biased() const override { return true; }
 
  private:
-  bool thin(const Part& part) const { return rank_ * (part.rows + part.columns) < part.size; }
+  bool is_factorised(const MatrixPart& part) const {
+    return rank_ * (part.rows + part.columns) < part.size;
+  }
 
-  std::vector<Part> parts_of(size_t n) const {
-    std::vector<Part> parts;
+  std::vector<MatrixPart> parts_of(size_t n) const {
+    std::vector<MatrixPart> parts;
     size_t first = 0;
     for (const MatrixShape& shape : shapes_) {
       const size_t size = shape.rows * shape.columns;
@@ -131,10 +136,11 @@ class LowrankCodec final : public Codec {
     return {{0, (n + columns - 1) / columns, columns, n}};
   }
 
-  // From the right factor Q: P = M Q made orthonormal, then Q = M^T P. Returns P by rows.
-  std::vector<float> iterate(const float* matrix, const Part& part, float* right,
+  // One step of the subspace iteration, starting from the right factor Q: computes P = M Q, makes P
+  // orthonormal, and sets Q = M^T P. Returns P in row-major order.
+  std::vector<float> iterate(const float* matrix, const MatrixPart& part, float* right,
                              Random& random) const {
-    start_empty(right, part.columns, random);
+    randomise_zero_columns(right, part.columns, random);
     std::vector<double> p(rank_ * part.rows);
     for (size_t i = 0; i < part.rows; ++i) {
       for (size_t k = 0; k < rank_; ++k) {
@@ -155,7 +161,7 @@ class LowrankCodec final : public Codec {
   }
 
   // A column of zeros would stay zero, so it is initialised at random, as in the first message.
-  void start_empty(float* right, size_t columns, Random& random) const {
+  void randomise_zero_columns(float* right, size_t columns, Random& random) const {
     for (size_t k = 0; k < rank_; ++k) {
       float* column = right + k * columns;
       if (std::any_of(column, column + columns, [](float v) { return v != 0; })) continue;

@@ -22,7 +22,7 @@ void put(const DecodeInto& into, size_t i, float value) {
 
 // The bit offset of value i in a bucket of n values. The values of a whole block are interleaved
 // across its words.
-size_t bit_of(size_t i, size_t n, unsigned bits) {
+size_t bit_offset(size_t i, size_t n, unsigned bits) {
   const size_t block = 8 * (32 / bits), start = i / block * block;
   if (start + block > n) return i * bits;
   const size_t within = i - start;
@@ -41,8 +41,8 @@ unsigned read_code(const unsigned char* codes, size_t bit, unsigned bits) {
   return code;
 }
 
-uint32_t draw(uint32_t place, uint64_t key) {
-  uint32_t x = place * 0x9e3779b1u + static_cast<uint32_t>(key);
+uint32_t random_bits(uint32_t index, uint64_t key) {
+  uint32_t x = index * 0x9e3779b1u + static_cast<uint32_t>(key);
   x = (x ^ x >> 16) * 0x21f0aaadu;
   x ^= static_cast<uint32_t>(key >> 32);
   x = (x ^ x >> 15) * 0xd35a2d97u;
@@ -58,12 +58,12 @@ float step_of(const float* x, size_t n, float levels) {
   return largest == 0 ? 0 : std::max(largest, 0x1p-100f) / levels;
 }
 
-int level_of(float x, float per_step, int levels, uint32_t drawn) {
-  const float most = static_cast<float>(levels), scaled = std::abs(x) * per_step;
-  const float a = scaled < most ? scaled : most;
+int level_of(float x, float inverse_step, int levels, uint32_t random_value) {
+  const float max_level = static_cast<float>(levels), scaled = std::abs(x) * inverse_step;
+  const float a = scaled < max_level ? scaled : max_level;
   const int below = static_cast<int>(a);
-  const float part = (a - static_cast<float>(below)) * 0x1p24f;
-  const int level = below + (drawn < static_cast<uint32_t>(part) ? 1 : 0);
+  const float fraction = (a - static_cast<float>(below)) * 0x1p24f;
+  const int level = below + (random_value < static_cast<uint32_t>(fraction) ? 1 : 0);
   return std::signbit(x) ? -level : level;
 }
 
@@ -72,13 +72,14 @@ void quantise(const float* x, size_t n, unsigned bits, size_t bucket, uint64_t k
   const int levels = (1 << (bits - 1)) - 1;
   std::memset(codes, 0, (n * bits + 7) / 8);
   for (size_t first = 0; first < n; first += bucket) {
-    const size_t here = std::min(bucket, n - first);
-    const float step = step_of(x + first, here, static_cast<float>(levels));
+    const size_t count = std::min(bucket, n - first);
+    const float step = step_of(x + first, count, static_cast<float>(levels));
     std::memcpy(steps + first / bucket * sizeof(float), &step, sizeof(float));
-    for (size_t i = 0; i < here; ++i) {
-      const auto place = static_cast<uint32_t>(first + i);
-      const int level = level_of(x[first + i], step > 0 ? 1 / step : 0, levels, draw(place, key));
-      write_code(codes + first * bits / 8, bit_of(i, here, bits), bits,
+    for (size_t i = 0; i < count; ++i) {
+      const auto index = static_cast<uint32_t>(first + i);
+      const int level =
+          level_of(x[first + i], step > 0 ? 1 / step : 0, levels, random_bits(index, key));
+      write_code(codes + first * bits / 8, bit_offset(i, count, bits), bits,
                  static_cast<unsigned>(level) & ((1u << bits) - 1));
     }
   }
@@ -93,9 +94,9 @@ float step_at(const unsigned char* steps, size_t bucket_number) {
 void dequantise(const unsigned char* steps, const unsigned char* codes, size_t n, unsigned bits,
                 size_t bucket, const DecodeInto& into) {
   for (size_t i = 0; i < n; ++i) {
-    const size_t first = i / bucket * bucket, here = std::min(bucket, n - first);
-    const int code =
-        static_cast<int>(read_code(codes + first * bits / 8, bit_of(i - first, here, bits), bits));
+    const size_t first = i / bucket * bucket, count = std::min(bucket, n - first);
+    const int code = static_cast<int>(
+        read_code(codes + first * bits / 8, bit_offset(i - first, count, bits), bits));
     const int level = code >= 1 << (bits - 1) ? code - (1 << bits) : code;
     put(into, i, static_cast<float>(level) * step_at(steps, i / bucket));
   }
@@ -113,11 +114,11 @@ float mean_magnitude(const float* x, size_t n) {
 void signs(const float* x, size_t n, size_t bucket, unsigned char* steps, unsigned char* codes) {
   std::memset(codes, 0, (n + 7) / 8);
   for (size_t first = 0; first < n; first += bucket) {
-    const size_t here = std::min(bucket, n - first);
-    const float mean = mean_magnitude(x + first, here);
+    const size_t count = std::min(bucket, n - first);
+    const float mean = mean_magnitude(x + first, count);
     std::memcpy(steps + first / bucket * sizeof(float), &mean, sizeof(float));
-    for (size_t i = 0; i < here; ++i) {
-      write_code(codes + first / 8, bit_of(i, here, 1), 1, std::signbit(x[first + i]));
+    for (size_t i = 0; i < count; ++i) {
+      write_code(codes + first / 8, bit_offset(i, count, 1), 1, std::signbit(x[first + i]));
     }
   }
 }
@@ -125,8 +126,8 @@ void signs(const float* x, size_t n, size_t bucket, unsigned char* steps, unsign
 void from_signs(const unsigned char* steps, const unsigned char* codes, size_t n, size_t bucket,
                 const DecodeInto& into) {
   for (size_t i = 0; i < n; ++i) {
-    const size_t first = i / bucket * bucket, here = std::min(bucket, n - first);
-    const bool negative = read_code(codes + first / 8, bit_of(i - first, here, 1), 1);
+    const size_t first = i / bucket * bucket, count = std::min(bucket, n - first);
+    const bool negative = read_code(codes + first / 8, bit_offset(i - first, count, 1), 1);
     put(into, i, std::copysign(step_at(steps, i / bucket), negative ? -1.0f : 1.0f));
   }
 }
@@ -153,21 +154,21 @@ void from_bf16(const unsigned char* halves, size_t n, const DecodeInto& into) {
   }
 }
 
-size_t place_of(const BasedRows& r, size_t i) {
+size_t offset_of(const BasedRows& r, size_t i) {
   return (r.keys ? r.keys[i / r.width] : i / r.width) * r.stride + i % r.width;
 }
 
 void changes_to_bf16(const BasedRows& r, unsigned char* halves) {
   for (size_t i = 0; i < r.rows * r.width; ++i) {
-    const float change = r.values[place_of(r, i)] - r.base[place_of(r, i)];
+    const float change = r.values[offset_of(r, i)] - r.base[offset_of(r, i)];
     to_bf16(&change, 1, halves + 2 * i);
   }
 }
 
 void changes_from_bf16(const unsigned char* halves, const BasedRows& r) {
   for (size_t i = 0; i < r.rows * r.width; ++i) {
-    from_bf16(halves + 2 * i, 1, {r.base + place_of(r, i), true});
-    r.values[place_of(r, i)] = r.base[place_of(r, i)];
+    from_bf16(halves + 2 * i, 1, {r.base + offset_of(r, i), true});
+    r.values[offset_of(r, i)] = r.base[offset_of(r, i)];
   }
 }
 

@@ -1,5 +1,5 @@
-// The codecs that spend the same bits on each value. A message is the steps of all buckets, then
-// the codes of all values.
+// The codecs that spend the same number of bits on each value. A message holds the steps of all
+// buckets, followed by the codes of all values.
 #include <algorithm>
 #include <cmath>
 
@@ -41,7 +41,8 @@ class BitsCodec final : public Codec {
     const double m = static_cast<double>(std::min(n, bucket_)), s = (1 << (bits_ - 1)) - 1;
     // |x - C(x)|^2 = |x|^2 - (sum |x|)^2 / m, and sum |x| >= |x|.
     if (bits_ == 1) return 1 - 1 / std::max(m, 1.0);
-    // The theorem's min(m / s^2, sqrt(m) / s), and m / (4 s^2) since p (1 - p) <= 1/4.
+    // Theorem 3.2 of QSGD (see kinds.h) gives min(m / s^2, sqrt(m) / s). The first term improves to
+    // m / (4 s^2), because rounding up with probability p has the variance p (1 - p) <= 1/4.
     return std::min(m / (4 * s * s), std::sqrt(m) / s);
   }
 
@@ -66,12 +67,12 @@ class BitsCodec final : public Codec {
     if (bits_ == 16) return kernels_.from_bf16(codes, n, into);
     if (bits_ == 1) return kernels_.from_signs(steps, codes, n, bucket_, into);
     if (bits_ < 16) return kernels_.dequantise(steps, codes, n, bits_, bucket_, into);
-    float piece[1024];  // the message may be unaligned
-    for (size_t i = 0, here; i < n; i += here) {
-      here = into.add ? std::min(std::size(piece), n - i) : n;
-      auto* to = reinterpret_cast<unsigned char*>(into.add ? piece : into.out + i);
-      std::copy_n(codes + i * sizeof(float), here * sizeof(float), to);
-      if (into.add) kernels_.axpy(into.out + i, into.weight, piece, here);
+    float buffer[1024];  // the message may be unaligned
+    for (size_t i = 0, count; i < n; i += count) {
+      count = into.add ? std::min(std::size(buffer), n - i) : n;
+      auto* to = reinterpret_cast<unsigned char*>(into.add ? buffer : into.out + i);
+      std::copy_n(codes + i * sizeof(float), count * sizeof(float), to);
+      if (into.add) kernels_.axpy(into.out + i, into.weight, buffer, count);
     }
   }
 

@@ -15,47 +15,49 @@
 namespace hemiola {
 namespace {
 
-// The step of a quantised row is 2^(byte - kZero); no row is finer than the smallest normal float.
-constexpr int kZero = 127, kNotFinite = 255;
+// The first byte of a quantised row gives its step, which is 2^(byte - kExponentBias) and never
+// below the smallest normal float. The byte is 0 for a row of zeros, and kNotFinite for a row with
+// an infinity or a NaN.
+constexpr int kExponentBias = 127, kNotFinite = 255;
 
 size_t bytes_of_levels(uint32_t n, uint32_t bits) { return (size_t{n} * bits + 7) / 8; }
 
-// Returns the smallest exponent for which 2^exponent * most >= largest.
-int step_exponent(float largest, int most) {
+// Returns the smallest exponent for which 2^exponent * max_level >= largest.
+int step_exponent(float largest, int max_level) {
   int exponent = 0;
-  const float part = std::frexp(largest / static_cast<float>(most), &exponent);
-  return part == 0.5f ? exponent - 1 : exponent;
+  const float mantissa = std::frexp(largest / static_cast<float>(max_level), &exponent);
+  return mantissa == 0.5f ? exponent - 1 : exponent;
 }
 
-// The levels -most .. most are stored as 0 .. 2 * most.
+// The levels -kMax .. kMax are stored as 0 .. 2 * kMax.
 template <uint32_t kBits>
 void put_levels(const float* x, uint32_t n, unsigned char* to) {
   constexpr int kMax = (1 << (kBits - 1)) - 1;
   constexpr uint32_t kPerByte = 8 / kBits;
   float largest = 0, sum = 0;
   for (uint32_t i = 0; i < n; ++i) largest = std::max(largest, std::fabs(x[i]));
-  for (uint32_t i = 0; i < n; ++i) sum += x[i] * 0.0f;
+  for (uint32_t i = 0; i < n; ++i) sum += x[i] * 0.0f;  // NaN if a value is not finite
   if (sum != 0 || largest == 0) {
     std::fill_n(to, 1 + bytes_of_levels(n, kBits), 0);
     if (sum != 0) *to = kNotFinite;
     return;
   }
-  const int exponent = std::clamp(step_exponent(largest, kMax), 1 - kZero, kZero);
-  *to++ = static_cast<unsigned char>(exponent + kZero);
-  const float per_step = std::ldexp(1.0f, -exponent);
+  const int exponent = std::clamp(step_exponent(largest, kMax), 1 - kExponentBias, kExponentBias);
+  *to++ = static_cast<unsigned char>(exponent + kExponentBias);
+  const float inverse_step = std::ldexp(1.0f, -exponent);
   const auto put = [&](uint32_t byte, uint32_t levels) {
     uint32_t bits = 0;
     for (uint32_t i = 0; i < levels; ++i) {
       const float value = x[byte * kPerByte + i];
       // Rounds to nearest, with ties away from zero.
-      const auto steps = static_cast<int>(std::copysign(0.5f, value) + value * per_step);
+      const auto steps = static_cast<int>(std::copysign(0.5f, value) + value * inverse_step);
       bits |= static_cast<uint32_t>(std::clamp(steps, -kMax, kMax) + kMax) << (i * kBits);
     }
     to[byte] = static_cast<unsigned char>(bits);
   };
-  const uint32_t whole = n / kPerByte;
-  for (uint32_t byte = 0; byte < whole; ++byte) put(byte, kPerByte);
-  if (n % kPerByte != 0) put(whole, n % kPerByte);
+  const uint32_t whole_bytes = n / kPerByte;
+  for (uint32_t byte = 0; byte < whole_bytes; ++byte) put(byte, kPerByte);
+  if (n % kPerByte != 0) put(whole_bytes, n % kPerByte);
 }
 
 template <uint32_t kBits>
@@ -63,7 +65,9 @@ void get_levels(const unsigned char* from, uint32_t n, float* x) {
   constexpr int kMax = (1 << (kBits - 1)) - 1;
   constexpr uint32_t kPerByte = 8 / kBits, kMask = (1u << kBits) - 1;
   const int byte = *from++;
-  const float step = byte == kNotFinite ? NAN : byte == 0 ? 0 : std::ldexp(1.0f, byte - kZero);
+  const float step = byte == kNotFinite ? NAN
+                     : byte == 0        ? 0
+                                        : std::ldexp(1.0f, byte - kExponentBias);
   for (uint32_t i = 0; i < n; ++i) {
     const uint32_t level = from[i / kPerByte] >> (i % kPerByte * kBits) & kMask;
     x[i] = step * static_cast<float>(static_cast<int>(level) - kMax);

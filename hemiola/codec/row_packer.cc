@@ -22,12 +22,12 @@ bool RowPacker::put_change(const RowForm& form, const float* delta, float* base,
   if (!form.lossy()) return true;
   floats_.resize(form.row_length());
   form.decode(to, floats_.data());
-  bool any = false;
+  bool any_nonzero = false;
   for (uint32_t i = 0; i < form.row_length(); ++i) {
-    any = any || floats_[i] != 0;
+    any_nonzero = any_nonzero || floats_[i] != 0;
     base[i] -= delta[i] - floats_[i];
   }
-  return any;
+  return any_nonzero;
 }
 
 const float* RowPacker::get(const RowForm& form, const std::byte* from) {

@@ -1,5 +1,5 @@
-// The kernels of the codecs. Products are not fused into sums (-ffp-contract=off), else instruction
-// sets would differ in the last bit.
+// The SIMD kernels of the codecs. Multiplications and additions are not fused (-ffp-contract=off),
+// because results would otherwise differ in the last bit between instruction sets.
 #include "hemiola/codec/kernels.h"
 #include "hemiola/kernels/vec_pack.h"
 
@@ -7,21 +7,21 @@ namespace hemiola {
 namespace {
 
 constexpr size_t W = kWidth;
-constexpr size_t kWords = 8;  // of a block; together 32 bytes
+constexpr size_t kWords = 8;  // the 32-bit words in a block
 
 using F = Pack<W>::Value;
 using I = Pack<W>::Bits;
 typedef unsigned U __attribute__((vector_size(W * 4)));
 typedef unsigned Words __attribute__((vector_size(W * 4 < 32 ? W * 4 : 32)));
-typedef unsigned WordsPlace
+typedef unsigned UnalignedWords
     __attribute__((vector_size(W * 4 < 32 ? W * 4 : 32), aligned(1), may_alias));
 
 HEMIOLA_INLINE F load(const float* x) { return *reinterpret_cast<const Pack<W>::Place*>(x); }
 HEMIOLA_INLINE void store(float* to, F x) { *reinterpret_cast<Pack<W>::Place*>(to) = x; }
-HEMIOLA_INLINE F all(float x) { return F{} + x; }
+HEMIOLA_INLINE F splat(float x) { return F{} + x; }
 HEMIOLA_INLINE size_t smaller(size_t a, size_t b) { return a < b ? a : b; }
 
-HEMIOLA_INLINE U places() {
+HEMIOLA_INLINE U lane_indices() {
   U u{};
   for (unsigned j = 0; j < W; ++j) u[j] = j;
   return u;
@@ -31,13 +31,13 @@ constexpr float kInfinity = __builtin_inff();
 
 struct Set {
   HEMIOLA_INLINE void operator()(float* to, F y) const { store(to, y); }
-  HEMIOLA_INLINE void one(float* to, float y) const { *to = y; }
+  HEMIOLA_INLINE void scalar(float* to, float y) const { *to = y; }
 };
 
 struct Add {
   float weight;
   HEMIOLA_INLINE void operator()(float* to, F y) const { store(to, load(to) + weight * y); }
-  HEMIOLA_INLINE void one(float* to, float y) const { *to += weight * y; }
+  HEMIOLA_INLINE void scalar(float* to, float y) const { *to += weight * y; }
 };
 
 // Calls `decode` with a function object that stores or adds the decoded values.
@@ -52,13 +52,13 @@ HEMIOLA_INLINE void put_into(const DecodeInto& into, const Decode& decode) {
 
 // ---- codes and their values ----------------------------------------------------------------
 
-// 24 random bits for each place (the finaliser "triple32" without its third round, by C. Wellons,
+// 24 random bits for each index (the finaliser "triple32" without its third round, by C. Wellons,
 // with the second half of the key between the rounds).
-HEMIOLA_INLINE I draw(U place, unsigned low, unsigned high) {
-  U x = place * 0x9e3779b1u + low;
+HEMIOLA_INLINE I random_bits(U index, unsigned key_low, unsigned key_high) {
+  U x = index * 0x9e3779b1u + key_low;
   x ^= x >> 16;
   x *= 0x21f0aaadu;
-  x ^= high;
+  x ^= key_high;
   x ^= x >> 15;
   x *= 0xd35a2d97u;
   x ^= x >> 15;
@@ -66,17 +66,18 @@ HEMIOLA_INLINE I draw(U place, unsigned low, unsigned high) {
 }
 
 struct LevelCode {
-  float most, per_step;
-  unsigned low, high;
+  float max_level, inverse_step;
+  unsigned key_low, key_high;
 
-  HEMIOLA_INLINE I operator()(const float* at, unsigned place) const {
+  HEMIOLA_INLINE I operator()(const float* at, unsigned index) const {
     const I bits = (I)load(at);
     const I negative = bits >> 31;
-    F a = (F)(bits & 0x7fffffff) * per_step;
-    a = a < most ? a : all(most);
+    F a = (F)(bits & 0x7fffffff) * inverse_step;
+    a = a < max_level ? a : splat(max_level);
     I level = __builtin_convertvector(a, I);
-    const I part = __builtin_convertvector((a - __builtin_convertvector(level, F)) * 0x1p24f, I);
-    level -= draw(places() + place, low, high) < part;
+    const I fraction =
+        __builtin_convertvector((a - __builtin_convertvector(level, F)) * 0x1p24f, I);
+    level -= random_bits(lane_indices() + index, key_low, key_high) < fraction;
     return (level ^ negative) - negative;
   }
 };
@@ -84,8 +85,8 @@ struct LevelCode {
 template <unsigned B>
 struct LevelValue {
   float step;
-  HEMIOLA_INLINE F operator()(U top) const {
-    return __builtin_convertvector((I)top >> (32 - B), F) * step;
+  HEMIOLA_INLINE F operator()(U code_in_top_bits) const {
+    return __builtin_convertvector((I)code_in_top_bits >> (32 - B), F) * step;
   }
 };
 
@@ -94,19 +95,21 @@ struct SignCode {
 };
 
 struct SignValue {
-  int step;  // its bits
-  HEMIOLA_INLINE F operator()(U top) const { return (F)(((I)top & (int)0x80000000) | step); }
+  int step;  // the bit pattern of the float
+  HEMIOLA_INLINE F operator()(U code_in_top_bits) const {
+    return (F)(((I)code_in_top_bits & (int)0x80000000) | step);
+  }
 };
 
 // ---- packing -------------------------------------------------------------------------------
 
-// A register of 16 holds the words of two halves of a block side by side. Templates, since the
-// other widths cannot even name these lanes.
+// A register of 16 lanes holds the words of the two halves of a block side by side. These functions
+// are templates because their lane numbers would not compile for narrower registers.
 template <unsigned B, class Wide>
 HEMIOLA_INLINE void store_halves(unsigned char* out, Wide sum) {
   const auto low = __builtin_shufflevector(sum, sum, 0, 1, 2, 3, 4, 5, 6, 7);
   const auto high = __builtin_shufflevector(sum, sum, 8, 9, 10, 11, 12, 13, 14, 15);
-  *reinterpret_cast<WordsPlace*>(out) = low | high << B;
+  *reinterpret_cast<UnalignedWords*>(out) = low | high << B;
 }
 
 template <unsigned B, class Wide, class Eight>
@@ -115,13 +118,13 @@ HEMIOLA_INLINE Wide halves_of(Eight w) {
 }
 
 template <unsigned B, class Code>
-HEMIOLA_INLINE void pack_block(const float* x, unsigned place, const Code& code,
+HEMIOLA_INLINE void pack_block(const float* x, unsigned index, const Code& code,
                                unsigned char* out) {
   constexpr int mask = (1 << B) - 1;
   if constexpr (W == 16) {
     U sum{};
     for (unsigned k = 0; k < 16 / B; ++k) {
-      sum |= (U)(code(x + 16 * k, place + 16 * k) & mask) << (2 * B * k);
+      sum |= (U)(code(x + 16 * k, index + 16 * k) & mask) << (2 * B * k);
     }
     store_halves<B>(out, sum);
   } else {
@@ -129,7 +132,7 @@ HEMIOLA_INLINE void pack_block(const float* x, unsigned place, const Code& code,
       U sum{};
       for (unsigned k = 0; k < 32 / B; ++k) {
         const unsigned at = static_cast<unsigned>(kWords) * k + first;
-        sum |= (U)(code(x + at, place + at) & mask) << (B * k);
+        sum |= (U)(code(x + at, index + at) & mask) << (B * k);
       }
       __builtin_memcpy(out + 4 * first, &sum, sizeof(sum));
     }
@@ -140,7 +143,7 @@ template <unsigned B, class Value, class Put>
 HEMIOLA_INLINE void unpack_block(const unsigned char* in, const Value& value, const Put& put,
                                  float* out) {
   if constexpr (W == 16) {
-    const U both = halves_of<B, U>(Words(*reinterpret_cast<const WordsPlace*>(in)));
+    const U both = halves_of<B, U>(Words(*reinterpret_cast<const UnalignedWords*>(in)));
     for (unsigned k = 0; k < 16 / B; ++k) {
       put(out + 16 * k, value(both << (32 - B - 2 * B * k)));
     }
@@ -157,11 +160,11 @@ HEMIOLA_INLINE void unpack_block(const unsigned char* in, const Value& value, co
 
 // The values of an incomplete last block are packed into a buffer and then stored consecutively.
 template <unsigned B, class Code>
-void pack_rest(const float* x, size_t n, unsigned place, const Code& code, unsigned char* out) {
+void pack_rest(const float* x, size_t n, unsigned index, const Code& code, unsigned char* out) {
   float padded[kWords * 32 / B] = {};
   __builtin_memcpy(padded, x, n * sizeof(float));
   unsigned words[kWords];
-  pack_block<B>(padded, place, code, reinterpret_cast<unsigned char*>(words));
+  pack_block<B>(padded, index, code, reinterpret_cast<unsigned char*>(words));
   __builtin_memset(out, 0, (n * B + 7) / 8);
   for (size_t i = 0; i < n; ++i) {
     const unsigned value = words[i % kWords] >> (i / kWords * B) & ((1u << B) - 1);
@@ -179,18 +182,18 @@ void unpack_rest(const unsigned char* in, size_t n, const Value& value, const Pu
   }
   float padded[kWords * 32 / B];
   unpack_block<B>(reinterpret_cast<unsigned char*>(words), value, Set{}, padded);
-  for (size_t i = 0; i < n; ++i) put.one(out + i, padded[i]);
+  for (size_t i = 0; i < n; ++i) put.scalar(out + i, padded[i]);
 }
 
 template <unsigned B, class Code>
-HEMIOLA_INLINE void pack_bucket(const float* x, size_t n, unsigned place, const Code& code,
+HEMIOLA_INLINE void pack_bucket(const float* x, size_t n, unsigned index, const Code& code,
                                 unsigned char* out) {
   constexpr size_t kBlock = kWords * 32 / B;
   size_t i = 0;
   for (; i + kBlock <= n; i += kBlock, out += 32) {
-    pack_block<B>(x + i, place + static_cast<unsigned>(i), code, out);
+    pack_block<B>(x + i, index + static_cast<unsigned>(i), code, out);
   }
-  if (i < n) pack_rest<B>(x + i, n - i, place + static_cast<unsigned>(i), code, out);
+  if (i < n) pack_rest<B>(x + i, n - i, index + static_cast<unsigned>(i), code, out);
 }
 
 template <unsigned B, class Value, class Put>
@@ -202,19 +205,19 @@ HEMIOLA_INLINE void unpack_bucket(const unsigned char* in, size_t n, const Value
   if (i < n) unpack_rest<B>(in, n - i, value, put, out + i);
 }
 
-// ---- what a bucket is divided by -----------------------------------------------------------
+// ---- the step of a bucket ------------------------------------------------------------------
 
 HEMIOLA_INLINE float largest_in(const float* x, size_t n) {
   // Magnitudes compare as integers in the same order as floats, and values that are not finite
   // compare highest.
-  I most{};
+  I lane_max{};
   size_t i = 0;
   for (; i + W <= n; i += W) {
     const I bits = (I)load(x + i) & 0x7fffffff;
-    most = bits > most ? bits : most;
+    lane_max = bits > lane_max ? bits : lane_max;
   }
   int largest = 0;
-  for (size_t j = 0; j < W; ++j) largest = most[j] > largest ? most[j] : largest;
+  for (size_t j = 0; j < W; ++j) largest = lane_max[j] > largest ? lane_max[j] : largest;
   for (; i < n; ++i) {
     const int bits = __builtin_bit_cast(int, x[i]) & 0x7fffffff;
     largest = bits > largest ? bits : largest;
@@ -231,19 +234,19 @@ HEMIOLA_INLINE float step_of(float largest, float levels) {
 template <bool kMagnitudes>
 HEMIOLA_INLINE void sums16(const float* x, const float* y, size_t n, float* sums) {
   F sum[16 / W] = {};
-  const auto take = [&](const float* a, const float* b) {
+  const auto accumulate = [&](const float* a, const float* b) {
     for (size_t j = 0; j < 16 / W; ++j) {
       const F v = load(a + j * W);
       sum[j] += kMagnitudes ? (F)((I)v & 0x7fffffff) : v * load(b + j * W);
     }
   };
   size_t i = 0;
-  for (; i + 16 <= n; i += 16) take(x + i, y + i);
+  for (; i + 16 <= n; i += 16) accumulate(x + i, y + i);
   if (i < n) {
     float a[16] = {}, b[16] = {};
     __builtin_memcpy(a, x + i, (n - i) * sizeof(float));
     if (!kMagnitudes) __builtin_memcpy(b, y + i, (n - i) * sizeof(float));
-    take(a, b);
+    accumulate(a, b);
   }
   for (size_t j = 0; j < 16 / W; ++j) store(sums + j * W, sum[j]);
 }
@@ -261,12 +264,12 @@ void quantise_to(const float* x, size_t n, size_t bucket, uint64_t key, unsigned
                  unsigned char* codes) {
   constexpr float kMax = (1 << (B - 1)) - 1;
   for (size_t i = 0; i < n; i += bucket) {
-    const size_t here = smaller(bucket, n - i);
-    const float step = step_of(largest_in(x + i, here), kMax);
+    const size_t count = smaller(bucket, n - i);
+    const float step = step_of(largest_in(x + i, count), kMax);
     __builtin_memcpy(steps + i / bucket * sizeof(float), &step, sizeof(float));
     const LevelCode code{kMax, step > 0 ? 1 / step : 0.0f, static_cast<unsigned>(key),
                          static_cast<unsigned>(key >> 32)};
-    pack_bucket<B>(x + i, here, static_cast<unsigned>(i), code, codes + i * B / 8);
+    pack_bucket<B>(x + i, count, static_cast<unsigned>(i), code, codes + i * B / 8);
   }
 }
 
@@ -303,13 +306,13 @@ void dequantise(const unsigned char* steps, const unsigned char* codes, size_t n
 
 void signs(const float* x, size_t n, size_t bucket, unsigned char* steps, unsigned char* codes) {
   for (size_t i = 0; i < n; i += bucket) {
-    const size_t here = smaller(bucket, n - i);
+    const size_t count = smaller(bucket, n - i);
     float sums[16];
-    sums16<true>(x + i, x + i, here, sums);
-    float mean = static_cast<float>(total(sums) / static_cast<double>(here));
+    sums16<true>(x + i, x + i, count, sums);
+    float mean = static_cast<float>(total(sums) / static_cast<double>(count));
     if (!(mean < kInfinity)) mean = __builtin_nanf("");
     __builtin_memcpy(steps + i / bucket * sizeof(float), &mean, sizeof(float));
-    pack_bucket<1>(x + i, here, 0, SignCode{}, codes + i / 8);
+    pack_bucket<1>(x + i, count, 0, SignCode{}, codes + i / 8);
   }
 }
 
@@ -326,8 +329,8 @@ void from_signs(const unsigned char* steps, const unsigned char* codes, size_t n
 HEMIOLA_INLINE void put_half(float x, unsigned char* at) {
   const int bits = __builtin_bit_cast(int, x);
   const int nan = x != x ? 0x400000 : 0;
-  const int up = nan ? 0 : 0x7fff + (bits >> 16 & 1);
-  const auto half = static_cast<unsigned short>(((bits | nan) + up) >> 16);
+  const int rounding = nan ? 0 : 0x7fff + (bits >> 16 & 1);
+  const auto half = static_cast<unsigned short>(((bits | nan) + rounding) >> 16);
   __builtin_memcpy(at, &half, sizeof half);
 }
 
@@ -343,7 +346,7 @@ void to_bf16(const float* x, size_t n, unsigned char* halves) {
 
 void from_bf16(const unsigned char* halves, size_t n, const DecodeInto& into) {
   put_into(into, [=](const auto& put) {
-    for (size_t i = 0; i < n; ++i) put.one(into.out + i, half_at(halves + 2 * i));
+    for (size_t i = 0; i < n; ++i) put.scalar(into.out + i, half_at(halves + 2 * i));
   });
 }
 
@@ -396,7 +399,7 @@ void combine(const float* factors, size_t rank, const float* rows, size_t stride
     for (; j < n; ++j) {
       float sum = 0;
       for (size_t k = 0; k < rank; ++k) sum += factors[k] * rows[k * stride + j];
-      put.one(into.out + j, sum);
+      put.scalar(into.out + j, sum);
     }
   });
 }

@@ -17,16 +17,18 @@ namespace {
 // Magnitudes are ordered like their bits, and values that are not finite are the largest.
 uint32_t magnitude(float x) { return std::bit_cast<uint32_t>(x) & 0x7fffffffu; }
 
-constexpr unsigned kBinShift = 20;  // by exponent and three bits: an eighth of an octave
+// A histogram bin holds the magnitudes with the same exponent and top three mantissa bits.
+constexpr unsigned kBinShift = 20;
 constexpr size_t kBins = 1u << (31 - kBinShift);
 
-struct Cut {
-  uint32_t least = 0;  // values of this magnitude or more are candidates
+struct MagnitudeThreshold {
+  uint32_t min_magnitude = 0;  // values of this magnitude or more are candidates
   size_t candidates = 0;
 };
 
-// The highest bin with at least k values in it and above. In short vectors all are candidates.
-Cut cut_for(std::span<const float> x, size_t k) {
+// Finds the highest bin such that it and the bins above it hold at least k values. In short
+// vectors, all values are candidates.
+MagnitudeThreshold find_threshold(std::span<const float> x, size_t k) {
   if (x.size() <= 2 * kBins) return {0, x.size()};
   // Each bin has four counters, because consecutive values often fall into the same bin and their
   // increments would otherwise be serialised.
@@ -41,27 +43,28 @@ Cut cut_for(std::span<const float> x, size_t k) {
 }
 
 // The indices of the k largest magnitudes in ascending order. Among equals the first are taken.
-std::vector<uint32_t> largest_places(std::span<const float> x, size_t k) {
-  const Cut cut = cut_for(x, k);
-  std::vector<uint32_t> places(cut.candidates + 1);  // a slot is written before it is counted
+std::vector<uint32_t> largest_indices(std::span<const float> x, size_t k) {
+  const MagnitudeThreshold threshold = find_threshold(x, k);
+  // There is one spare slot, because the loop writes each index before it tests the value.
+  std::vector<uint32_t> indices(threshold.candidates + 1);
   size_t count = 0;
   for (size_t i = 0; i < x.size(); ++i) {
-    places[count] = static_cast<uint32_t>(i);
-    count += magnitude(x[i]) >= cut.least;
+    indices[count] = static_cast<uint32_t>(i);
+    count += magnitude(x[i]) >= threshold.min_magnitude;
   }
-  places.resize(count);
-  if (count == k) return places;
+  indices.resize(count);
+  if (count == k) return indices;
 
-  const auto before = [&](uint32_t a, uint32_t b) {
+  const auto ranks_before = [&](uint32_t a, uint32_t b) {
     const uint32_t left = magnitude(x[a]), right = magnitude(x[b]);
     return left != right ? left > right : a < b;
   };
-  std::vector<uint32_t> order = places;
+  std::vector<uint32_t> order = indices;
   std::nth_element(order.begin(), order.begin() + static_cast<ptrdiff_t>(k - 1), order.end(),
-                   before);
+                   ranks_before);
   const uint32_t last = order[k - 1];
-  std::erase_if(places, [&](uint32_t i) { return before(last, i); });
-  return places;
+  std::erase_if(indices, [&](uint32_t i) { return ranks_before(last, i); });
+  return indices;
 }
 
 std::byte* put_gap(std::byte* at, uint32_t gap) {
@@ -70,10 +73,12 @@ std::byte* put_gap(std::byte* at, uint32_t gap) {
   return at;
 }
 
-// Reads gaps one after the other; fails when there is none, or one of more than 32 bits.
-class Gaps {
+// Reads consecutive gaps. next() returns false if the bytes run out or a gap takes more than 5
+// bytes.
+class GapReader {
  public:
-  explicit Gaps(std::span<const std::byte> bytes) : at_(bytes.data()), end_(at_ + bytes.size()) {}
+  explicit GapReader(std::span<const std::byte> bytes)
+      : at_(bytes.data()), end_(at_ + bytes.size()) {}
 
   bool next(uint64_t& gap) {
     gap = 0;
@@ -104,11 +109,11 @@ class TopkCodec final : public Codec {
     std::byte* value = out.data();
     std::byte* gap = value + k * sizeof(float);
     uint32_t next = 0;  // the index after the previous one
-    for (const uint32_t place : largest_places(x, k)) {
-      std::memcpy(value, &x[place], sizeof(float));
+    for (const uint32_t index : largest_indices(x, k)) {
+      std::memcpy(value, &x[index], sizeof(float));
       value += sizeof(float);
-      gap = put_gap(gap, place - next);
-      next = place + 1;
+      gap = put_gap(gap, index - next);
+      next = index + 1;
     }
     return static_cast<size_t>(gap - out.data());
   }
@@ -117,8 +122,8 @@ class TopkCodec final : public Codec {
                       const DecodeInto& into) const override {
     if (const Refusal refused = check(message, n); !refused.empty()) return refused;
     if (!into.add) std::fill_n(into.out, n, 0.0f);
-    for_each(message, n, [&](size_t place, float value) {
-      into.out[place] = into.add ? into.out[place] + into.weight * value : value;
+    for_each(message, n, [&](size_t index, float value) {
+      into.out[index] = into.add ? into.out[index] + into.weight * value : value;
     });
     return {};
   }
@@ -146,7 +151,7 @@ class TopkCodec final : public Codec {
   Refusal check(std::span<const std::byte> message, size_t n) const {
     const size_t k = count_of(n);
     if (message.size() < k * sizeof(float)) return "a topk message is too short for its values";
-    Gaps gaps(message.subspan(k * sizeof(float)));
+    GapReader gaps(message.subspan(k * sizeof(float)));
     uint64_t next = 0, gap = 0;
     for (size_t i = 0; i < k; ++i) {
       if (!gaps.next(gap)) return "a topk message ends within its places";
@@ -159,7 +164,7 @@ class TopkCodec final : public Codec {
   template <class Take>
   void for_each(std::span<const std::byte> message, size_t n, const Take& take) const {
     const size_t k = count_of(n);
-    Gaps gaps(message.subspan(k * sizeof(float)));
+    GapReader gaps(message.subspan(k * sizeof(float)));
     uint64_t next = 0, gap = 0;
     for (size_t i = 0; i < k; ++i) {
       float value;

@@ -79,8 +79,8 @@ bool is_engine_key(std::string_view key) {
   return section == "job" || section == "sync" || section == "cluster" || section == "checkpoint";
 }
 
-// Throws for entries that `all` does not have, and for those that have no effect unless they only
-// repeat the default.
+// Throws for entries that `all` does not declare. It also throws for entries that have no effect
+// with the other settings, unless their value is the default or "auto".
 void refuse_unused(const WrittenSettings& written, Settings& all) {
   EngineSettings untouched;
   Settings defaults;
@@ -192,8 +192,9 @@ bool EngineSettings::averages() const { return config_->sync.averages(); }
 bool EngineSettings::rotates() const { return config_->sync.rotates(); }
 bool EngineSettings::strict() const { return config_->sync.strict; }
 
-// Besides the rows of the node, or of each worker, there are the mean and the messages. Nodes that
-// merge also have the lists of their rounds.
+// Each worker has a replica, except under the scheme `merge`, where the workers of a node share
+// one. The mean and the messages take the size of one model each. Under `merge`, the lists of the
+// rows that each round exchanges count as one more.
 uint64_t EngineSettings::replica_bytes(uint64_t model_bytes) const {
   if (!averages()) return 0;
   return model_bytes * (merges() ? 4 : 2 + uint64_t{workers()});

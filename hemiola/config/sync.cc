@@ -18,7 +18,8 @@ CodecRule parse_codec(std::string_view text) { return text; }
 using SamplingKind = SamplingRule::Kind;
 using Updates = SyncOptions::Updates;
 
-// A strict table adds up its rows in a fixed order on a fixed node, so rows must not move.
+// A strict table adds up the updates of a row in a fixed order on a fixed node, so rows must not
+// move.
 void refuse_strict(const StalenessRule& staleness, const Placement& placement,
                    const std::string& where) {
   if (!staleness.strict || !placement.adapts()) return;
@@ -30,10 +31,10 @@ void refuse_strict(const StalenessRule& staleness, const Placement& placement,
 void complete_placement(SyncOptions& o) {
   bool adapts = o.placement->adapts();
   refuse_strict(o.scheme->staleness, *o.placement, "");
-  std::set<std::string> named;
-  for (const auto& [table, staleness] : o.tables) named.insert(table);
-  for (const auto& [table, placement] : o.placements) named.insert(table);
-  for (const std::string& table : named) {
+  std::set<std::string> overridden_tables;
+  for (const auto& [table, staleness] : o.tables) overridden_tables.insert(table);
+  for (const auto& [table, placement] : o.placements) overridden_tables.insert(table);
+  for (const std::string& table : overridden_tables) {
     adapts = adapts || o.placement_of(table).adapts();
     refuse_strict(o.staleness_of(table), o.placement_of(table), " of table `" + table + "`");
   }
@@ -127,10 +128,10 @@ void complete_tables(SyncOptions& o, const SyncContext& context) {
 }
 
 void refuse_inexact(const SyncOptions& o, const Workload& workload) {
-  const bool rounds = o.average.codec != CodecRule::Kind::none;
-  if (!rounds && o.updates == Updates::exact) return;
+  const bool is_lossy = o.average.codec != CodecRule::Kind::none;
+  if (!is_lossy && o.updates == Updates::exact) return;
   throw Error(workload.name + " needs exact counts, but " +
-              (rounds ? "sync.compress rounds them" : "sync.updates = \"lockfree\" loses some") +
+              (is_lossy ? "sync.compress rounds them" : "sync.updates = \"lockfree\" loses some") +
               "; leave it out");
 }
 
@@ -152,7 +153,7 @@ Placement SyncOptions::placement_of(const std::string& table) const {
 }
 
 void declare(Settings& s, SyncOptions& o) {
-  const char* const tables = "sync.scheme=shared|bsp|ssp|essp|async";
+  const char* const table_schemes = "sync.scheme=shared|bsp|ssp|essp|async";
   s.add("sync.scheme", o.scheme, parse_scheme,
         "how workers synchronise. Rows in tables: shared (one node), bsp, bsp strict, ssp(S), "
         "essp(S), async. Averaged replicas: merge, allreduce, local(H), outer(H), diloco, "
@@ -163,20 +164,20 @@ void declare(Settings& s, SyncOptions& o) {
   s.add("sync.updates", o.updates, {{"exact", Updates::exact}, {"lockfree", Updates::lockfree}},
         "whether every update is kept, or threads of a node may overwrite each other's as in "
         "Hogwild")
-      .only(tables);
+      .only(table_schemes);
   s.add("sync.tables", o.tables, parse_staleness,
         "overrides the scheme for single tables: { items = \"ssp(2)\" }")
-      .only(tables);
+      .only(table_schemes);
   s.add("sync.placement", o.placement, parse_placement,
         "which node owns or copies a row: rotate, static, relocate, replicate, replicate(N), nups, "
         "nups(N), intent")
-      .only(tables);
+      .only(table_schemes);
   s.add("sync.placements", o.placements, parse_placement,
         "overrides the placement for single tables: { relations = \"replicate\" }")
-      .only(tables);
+      .only(table_schemes);
   s.add("sync.sampling", o.sampling, parse_sampling,
         "how negative samples are drawn: independent, pool, pool(U, G), postponed, local")
-      .only(tables);
+      .only(table_schemes);
   s.add("sync.copies", o.copies,
         "nodes that store each row: with 2, no row is lost when a node fails; auto: 2 if the job "
         "survives lost nodes")
@@ -194,15 +195,16 @@ void declare(Settings& s, SyncOptions& o) {
 
 namespace {
 
-constexpr std::string_view kOfTables[] = {"sync.updates",    "sync.tables",   "sync.placement",
-                                          "sync.placements", "sync.sampling", "sync.copies",
-                                          "sync.cache_mb"};
+constexpr std::string_view kTableKeys[] = {"sync.updates",    "sync.tables",   "sync.placement",
+                                           "sync.placements", "sync.sampling", "sync.copies",
+                                           "sync.cache_mb"};
 
-// A single node shares its memory. Several nodes use tables if the user has written a setting for
-// tables or if replicas cannot be averaged. Otherwise they rotate partitions where the workload has
-// them. Where it has not, they merge their changes, unless replicas do not fit into a node.
-// Rotation cannot compress, and a dense workload that is compressed or strict needs a fixed number
-// of steps between averages.
+// The workers of a single node share its memory. Several nodes use tables if the user has written a
+// setting for tables or if replicas cannot be averaged. Otherwise they rotate partitions if the
+// workload has them, and merge their changes if it does not. There are three exceptions. Rotation
+// cannot compress, so tables are used with compression. Tables are also used if replicas do not fit
+// into a node. And a dense workload that is compressed or strict needs a fixed number of steps
+// between averages.
 std::string default_scheme(const SyncOptions& o, const SyncContext& context) {
   if (context.nodes == 1) return "shared";
   if (context.asks_for_tables || !context.workload.can_average) return "essp(3)";
@@ -215,7 +217,7 @@ std::string default_scheme(const SyncOptions& o, const SyncContext& context) {
 }  // namespace
 
 bool is_of_tables(std::string_view key) {
-  return std::any_of(std::begin(kOfTables), std::end(kOfTables), [&](std::string_view name) {
+  return std::any_of(std::begin(kTableKeys), std::end(kTableKeys), [&](std::string_view name) {
     return key == name || (key.starts_with(name) && key[name.size()] == '.');
   });
 }

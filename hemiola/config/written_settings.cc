@@ -33,19 +33,20 @@ Written resolve_paths(const std::string& folder, Setting::Path paths, const Writ
 }  // namespace
 
 void WrittenSetting::use_current_names() {
-  constexpr std::string_view kDeadline = "the old name stops working in the next version";
+  constexpr std::string_view kDeprecationNote = "the old name stops working in the next version";
   if (const std::string renamed = current_key(key); renamed != key) {
-    notice = fmt::format("`{}` in {} is now called `{}`; {}", key, where, renamed, kDeadline);
+    notice =
+        fmt::format("`{}` in {} is now called `{}`; {}", key, where, renamed, kDeprecationNote);
     key = renamed;
   }
   auto* text = std::get_if<std::string>(&value);
   if (!text) return;
   if (const std::string renamed = current_value(key, *text); renamed != *text) {
     const auto implied = implied_setting(key, *text);
-    const std::string with =
+    const std::string implied_text =
         implied ? fmt::format(" with {} = \"{}\"", implied->first, implied->second) : "";
     notice = fmt::format("{} = \"{}\" in {} is now called \"{}\"{}; {}", key, *text, where, renamed,
-                         with, kDeadline);
+                         implied_text, kDeprecationNote);
     *text = renamed;
   }
 }
@@ -56,7 +57,8 @@ WrittenSettings::WrittenSettings(std::vector<WrittenSetting> written) {
       throw Error(fmt::format("`{}` in {} no longer exists; {}", entry.key, entry.where, advice));
     }
     entry.use_current_names();
-    std::erase_if(entries_, [&](const WrittenSetting& before) { return before.key == entry.key; });
+    std::erase_if(entries_,
+                  [&](const WrittenSetting& earlier) { return earlier.key == entry.key; });
     entries_.push_back(std::move(entry));
   }
 }
@@ -87,10 +89,10 @@ std::vector<NamedSetting> WrittenSettings::apply(Settings& settings) const {
 }
 
 void refuse_unknown_key(const WrittenSetting& entry, std::span<const std::string_view> known) {
-  const auto near = nearest_name(entry.key, known);
-  throw Error(fmt::format(
-      "unknown key `{}` in {}{}", entry.key, entry.where,
-      near ? ": did you mean `" + *near + "`?" : "; `hemiola options --all` lists all keys"));
+  const auto suggestion = nearest_name(entry.key, known);
+  throw Error(fmt::format("unknown key `{}` in {}{}", entry.key, entry.where,
+                          suggestion ? ": did you mean `" + *suggestion + "`?"
+                                     : "; `hemiola options --all` lists all keys"));
 }
 
 void refuse_without_effect(const WrittenSetting& entry, const std::string& condition) {

@@ -32,13 +32,13 @@ Distribution::Distribution(const SamplerSpec& spec)
     (share[i] < 1 ? small : large).push_back(i);
   }
   while (!small.empty() && !large.empty()) {
-    const uint32_t poor = small.back(), rich = large.back();
+    const uint32_t underfull = small.back(), overfull = large.back();
     small.pop_back();
-    slots_[poor] = {static_cast<uint32_t>(share[poor] * 0x1.0p32), rich};
-    share[rich] -= 1 - share[poor];
-    if (share[rich] >= 1) continue;
+    slots_[underfull] = {static_cast<uint32_t>(share[underfull] * 0x1.0p32), overfull};
+    share[overfull] -= 1 - share[underfull];
+    if (share[overfull] >= 1) continue;
     large.pop_back();
-    small.push_back(rich);
+    small.push_back(overfull);
   }
   // The remaining slots are full, except for rounding errors. None belongs to a key of weight 0.
   for (const uint32_t i : large) slots_[i].other = i;

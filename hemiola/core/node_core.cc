@@ -27,14 +27,14 @@ void NodeCore::replace(StateMachineId id, std::unique_ptr<StateMachine> machine)
 
 void NodeCore::on(Event event, Instant now, Outbox& out) {
   if (const auto* up = std::get_if<PeerUp>(&event)) unopened_links_.release(up->peer, out.sends);
-  const size_t sends = out.sends.size(), completions = out.completions.size();
+  const size_t first_send = out.sends.size(), first_completion = out.completions.size();
   if (observer_) observer_->before_event(event, now);
   handle(event, now, out);
   if (observer_) {
-    observer_->after_event(std::span(out.sends).subspan(sends),
-                           std::span(out.completions).subspan(completions));
+    observer_->after_event(std::span(out.sends).subspan(first_send),
+                           std::span(out.completions).subspan(first_completion));
   }
-  for (const NodeId peer : unopened_links_.hold_back(out.sends, sends)) {
+  for (const NodeId peer : unopened_links_.hold_back(out.sends, first_send)) {
     Event wanted{LinkWanted{peer}};
     dispatch(StateMachineId::cluster, wanted, now, out);
   }

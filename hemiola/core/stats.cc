@@ -57,8 +57,8 @@ constexpr size_t kCounts = 7, kWaits = 2, kBuckets = StalenessHistogram::kBucket
 
 }  // namespace
 
-// Each table has its counts, the buckets and their sum, the waiting times, one element per node,
-// and one maximum per worker.
+// Each table has its counts, the staleness buckets and the total staleness, the waiting times, the
+// time spent waiting for each node, and each worker's maximum staleness.
 size_t StatsSum::length() const {
   return tables_ * (kCounts + kBuckets + 1 + kWaits + nodes_ + workers_);
 }

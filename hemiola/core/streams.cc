@@ -87,8 +87,8 @@ void Streams::resend_unacked(NodeId node, Outbox& out) {
   for (const Sent& sent : peers_[node.value].unacked) {
     out.sends.push_back({node, sent.kind, sent.body, sent.beside});
   }
-  peers_[node.value].last_ack_sent =
-      peers_[node.value].received - 1;  // that ack may have been lost
+  // Our last acknowledgement may have been lost too, so this forces a new one.
+  peers_[node.value].last_ack_sent = peers_[node.value].received - 1;
   acknowledge(node, true, out);
 }
 

@@ -14,17 +14,17 @@ uint32_t row_stride(uint32_t row_length) {
 
 void initialise_row(const TableSpec& spec, Key key, std::span<float> row) {
   const Initialiser& init = spec.init;
-  const uint64_t place = mix(init.seed, key.value);
+  const uint64_t row_seed = mix(init.seed, key.value);
   const size_t values = std::min<size_t>(spec.values(), row.size());
   switch (init.kind) {
     case Initialiser::Kind::constant:
       std::fill_n(row.begin(), values, init.a);
       break;
     case Initialiser::Kind::uniform:
-      fill().uniform(row.data(), values, place, init.a, init.b);
+      fill().uniform(row.data(), values, row_seed, init.a, init.b);
       break;
     case Initialiser::Kind::normal:
-      fill().normal(row.data(), values, place, init.a, init.b);
+      fill().normal(row.data(), values, row_seed, init.a, init.b);
       break;
     case Initialiser::Kind::given:
       std::copy_n(init.given + size_t{key.value} * spec.values(), values, row.begin());

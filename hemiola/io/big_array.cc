@@ -21,12 +21,12 @@ constexpr size_t kMinCapacity = 256;
 constexpr size_t kMinFileCapacity = size_t{1} << 20;
 // From this capacity on, an array is allocated with mmap. With malloc, growing would copy it and
 // the freed blocks would stay resident.
-constexpr size_t kOwnPages = size_t{256} << 10;
+constexpr size_t kMinMmapCapacity = size_t{256} << 10;
 
 }  // namespace
 
 BigBytes::~BigBytes() {
-  if (!mapped_ && capacity_ < kOwnPages) {
+  if (!mapped_ && capacity_ < kMinMmapCapacity) {
     std::free(data_);
   } else if (data_) {
     ::munmap(data_, capacity_);
@@ -63,15 +63,16 @@ BigBytes BigBytes::mapped(const std::string& path, uint64_t size) {
   struct stat info {};
   const int error = ::fstat(fd, &info) != 0 ? errno : 0;
   void* data = MAP_FAILED;
-  const bool whole = error == 0 && static_cast<uint64_t>(info.st_size) == size;
-  if (whole && size > 0) {
+  const bool size_matches = error == 0 && static_cast<uint64_t>(info.st_size) == size;
+  if (size_matches && size > 0) {
     data = ::mmap(nullptr, size, PROT_READ, MAP_SHARED, fd, 0);
   }
-  const int no_map = errno;
+  const int map_error = errno;
   ::close(fd);
-  if (!whole) throw DiskError(path + " is damaged: it has another size than it was written with");
+  if (!size_matches)
+    throw DiskError(path + " is damaged: it has another size than it was written with");
   if (size == 0) return file;
-  if (data == MAP_FAILED) file.fail("map", no_map);
+  if (data == MAP_FAILED) file.fail("map", map_error);
   file.data_ = static_cast<std::byte*>(data);
   file.size_ = file.capacity_ = size;
   return file;
@@ -98,19 +99,19 @@ void BigBytes::resize(size_t size) {
 void BigBytes::grow(size_t wanted) {
   const size_t capacity = std::max({wanted, capacity_ + capacity_ / 2, kMinCapacity});
   if (mapped_ && file_ < 0) {  // a read-only mapping is copied into memory to grow
-    BigBytes own;
-    own.reserve(capacity);
-    own.append(data_, size_);
-    *this = std::move(own);
+    BigBytes in_memory;
+    in_memory.reserve(capacity);
+    in_memory.append(data_, size_);
+    *this = std::move(in_memory);
   } else if (mapped_) {
     grow_file(std::max(capacity, kMinFileCapacity));
-  } else if (capacity >= kOwnPages) {
-    const bool had = capacity_ >= kOwnPages;
-    void* data =
-        had ? ::mremap(data_, capacity_, capacity, MREMAP_MAYMOVE)
-            : ::mmap(nullptr, capacity, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  } else if (capacity >= kMinMmapCapacity) {
+    const bool was_mmapped = capacity_ >= kMinMmapCapacity;
+    void* data = was_mmapped ? ::mremap(data_, capacity_, capacity, MREMAP_MAYMOVE)
+                             : ::mmap(nullptr, capacity, PROT_READ | PROT_WRITE,
+                                      MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (data == MAP_FAILED) throw std::bad_alloc();
-    if (!had && data_) std::memcpy(data, data_, size_), std::free(data_);
+    if (!was_mmapped && data_) std::memcpy(data, data_, size_), std::free(data_);
     data_ = static_cast<std::byte*>(data);
     capacity_ = capacity;
   } else {
@@ -123,8 +124,8 @@ void BigBytes::grow(size_t wanted) {
 
 // Disk space is allocated up front, because writing to a mapped page on a full disk raises SIGBUS.
 void BigBytes::grow_file(size_t capacity) {
-  const int full = ::posix_fallocate(file_, 0, static_cast<off_t>(capacity));
-  if (full != 0) fail("write", full);
+  const int error = ::posix_fallocate(file_, 0, static_cast<off_t>(capacity));
+  if (error != 0) fail("write", error);
   void* data = data_ ? ::mremap(data_, capacity_, capacity, MREMAP_MAYMOVE)
                      : ::mmap(nullptr, capacity, PROT_READ | PROT_WRITE, MAP_SHARED, file_, 0);
   if (data == MAP_FAILED) fail("map", errno);

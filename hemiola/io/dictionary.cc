@@ -9,10 +9,10 @@
 namespace hemiola {
 namespace {
 
-constexpr size_t kFewSlots = 64;
+constexpr size_t kMinDictionarySlots = 64;
 
-// Hashes eight bytes at a time with a 128-bit product, like wyhash.
-uint64_t fold(uint64_t a, uint64_t b) {
+// The mixing step of the hash, as in wyhash: the XOR of the two halves of a 128-bit product.
+uint64_t multiply_and_fold(uint64_t a, uint64_t b) {
   __extension__ using Wide = unsigned __int128;
   const Wide product = static_cast<Wide>(a) * b;
   return static_cast<uint64_t>(product) ^ static_cast<uint64_t>(product >> 64);
@@ -26,21 +26,21 @@ uint64_t load(const char* at) {
 }
 
 // Packs up to eight characters into a word. The loads may overlap.
-uint64_t up_to_8(const char* at, size_t size) {
+uint64_t pack_up_to_8_chars(const char* at, size_t size) {
   if (size >= 4) return load<uint32_t>(at) << 32 | load<uint32_t>(at + size - 4);
   if (size >= 2) return load<uint16_t>(at) << 16 | load<uint16_t>(at + size - 2);
   return size == 0 ? 0 : load<uint8_t>(at);
 }
 
 // Like ==, but avoids a call to memcmp for short names.
-bool same(std::string_view a, std::string_view b) {
+bool names_equal(std::string_view a, std::string_view b) {
   if (a.size() != b.size()) return false;
   const char *x = a.data(), *y = b.data();
   size_t left = a.size();
   for (; left > 8; left -= 8, x += 8, y += 8) {
     if (load<uint64_t>(x) != load<uint64_t>(y)) return false;
   }
-  return up_to_8(x, left) == up_to_8(y, left);
+  return pack_up_to_8_chars(x, left) == pack_up_to_8_chars(y, left);
 }
 
 uint32_t tag_of(uint64_t hash) { return static_cast<uint32_t>(hash >> 32); }
@@ -53,24 +53,23 @@ uint64_t hash_of(std::string_view name) {
   const char* at = name.data();
   size_t left = name.size();
   for (; left > 8; left -= 8, at += 8) {
-    hash = fold(hash ^ load<uint64_t>(at), 0xd6e8feb86659fd93ULL);
+    hash = multiply_and_fold(hash ^ load<uint64_t>(at), 0xd6e8feb86659fd93ULL);
   }
-  return fold(hash ^ up_to_8(at, left) ^ kOdd, 0xa0761d6478bd642fULL);
+  return multiply_and_fold(hash ^ pack_up_to_8_chars(at, left) ^ kOdd, 0xa0761d6478bd642fULL);
 }
 
-// Returns the slot that holds the name, or the free slot where it belongs. REQUIRES: a slot is
-// free.
+// REQUIRES: at least one slot is free.
 size_t Dictionary::place_of(std::string_view name, uint64_t hash) const {
   const size_t mask = slots_.size() - 1;
   for (size_t at = hash & mask;; at = (at + 1) & mask) {
     const Slot& slot = slots_[at];
-    if (slot.id == kNone || (slot.tag == tag_of(hash) && same(this->name(slot.id), name)))
+    if (slot.id == kNone || (slot.tag == tag_of(hash) && names_equal(this->name(slot.id), name)))
       return at;
   }
 }
 
 void Dictionary::grow() {
-  slots_.resize(std::max(kFewSlots, 2 * slots_.size()));
+  slots_.resize(std::max(kMinDictionarySlots, 2 * slots_.size()));
   std::fill(slots_.begin(), slots_.end(), Slot{});
   const size_t mask = slots_.size() - 1;
   for (uint32_t id = 0; id < size(); ++id) {
@@ -94,8 +93,9 @@ uint32_t Dictionary::add(std::string_view name, uint64_t hash) {
 
 uint32_t Dictionary::add(std::string_view name) { return add(name, hash_of(name)); }
 
-// Each name costs three cache misses: its slot, its place in the text, the text. So prefetch the
-// slot kFar names ahead, the place kMiddle ahead, and the text kNear ahead.
+// Each name costs three cache misses: for its slot, its offset in begin_, and its text. The loop
+// therefore prefetches the slot kFar names ahead, the offset kMiddle names ahead, and the text
+// kNear names ahead.
 void Dictionary::add_all(const Dictionary& other, std::vector<uint32_t>& numbers) {
   constexpr uint32_t kFar = 32, kMiddle = 16, kNear = 8;
   const uint32_t count = other.size();
@@ -129,11 +129,11 @@ uint32_t Dictionary::find(std::string_view name) const {
 
 void Dictionary::find_all(std::span<const std::string_view> names,
                           std::vector<uint32_t>& numbers) const {
-  constexpr size_t kAtOnce = 32;
+  constexpr size_t kNamesPerBatch = 32;
   numbers.assign(names.size(), kNone);
-  std::array<uint64_t, kAtOnce> hashes;
-  for (size_t begin = 0; begin < names.size() && !slots_.empty(); begin += kAtOnce) {
-    const size_t count = std::min(kAtOnce, names.size() - begin);
+  std::array<uint64_t, kNamesPerBatch> hashes;
+  for (size_t begin = 0; begin < names.size() && !slots_.empty(); begin += kNamesPerBatch) {
+    const size_t count = std::min(kNamesPerBatch, names.size() - begin);
     const auto slot_of = [&](size_t i) -> const Slot& {
       return slots_[hashes[i] & (slots_.size() - 1)];
     };

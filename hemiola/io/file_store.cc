@@ -52,7 +52,8 @@ class DiskFile final : public FileStore::File {
   }
 
  private:
-  // Begins to write the last window, and drops the one that was begun two windows earlier.
+  // Starts writing the last window to disk. Then waits for the window that was started two calls
+  // earlier, and drops it from the page cache.
   int write_back() const {
     ::sync_file_range(fd_, size_ - kWindowBytes, kWindowBytes, SYNC_FILE_RANGE_WRITE);
     const off_t old = size_ - 3 * kWindowBytes;
@@ -105,8 +106,8 @@ class Disk final : public FileStore {
 }  // namespace
 
 const FileStore& disk() {
-  static const Disk only;
-  return only;
+  static const Disk instance;
+  return instance;
 }
 
 bool is_there(const std::string& path) {

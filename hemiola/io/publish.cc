@@ -14,13 +14,13 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr int kLinks = 40;  // the limit of Linux on nested symbolic links
+constexpr int kMaxNestedLinks = 40;  // the limit of Linux on nested symbolic links
 
 }  // namespace
 
 std::string follow_links(std::string path) {
   std::error_code error;
-  for (int links = 0; links < kLinks && fs::is_symlink(path, error); ++links) {
+  for (int links = 0; links < kMaxNestedLinks && fs::is_symlink(path, error); ++links) {
     path = fs::path(path).parent_path() / fs::read_symlink(path, error);
   }
   return path;
@@ -34,9 +34,9 @@ std::string folder_of(const std::string& path) {
 Publisher::Publisher(std::string path, const FileStore& store)
     : store_(store), path_(std::move(path)) {
   // The rename would destroy a pipe or a device.
-  std::error_code unknown;
-  const fs::file_status there = fs::status(path_, unknown);
-  if (!store.is_remote() && fs::exists(there) && !fs::is_regular_file(there)) {
+  std::error_code ignored;
+  const fs::file_status existing = fs::status(path_, ignored);
+  if (!store.is_remote() && fs::exists(existing) && !fs::is_regular_file(existing)) {
     throw Error("cannot write " + path_ + ": it is no regular file");
   }
   // The temporary name may be taken by a process on another machine, or left over from a crash.

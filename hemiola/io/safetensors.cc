@@ -23,8 +23,8 @@ namespace {
 static_assert(std::endian::native == std::endian::little, "tensors are written as they stand");
 
 constexpr std::string_view kMetadata = "__metadata__";
-constexpr uint64_t kLongestHeader = 100'000'000;  // as in the format's own reader
-constexpr size_t kAlign = 64;                     // of the data within the file
+constexpr uint64_t kMaxSafetensorsHeaderBytes = 100'000'000;  // as in the format's own reader
+constexpr size_t kAlign = 64;                                 // of the data within the file
 constexpr size_t kBufferBytes = 1 << 20;
 
 struct NamedType {
@@ -139,7 +139,7 @@ SafetensorsWriter::SafetensorsWriter(std::string path, const std::vector<TensorI
     : file_(std::move(path), store) {
   buffer_.reserve(kBufferBytes);
   const std::string header = header_text(tensors, metadata);
-  HEMIOLA_CHECK(header.size() <= kLongestHeader);
+  HEMIOLA_CHECK(header.size() <= kMaxSafetensorsHeaderBytes);
   expected_ = sizeof(uint64_t) + header.size();
   for (const TensorInfo& t : tensors) expected_ += t.bytes();
   const uint64_t length = header.size();
@@ -215,8 +215,9 @@ void SafetensorsFile::map() {
 void SafetensorsFile::read_header() {
   uint64_t length = 0;
   std::memcpy(&length, map_, sizeof length);
-  if (length > kLongestHeader) {
-    fail(fmt::format("its header would have {} bytes, more than {}", length, kLongestHeader));
+  if (length > kMaxSafetensorsHeaderBytes) {
+    fail(fmt::format("its header would have {} bytes, more than {}", length,
+                     kMaxSafetensorsHeaderBytes));
   }
   if (length > size_ - 8) {
     fail(fmt::format("its header would have {} bytes, the file has {}", length, size_));
@@ -238,12 +239,12 @@ void SafetensorsFile::read_header() {
     }
     Entry entry;
     entry.name = name;
-    if (const auto wrong = read_entry(json, data_bytes, entry); !wrong.empty()) {
-      fail("tensor `" + name + "` " + wrong);
+    if (const auto problem = read_entry(json, data_bytes, entry); !problem.empty()) {
+      fail("tensor `" + name + "` " + problem);
     }
     entries.push_back(std::move(entry));
   }
-  if (const auto wrong = gap_or_overlap(entries, data_bytes); !wrong.empty()) fail(wrong);
+  if (const auto problem = gap_or_overlap(entries, data_bytes); !problem.empty()) fail(problem);
   for (Entry& e : entries) {
     for (const DType known : {DType::f32, DType::u32, DType::u64}) {
       if (kTypes[static_cast<size_t>(known)].name != e.type.name) continue;

@@ -31,13 +31,13 @@ float minus_log(float y) {
   return static_cast<float>(bits >> 23) * -0.693147181F - u * horner(kLog, u);
 }
 
-float normal_at(float t) {
+float normal_quantile(float t) {
   constexpr float kMiddle[] = {5.03715779e-7F,  -4.4877881e-6F,  -6.41128474e-6F, 0.000307195459F,
                                -0.00177240301F, -0.00590574539F, 0.348802182F,    2.1233131F};
   constexpr float kTail[] = {-6.11858603e-9F, 3.61142445e-8F,  4.98719527e-7F, -1.15152506e-5F,
                              0.000219529747F, -0.00503338104F, 0.219343043F,   4.34757927F};
-  const float size = t < 0 ? -t : t;
-  const float w = minus_log((1 - size) * (1 + size));
+  const float magnitude = t < 0 ? -t : t;
+  const float w = minus_log((1 - magnitude) * (1 + magnitude));
   return t * (w < 5 ? horner(kMiddle, w - 2.5F) : horner(kTail, w - 10.5F));
 }
 
@@ -51,15 +51,15 @@ void uniform(float* out, size_t n, unsigned long place, float low, float high) {
 void normal(float* out, size_t n, unsigned long place, float mean, float deviation) {
   for (size_t i = 0; i < n; ++i) {
     const auto bits = static_cast<int32_t>(draw(static_cast<uint32_t>(i), place)) >> 8;
-    out[i] = mean + deviation * normal_at((static_cast<float>(bits) + 0.5F) * 0x1p-23F);
+    out[i] = mean + deviation * normal_quantile((static_cast<float>(bits) + 0.5F) * 0x1p-23F);
   }
 }
 
 void drop(float* x, size_t n, unsigned long place, float share) {
   const auto limit = static_cast<uint32_t>(share * 0x1p24F);
-  const float grow = 1 / (1 - share);
+  const float scale = 1 / (1 - share);
   for (size_t i = 0; i < n; ++i) {
-    x[i] *= draw(static_cast<uint32_t>(i), place) >> 8 < limit ? 0 : grow;
+    x[i] *= draw(static_cast<uint32_t>(i), place) >> 8 < limit ? 0 : scale;
   }
 }
 

@@ -18,8 +18,8 @@ HEMIOLA_INLINE U columns() {
   return u;
 }
 
-// 32 random bits for each column (the finaliser "triple32" by C. Wellons, with the second half of
-// the place between its rounds).
+// Returns 32 random bits for each column. This is the hash finaliser "triple32" by C. Wellons, with
+// the upper half of the seed `place` mixed in after its first round.
 HEMIOLA_INLINE U draw(U column, unsigned long place) {
   U x = column * 0x9e3779b1u + static_cast<unsigned>(place);
   x ^= x >> 17;
@@ -50,17 +50,17 @@ HEMIOLA_INLINE F minus_log(F y) {
   return __builtin_convertvector(exponent, F) * -0.693147181F - u * polynomial(kLog, u);
 }
 
-// The inverse of the normal distribution function at (1 + t) / 2, to 1e-5 of its value, by
-// w = -log(1 - t^2) as in M. Giles, "Approximating the erfinv function" (GPU Computing Gems 2,
-// 2011). The polynomials are Chebyshev fits of sqrt(2) erfinv(t) / t, to w - 2.5 up to 5 and to
-// w - 10.5 above.
-HEMIOLA_INLINE F normal_at(F t) {
+// The inverse of the normal distribution function at (1 + t) / 2, with a relative error of 1e-5. It
+// substitutes w = -log(1 - t^2) as in M. Giles, "Approximating the erfinv function" (GPU Computing
+// Gems 2, 2011). The polynomials are Chebyshev fits of sqrt(2) erfinv(t) / t. Their variable is
+// w - 2.5 for w < 5, and w - 10.5 otherwise.
+HEMIOLA_INLINE F normal_quantile(F t) {
   constexpr float kMiddle[] = {5.03715779e-7F,  -4.4877881e-6F,  -6.41128474e-6F, 0.000307195459F,
                                -0.00177240301F, -0.00590574539F, 0.348802182F,    2.1233131F};
   constexpr float kTail[] = {-6.11858603e-9F, 3.61142445e-8F,  4.98719527e-7F, -1.15152506e-5F,
                              0.000219529747F, -0.00503338104F, 0.219343043F,   4.34757927F};
-  const F size = (F)((I)t & 0x7fffffff);
-  const F w = minus_log((1.0F - size) * (1.0F + size));
+  const F magnitude = (F)((I)t & 0x7fffffff);
+  const F w = minus_log((1.0F - magnitude) * (1.0F + magnitude));
   return t * (w < 5.0F ? polynomial(kMiddle, w - 2.5F) : polynomial(kTail, w - 10.5F));
 }
 
@@ -75,29 +75,28 @@ struct Normal {
   float mean, deviation;
   HEMIOLA_INLINE F operator()(U bits) const {
     const F t = (__builtin_convertvector((I)bits >> 8, F) + 0.5F) * 0x1p-23F;
-    return mean + deviation * normal_at(t);
+    return mean + deviation * normal_quantile(t);
   }
 };
 
-// What dropout multiplies by.
-struct Kept {
+struct DropoutFactor {
   int limit;
-  float grow;
-  HEMIOLA_INLINE F operator()(U bits) const { return (I)(bits >> 8) < limit ? F{} : F{} + grow; }
+  float scale;
+  HEMIOLA_INLINE F operator()(U bits) const { return (I)(bits >> 8) < limit ? F{} : F{} + scale; }
 };
 
-// With kTimes the existing floats are multiplied by the values instead of being replaced.
-template <bool kTimes = false, class Value>
+// With kMultiply the existing floats are multiplied by the values instead of being replaced.
+template <bool kMultiply = false, class Value>
 HEMIOLA_INLINE void fill(float* out, size_t n, unsigned long place, const Value& value) {
   U column = columns();
   for (; n >= W; n -= W, out += W, column += static_cast<unsigned>(W)) {
     Pack<W>::Place& at = *reinterpret_cast<Pack<W>::Place*>(out);
     const F next = value(draw(column, place));
-    at = kTimes ? at * next : next;
+    at = kMultiply ? at * next : next;
   }
   if (n == 0) return;
   const F last = value(draw(column, place));
-  for (size_t j = 0; j < n; ++j) out[j] = kTimes ? out[j] * last[j] : last[j];
+  for (size_t j = 0; j < n; ++j) out[j] = kMultiply ? out[j] * last[j] : last[j];
 }
 
 void uniform(float* out, size_t n, unsigned long place, float low, float high) {
@@ -109,7 +108,7 @@ void normal(float* out, size_t n, unsigned long place, float mean, float deviati
 }
 
 void drop(float* x, size_t n, unsigned long place, float share) {
-  fill<true>(x, n, place, Kept{static_cast<int>(share * 0x1p24F), 1 / (1 - share)});
+  fill<true>(x, n, place, DropoutFactor{static_cast<int>(share * 0x1p24F), 1 / (1 - share)});
 }
 
 constexpr FillKernels kKernels = {uniform, normal, drop};

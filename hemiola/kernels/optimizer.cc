@@ -9,8 +9,10 @@ namespace hemiola {
 
 OptimizerStep optimizer_step(const RowOptimizer& optimizer, float learning_rate, uint64_t push) {
   if (optimizer.kind != RowOptimizer::Kind::adam) return {learning_rate, learning_rate};
-  const auto unbiased = [&](double beta) { return 1 - std::pow(beta, static_cast<double>(push)); };
-  const double correction = std::sqrt(unbiased(optimizer.beta2)) / unbiased(optimizer.beta1);
+  const auto bias_factor = [&](double beta) {
+    return 1 - std::pow(beta, static_cast<double>(push));
+  };
+  const double correction = std::sqrt(bias_factor(optimizer.beta2)) / bias_factor(optimizer.beta1);
   return {learning_rate, static_cast<float>(learning_rate * correction)};
 }
 

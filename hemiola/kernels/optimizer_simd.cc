@@ -1,6 +1,6 @@
 // The vectorised row optimizers, compiled once per instruction set. Multiplications and additions
-// are not fused (-ffp-contract=off), and roots and quotients are exact, so that all instruction
-// sets give the same bits.
+// are not fused (-ffp-contract=off), and square roots and divisions are correctly rounded, so that
+// all instruction sets give the same bits.
 #include "hemiola/kernels/optimizer_kernels.h"
 #include "hemiola/kernels/vec_pack.h"
 
@@ -19,7 +19,7 @@ HEMIOLA_INLINE Floats<W> square_root(Floats<W> x) {
   }
 }
 
-struct Descend {
+struct SgdUpdate {
   float rate, weight_decay;
   float* values;
   const float* gradient;
@@ -92,7 +92,7 @@ HEMIOLA_INLINE float sum_of_squares(float weight_decay, const float* values, con
 }
 
 void sgd(const Constants& c, float* row, const float* gradient, size_t dim) {
-  Descend part{c.learning_rate, c.weight_decay, row, gradient};
+  SgdUpdate part{c.learning_rate, c.weight_decay, row, gradient};
   sweep<kWidth>(dim, 0, part);
 }
 
@@ -105,7 +105,8 @@ void rowwise_adagrad(const Constants& c, float* row, const float* gradient, size
   const float squares = sum_of_squares(c.weight_decay, row, gradient, dim);
   const float sum = row[dim] + squares / static_cast<float>(dim);
   row[dim] = sum;
-  Descend part{c.learning_rate / (square_root<1>(sum) + c.epsilon), c.weight_decay, row, gradient};
+  SgdUpdate part{c.learning_rate / (square_root<1>(sum) + c.epsilon), c.weight_decay, row,
+                 gradient};
   sweep<kWidth>(dim, 0, part);
 }
 

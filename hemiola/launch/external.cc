@@ -69,17 +69,21 @@ NodePlace external_place(const LaunchPlace& launched, const EngineConfig& config
         "read as `cluster.secret_file`");
   }
   place.rendezvous = launched.rendezvous;
-  const std::string own = local ? "127.0.0.1" : net::own_host_towards(rendezvous.host);
-  const std::string everywhere = local ? "127.0.0.1" : own.front() == '[' ? "[::]" : "0.0.0.0";
-  const bool first = launched.rank == 0 && !launched.later;
-  if (first && !local && at.text() != "tcp:" + own + ":" + std::to_string(rendezvous.port)) {
-    events.log(Level::warning, launched.rendezvous + " is not on this machine, which is " + own +
+  const std::string own_host = local ? "127.0.0.1" : net::own_host_towards(rendezvous.host);
+  const std::string listen_host = local                     ? "127.0.0.1"
+                                  : own_host.front() == '[' ? "[::]"
+                                                            : "0.0.0.0";
+  const bool listens_at_rendezvous = launched.rank == 0 && !launched.later;
+  if (listens_at_rendezvous && !local &&
+      at.text() != "tcp:" + own_host + ":" + std::to_string(rendezvous.port)) {
+    events.log(Level::warning, launched.rendezvous + " is not on this machine, which is " +
+                                   own_host +
                                    ": unless it is forwarded here, the other nodes will not "
                                    "find node 0");
   }
-  const uint16_t port = first ? rendezvous.port : uint16_t{0};
-  place.listen = "tcp:" + everywhere + ":" + std::to_string(port);
-  place.host = first ? rendezvous.host : own;
+  const uint16_t port = listens_at_rendezvous ? rendezvous.port : uint16_t{0};
+  place.listen = "tcp:" + listen_host + ":" + std::to_string(port);
+  place.host = listens_at_rendezvous ? rendezvous.host : own_host;
   return place;
 }
 

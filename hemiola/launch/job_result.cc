@@ -21,7 +21,8 @@ RunFailed failure_of(const NodeProcess& p) {
   return {code, p.end_sentence()};
 }
 
-// A node that was killed explains all other failures. Otherwise the first failure comes first.
+// If nodes were killed, only they are listed, because that explains all other failures. Otherwise
+// the list begins with the process that failed first.
 std::vector<RunFailed> failures(const JobResult& result, const NodeProcesses& processes) {
   std::vector<RunFailed> all;
   for (const auto& p : processes) {
@@ -46,8 +47,8 @@ void report_distinct(const std::vector<RunFailed>& all, const EventListener& on_
   }
 }
 
-// Prints nothing unless a node was killed, has left or was restarted, because otherwise the reason
-// says it all.
+// Prints nothing unless a node was killed, has left or was restarted, because otherwise the table
+// adds nothing to the reported reason.
 void print_exit_table(const JobResult& result, const NodeProcesses& processes) {
   std::vector<NodeEnd> ends;
   bool notable = result.any_left;
@@ -62,15 +63,15 @@ void print_exit_table(const JobResult& result, const NodeProcesses& processes) {
   if (notable) std::fputs(exit_table(std::move(ends)).c_str(), stderr);
 }
 
-// A user program passes on its own exit code if it has failed outside Hemiola, or if it does not
-// use Hemiola at all.
+// The job ends with a user program's own exit code if the program has failed outside Hemiola, or if
+// it does not use Hemiola at all.
 std::optional<int> exit_code_of_program(const JobResult& result, const NodeProcesses& processes) {
   const auto failed_by_itself = [](const NodeProcess& p) {
     return affects_result(p) && p.judged_by_exit() && !p.ended_gracefully() &&
            !(p.remote() && p.killed());
   };
   if (const NodeProcess* cause = result.first_failed) {
-    // The nodes that lose a failed node may be seen to end before it.
+    // The first exit that we saw may only be a consequence of another node's failure.
     for (const auto& p : processes) {
       if (!failed_by_itself(*cause)) cause = p.get();
     }
@@ -93,7 +94,7 @@ int exit_code_of_job(const JobResult& result, const NodeProcesses& processes) {
   const bool unsaved =
       first && (first->ended_as(kAgainStatus) || first->reported(ErrorCode::disk_full));
   if (result.interrupt_signal != 0 && !unsaved) return kEarlyStatus;
-  // The nodes that lose a failed node may be seen to end before it.
+  // The first exit that we saw may only be a consequence of another node's failure.
   const auto failed = [](const auto& p) {
     return affects_result(*p) && p->ended_as(kFailedStatus);
   };

@@ -12,8 +12,8 @@
 
 namespace hemiola {
 
-// It is opened for writing too, because otherwise poll() would not wait once the node has closed
-// it.
+// The FIFO is opened for writing too, because otherwise poll() would return immediately once the
+// node has closed its end.
 EventFifo::EventFifo(const std::string& path) {
   if (::mkfifo(path.c_str(), 0600) == 0) {
     fd_ = net::Fd(::open(path.c_str(), O_RDWR | O_NONBLOCK | O_CLOEXEC));

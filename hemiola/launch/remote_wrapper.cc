@@ -32,7 +32,7 @@ int exit_code_for_supervisor(const NodeProcess& process, bool user_program) {
   if (process.killed()) return kLostOverSsh;
   if (process.succeeded_without_job()) return 0;
   const bool reported = !process.judged_by_exit();
-  // The supervisor can describe a program's own exit code, unless that means something else to it.
+  // A program's own exit code is passed on, unless the supervisor would take it for a wrapper code.
   const int code = process.exit_code();
   if (user_program && !reported && code != 0 && code < kFirstWrapperCode) return code;
   if (!process.ended_gracefully() && !process.reported(ErrorCode::job_over)) {

@@ -40,8 +40,8 @@ class VariableReader {
     return number;
   }
 
-  uint32_t number_or(const char* name, uint32_t other) const {
-    return has(name) ? number(name) : other;
+  uint32_t number_or(const char* name, uint32_t fallback) const {
+    return has(name) ? number(name) : fallback;
   }
 
   [[noreturn]] void fail(const std::string& what) const {
@@ -76,29 +76,31 @@ struct Launcher {
   std::string (*rendezvous)(const VariableReader&, const LaunchPlace&, const LaunchHints&);
 };
 
-bool slurm_here(const Environment& e) { return e.contains("SLURM_PROCID"); }
-bool open_mpi_here(const Environment& e) {
+bool started_by_slurm(const Environment& e) { return e.contains("SLURM_PROCID"); }
+bool started_by_open_mpi(const Environment& e) {
   return e.contains("OMPI_COMM_WORLD_RANK") || e.contains("OMPI_COMM_WORLD_SIZE");
 }
-bool pmi_here(const Environment& e) { return e.contains("PMI_RANK") || e.contains("PMI_SIZE"); }
-bool kubernetes_here(const Environment& e) { return e.contains("JOB_COMPLETION_INDEX"); }
+bool started_by_pmi(const Environment& e) {
+  return e.contains("PMI_RANK") || e.contains("PMI_SIZE");
+}
+bool started_by_kubernetes(const Environment& e) { return e.contains("JOB_COMPLETION_INDEX"); }
 // Whether the variable says that there are several nodes; `otherwise` if it is not set.
-bool several(const Environment& e, const char* size, bool otherwise) {
+bool has_several_nodes(const Environment& e, const char* size, bool otherwise) {
   return e.contains(size) ? e.at(size) != "1" : otherwise;
 }
-// RANK alone is too common a name.
-bool torchrun_here(const Environment& e) {
+// RANK alone does not identify torchrun, because the name is too common.
+bool started_by_torchrun(const Environment& e) {
   return e.count("RANK") + e.count("WORLD_SIZE") + e.count("MASTER_ADDR") >= 2 ||
-         several(e, "WORLD_SIZE", false);
+         has_several_nodes(e, "WORLD_SIZE", false);
 }
-bool kubeflow_here(const Environment& e) {
+bool started_by_kubeflow(const Environment& e) {
   return e.contains("PET_NNODES") || e.contains("PET_NODE_RANK");
 }
 // SkyPilot sets its variables for every command. On a single machine they are ignored, so that
 // --nodes still works there.
-bool skypilot_here(const Environment& e) {
-  return several(e, "SKYPILOT_NUM_NODES",
-                 e.contains("SKYPILOT_NODE_RANK") || e.contains("SKYPILOT_NODE_IPS"));
+bool started_by_skypilot(const Environment& e) {
+  return has_several_nodes(e, "SKYPILOT_NUM_NODES",
+                           e.contains("SKYPILOT_NODE_RANK") || e.contains("SKYPILOT_NODE_IPS"));
 }
 
 // MPI launchers do not say where rank 0 is, unless Slurm does or all are on one host.
@@ -162,39 +164,44 @@ std::string slurm_only_rendezvous(const VariableReader& in, const LaunchPlace&,
 const std::vector<Launcher>& launchers() {
   static const std::vector<Launcher> all = {
       {"Open MPI",
-       open_mpi_here,
+       started_by_open_mpi,
        "OMPI_COMM_WORLD_RANK",
        "OMPI_COMM_WORLD_SIZE",
        {"OMPI_COMM_WORLD_LOCAL_RANK"},
        open_mpi_rendezvous},
       {"PMI",
-       pmi_here,
+       started_by_pmi,
        "PMI_RANK",
        "PMI_SIZE",
        {"MPI_LOCALRANKID", "PMI_LOCAL_RANK", "SLURM_LOCALID"},
        pmi_rendezvous},
-      {"torchrun", torchrun_here, "RANK", "WORLD_SIZE", {"LOCAL_RANK"}, torchrun_rendezvous},
-      {"Kubeflow", kubeflow_here, "PET_NODE_RANK", "PET_NNODES", {}, kubeflow_rendezvous},
+      {"torchrun", started_by_torchrun, "RANK", "WORLD_SIZE", {"LOCAL_RANK"}, torchrun_rendezvous},
+      {"Kubeflow", started_by_kubeflow, "PET_NODE_RANK", "PET_NNODES", {}, kubeflow_rendezvous},
       {"SkyPilot",
-       skypilot_here,
+       started_by_skypilot,
        "SKYPILOT_NODE_RANK",
        "SKYPILOT_NUM_NODES",
        {},
        skypilot_rendezvous},
       {"Slurm",
-       slurm_here,
+       started_by_slurm,
        "SLURM_PROCID",
        "SLURM_NTASKS",
        {"SLURM_LOCALID"},
        slurm_only_rendezvous},
-      {"Kubernetes", kubernetes_here, "JOB_COMPLETION_INDEX", nullptr, {}, kubernetes_rendezvous},
+      {"Kubernetes",
+       started_by_kubernetes,
+       "JOB_COMPLETION_INDEX",
+       nullptr,
+       {},
+       kubernetes_rendezvous},
   };
   return all;
 }
 
 // Reads the rank, the size and the local rank, but not the address.
-LaunchPlace numbers_of(const Launcher& launcher, const VariableReader& in,
-                       const LaunchHints& hints) {
+LaunchPlace read_ranks_and_size(const Launcher& launcher, const VariableReader& in,
+                                const LaunchHints& hints) {
   LaunchPlace place{.launcher = launcher.name};
   place.rank = in.number(launcher.rank);
   if (launcher.size) {
@@ -225,12 +232,12 @@ std::string claim_of(const LaunchPlace& p) {
 
 // Each of these three starts the processes itself, so only one of them can be right.
 bool starts_processes_itself(const Launcher& launcher) {
-  return launcher.present == open_mpi_here || launcher.present == pmi_here ||
-         launcher.present == torchrun_here;
+  return launcher.present == started_by_open_mpi || launcher.present == started_by_pmi ||
+         launcher.present == started_by_torchrun;
 }
 
 bool all_on_this_machine(const Launcher& launcher, const VariableReader& in, uint32_t size) {
-  if (launcher.present == slurm_here) return in.number_or("SLURM_STEP_NUM_NODES", 0) == 1;
+  if (launcher.present == started_by_slurm) return in.number_or("SLURM_STEP_NUM_NODES", 0) == 1;
   return in.number_or("OMPI_COMM_WORLD_LOCAL_SIZE", 0) == size ||
          in.number_or("MPI_LOCALNRANKS", 0) == size || in.number_or("LOCAL_WORLD_SIZE", 0) == size;
 }
@@ -250,7 +257,7 @@ std::optional<LaunchPlace> find_place(const Environment& environment, const Laun
     if (chosen && !(starts_processes_itself(*chosen) && starts_processes_itself(launcher)))
       continue;
     const LaunchPlace found =
-        numbers_of(launcher, VariableReader(environment, launcher.name), hints);
+        read_ranks_and_size(launcher, VariableReader(environment, launcher.name), hints);
     if (chosen && (found.rank != place.rank || found.size != place.size)) {
       throw Error("two launchers contradict each other: " + claim_of(place) + ", " +
                   claim_of(found) + "; unset the variables of one");
@@ -264,7 +271,7 @@ std::optional<LaunchPlace> find_place(const Environment& environment, const Laun
                         *hints.size));
   }
   if (place.size == 1 && !place.later) return place;
-  if (chosen->present == slurm_here && batch_script_without_srun(environment)) {
+  if (chosen->present == started_by_slurm && batch_script_without_srun(environment)) {
     in.fail("the program runs in the batch script itself: write \"srun hemiola train ...\" there");
   }
   if (!hints.rendezvous.empty()) {

@@ -28,9 +28,9 @@ net::Fd private_folder(const std::string& path) {
   }
   net::Fd folder(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
   struct stat info {};
-  const bool own = folder && ::fstat(folder.get(), &info) == 0 && info.st_uid == ::geteuid() &&
-                   (info.st_mode & (S_IRWXG | S_IRWXO)) == 0;
-  if (!own) refuse(path + ", where the job's secret would be, is not this user's alone");
+  const bool is_private = folder && ::fstat(folder.get(), &info) == 0 &&
+                          info.st_uid == ::geteuid() && (info.st_mode & (S_IRWXG | S_IRWXO)) == 0;
+  if (!is_private) refuse(path + ", where the job's secret would be, is not this user's alone");
   return folder;
 }
 
@@ -60,9 +60,9 @@ std::string secret_in(const std::string& file) {
 }
 
 std::string secret_of_user(const std::string& folder) {
-  const net::Fd place = private_folder(folder);
+  const net::Fd folder_fd = private_folder(folder);
   const net::Fd file(
-      ::openat(place.get(), "secret", O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
+      ::openat(folder_fd.get(), "secret", O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
   // We hold the lock, so a file that is too short is either new or its writer has crashed.
   if (file && ::flock(file.get(), LOCK_EX) == 0) {
     std::string secret(kSecretBytes, '\0');

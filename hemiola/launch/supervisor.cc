@@ -38,12 +38,13 @@ constexpr auto kShutdownGrace = std::chrono::seconds(2);
 // ssh we cannot see whether a node is writing, so it gets kRemoteWaits such periods.
 constexpr auto kWriteWait = std::chrono::seconds(10);
 constexpr int kRemoteWaits = 3;
-// A node is not restarted after kMaxShortLives processes in a row have lived less than kShortLife.
-constexpr auto kShortLife = std::chrono::seconds(2);
-constexpr int kMaxShortLives = 3;
+// A node is not restarted after kMaxEarlyFailures of its processes in a row have each ended within
+// kEarlyFailureWindow of their start.
+constexpr auto kEarlyFailureWindow = std::chrono::seconds(2);
+constexpr int kMaxEarlyFailures = 3;
 // How often to check for what no file descriptor announces: a stopped node or a failed store.
 constexpr int kCheckIntervalMs = 200;
-// Before the nodes have met, they cannot remove a stopped node. We kill it after so many checks.
+// Before the nodes have met, they cannot remove a stopped node. We kill it after this many checks.
 constexpr int kMaxStoppedChecks = 15;
 // The job fails when all nodes were lost this many times without a new checkpoint.
 constexpr int kMaxAttemptsWithoutProgress = 3;
@@ -212,12 +213,12 @@ class Supervisor {
   void on_signals() {
     signalfd_siginfo info;
     while (::read(signals_.get(), &info, sizeof info) == sizeof info) {
-      const auto is = signal_times_.heard(Clock::now());
-      if (is == net::SignalTimes::Is::second) {
+      const auto signal_kind = signal_times_.heard(Clock::now());
+      if (signal_kind == net::SignalTimes::Is::second) {
         killed_on_request_ = true;
         kill_all();
       }
-      if (is != net::SignalTimes::Is::first) continue;
+      if (signal_kind != net::SignalTimes::Is::first) continue;
       result_.interrupt_signal = static_cast<int>(info.ssi_signo);
       std::fputs(
           "\nhemiola: shutting down gracefully and keeping what is done; a second signal ends it "
@@ -237,15 +238,15 @@ class Supervisor {
   }
 
   ControlResponse add_nodes(uint32_t count) {
-    const uint32_t most = config_.max_nodes();
+    const uint32_t max_nodes = config_.max_nodes();
     std::vector<uint32_t> free;
-    for (uint32_t n = 0; n < most; ++n) {
+    for (uint32_t n = 0; n < max_nodes; ++n) {
       if (!running(n)) free.push_back(n);
     }
     if (free.size() < count) {
       return {false,
               fmt::format("the job may have at most {} nodes at a time (--max-nodes), and has {}\n",
-                          most, most - free.size())};
+                          max_nodes, max_nodes - free.size())};
     }
     ControlResponse response{true, ""};
     for (uint32_t i = 0; i < count; ++i) {
@@ -273,10 +274,11 @@ class Supervisor {
       leaving.push_back(staying.back());
       staying.pop_back();
     }
-    if (const uint32_t least = std::max(config_.cluster.min_nodes, 1u); staying.size() < least) {
+    if (const uint32_t min_nodes = std::max(config_.cluster.min_nodes, 1u);
+        staying.size() < min_nodes) {
       return {false,
               fmt::format("{} nodes would remain, but the job needs at least {} (--min-nodes)\n",
-                          staying.size(), least)};
+                          staying.size(), min_nodes)};
     }
     ControlResponse response{true, ""};
     for (const uint32_t n : leaving) {
@@ -317,11 +319,12 @@ class Supervisor {
       return print_notice(p.end_sentence() + "; it is not restarted");
     }
     if (!result_.first_failed) result_.first_failed = &p;
-    // The others have nothing to add if the cause is a kill.
+    // If the process was killed, the cause is known and we need not wait for the others' reports.
     if (!deadline_) deadline_ = Clock::now() + (p.killed() ? Clock::duration{} : kFailureGrace);
   }
 
-  // The ways to end that only a user program has. Returns false if the general rules apply.
+  // Handles the endings that are specific to user programs. Returns false if the general rules in
+  // on_end() apply.
   bool handle_program_end(NodeProcess& p) {
     if (p.succeeded_without_job()) return true;
     const bool too_late = p.reported(ErrorCode::job_over) && !p.ended_gracefully();
@@ -362,18 +365,18 @@ class Supervisor {
   void replace(NodeProcess& p) {
     const uint32_t node = p.node();
     const std::string cause = p.end_sentence();
-    int& short_lives = short_lives_[node];
-    short_lives = p.end_time() - p.start_time() < kShortLife ? short_lives + 1 : 0;
+    int& early_failures = early_failures_[node];
+    early_failures = p.end_time() - p.start_time() < kEarlyFailureWindow ? early_failures + 1 : 0;
     if (interrupted() || asked_to_leave_.contains(node)) {
       print_notice(cause);
-    } else if (short_lives < kMaxShortLives) {
+    } else if (early_failures < kMaxEarlyFailures) {
       const NodeProcess& next = start_node(node, true);
       print_notice(fmt::format("{}; started again as process {}", cause, next.pid()));
     } else if (is_needed_to_begin(p)) {
       return fail_program(p);
     } else {
       print_notice(fmt::format("{}; it has failed early {} times in a row and is not restarted",
-                               cause, kMaxShortLives));
+                               cause, kMaxEarlyFailures));
     }
     p.excuse();
   }
@@ -449,8 +452,8 @@ class Supervisor {
   WriteQueue output_{STDOUT_FILENO};  // of the nodes on other hosts
   JobResult result_;
   std::set<uint32_t> asked_to_leave_;
-  std::set<const NodeProcess*> admitted_;  // on other hosts: those that have ever been members
-  std::map<uint32_t, int> short_lives_;    // by node, in a row
+  std::set<const NodeProcess*> admitted_;   // on other hosts: those that have ever been members
+  std::map<uint32_t, int> early_failures_;  // by node, in a row
   std::map<const NodeProcess*, int> stopped_checks_;  // in a row
   std::map<const NodeProcess*, int> waits_;           // periods of kWriteWait that it was given
   std::optional<Clock::time_point> deadline_;         // set once the job is over or has failed
@@ -458,7 +461,8 @@ class Supervisor {
   bool killed_on_request_ = false;
   bool program_failed_ = false;
   bool state_lost_ = false;
-  bool store_unanswered_ = false;  // so it is unknown whether the state is lost: ask again
+  // The external store did not answer when no_member_runs() last asked, so the check is repeated.
+  bool store_unanswered_ = false;
 };
 
 // Appends the supervisor's events to the events file if there is one, and prints failures. This is

@@ -19,9 +19,9 @@ bool is_python(const std::string& word) {
 std::string python_target(const std::vector<std::string>& command) {
   const std::string first = file_name_of(command[0]);
   if (first.ends_with(".py")) return first;
-  const bool starts_others = first == "uv" || first == "env" || first == "poetry" ||
-                             first == "pixi" || first == "conda" || first == "nice";
-  if (!is_python(first) && !starts_others) return "";
+  const bool is_wrapper_command = first == "uv" || first == "env" || first == "poetry" ||
+                                  first == "pixi" || first == "conda" || first == "nice";
+  if (!is_python(first) && !is_wrapper_command) return "";
   bool in_python = false;
   for (auto word = command.begin(); word != command.end(); ++word) {
     if (word->ends_with(".py")) return file_name_of(*word);

@@ -6,7 +6,7 @@
 namespace hemiola::net {
 namespace {
 
-constexpr Duration kHandshakeIsLate = seconds(1);
+constexpr Duration kOverdueHandshakeAge = seconds(1);
 
 std::string_view without_port(std::string_view address) {
   return address.starts_with("tcp:") ? address.substr(0, address.rfind(':')) : "this machine";
@@ -15,7 +15,7 @@ std::string_view without_port(std::string_view address) {
 }  // namespace
 
 size_t choose_eviction(std::span<const EvictionCandidate> oldest_first) {
-  if (oldest_first.front().age >= kHandshakeIsLate) return 0;
+  if (oldest_first.front().age >= kOverdueHandshakeAge) return 0;
   std::unordered_map<std::string_view, size_t> per_host;
   size_t most = 0;
   for (const EvictionCandidate& candidate : oldest_first) {

@@ -12,7 +12,7 @@ namespace hemiola::net {
 namespace {
 
 constexpr uint16_t kMagic = 0x4d48;
-constexpr size_t kCheckAt = 10;
+constexpr size_t kHeaderCheckOffset = 10;
 // With less room than this at the end of a block, start a new one.
 constexpr size_t kMinRead = 16 << 10;
 
@@ -35,7 +35,7 @@ uint32_t checksum(std::span<const std::byte> bytes) {
 uint16_t header_check(std::span<const std::byte, kFrameHeaderBytes> header) {
   std::array<std::byte, kFrameHeaderBytes> copy;
   std::copy(header.begin(), header.end(), copy.begin());
-  put<uint16_t>(copy.data() + kCheckAt, 0);
+  put<uint16_t>(copy.data() + kHeaderCheckOffset, 0);
   const uint32_t sum = checksum(copy);
   return static_cast<uint16_t>(sum ^ (sum >> 16));
 }
@@ -57,7 +57,7 @@ std::array<std::byte, kFrameHeaderBytes> encode_header(Kind kind, NodeId from,
   put(at + 20, checksum(body));
   put(at + 24, stream);
   put(at + 32, trace);
-  put(at + kCheckAt, header_check(header));
+  put(at + kHeaderCheckOffset, header_check(header));
   return header;
 }
 
@@ -90,9 +90,9 @@ std::array<std::span<std::byte>, 2> FrameParser::space() {
 
 void FrameParser::filled(size_t bytes) {
   if (direct_) {
-    const size_t mine = std::min(bytes, direct_->size() - direct_filled_);
-    direct_filled_ += mine;
-    bytes -= mine;
+    const size_t direct_bytes = std::min(bytes, direct_->size() - direct_filled_);
+    direct_filled_ += direct_bytes;
+    bytes -= direct_bytes;
   }
   HEMIOLA_CHECK(bytes <= kBlockBytes - end_);
   end_ += bytes;
@@ -100,7 +100,8 @@ void FrameParser::filled(size_t bytes) {
 
 bool FrameParser::parse_header(const std::byte* at, FrameHeader& header) {
   const std::span<const std::byte, kFrameHeaderBytes> whole(at, kFrameHeaderBytes);
-  if (get<uint16_t>(at) != kMagic || get<uint16_t>(at + kCheckAt) != header_check(whole)) {
+  if (get<uint16_t>(at) != kMagic ||
+      get<uint16_t>(at + kHeaderCheckOffset) != header_check(whole)) {
     fail("it sent bytes that are no frame");
     return false;
   }
@@ -150,8 +151,8 @@ std::optional<Envelope> FrameParser::next() {
   FrameHeader header;
   if (!parse_header(block_.get() + begin_, header)) return std::nullopt;
   const size_t body_at = begin_ + kFrameHeaderBytes;
-  const size_t here = waiting - kFrameHeaderBytes;
-  if (here >= header.length) {
+  const size_t body_received = waiting - kFrameHeaderBytes;
+  if (body_received >= header.length) {
     begin_ = body_at + header.length;
     if (header.length == 0) return finish(header, Bytes());
     // State machines read floats in place, so a misaligned body is moved a few bytes into its
@@ -162,8 +163,8 @@ std::optional<Envelope> FrameParser::next() {
   }
   if (header.length <= kDirectBytes) return std::nullopt;
   direct_.emplace(header.length);
-  std::memcpy(direct_->data(), block_.get() + body_at, here);
-  direct_filled_ = here;
+  std::memcpy(direct_->data(), block_.get() + body_at, body_received);
+  direct_filled_ = body_received;
   direct_header_ = header;
   begin_ = end_;
   return std::nullopt;

@@ -15,7 +15,7 @@
 namespace hemiola::net {
 namespace {
 
-constexpr NodeId kNobody{std::numeric_limits<uint32_t>::max()};
+constexpr NodeId kUnknownHandshakePeer{std::numeric_limits<uint32_t>::max()};
 
 uint32_t digest_of(const std::string& job) {
   std::array<uint8_t, 32> digest{};
@@ -55,7 +55,7 @@ Handshake Handshake::dial(const Identity& identity, NodeId peer, bool encrypted,
 }
 
 Handshake Handshake::accept(const Identity& identity, bool encrypted, Nonce nonce) {
-  return Handshake(identity, kNobody, false, encrypted, nonce);
+  return Handshake(identity, kUnknownHandshakePeer, false, encrypted, nonce);
 }
 
 Block Handshake::block(Block::Step step) const {
@@ -96,35 +96,36 @@ Refusal Handshake::judge(const Block& hello) const {
 }
 
 std::string Handshake::sentence(Refusal refusal, const Block& theirs, bool by_them) const {
-  const std::string who = name(theirs.from);
-  const std::string start = by_them ? who + " refused this node: " : "refused " + who + ": ";
+  const std::string peer_name = name(theirs.from);
+  const std::string prefix =
+      by_them ? peer_name + " refused this node: " : "refused " + peer_name + ": ";
   switch (refusal) {
     case Refusal::version:
-      return start + fmt::format(
-                         "it speaks wire version {}, this node speaks {}; run the same version of "
-                         "hemiola on every node",
-                         theirs.version, mine_.version);
+      return prefix + fmt::format(
+                          "it speaks wire version {}, this node speaks {}; run the same version of "
+                          "hemiola on every node",
+                          theirs.version, mine_.version);
     case Refusal::job:
-      return start + "it runs another job; give every job its own address";
+      return prefix + "it runs another job; give every job its own address";
     case Refusal::nodes:
-      return start +
+      return prefix +
              fmt::format("it counts {} nodes in the job, this node {}", theirs.nodes, mine_.nodes);
     case Refusal::secret:
-      return start +
+      return prefix +
              "the two have different secrets; run all nodes as one user who sees one /tmp, or give "
              "every node the same `cluster.secret_file`";
     case Refusal::rank:
-      return start +
+      return prefix +
              fmt::format("the node numbers do not fit (it is {} and calls {}, this node is {})",
                          theirs.from, theirs.to, mine_.from);
     case Refusal::encryption:
-      return start + "only one of the two uses encryption; use the same setting on every node";
+      return prefix + "only one of the two uses encryption; use the same setting on every node";
     case Refusal::busy:
-      return start + "the two are connected already";
+      return prefix + "the two are connected already";
     case Refusal::none:
       break;
   }
-  return start + "no reason given";
+  return prefix + "no reason given";
 }
 
 Handshake::Outcome Handshake::refuse(Refusal refusal, const Block& theirs) const {
@@ -184,8 +185,8 @@ Handshake::Outcome Handshake::on_hello(const Block& hello) {
 }
 
 Handshake::Outcome Handshake::on_proof(const Block& proof, bool taken) {
-  const auto right = seal(dialled_ ? "hemiola acceptor" : "hemiola dialler");
-  if (CRYPTO_memcmp(right.data(), proof.data.data(), right.size()) != 0) {
+  const auto expected_proof = seal(dialled_ ? "hemiola acceptor" : "hemiola dialler");
+  if (CRYPTO_memcmp(expected_proof.data(), proof.data.data(), expected_proof.size()) != 0) {
     return refuse(Refusal::secret, theirs_);
   }
   if (i_decide() && taken) return refuse(Refusal::busy, theirs_);

@@ -93,7 +93,7 @@ struct HttpServer::State {
   std::vector<HttpConnection> connections = {};
   uint64_t round = 0;
 
-  // `request` ends with an empty line.
+  // Returns the text of the response. REQUIRES: `request` ends with an empty line.
   std::string answer(std::string_view request) const {
     const std::string_view line = request.substr(0, request.find("\r\n"));
     const size_t first_space = line.find(' '), last_space = line.rfind(' ');

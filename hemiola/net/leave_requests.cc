@@ -17,7 +17,7 @@
 namespace hemiola::net {
 namespace {
 
-constexpr int kInterrupted = 130;
+constexpr int kInterruptedExitCode = 130;
 
 void print(std::string_view text) {
   [[maybe_unused]] const auto written = ::write(STDERR_FILENO, text.data(), text.size());
@@ -47,12 +47,12 @@ void LeaveRequests::set_handler(std::function<void(LeaveAsked)> to) {
 
 void LeaveRequests::finish() {
   set_handler([](const LeaveAsked&) {});
-  // Over ssh there is no way back to the launcher.
+  // The launcher cannot be notified if its commands arrive on the standard input.
   if (control_ > STDIN_FILENO) ::send(control_, &kFinishing, 1, MSG_NOSIGNAL);
 }
 
 void LeaveRequests::watch() {
-  // All other threads may have blocked the signals.
+  // The signals are unblocked in this thread, because all other threads may have blocked them.
   const sigset_t set = stop_signal_set();
   ::pthread_sigmask(SIG_UNBLOCK, &set, nullptr);
   bool open = control_ >= 0;
@@ -67,21 +67,21 @@ void LeaveRequests::watch() {
 }
 
 void LeaveRequests::read_commands(bool& open) {
-  char wish = 0;
-  const ssize_t n = ::read(control_, &wish, 1);
+  char command = 0;
+  const ssize_t n = ::read(control_, &command, 1);
   if (n < 0 && (errno == EINTR || errno == EAGAIN)) return;
   if (n <= 0) ::_exit(1);
-  open = wish == 'l' || wish == 'p' || wish == 'e';
-  if (open) asked(wish == 'e', wish == 'l');
+  open = command == 'l' || command == 'p' || command == 'e';
+  if (open) asked(command == 'e', command == 'l');
 }
 
 void LeaveRequests::signalled(int signal) {
-  const auto is = times_.heard(SignalTimes::Clock::now());
-  if (is == SignalTimes::Is::second && from_ == From::user) {
+  const auto occurrence = times_.heard(SignalTimes::Clock::now());
+  if (occurrence == SignalTimes::Is::second && from_ == From::user) {
     print("\nhemiola: interrupted\n");
-    ::_exit(kInterrupted);
+    ::_exit(kInterruptedExitCode);
   }
-  if (is == SignalTimes::Is::same && from_ == From::user) return;
+  if (occurrence == SignalTimes::Is::same && from_ == From::user) return;
   asked(from_ == From::launcher && signal != SIGTERM);
 }
 
@@ -94,7 +94,7 @@ bool LeaveRequests::asked(bool whole_job, bool may_wait) {
   }
   if (!listener_) {
     print("\nhemiola: interrupted\n");
-    ::_exit(kInterrupted);
+    ::_exit(kInterruptedExitCode);
   }
   if (from_ == From::user) {
     print(

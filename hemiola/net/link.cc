@@ -11,8 +11,8 @@
 namespace hemiola::net {
 namespace {
 
-constexpr size_t kParts = 64;
-constexpr const char* kClosed = "it closed the connection";
+constexpr size_t kMaxIovecs = 64;
+constexpr const char* kClosedByPeer = "it closed the connection";
 
 }  // namespace
 
@@ -49,7 +49,7 @@ void Link::flush() {
 }
 
 void Link::flush_plain() {
-  std::array<iovec, kParts> parts;
+  std::array<iovec, kMaxIovecs> parts;
   while (SendQueue* queue = next_queue()) {
     msghdr message{};
     message.msg_iov = parts.data();
@@ -66,7 +66,7 @@ void Link::flush_plain() {
   }
 }
 
-// Sends what is encrypted. Returns true if nothing is left.
+// Returns true if all encrypted bytes have been sent.
 bool Link::flush_records() {
   while (!tls_->outgoing().empty()) {
     const auto part = tls_->outgoing();
@@ -129,12 +129,13 @@ bool Link::receive_plain(bool to_the_end, const std::function<void(Envelope&&)>&
     const ssize_t got = ::readv(fd_, parts, space[1].empty() ? 1 : 2);
     if (got > 0) {
       parse(static_cast<size_t>(got), sink);
-      // A short read has emptied the socket: more bytes, or an end, will be a new event.
+      // A short read means that the socket is empty. The poller reports a new event when more bytes
+      // arrive or the peer closes the connection.
       if (static_cast<size_t>(got) < room && !to_the_end) return false;
       total += static_cast<size_t>(got);
       if (total >= kTurnBytes) return true;
     } else if (got == 0) {
-      fail_by_peer(kClosed);
+      fail_by_peer(kClosedByPeer);
     } else if (errno == EAGAIN) {
       return false;
     } else if (errno != EINTR) {
@@ -148,29 +149,29 @@ bool Link::receive_tls(const std::function<void(Envelope&&)>& sink) {
   for (size_t total = 0; broken_.empty();) {
     const auto room = tls_->incoming_space();
     const ssize_t got = room.empty() ? 0 : ::recv(fd_, room.data(), room.size(), 0);
-    const bool dry = got < 0 && errno == EAGAIN;
-    if (got == 0 && !room.empty()) return fail_by_peer(kClosed), false;
-    if (got < 0 && !dry && errno != EINTR) return fail_with_error(errno), false;
+    const bool would_block = got < 0 && errno == EAGAIN;
+    if (got == 0 && !room.empty()) return fail_by_peer(kClosedByPeer), false;
+    if (got < 0 && !would_block && errno != EINTR) return fail_with_error(errno), false;
     if (got > 0) tls_->received(static_cast<size_t>(got));
     if (!tls_->ready()) {
       flush();
       if (!tls_->ready()) {
-        if (dry) return false;
+        if (would_block) return false;
         continue;
       }
     }
     for (auto status = TlsSession::Status::done; status == TlsSession::Status::done;) {
       const auto space = parser_.space();
-      size_t given = 0;
-      status = tls_->read(space[0], given);
-      if (given > 0) parse(given, sink);
+      size_t decrypted = 0;
+      status = tls_->read(space[0], decrypted);
+      if (decrypted > 0) parse(decrypted, sink);
       if (status == TlsSession::Status::broken) {
         fail_in_tls();
       }
       if (!broken_.empty()) return false;
-      total += given;
+      total += decrypted;
     }
-    if (dry) return false;
+    if (would_block) return false;
     if (total >= kTurnBytes) return true;
   }
   return false;
@@ -186,7 +187,9 @@ void Link::fail_with_error(int error) {
   fail("the connection failed: " + system_text(error));
 }
 
-void Link::fail_in_tls() { tls_->error().empty() ? fail_by_peer(kClosed) : fail(tls_->error()); }
+void Link::fail_in_tls() {
+  tls_->error().empty() ? fail_by_peer(kClosedByPeer) : fail(tls_->error());
+}
 
 void Link::end_sending() { ::shutdown(fd_, SHUT_WR); }
 

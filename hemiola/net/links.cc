@@ -13,15 +13,16 @@ namespace hemiola::net {
 namespace {
 
 // How long a node waits for the end of the job after a peer has said goodbye.
-constexpr Duration kGrace = milliseconds(1000);
-// A flood of connections must leave the event loop time for its other sockets.
-constexpr int kAcceptsAtOnce = 32;
-constexpr size_t kReasonBytes = 500;
-// Twice the usual interval between heartbeats, and less than the time after which one is overdue.
+constexpr Duration kGoodbyeGracePeriod = milliseconds(1000);
+// Limits accept_waiting(), so that a flood of connections cannot starve the other sockets.
+constexpr int kMaxAcceptsPerCall = 32;
+constexpr size_t kMaxReasonBytes = 500;
+// This is twice the usual interval between heartbeats, and less than the time after which the
+// failure detector regards one as overdue.
 constexpr Duration kHeartbeatIsLate = milliseconds(500);
 
-constexpr uint32_t kArrivals = EPOLLIN | EPOLLRDHUP;
-constexpr uint32_t kEnd = EPOLLRDHUP | EPOLLHUP | EPOLLERR;
+constexpr uint32_t kReadEvents = EPOLLIN | EPOLLRDHUP;
+constexpr uint32_t kHangUpEvents = EPOLLRDHUP | EPOLLHUP | EPOLLERR;
 
 std::string node_text(NodeId node) { return fmt::format("node {}", node.value); }
 
@@ -35,27 +36,27 @@ struct Links::Connection {
   Fd fd;
   bool tcp;
   Handshake handshake;
-  std::string where;
-  Instant deadline;  // for the handshake
+  std::string where;  // the address of the other end, as text
+  Instant deadline;   // for the handshake
   bool connecting = false;
-  int connect_error = 0;  // the system's number, if connect() has failed
-  bool dirty = false;
-  bool reading = false;
+  int connect_error = 0;  // the errno value, if connect() has failed
+  bool dirty = false;     // it is in dirty_
+  bool reading = false;   // it is in reading_
   bool failed = false;
-  bool retry = false;
-  bool gone = false;                  // the other end was closed before it was answered
-  bool closed_without_hello = false;  // by the other end, before it had sent a single byte
-  bool wants_out = false;
-  bool ending = false;
+  bool retry = false;                 // it has failed, but dialling again may help
+  bool closed_before_reply = false;   // the other end closed during the handshake
+  bool closed_without_hello = false;  // the other end closed before it had sent a single byte
+  bool waits_until_writable = false;
+  bool has_ended_sending = false;
   // Set if the handshake failed in a way that retrying cannot fix.
   std::optional<ErrorCode> refused;
-  std::string why;      // why it failed
-  std::string goodbye;  // the reason in the peer's Kind::goodbye
-  Block incoming;
-  size_t received_bytes = 0;   // bytes of incoming
-  std::unique_ptr<Link> link;  // once authenticated
-  size_t counted = 0;          // its share of backlog_
-  Instant last_heartbeat{};    // when the sink got one, real or standing in
+  std::string why;             // why it failed
+  std::string goodbye;         // the reason in the peer's Kind::goodbye
+  Block incoming;              // the handshake block that is being received
+  size_t received_bytes = 0;   // how much of `incoming` has arrived
+  std::unique_ptr<Link> link;  // null until the connection is authenticated
+  size_t backlog_bytes = 0;    // its share of backlog_
+  Instant last_heartbeat{};    // when the sink last got a real or a stand-in heartbeat
 };
 
 struct Links::Peer {
@@ -65,21 +66,22 @@ struct Links::Peer {
 
   bool dialling = false;
   std::string address;
-  Instant deadline;
+  Instant deadline;  // when dialling is given up
   Instant next_try;
   uint32_t tries = 0;
   bool has_listened = false;  // see Outbox::Dial
-  size_t addresses = 0;       // to which `address` resolves; they are tried in turn
-  uint32_t refusals = 0;      // of the latest attempts, in a row
+  size_t addresses = 0;       // how many addresses `address` resolves to; they are tried in turn
+  uint32_t refusals = 0;      // how many of the latest attempts in a row were refused
   Connection* attempt = nullptr;
   std::string last_why;
 
-  std::vector<WaitingMessage> waiting;  // until the link is up
+  std::vector<WaitingMessage> waiting;  // messages that are held until the link is up
   size_t waiting_bytes = 0;
-  size_t counted = 0;  // their share of backlog_
+  size_t backlog_bytes = 0;  // their share of backlog_
 
-  std::optional<Instant> grace;  // the peer has said goodbye, and counts as lost at this time
-  std::string grace_why;
+  // Set if the peer has said goodbye. It counts as lost at this time.
+  std::optional<Instant> grace_deadline;
+  std::string goodbye_reason;
 };
 
 Links::Links(const LinksOptions& options, Listener listener, Poller& poller, LinkSink& sink)
@@ -106,14 +108,14 @@ Links::Connection& Links::open(Fd fd, bool tcp, Handshake handshake, std::string
   const uint64_t token = next_token_++;
   const Instant deadline = now + milliseconds(options_.hello_ms);
   want_tick(deadline);
-  auto& place = connections_[token];
-  place = std::make_unique<Connection>(token, std::move(fd), tcp, handshake, std::move(where),
-                                       deadline);
-  return *place;
+  auto& slot = connections_[token];
+  slot = std::make_unique<Connection>(token, std::move(fd), tcp, handshake, std::move(where),
+                                      deadline);
+  return *slot;
 }
 
 void Links::accept_waiting(Instant now) {
-  for (int i = 0; i < kAcceptsAtOnce; ++i) {
+  for (int i = 0; i < kMaxAcceptsPerCall; ++i) {
     SocketAddress from;
     Fd fd = listener_.accept(from);
     if (!fd) {
@@ -122,14 +124,15 @@ void Links::accept_waiting(Instant now) {
       sink_.log(Level::warning, "cannot accept a connection: " + system_text(errno));
       return want_tick(now + milliseconds(100));
     }
-    if (!make_room_for_stranger(now)) continue;  // closed; a peer will try again
+    if (!make_room_for_stranger(now)) continue;  // closes `fd`; a real peer will dial again
     ++strangers_;
     auto handshake = Handshake::accept(options_.identity, wants_tls(from), random_nonce());
     const bool tcp = from.storage.ss_family != AF_UNIX;
     Connection& connection = open(std::move(fd), tcp, handshake, from.text(), now);
-    poller_.add(connection.fd.get(), connection.token, kArrivals);
+    poller_.add(connection.fd.get(), connection.token, kReadEvents);
   }
-  want_tick(now + milliseconds(1));  // for the rest, which the poller does not report again
+  // More connections may be waiting, and the edge-triggered poller does not report them again.
+  want_tick(now + milliseconds(1));
 }
 
 bool Links::make_room_for_stranger(Instant now) {
@@ -139,8 +142,9 @@ bool Links::make_room_for_stranger(Instant now) {
     std::vector<Connection*> evictable;
     std::vector<EvictionCandidate> candidates;
     for (const auto& [token, connection] : connections_) {
-      // A dialler that has proved the secret may already regard the link as up, and would take
-      // its closing for the end of this process. Before that, it just tries again.
+      // A dialler that has proved that it knows the secret is not evicted. It may already regard
+      // the link as up, and would conclude from a closed connection that this process has ended. At
+      // any earlier stage, a dialler just tries again.
       const Handshake& handshake = connection->handshake;
       if (handshake.dialled() || handshake.peer_has_proved_secret()) continue;
       evictable.push_back(connection.get());
@@ -172,18 +176,18 @@ void Links::dial(const Outbox::Dial& request, Instant now) {
 void Links::attempt(NodeId to, Instant now) {
   Peer& peer = peers_[to.value];
   try {
-    const auto all = resolve(Address::parse(peer.address));
-    const SocketAddress& at = all[peer.tries % all.size()];
-    peer.addresses = all.size();
-    Fd fd = start_connect(at);
+    const auto resolved = resolve(Address::parse(peer.address));
+    const SocketAddress& target = resolved[peer.tries % resolved.size()];
+    peer.addresses = resolved.size();
+    Fd fd = start_connect(target);
     if (!fd) return on_connect_failed(to, errno, now);
-    const bool tls = wants_tls(at);
+    const bool tls = wants_tls(target);
     auto handshake = Handshake::dial(options_.identity, to, tls, random_nonce());
-    const bool tcp = at.storage.ss_family != AF_UNIX;
+    const bool tcp = target.storage.ss_family != AF_UNIX;
     Connection& connection = open(std::move(fd), tcp, handshake, peer.address, now);
     connection.connecting = true;
     peer.attempt = &connection;
-    poller_.add(connection.fd.get(), connection.token, kArrivals | EPOLLOUT);
+    poller_.add(connection.fd.get(), connection.token, kReadEvents | EPOLLOUT);
   } catch (const Error& error) {
     retry_dial(to, error.what(), now);
   }
@@ -199,7 +203,8 @@ void Links::hang_up(NodeId node) {
   fail(*peer.connection, "hung up", false);
 }
 
-// A name may also have addresses at which the peer has never listened, so all must refuse.
+// A host name may also resolve to addresses at which the peer has never listened, so the peer
+// counts as ended only when all addresses have refused the connection.
 void Links::on_connect_failed(NodeId to, int error, Instant now) {
   Peer& peer = peers_[to.value];
   peer.refusals = error == ECONNREFUSED || error == ENOENT ? peer.refusals + 1 : 0;
@@ -235,14 +240,15 @@ void Links::connected(Connection& connection) {
   if (error != 0) return fail(connection, system_text(error), true);
   connection.connecting = false;
   peers_[connection.handshake.peer().value].refusals = 0;
-  poller_.change(connection.fd.get(), connection.token, kArrivals);
+  poller_.change(connection.fd.get(), connection.token, kReadEvents);
   const Block first = connection.handshake.opening();
   if (::send(connection.fd.get(), &first, sizeof(first), MSG_NOSIGNAL) != sizeof(first)) {
     fail(connection, system_text(errno), true);
   }
 }
 
-// Reads handshake blocks, and never a byte beyond the one that it waits for.
+// Reads handshake blocks. It never reads beyond the current block, because the bytes after the
+// handshake belong to the Link.
 void Links::read_handshake(Connection& connection, Instant now) {
   while (!connection.failed && !connection.link) {
     auto* into = reinterpret_cast<std::byte*>(&connection.incoming) + connection.received_bytes;
@@ -265,14 +271,15 @@ void Links::read_handshake(Connection& connection, Instant now) {
 }
 
 void Links::on_handshake_block(Connection& connection, Instant now) {
-  const NodeId before = connection.handshake.peer();
-  const bool taken = before.value < peers_.size() && peers_[before.value].connection != nullptr;
+  const NodeId claimed = connection.handshake.peer();
+  const bool taken = claimed.value < peers_.size() && peers_[claimed.value].connection != nullptr;
   const auto outcome = connection.handshake.on(connection.incoming, taken);
   if (outcome.reply) {
     const ssize_t sent = ::send(connection.fd.get(), &*outcome.reply, sizeof(Block), MSG_NOSIGNAL);
     if (sent != sizeof(Block) && !outcome.failed) {
-      connection.gone = sent < 0 && errno == EPIPE;
-      return fail(connection, connection.gone ? "it has gone" : "it does not read", true);
+      connection.closed_before_reply = sent < 0 && errno == EPIPE;
+      return fail(connection, connection.closed_before_reply ? "it has gone" : "it does not read",
+                  true);
     }
   }
   if (outcome.failed) {
@@ -309,7 +316,7 @@ void Links::commit(Connection& connection, Instant now) {
 void Links::up(Connection& connection, Instant) {
   const NodeId node = connection.handshake.peer();
   Peer& peer = peers_[node.value];
-  if (peer.grace) lost({.peer = node, .why = peer.grace_why, .closed = true});
+  if (peer.grace_deadline) lost({.peer = node, .why = peer.goodbye_reason, .closed = true});
   peer.up = true;
   peer.dialling = false;
   for (auto& message : take_waiting(peer)) {
@@ -333,9 +340,9 @@ void Links::send(NodeId to, Kind kind, Generation generation, Bytes body, Stream
       return sink_.log(Level::debug, "dropped a message to " + node_text(to) + ": no link");
     }
     peer.waiting_bytes += body.size() + kFrameHeaderBytes;
-    const size_t counted = is_bulk(kind) ? 0 : body.size() + kFrameHeaderBytes;
-    peer.counted += counted;
-    backlog_ += counted;
+    const size_t backlog_bytes = is_bulk(kind) ? 0 : body.size() + kFrameHeaderBytes;
+    peer.backlog_bytes += backlog_bytes;
+    backlog_ += backlog_bytes;
     peer.waiting.push_back({kind, generation, std::move(body), stream, trace});
     return;
   }
@@ -349,21 +356,21 @@ void Links::send(NodeId to, Kind kind, Generation generation, Bytes body, Stream
     connection.dirty = true;
     dirty_.push_back(&connection);
   }
-  if (connection.counted >= SendQueue::kChunkBytes && !connection.link->blocked()) {
+  if (connection.backlog_bytes >= SendQueue::kChunkBytes && !connection.link->blocked()) {
     flush(connection);
   }
 }
 
 std::vector<WaitingMessage> Links::take_waiting(Peer& peer) {
-  backlog_ -= std::exchange(peer.counted, 0);
+  backlog_ -= std::exchange(peer.backlog_bytes, 0);
   peer.waiting_bytes = 0;
   return std::exchange(peer.waiting, {});
 }
 
 void Links::update_backlog(Connection& connection) {
-  const size_t now = connection.link->backlog();
-  backlog_ += now - connection.counted;
-  connection.counted = now;
+  const size_t current = connection.link->backlog();
+  backlog_ += current - connection.backlog_bytes;
+  connection.backlog_bytes = current;
 }
 
 void Links::flush(Connection& connection) {
@@ -371,14 +378,14 @@ void Links::flush(Connection& connection) {
   Link& link = *connection.link;
   link.flush();
   update_backlog(connection);
-  if (link.blocked() != connection.wants_out) {
-    connection.wants_out = link.blocked();
-    const uint32_t out = connection.wants_out ? EPOLLOUT : 0u;
-    poller_.change(connection.fd.get(), connection.token, kArrivals | out);
+  if (link.blocked() != connection.waits_until_writable) {
+    connection.waits_until_writable = link.blocked();
+    const uint32_t out = connection.waits_until_writable ? EPOLLOUT : 0u;
+    poller_.change(connection.fd.get(), connection.token, kReadEvents | out);
   }
   if (!link.broken().empty()) return fail(connection, link.broken(), false);
-  if (leaving_ && link.backlog() == 0 && !link.blocked() && !connection.ending) {
-    connection.ending = true;
+  if (leaving_ && link.backlog() == 0 && !link.blocked() && !connection.has_ended_sending) {
+    connection.has_ended_sending = true;
     link.end_sending();
   }
 }
@@ -397,12 +404,12 @@ void Links::ready(uint64_t token, uint32_t events, Instant now) {
   if (found == connections_.end() || found->second->failed) return;
   Connection& connection = *found->second;
   if (connection.connecting) {
-    if (events & (EPOLLOUT | kEnd)) connected(connection);
+    if (events & (EPOLLOUT | kHangUpEvents)) connected(connection);
     return;
   }
   if (!connection.link) return read_handshake(connection, now);
   if (events & EPOLLOUT) flush(connection);
-  if (events & (EPOLLIN | kEnd)) receive(connection, (events & kEnd) != 0, now);
+  if (events & (EPOLLIN | kHangUpEvents)) receive(connection, (events & kHangUpEvents) != 0, now);
 }
 
 void Links::receive(Connection& connection, bool to_the_end, Instant now) {
@@ -430,8 +437,8 @@ void Links::receive(Connection& connection, bool to_the_end, Instant now) {
   }
 }
 
-// On a slow link even a single bulk frame can hold up heartbeats for seconds. Its bytes show just
-// as well that the peer is alive, which the sink learns from a heartbeat without a body.
+// On a slow link even a single bulk frame can hold up heartbeats for seconds. The arrival of its
+// bytes also shows that the peer is alive, so the sink is given a heartbeat without a body.
 void Links::stand_in_for_heartbeat(Connection& connection, Instant now) {
   if (now - connection.last_heartbeat < kHeartbeatIsLate) return;
   connection.last_heartbeat = now;
@@ -444,7 +451,7 @@ void Links::arrived(Connection& connection, Envelope&& envelope) {
   ++stats_.messages_received;
   if (machine_of(envelope.kind) != StateMachineId::link) return sink_.message(std::move(envelope));
   if (envelope.kind != Kind::goodbye) return;
-  const size_t size = std::min(envelope.body.size(), kReasonBytes);
+  const size_t size = std::min(envelope.body.size(), kMaxReasonBytes);
   connection.goodbye.assign(reinterpret_cast<const char*>(envelope.body.data()), size);
 }
 
@@ -480,7 +487,7 @@ void Links::remove_connection(Connection& connection, Instant now) {
   std::erase(dirty_, &connection);
   std::erase(reading_, &connection);
   connection.fd.reset();
-  backlog_ -= connection.counted;
+  backlog_ -= connection.backlog_bytes;
   const NodeId node = connection.handshake.peer();
   if (!connection.link && !connection.handshake.dialled()) {
     --strangers_;
@@ -497,11 +504,11 @@ void Links::remove_connection(Connection& connection, Instant now) {
                    .why = node_text(node) + ": " + connection.why,
                    .closed = connection.link->closed_by_peer()});
     }
-    // The peer's job is over, so this node should hear of the end within kGrace. If it does not,
-    // the peer counts as lost.
-    peer.grace = now + kGrace;
-    peer.grace_why = node_text(node) + " left: " + connection.goodbye;
-    return want_tick(*peer.grace);
+    // The peer's job is over, so this node should learn of the end of the job within
+    // kGoodbyeGracePeriod. If it does not, the peer counts as lost.
+    peer.grace_deadline = now + kGoodbyeGracePeriod;
+    peer.goodbye_reason = node_text(node) + " left: " + connection.goodbye;
+    return want_tick(*peer.grace_deadline);
   }
   if (peer.up || !peer.dialling) return;
   if (connection.connect_error != 0) return on_connect_failed(node, connection.connect_error, now);
@@ -517,17 +524,18 @@ void Links::stranger_failed(const Connection& connection) {
       connection.retry && claimed.value < peers_.size() &&
       (peers_[claimed.value].connection || peers_[claimed.value].dialling);
   if (is_second_connection || connection.closed_without_hello) return;
-  // After these, only every thousandth, so that a port scan cannot flood the log.
+  // After this many refusals only every thousandth is logged, so that a port scan cannot flood the
+  // log.
   constexpr uint64_t kLoggedInFull = 20;
   if (++strangers_refused_ > kLoggedInFull && strangers_refused_ % 1000 != 0) return;
-  // Normal when a job ends.
-  const Level level = leaving_ || connection.gone ? Level::info : Level::warning;
+  // These two cases are normal when a job ends, so they do not cause a warning.
+  const Level level = leaving_ || connection.closed_before_reply ? Level::info : Level::warning;
   sink_.log(level, "refused a connection from " + connection.where + ": " + connection.why);
 }
 
 void Links::lost(PeerLost loss) {
   Peer& peer = peers_[loss.peer.value];
-  peer.grace.reset();
+  peer.grace_deadline.reset();
   take_waiting(peer);
   sink_.peer_lost(std::move(loss));
 }
@@ -548,9 +556,9 @@ void Links::tick(Instant now) {
   for (uint32_t i = 0; i < peers_.size(); ++i) {
     Peer& peer = peers_[i];
     const NodeId node{i};
-    if (peer.grace && *peer.grace <= now)
-      lost({.peer = node, .why = peer.grace_why, .closed = true});
-    if (peer.grace) want_tick(*peer.grace);
+    if (peer.grace_deadline && *peer.grace_deadline <= now)
+      lost({.peer = node, .why = peer.goodbye_reason, .closed = true});
+    if (peer.grace_deadline) want_tick(*peer.grace_deadline);
     if (!peer.dialling || peer.connection) continue;
     if (peer.deadline <= now) {
       if (peer.attempt) fail(*peer.attempt, peer.last_why, false);
@@ -571,7 +579,7 @@ void Links::leave(const std::string& reason) {
     const NodeId node = connection->handshake.peer();
     if (connection->link && peers_[node.value].up) {
       connection->link->add(Kind::goodbye, Generation{0},
-                            Bytes::copy_of(reason.substr(0, kReasonBytes)));
+                            Bytes::copy_of(reason.substr(0, kMaxReasonBytes)));
       flush(*connection);
     } else {
       fail(*connection, "this node leaves", false);

@@ -14,7 +14,7 @@ namespace hemiola::net {
 namespace {
 
 constexpr Instant kNever{INT64_MAX};
-constexpr size_t kEvents = 64;
+constexpr size_t kMaxEventsPerPoll = 64;
 
 LinksOptions links_options(const NodeOptions& from) {
   LinksOptions to;
@@ -48,7 +48,8 @@ class Node::WorkerThread final : public WorkerPort {
     wakes.notify_one();
   }
 
-  // The call for which it is sleeping, in the poller or on `wakes`. Guarded by the loop lock.
+  // The call for which this worker is sleeping, either in the poller or on `wakes`. Guarded by the
+  // loop lock.
   Call* waiting = nullptr;
   std::atomic<uint32_t> wakes{0};
   std::thread thread;
@@ -108,7 +109,7 @@ void Node::release() {
 void Node::poll_events() {
   now_ = poller_.now();
   if (driver_) return;
-  std::array<epoll_event, kEvents> events;
+  std::array<epoll_event, kMaxEventsPerPoll> events;
   const size_t count = poller_.wait(events, 0);
   take_events(std::span(events).first(count));
 }
@@ -151,11 +152,13 @@ void Node::process_once(bool& more) {
   more = take_calls();
   links_.flush();
   if (links_.settle(now_)) more = true;
-  const bool calls = taken_first_ < taken_.size() || posted_.load() != nullptr;
-  if (throttled_ && calls && links_.backlog() <= options_.high_water_bytes / 2) more = true;
+  const bool has_pending_calls = taken_first_ < taken_.size() || posted_.load() != nullptr;
+  if (throttled_ && has_pending_calls && links_.backlog() <= options_.high_water_bytes / 2)
+    more = true;
 }
 
-// While parting, the calls are dropped: their workers end and may destroy them at any time.
+// While the workers are being stopped, their calls are dropped, because a worker that ends may
+// destroy its call at any time.
 bool Node::take_calls() {
   if (parting_) {
     posted_.exchange(nullptr);
@@ -195,17 +198,17 @@ void Node::fire_timers() {
 void Node::arm_timer() {
   Instant next = over_ ? kNever : links_.next_tick();
   if (!timers_.empty()) next = std::min(next, timers_.top().when);
-  if (next >= armed_) return;  // an idle wake-up costs less than setting a later time
+  if (next >= armed_) return;  // a needless wake-up costs less than postponing the timer
   armed_ = next;
   poller_.arm(next);
 }
 
 void Node::publish_stats() {
-  const LinkStats& now = links_.stats();
-  stats_.bytes_sent.store(now.bytes_sent, std::memory_order_relaxed);
-  stats_.messages_sent.store(now.messages_sent, std::memory_order_relaxed);
-  stats_.bytes_received.store(now.bytes_received, std::memory_order_relaxed);
-  stats_.messages_received.store(now.messages_received, std::memory_order_relaxed);
+  const LinkStats& current = links_.stats();
+  stats_.bytes_sent.store(current.bytes_sent, std::memory_order_relaxed);
+  stats_.messages_sent.store(current.messages_sent, std::memory_order_relaxed);
+  stats_.bytes_received.store(current.bytes_received, std::memory_order_relaxed);
+  stats_.messages_received.store(current.messages_received, std::memory_order_relaxed);
   stats_.backlog_bytes.store(links_.backlog(), std::memory_order_relaxed);
 }
 
@@ -227,7 +230,8 @@ void Node::carry_out() {
     links_.send(send.to, send.kind, core_->generation(), std::move(send.body), send.stream,
                 send.trace);
   }
-  // This comes first, because the new state machines may have set timers in the same event.
+  // The old timers are dropped before new ones are added, because the state machines of the new
+  // membership may have set timers in the same event.
   const auto changes_membership = [](const Notice& notice) {
     return std::holds_alternative<MembershipChanged>(notice);
   };
@@ -356,16 +360,16 @@ void Node::start_workers() {
 }
 
 void Node::run_worker(WorkerThread& worker_thread) {
-  const std::string who =
+  const std::string prefix =
       fmt::format("worker {} on node {}: ", worker_thread.worker().value, options_.self.value);
   try {
     worker_main_(worker_thread);
   } catch (const JobEnded&) {
     // The job is over or the membership changes, which is not a failure.
   } catch (const std::exception& error) {
-    stop(who + exception_text(error));
+    stop(prefix + exception_text(error));
   } catch (...) {
-    stop(who + "an unknown exception");
+    stop(prefix + "an unknown exception");
   }
   --live_workers_;
   poller_.kick_loop();
@@ -380,14 +384,15 @@ void Node::post(WorkerThread& worker_thread, Call& call) {
   do {
     call.next = head;
   } while (!posted_.compare_exchange_weak(head, &call));
-  // If this fails, the holder of the lock will find the call before it stops running the loop.
+  // If the lock is taken, its holder will find the call before it stops running the loop.
   if (!loop_lock_.try_lock()) return;
   now_ = poller_.now();
   take_calls();
-  // An answer must not wake the loop's thread.
+  // Close the gate before the request is sent, so that a quick answer does not wake the loop's
+  // thread.
   if (!driver_ && links_.backlog() > 0) poller_.open_gate(false);
   process();
-  // On a busy core the peer may have run meanwhile, and answered.
+  // A peer that shares this core may have run in the meantime and answered already.
   if (!driver_) {
     poll_events();
     process();
@@ -416,7 +421,8 @@ void Node::wait(WorkerThread& worker_thread, Call& call) {
     }
     return_loop();
   }
-  // Read over_ first, `done` after it: a call that the job's last event has completed succeeded.
+  // over_ must be read before `done`, so that a call that was completed by the job's last event
+  // counts as successful.
   const bool over = over_;
   const bool halted_now = over || parting_;
   if (!done()) {
@@ -446,9 +452,10 @@ size_t Node::spin_for_events(std::span<epoll_event> events) {
   return count;
 }
 
-// This worker runs the loop: it waits in the poller, and takes the events.
+// Makes this worker the driver for one iteration of the loop, in which it waits in the poller and
+// takes the events.
 void Node::drive(WorkerThread& worker_thread, Call& call) {
-  std::array<epoll_event, kEvents> events;
+  std::array<epoll_event, kMaxEventsPerPoll> events;
   poller_.open_gate(false);
   driver_ = &worker_thread;
   worker_thread.waiting = &call;
@@ -467,7 +474,7 @@ void Node::sleep(Duration time) {
   over_changed_.wait_for(lock, std::chrono::nanoseconds(time.ns), [this] { return halted(); });
 }
 
-// --- the end ---------------------------------------------------------------------------------
+// --- shutdown --------------------------------------------------------------------------------
 
 void Node::shut_down() {
   links_.leave(result_.reason.empty() ? "its job is over" : result_.reason);

@@ -14,9 +14,9 @@
 namespace hemiola::net {
 namespace {
 
-constexpr int64_t kSecond = 1'000'000'000;
+constexpr int64_t kNanosecondsPerSecond = 1'000'000'000;
 
-void set(const Fd& epoll, int operation, int fd, uint64_t token, uint32_t events) {
+void update_epoll(const Fd& epoll, int operation, int fd, uint64_t token, uint32_t events) {
   epoll_event event{};
   event.events = events;
   event.data.u64 = token;
@@ -24,7 +24,7 @@ void set(const Fd& epoll, int operation, int fd, uint64_t token, uint32_t events
 }
 
 // The counter is never read: in edge-triggered mode each write is an event.
-void add_one(const Fd& counter) {
+void signal_eventfd(const Fd& counter) {
   const uint64_t one = 1;
   [[maybe_unused]] const ssize_t written = ::write(counter.get(), &one, sizeof(one));
 }
@@ -32,7 +32,7 @@ void add_one(const Fd& counter) {
 int64_t monotonic_ns() {
   timespec now{};
   ::clock_gettime(CLOCK_MONOTONIC, &now);
-  return now.tv_sec * kSecond + now.tv_nsec;
+  return now.tv_sec * kNanosecondsPerSecond + now.tv_nsec;
 }
 
 }  // namespace
@@ -49,16 +49,16 @@ Poller::Poller()
   }
   add(driver_kick_.get(), kKick, EPOLLIN);
   add(timer_.get(), kTimer, EPOLLIN);
-  set(gate_, EPOLL_CTL_ADD, loop_kick_.get(), kKick, EPOLLIN | EPOLLET);
-  set(gate_, EPOLL_CTL_ADD, inside_.get(), 0, EPOLLIN);
+  update_epoll(gate_, EPOLL_CTL_ADD, loop_kick_.get(), kKick, EPOLLIN | EPOLLET);
+  update_epoll(gate_, EPOLL_CTL_ADD, inside_.get(), 0, EPOLLIN);
 }
 
 void Poller::add(int fd, uint64_t token, uint32_t events) {
-  set(inside_, EPOLL_CTL_ADD, fd, token, events | EPOLLET);
+  update_epoll(inside_, EPOLL_CTL_ADD, fd, token, events | EPOLLET);
 }
 
 void Poller::change(int fd, uint64_t token, uint32_t events) {
-  set(inside_, EPOLL_CTL_MOD, fd, token, events | EPOLLET);
+  update_epoll(inside_, EPOLL_CTL_MOD, fd, token, events | EPOLLET);
 }
 
 size_t Poller::wait(std::span<epoll_event> events, int timeout_ms) {
@@ -75,17 +75,17 @@ void Poller::wait_at_gate(int timeout_ms) {
 void Poller::open_gate(bool open) {
   if (open == open_) return;
   open_ = open;
-  set(gate_, EPOLL_CTL_MOD, inside_.get(), 0, open ? EPOLLIN : 0u);
+  update_epoll(gate_, EPOLL_CTL_MOD, inside_.get(), 0, open ? EPOLLIN : 0u);
 }
 
-void Poller::kick_loop() const { add_one(loop_kick_); }
-void Poller::kick_driver() const { add_one(driver_kick_); }
+void Poller::kick_loop() const { signal_eventfd(loop_kick_); }
+void Poller::kick_driver() const { signal_eventfd(driver_kick_); }
 
 void Poller::arm(Instant when) {
   const int64_t at = std::max<int64_t>(start_ns_ + std::max<int64_t>(when.ns, 0), 1);
   itimerspec spec{};
-  spec.it_value.tv_sec = at / kSecond;
-  spec.it_value.tv_nsec = at % kSecond;
+  spec.it_value.tv_sec = at / kNanosecondsPerSecond;
+  spec.it_value.tv_nsec = at % kNanosecondsPerSecond;
   HEMIOLA_CHECK(::timerfd_settime(timer_.get(), TFD_TIMER_ABSTIME, &spec, nullptr) == 0);
 }
 

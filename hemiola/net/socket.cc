@@ -23,7 +23,7 @@ namespace {
 
 constexpr int kBacklog = 256;
 
-void set(int fd, int level, int name, int value) {
+void set_int_option(int fd, int level, int name, int value) {
   ::setsockopt(fd, level, name, &value, sizeof(value));
 }
 
@@ -45,19 +45,19 @@ bool is_stale(const SocketAddress& at) {
 
 namespace {
 
-// By file descriptor: whether it is a link or a listener.
-std::array<std::atomic<bool>, 1 << 16> sockets_of_nodes;
+// For each file descriptor, whether it is a link or a listener, which a forked child must drop.
+std::array<std::atomic<bool>, 1 << 16> is_node_socket;
 
 void note_socket(int fd, bool open) {
-  if (static_cast<size_t>(fd) < sockets_of_nodes.size()) sockets_of_nodes[fd] = open;
+  if (static_cast<size_t>(fd) < is_node_socket.size()) is_node_socket[fd] = open;
 }
 
 // The descriptors are redirected rather than closed, because the child may still close them itself.
-void drop_sockets() {
-  const Fd nothing(::open("/dev/null", O_RDWR | O_CLOEXEC));
-  for (int fd = 0; fd < std::ssize(sockets_of_nodes); ++fd) {
-    if (sockets_of_nodes[fd] && sockets_of_nodes[fd].exchange(false)) {
-      ::dup3(nothing.get(), fd, O_CLOEXEC);
+void drop_node_sockets() {
+  const Fd dev_null(::open("/dev/null", O_RDWR | O_CLOEXEC));
+  for (int fd = 0; fd < std::ssize(is_node_socket); ++fd) {
+    if (is_node_socket[fd] && is_node_socket[fd].exchange(false)) {
+      ::dup3(dev_null.get(), fd, O_CLOEXEC);
     }
   }
 }
@@ -65,7 +65,7 @@ void drop_sockets() {
 }  // namespace
 
 void close_sockets_in_forks() {
-  [[maybe_unused]] static const int once = ::pthread_atfork(nullptr, nullptr, drop_sockets);
+  [[maybe_unused]] static const int once = ::pthread_atfork(nullptr, nullptr, drop_node_sockets);
 }
 
 void Fd::reset() {
@@ -92,7 +92,7 @@ std::string host_of(const sockaddr_storage& address) {
 
 }  // namespace
 
-// A datagram socket that connects sends nothing, but the kernel chooses the interface.
+// Connecting a datagram socket sends nothing, but it makes the kernel choose the interface.
 std::string own_host_towards(const std::string& host) {
   Address peer;
   peer.host = host;
@@ -121,19 +121,21 @@ Fd start_connect(const SocketAddress& to) {
 void tune(int fd, bool tcp, int silence_ms) {
   note_socket(fd, true);
   if (!tcp) {
-    set(fd, SOL_SOCKET, SO_SNDBUF, 1 << 20);
+    set_int_option(fd, SOL_SOCKET, SO_SNDBUF, 1 << 20);
     return;
   }
-  set(fd, IPPROTO_TCP, TCP_NODELAY, 1);
-  set(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
+  set_int_option(fd, IPPROTO_TCP, TCP_NODELAY, 1);
+  set_int_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
   const int probe_s = std::max(1, silence_ms / 4000);
-  set(fd, IPPROTO_TCP, TCP_KEEPIDLE, probe_s);
-  set(fd, IPPROTO_TCP, TCP_KEEPINTVL, probe_s);
-  set(fd, IPPROTO_TCP, TCP_KEEPCNT, 3);
-  set(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, silence_ms);
+  set_int_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, probe_s);
+  set_int_option(fd, IPPROTO_TCP, TCP_KEEPINTVL, probe_s);
+  set_int_option(fd, IPPROTO_TCP, TCP_KEEPCNT, 3);
+  set_int_option(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, silence_ms);
 }
 
-void limit_unsent_bytes(int fd, int bytes) { set(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, bytes); }
+void limit_unsent_bytes(int fd, int bytes) {
+  set_int_option(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, bytes);
+}
 
 Listener Listener::open(const std::string& text) {
   Address address = Address::parse(text);
@@ -141,7 +143,7 @@ Listener Listener::open(const std::string& text) {
   Fd fd(::socket(at.storage.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   if (!fd) cannot_listen(text, errno);
   const bool tcp = address.kind == Address::Kind::tcp;
-  if (tcp) set(fd.get(), SOL_SOCKET, SO_REUSEADDR, 1);
+  if (tcp) set_int_option(fd.get(), SOL_SOCKET, SO_REUSEADDR, 1);
   if (::bind(fd.get(), at.get(), at.size) != 0) {
     const int error = errno;
     if (tcp || error != EADDRINUSE || !is_stale(at)) cannot_listen(text, error);

@@ -17,13 +17,14 @@ namespace {
 constexpr std::array kStopSignals = {SIGINT, SIGTERM, SIGHUP, SIGUSR1};
 
 struct SignalHandling {
-  std::mutex mutex;  // for all but the handler
-  int users = 0;     // objects of StopSignals
-  // The process that acts on the signals. Any other that has the handler is a helper of it.
+  std::mutex mutex;  // guards changes to this struct; the signal handler does not lock it
+  int users = 0;     // the number of StopSignals objects
+  // The process that acts on the signals. Any other process with this handler is a helper that it
+  // has forked.
   std::atomic<pid_t> node = 0;
-  // It is never closed, because a handler may still be running on another thread.
+  // The pipe is never closed, because a handler may still be running on another thread.
   std::array<int, 2> pipe = {-1, -1};
-  std::array<struct sigaction, NSIG> earlier = {};  // by the number of the signal
+  std::array<struct sigaction, NSIG> earlier = {};  // the previous handlers, by signal number
 };
 constinit SignalHandling signal_handling;
 
@@ -77,7 +78,7 @@ StopSignals::StopSignals() {
     signal_handling.users = 0;
   }
   if (signal_handling.users++ > 0) return;
-  while (take()) {  // these were meant for an earlier job
+  while (take()) {  // discard signals that were meant for an earlier job
   }
   install_stop_handlers();
 }

@@ -25,12 +25,12 @@ struct TlsPipe {
   static int read(BIO* bio, char* data, int size) {
     auto& session = *static_cast<TlsSession*>(BIO_get_data(bio));
     BIO_clear_retry_flags(bio);
-    const size_t here = session.in_end_ - session.in_begin_;
-    if (here == 0) {
+    const size_t available = session.in_end_ - session.in_begin_;
+    if (available == 0) {
       BIO_set_retry_read(bio);
       return -1;
     }
-    const size_t part = std::min(here, static_cast<size_t>(size));
+    const size_t part = std::min(available, static_cast<size_t>(size));
     std::memcpy(data, session.in_.data() + session.in_begin_, part);
     session.in_begin_ += part;
     return static_cast<int>(part);
@@ -49,22 +49,22 @@ struct TlsPipe {
   }
 
   static const BIO_METHOD* method() {
-    static const Method made = make();
-    return made.get();
+    static const Method instance = make();
+    return instance.get();
   }
 
   // Wraps the connection's pre-shared key in a session object, as OpenSSL wants it.
   static SSL_SESSION* session_of(SSL* ssl) {
     const auto& session = *static_cast<TlsSession*>(SSL_get_app_data(ssl));
     const unsigned char aes_128_gcm_sha256[] = {0x13, 0x01};
-    SSL_SESSION* made = SSL_SESSION_new();
-    if (!made) return nullptr;
-    const bool fine =
-        SSL_SESSION_set1_master_key(made, session.key_.data(), session.key_.size()) == 1 &&
-        SSL_SESSION_set_cipher(made, SSL_CIPHER_find(ssl, aes_128_gcm_sha256)) == 1 &&
-        SSL_SESSION_set_protocol_version(made, TLS1_3_VERSION) == 1;
-    if (fine) return made;
-    SSL_SESSION_free(made);
+    SSL_SESSION* result = SSL_SESSION_new();
+    if (!result) return nullptr;
+    const bool succeeded =
+        SSL_SESSION_set1_master_key(result, session.key_.data(), session.key_.size()) == 1 &&
+        SSL_SESSION_set_cipher(result, SSL_CIPHER_find(ssl, aes_128_gcm_sha256)) == 1 &&
+        SSL_SESSION_set_protocol_version(result, TLS1_3_VERSION) == 1;
+    if (succeeded) return result;
+    SSL_SESSION_free(result);
     return nullptr;
   }
 
@@ -92,20 +92,21 @@ std::string openssl_text() {
   return reason ? reason : "unknown reason";
 }
 
-void use_files(SSL_CTX* context, const TlsSettings& settings) {
+void load_certificates(SSL_CTX* context, const TlsSettings& settings) {
   if (settings.cert.empty() || settings.key.empty() || settings.ca.empty()) {
     throw Error("encryption with certificates needs all of cert, key and ca");
   }
-  const auto must = [](int result, const std::string& what) {
+  const auto require_loaded = [](int result, const std::string& what) {
     if (result != 1) throw Error("cannot use " + what + ": " + openssl_text());
   };
-  must(SSL_CTX_use_certificate_chain_file(context, settings.cert.c_str()),
-       "the certificate " + settings.cert);
-  must(SSL_CTX_use_PrivateKey_file(context, settings.key.c_str(), SSL_FILETYPE_PEM),
-       "the key " + settings.key);
-  must(SSL_CTX_check_private_key(context), "the key " + settings.key + " with its certificate");
-  must(SSL_CTX_load_verify_locations(context, settings.ca.c_str(), nullptr),
-       "the authority " + settings.ca);
+  require_loaded(SSL_CTX_use_certificate_chain_file(context, settings.cert.c_str()),
+                 "the certificate " + settings.cert);
+  require_loaded(SSL_CTX_use_PrivateKey_file(context, settings.key.c_str(), SSL_FILETYPE_PEM),
+                 "the key " + settings.key);
+  require_loaded(SSL_CTX_check_private_key(context),
+                 "the key " + settings.key + " with its certificate");
+  require_loaded(SSL_CTX_load_verify_locations(context, settings.ca.c_str(), nullptr),
+                 "the authority " + settings.ca);
   SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
 }
 
@@ -125,7 +126,7 @@ TlsContext::TlsContext(const TlsSettings& settings)
     SSL_CTX_set_psk_find_session_callback(context, TlsPipe::server_key);
     SSL_CTX_set_ciphersuites(context, "TLS_AES_128_GCM_SHA256");
   } else {
-    use_files(context, settings);
+    load_certificates(context, settings);
   }
 }
 

@@ -13,19 +13,19 @@ namespace hemiola::record {
 namespace {
 
 // A node's speed means nothing before it has taken this many steps.
-constexpr double kFewestSteps = 5;
-// Speeds relative to the median of the others. The second counts only if they wait much for the
-// node.
+constexpr double kMinSteps = 5;
+// A node is slow if its speed, relative to the median of the other nodes, is below kSlowSpeed. The
+// limit is kReducedSpeed if the others spend kHighWaitingShare of their time waiting for it.
 constexpr double kSlowSpeed = 0.6, kReducedSpeed = 0.8;
-// The following are shares of the time.
-constexpr double kMuchWaitingForNode = 0.15;
-constexpr double kMuchStalling = 0.1;
-constexpr double kBlockedByLink = 0.2, kBusyLink = 0.15;
-constexpr double kMuchBlocking = 0.35;
-constexpr double kMuchOtherWork = 0.3;
-constexpr double kExplainedByLink = 0.6;  // of the time blocked
-constexpr double kHotRowShare = 0.15;     // of the time blocked
-// Above this rate, and below this latency, it is the nodes that cannot keep up and not the link.
+// The following thresholds are shares of the total time, unless noted otherwise.
+constexpr double kHighWaitingShare = 0.15;
+constexpr double kHighStalledShare = 0.1;
+constexpr double kMinBlockedShare = 0.2, kBusyLinkShare = 0.15;
+constexpr double kHighBlockedShare = 0.35;
+constexpr double kHighOtherWorkShare = 0.3;
+constexpr double kExplainedByLink = 0.6;  // a share of the blocked time
+constexpr double kHotRowShare = 0.15;     // a share of the blocked time
+// Above this rate and below this latency, the limit is taken to be the nodes and not the link.
 constexpr double kFastBytesPerSecond = 250e6, kShortLatency = 1e-3;
 
 double quotient(double part, double whole) { return NodeTotals::ratio(part, whole); }
@@ -66,11 +66,11 @@ double median_of(std::vector<double> values) {
   return (values[(values.size() - 1) / 2] + values[values.size() / 2]) / 2;
 }
 
-// A particular node, link or row is easier to mend than the way in which the job works, so it comes
-// first unless it costs much less.
+// A particular node, link or row is easier to fix than the way in which the job works, so a finding
+// that names one comes first unless it costs much less.
 double importance(const Finding& finding) {
-  constexpr double kWeightOfCulprit = 5;
-  return finding.cost * (finding.cause <= Bottleneck::hot_row ? kWeightOfCulprit : 1);
+  constexpr double kSpecificCauseWeight = 5;
+  return finding.cost * (finding.cause <= Bottleneck::hot_row ? kSpecificCauseWeight : 1);
 }
 
 // One direction of the link between two nodes.
@@ -85,7 +85,7 @@ class Examination {
       : record_(record), facts_(record.facts), job_(record), all_(job_.all) {}
 
   std::vector<Finding> findings() {
-    if (all_.usage.steps < kFewestSteps) {
+    if (all_.usage.steps < kMinSteps) {
       return {{.sentence = "The run has taken too few steps to tell what limits it."}};
     }
     examine_speeds();
@@ -108,7 +108,7 @@ class Examination {
   Finding slow_node(uint32_t id, double speed) const;
   Finding slow_between_steps(uint32_t id) const;
   std::vector<Link> links_with_data() const;
-  std::optional<Finding> thin_link(double blocked) const;
+  std::optional<Finding> low_bandwidth(double blocked) const;
   std::optional<Finding> long_latency(double blocked) const;
   std::optional<Finding> hot_row(double blocked) const;
   std::optional<Finding> busy_between_steps() const;
@@ -120,7 +120,8 @@ class Examination {
   // For each node, 1 / cost_of(its totals), relative to the median of the other nodes.
   template <class Cost>
   std::map<uint32_t, double> relative_speeds(const Cost& cost_of) const;
-  // The share of all workers' time in which they were blocked, apart from what accused nodes cause.
+  // The share of all workers' time in which they were blocked, without the blocking that
+  // blamed_nodes_ have caused.
   double unexplained_blocking() const;
   double share_of_job(double seconds) const {
     return quotient(seconds, all_.usage.total_seconds());
@@ -131,7 +132,7 @@ class Examination {
   }
   std::string on_host(uint32_t node) const;
   std::string crowded_host() const;
-  // These schemes send only a part of the model, so the others would be no improvement.
+  // These schemes already send only a part of the model, so another scheme would be no improvement.
   bool moves_large_sparse_model() const {
     return facts_.scheme.starts_with("merge") || facts_.scheme.starts_with("rotate");
   }
@@ -145,7 +146,7 @@ class Examination {
   const JobTotals job_;
   const NodeTotals& all_;
   std::vector<Finding> findings_;
-  std::set<uint32_t> accused_;  // slow and stalling nodes
+  std::set<uint32_t> blamed_nodes_;  // slow and stalling nodes
 };
 
 double Examination::cost_of_step(const NodeTotals& node) const {
@@ -165,7 +166,7 @@ template <class Cost>
 std::map<uint32_t, double> Examination::relative_speeds(const Cost& cost_of) const {
   std::map<uint32_t, double> speeds, relative;
   for (const auto& [id, node] : job_.nodes) {
-    if (node.usage.steps >= kFewestSteps && cost_of(node) > 0) speeds[id] = 1 / cost_of(node);
+    if (node.usage.steps >= kMinSteps && cost_of(node) > 0) speeds[id] = 1 / cost_of(node);
   }
   for (const auto& [id, speed] : speeds) {
     std::vector<double> speeds_of_others;
@@ -181,22 +182,22 @@ void Examination::examine_speeds() {
   std::vector<std::pair<double, uint32_t>> slow;  // relative speed, and node
   for (const auto& [id, speed] : relative_speeds([&](auto& node) { return cost_of_step(node); })) {
     if (speed < kSlowSpeed ||
-        (speed < kReducedSpeed && job_.waiting_caused_by(id) >= kMuchWaitingForNode)) {
+        (speed < kReducedSpeed && job_.waiting_caused_by(id) >= kHighWaitingShare)) {
       slow.emplace_back(speed, id);
     }
   }
   if (slow.empty()) return;
   std::ranges::sort(slow);
   const auto [speed, slowest] = slow[0];
-  auto speeds_at_examples = relative_speeds(
+  auto per_example_speeds = relative_speeds(
       [](auto& node) { return quotient(node.step_times.seconds, node.step_times.examples); });
-  Finding finding = speeds_at_examples[slowest] >= kReducedSpeed ? slow_between_steps(slowest)
+  Finding finding = per_example_speeds[slowest] >= kReducedSpeed ? slow_between_steps(slowest)
                                                                  : slow_node(slowest, speed);
   std::vector<uint32_t> others;
   for (const auto& [its_speed, id] : slow) {
     const double computing = job_.nodes.at(id).usage[Activity::computing];
     finding.cost += share_of_job((1 - its_speed) * computing + waited_for(id));
-    accused_.insert(id);
+    blamed_nodes_.insert(id);
     if (id != slowest) others.push_back(id);
   }
   if (!others.empty())
@@ -230,7 +231,8 @@ Finding Examination::slow_node(uint32_t id, double speed) const {
   return finding;
 }
 
-// The node's micro-batches are as fast as those of the others, so its machine is not to blame.
+// The finding for a slow node whose micro-batches are as fast as those of the others, which means
+// that its machine is not to blame.
 Finding Examination::slow_between_steps(uint32_t id) const {
   const auto per_step = [](const NodeTotals& node) {
     return quotient(node.step_times.optimizer_seconds, node.step_times.optimizer_steps);
@@ -257,12 +259,12 @@ Finding Examination::slow_between_steps(uint32_t id) const {
 void Examination::examine_stalls() {
   std::vector<uint32_t> stalling;
   for (const auto& [id, node] : job_.nodes) {
-    if (node.share(Activity::stalled) >= kMuchStalling) stalling.push_back(id);
+    if (node.share(Activity::stalled) >= kHighStalledShare) stalling.push_back(id);
   }
   if (stalling.empty()) return;
   const auto share_of = [&](uint32_t id) { return job_.nodes.at(id).share(Activity::stalled); };
-  const double most = share_of(std::ranges::max(stalling, {}, share_of));
-  std::erase_if(stalling, [&](uint32_t id) { return share_of(id) < most / 3; });
+  const double largest_share = share_of(std::ranges::max(stalling, {}, share_of));
+  std::erase_if(stalling, [&](uint32_t id) { return share_of(id) < largest_share / 3; });
   Finding finding{.cause = Bottleneck::stalls};
   NodeTotals sum;
   double waiting = 0;
@@ -271,7 +273,7 @@ void Examination::examine_stalls() {
     sum.usage.add(node.usage);
     sum.step_times.add(node.step_times);
     waiting += waited_for(id);
-    accused_.insert(id);
+    blamed_nodes_.insert(id);
   }
   finding.cost = share_of_job(sum.usage[Activity::stalled] + waiting);
   const std::string share = percent(sum.share(Activity::stalled));
@@ -297,18 +299,20 @@ void Examination::examine_stalls() {
   findings_.push_back(std::move(finding));
 }
 
-// Waiting spreads: a node that waits for a slow one keeps others waiting. A node that everyone
-// waits for is blocked only by communication, so it shows what would remain without it.
+// A node that waits for a slow node makes further nodes wait in turn. The slow node itself is
+// blocked only by communication, so its blocked share shows how much blocking would remain without
+// it.
 double Examination::unexplained_blocking() const {
   double blocked = all_.blocked_share();
-  for (const uint32_t id : accused_) blocked = std::min(blocked, job_.nodes.at(id).blocked_share());
+  for (const uint32_t id : blamed_nodes_)
+    blocked = std::min(blocked, job_.nodes.at(id).blocked_share());
   return blocked;
 }
 
 void Examination::examine_blocking() {
   const double blocked = unexplained_blocking();
-  if (blocked < kBlockedByLink) return;
-  std::optional<Finding> finding = thin_link(blocked);
+  if (blocked < kMinBlockedShare) return;
+  std::optional<Finding> finding = low_bandwidth(blocked);
   if (!finding) finding = long_latency(blocked);
   const auto add = [&](Finding found) {
     found.cost = blocked;
@@ -317,7 +321,7 @@ void Examination::examine_blocking() {
   if (finding) return add(*finding);
   // Without its hot row, a step may still wait for other rows, so both findings can apply.
   if (const std::optional<Finding> row = hot_row(blocked)) add(*row);
-  if (blocked >= kMuchBlocking) add(small_or_uneven_steps(blocked));
+  if (blocked >= kHighBlockedShare) add(small_or_uneven_steps(blocked));
 }
 
 std::vector<Link> Examination::links_with_data() const {
@@ -332,23 +336,24 @@ std::vector<Link> Examination::links_with_data() const {
   return links;
 }
 
-// Messages also take long if one of the two nodes is slow, or has many other links to serve.
-std::optional<Finding> Examination::thin_link(double blocked) const {
+// Looks for links with too little bandwidth. Messages also take long if one of the two nodes is
+// slow, or has many other links to serve, so a link is not blamed in those cases.
+std::optional<Finding> Examination::low_bandwidth(double blocked) const {
   const std::vector<Link> links = links_with_data();
   std::map<uint32_t, double> rate_from, rate_to;  // over all busy links of a node
   std::map<std::pair<uint32_t, uint32_t>, double> busy_in_both_directions;
   for (const Link& link : links) {
     busy_in_both_directions[std::minmax(link.from, link.to)] += link.busy_share;
-    if (link.busy_share < kBusyLink / 2) continue;
+    if (link.busy_share < kBusyLinkShare / 2) continue;
     rate_from[link.from] += link.bytes_per_second;
     rate_to[link.to] += link.bytes_per_second;
   }
   std::vector<Link> slow = links;
   std::erase_if(slow, [&](const Link& link) {
-    return link.busy_share < kBusyLink ||
+    return link.busy_share < kBusyLinkShare ||
            busy_in_both_directions[std::minmax(link.from, link.to)] < kExplainedByLink * blocked ||
            std::max(rate_from[link.from], rate_to[link.to]) >= kFastBytesPerSecond ||
-           accused_.contains(link.from) || accused_.contains(link.to);
+           blamed_nodes_.contains(link.from) || blamed_nodes_.contains(link.to);
   });
   if (slow.empty()) return std::nullopt;
   const Link worst = std::ranges::max(slow, {}, &Link::busy_share);
@@ -391,7 +396,7 @@ std::optional<Finding> Examination::long_latency(double blocked) const {
       std::tie(latency, from, to) = std::tuple(peer.latency, other, id);
     }
   }
-  // A step takes a few round trips at most.
+  // A step needs only a few round trips, so the latency cannot explain a much longer time.
   const double per_step = quotient(all_.usage[Activity::communicating], all_.whole_steps());
   if (latency < kShortLatency || 20 * latency < per_step) return std::nullopt;
   return Finding{
@@ -426,7 +431,8 @@ std::optional<Finding> Examination::hot_row(double blocked) const {
                  .advice = advice_against_hot_row()};
 }
 
-// A node causes most of the waiting, although its steps are as fast as those of the others.
+// Looks for a node that causes most of the waiting, although its steps are as fast as those of the
+// others.
 std::optional<Finding> Examination::busy_between_steps() const {
   constexpr double kMostOfTheWaiting = 0.75;
   for (const auto& [id, node] : job_.nodes) {
@@ -480,7 +486,7 @@ void Examination::examine_other_work() {
   const auto examine = [&](Activity activity, Bottleneck cause, const char* what,
                            const char* advice) {
     const double share = all_.share(activity);
-    if (share < kMuchOtherWork) return;
+    if (share < kHighOtherWorkShare) return;
     findings_.push_back(
         {.cause = cause,
          .cost = share,
@@ -511,7 +517,7 @@ Finding Examination::healthy() const {
   }
   if (working > 0.8) {
     finding.advice = "More workers, or faster ones, should shorten the run.";
-  } else if (all_.blocked_share() >= kBlockedByLink) {
+  } else if (all_.blocked_share() >= kMinBlockedShare) {
     finding.advice = all_.share(Activity::waiting) > all_.share(Activity::communicating)
                          ? advice_against_waiting()
                          : advice_against_traffic();
@@ -528,8 +534,10 @@ std::string Examination::step_evidence() const {
       bytes_text(quotient(all_.process.bytes_sent, steps)));
 }
 
-// A launcher may have given each process cores of its own, and then they seem to have the same few.
-// So this requires that the processes have together used no more than one of them may.
+// Describes a host with more workers than cores, or returns "" if there is none. If a launcher has
+// pinned each process to its own cores, the core counts look as if the processes shared the same
+// few. So a host counts only if its processes together have used about as many cores as one of them
+// may use.
 std::string Examination::crowded_host() const {
   std::map<std::string, NodeTotals> hosts;
   for (const auto& [id, node] : job_.nodes) {

@@ -7,7 +7,7 @@ namespace {
 
 // A busy machine delays timers by less than this.
 constexpr Duration kShortestSuspension = milliseconds(60);
-// The time of a smaller message says nothing about the bandwidth.
+// The transit time of a smaller message says nothing about the bandwidth.
 constexpr size_t kLargeMessageBytes = 1024;
 
 uint32_t wrapped_microseconds(Instant time) { return static_cast<uint32_t>(time.ns / 1000); }

@@ -10,8 +10,9 @@ namespace {
 
 constexpr size_t kMaxWaitingObservations = 1 << 16;
 constexpr size_t kHotRowsPerProcess = 4;
-// Plotted metrics come first, and must leave room for the loss and the other results of the epochs.
-constexpr size_t kNamesForEpochs = 16;
+// Plotted metrics may arrive before the first epoch ends, so this many of the kMaxMetrics names are
+// reserved for the loss and the other metrics of the epochs.
+constexpr size_t kReservedMetricNames = 16;
 
 }  // namespace
 
@@ -114,7 +115,8 @@ void NodeRecorder::read_meters(Instant now, ProcessUsage& usage) {
     blocked_ns += reading.blocked.ns;
   }
   blocked_ = Duration{blocked_ns / std::ssize(meters_)};
-  // A suspension within a step is noticed twice.
+  // A suspension within a step is noticed by both the worker's meter and the tracer, so their
+  // figures must not be added.
   StepTimes& times = process.step_times;
   times.stalls = std::max(times.stalls, suspensions_);
   times.longest_stall = std::max(times.longest_stall, longest_suspension_);
@@ -150,7 +152,7 @@ void NodeRecorder::measure(Instant now, bool with_resources) {
     const double time = seconds_at(local_time);
     if (kind == Observation::Kind::metric) own_.add_metric(metric.name, time, metric.value);
     if (kind == Observation::Kind::plotted_metric)
-      own_.add_metric(metric.name, time, metric.value, kMaxMetrics - kNamesForEpochs);
+      own_.add_metric(metric.name, time, metric.value, kMaxMetrics - kReservedMetricNames);
     if (kind == Observation::Kind::checkpoint)
       own_.add_incident({Incident::Kind::checkpoint, time});
     if (kind == Observation::Kind::end_of_pause) own_.end_pause(time);

@@ -7,7 +7,8 @@
 namespace hemiola::record {
 namespace {
 
-// Returns JSON without the character `<`, so that no string can end the element that contains it.
+// Returns the page's data as JSON. The character `<` is escaped, so that no string can close the
+// HTML element that contains the data.
 std::string data_text(const std::vector<ReportedRun>& runs, bool is_live) {
   Json::Array digests;
   for (const ReportedRun& run : runs) {

@@ -15,10 +15,10 @@ namespace hemiola::record {
 namespace {
 
 constexpr size_t kResourceIntervals = 48;  // finer curves of rates would show mostly noise
-constexpr size_t kFewestTimelineIntervals = 32;
+constexpr size_t kMinTimelineIntervals = 32;
 constexpr size_t kMaxNodesWithLinkDetails = 32;
 
-// A number whose text is short.
+// Rounds to `digits` significant digits, which keeps the JSON text short.
 Json short_number(double value, int digits = 4) {
   const std::string text = fmt::format("{:.{}g}", value, digits);
   std::from_chars(text.data(), text.data() + text.size(), value);
@@ -37,12 +37,14 @@ struct TimeGrid {
   double seconds = 0;
   size_t size = 0;
 
-  // The finest grid with at most `most` intervals, none of which divides one of the record.
-  TimeGrid(const RunRecord& record, size_t most) : seconds(interval_seconds_at(record.seconds())) {
+  // Makes the finest grid that has at most `max_intervals` intervals and does not split any
+  // interval of the record.
+  TimeGrid(const RunRecord& record, size_t max_intervals)
+      : seconds(interval_seconds_at(record.seconds())) {
     for (const ProcessRecord& process : record.processes) {
       seconds = std::max(seconds, process.interval_seconds);
     }
-    while (seconds * static_cast<double>(most) < record.seconds()) seconds *= 2;
+    while (seconds * static_cast<double>(max_intervals) < record.seconds()) seconds *= 2;
     size = std::max<size_t>(1, static_cast<size_t>(std::ceil(record.seconds() / seconds)));
   }
 
@@ -70,7 +72,7 @@ std::vector<Processes> processes_by_node(const RunRecord& record) {
   return nodes;
 }
 
-// What some processes have done in one interval of a grid.
+// The examples and the resource use of a set of processes in one interval of a grid.
 struct Resources {
   double examples = 0;
   ProcessUsage usage;
@@ -144,8 +146,10 @@ Json metrics_data(const RunRecord& record) {
   return metrics;
 }
 
-// `percent` has, for each activity, its share of every interval, or null if it never occurs.
-// `waited_for` has the node that caused most of the waiting in every interval, plus one.
+// Returns one row of the timeline, with a cell for each interval. `capacity` is the worker time, in
+// seconds, that fills a cell. In the result, `percent` has for each activity its share of every
+// interval, or null if the activity never occurs. `waited_for` has for every interval one plus the
+// id of the node that caused the most waiting, or 0 if there was none.
 Json timeline_row(uint32_t node, Json worker, std::span<const WorkerUsage> cells, double capacity) {
   Json::Array percent, waited_for;
   for (size_t activity = 0; activity < kActivityNames.size(); ++activity) {
@@ -157,9 +161,9 @@ Json timeline_row(uint32_t node, Json worker, std::span<const WorkerUsage> cells
     percent.push_back(std::ranges::max(shares) > 0 ? short_numbers(shares) : Json());
   }
   for (const WorkerUsage& cell : cells) {
-    const auto most =
+    const auto longest_wait =
         std::ranges::max_element(cell.waited_for, {}, [](auto& entry) { return entry.second; });
-    waited_for.emplace_back(most == cell.waited_for.end() ? 0U : most->first + 1);
+    waited_for.emplace_back(longest_wait == cell.waited_for.end() ? 0U : longest_wait->first + 1);
   }
   Json::Object row = {{"node", node}, {"worker", std::move(worker)}};
   row.emplace_back("percent", std::move(percent));
@@ -171,7 +175,7 @@ Json timeline_data(const RunRecord& record, const JobTotals& totals) {
   const bool has_row_per_worker = totals.all.workers <= kMaxWorkerRows;
   const size_t row_count = has_row_per_worker ? totals.all.workers : totals.nodes.size();
   const TimeGrid grid(record, std::clamp(kMaxTimelineCells / std::max<size_t>(row_count, 1),
-                                         kFewestTimelineIntervals, kMaxIntervals));
+                                         kMinTimelineIntervals, kMaxIntervals));
   Json::Array rows;
   for (const Processes processes : processes_by_node(record)) {
     const uint32_t workers =
@@ -195,7 +199,7 @@ Json timeline_data(const RunRecord& record, const JobTotals& totals) {
   return data;
 }
 
-// The peers for which `get` is positive, and its values.
+// Returns the ids of the peers for which get(peer) is positive, and those values.
 template <class Get>
 Json peer_values(const NodeTotals& node, const Get& get) {
   Json::Array ids, values;

@@ -94,7 +94,7 @@ void ProcessRecorder::end_pause(double time) {
     incident.pause_seconds = time - incident.time;
     changes_.incidents = true;
   }
-  last_pause_ended_ = time + 1e-6;  // beyond any error of rounding
+  last_pause_ended_ = time + 1e-6;  // the margin exceeds any rounding error
 }
 
 // Checkpoints are dropped first, because a long run has many, and failures matter more.

@@ -38,10 +38,11 @@ void combine(ProcessRecord& into, ProcessRecord later) {
   into.incidents.erase(into.incidents.begin(), into.incidents.begin() + std::ptrdiff_t(excess));
 }
 
-// Whether `whole` is a record of all processes that `part` is about.
-bool covers(const ProcessRecord& whole, const ProcessRecord& part) {
-  return whole.node == part.node && whole.began <= part.began &&
-         whole.last_began >= part.last_began;
+// Whether `outer` includes all the processes that `inner` describes. A record can combine several
+// processes of one node.
+bool covers(const ProcessRecord& outer, const ProcessRecord& inner) {
+  return outer.node == inner.node && outer.began <= inner.began &&
+         outer.last_began >= inner.last_began;
 }
 
 }  // namespace

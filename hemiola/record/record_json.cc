@@ -54,7 +54,7 @@ constexpr NumberField<ProcessRecord> kTotalFields[] = {
 
 double rounded(double value, int digits) {
   static constexpr auto kPowersOfTen = [] {
-    std::array<double, 23> powers{1};  // larger ones are not exact
+    std::array<double, 23> powers{1};  // a double cannot hold larger powers exactly
     for (size_t i = 1; i < powers.size(); ++i) powers[i] = 10 * powers[i - 1];
     return powers;
   }();
@@ -65,8 +65,9 @@ double rounded(double value, int digits) {
   return shift >= 0 ? std::round(value * power) / power : std::round(value / power) * power;
 }
 
-// A time or a count. Corrections (worker_meter.h) can leave tiny remainders of either sign.
-Json amount(double value) {
+// Converts a time or a count to a rounded JSON number. Values near zero become 0, because
+// corrections (worker_meter.h) can leave tiny remainders of either sign.
+Json amount_json(double value) {
   value = value < 1e-10 ? 0 : rounded(value, 4);
   return value == std::floor(value) && value < 1e15 ? Json(static_cast<uint64_t>(value)) : value;
 }
@@ -77,7 +78,7 @@ void add_column(Json::Object& into, std::string_view name, const Range& elements
   if (std::ranges::all_of(elements, [&](const auto& e) { return get(e) < 1e-10; })) return;
   Json::Array column;
   column.reserve(elements.size());
-  for (const auto& element : elements) column.push_back(amount(get(element)));
+  for (const auto& element : elements) column.push_back(amount_json(get(element)));
   into.emplace_back(name, std::move(column));
 }
 
@@ -96,9 +97,10 @@ Json worker_json(std::span<const Interval> intervals, size_t worker) {
   bool has_waited = false;
   for (const Interval& interval : intervals) {
     const auto& causes = usage(interval).waited_for;
-    const auto most = std::ranges::max_element(causes, {}, [](auto& e) { return e.second; });
+    const auto longest_wait =
+        std::ranges::max_element(causes, {}, [](auto& e) { return e.second; });
     has_waited = has_waited || !causes.empty();
-    nodes.push_back(causes.empty() ? Json() : Json(most->first));
+    nodes.push_back(causes.empty() ? Json() : Json(longest_wait->first));
   }
   if (has_waited) json.emplace_back("waited_for", std::move(nodes));
   return json;
@@ -109,7 +111,7 @@ Json metrics_json(std::span<const Interval> intervals) {
   for (const Interval& interval : intervals) {
     for (const auto& [name, point] : interval.metrics) {
       curves[name].push_back(
-          Json::Array{rounded(point.time, 7), rounded(point.value, 6), amount(point.count)});
+          Json::Array{rounded(point.time, 7), rounded(point.value, 6), amount_json(point.count)});
     }
   }
   return Json::Object(curves.begin(), curves.end());
@@ -138,7 +140,7 @@ Json incident_json(const Incident& incident) {
   return Json::Object{{"kind", kIncidentNames[static_cast<size_t>(incident.kind)]},
                       {"time", rounded(incident.time, 7)},
                       {"node", incident.node},
-                      {"pause_seconds", amount(incident.pause_seconds)}};
+                      {"pause_seconds", amount_json(incident.pause_seconds)}};
 }
 
 Json facts_json(const RunFacts& facts) {
@@ -173,8 +175,8 @@ Json facts_json(const RunFacts& facts) {
 
 // Reading.
 
-// Replaces control characters, with which a stranger's record could command the terminal.
-std::string without_controls(std::string text) {
+// An untrusted record could otherwise send escape sequences to the terminal that prints its texts.
+std::string replace_control_characters(std::string text) {
   for (size_t i = 0; i < text.size(); ++i) {
     const auto byte = static_cast<unsigned char>(text[i]);
     if (byte == '\n' || byte == '\t') continue;
@@ -203,16 +205,17 @@ class Fields {
   }
   Fields nested(const Json& json) const { return {json, place_}; }
 
-  double number_in(const Json& json, std::string_view name, double most = kMaxAmount) const {
+  double number_in(const Json& json, std::string_view name, double max_value = kMaxAmount) const {
     const auto value = json.is_null() ? 0 : json.number();
-    if (!value || !(*value >= 0 && *value <= most)) fail(name, fmt::format("from 0 to {}", most));
+    if (!value || !(*value >= 0 && *value <= max_value))
+      fail(name, fmt::format("from 0 to {}", max_value));
     return *value;
   }
-  double number(std::string_view name, double most = kMaxAmount) const {
-    return number_in((*this)[name], name, most);
+  double number(std::string_view name, double max_value = kMaxAmount) const {
+    return number_in((*this)[name], name, max_value);
   }
-  uint32_t whole(std::string_view name, uint32_t most = UINT32_MAX) const {
-    return static_cast<uint32_t>(number(name, most));
+  uint32_t whole(std::string_view name, uint32_t max_value = UINT32_MAX) const {
+    return static_cast<uint32_t>(number(name, max_value));
   }
   uint64_t large_whole(std::string_view name) const {
     uint64_t value = 0;
@@ -222,18 +225,18 @@ class Fields {
   bool flag(std::string_view name) const { return (*this)[name] == Json(true); }
   std::string text_in(const Json& json, std::string_view name) const {
     if (!json.text() && !json.is_null()) fail(name, "a text");
-    return json.text() ? without_controls(*json.text()) : "";
+    return json.text() ? replace_control_characters(*json.text()) : "";
   }
   std::string text(std::string_view name) const { return text_in((*this)[name], name); }
-  std::span<const Json> list_in(const Json& json, std::string_view name, size_t most) const {
+  std::span<const Json> list_in(const Json& json, std::string_view name, size_t max_size) const {
     if (json.is_null()) return {};
-    if (!json.array() || json.array()->size() > most) {
-      fail(name, fmt::format("a list of at most {} elements", most));
+    if (!json.array() || json.array()->size() > max_size) {
+      fail(name, fmt::format("a list of at most {} elements", max_size));
     }
     return *json.array();
   }
-  std::span<const Json> list(std::string_view name, size_t most = SIZE_MAX) const {
-    return list_in((*this)[name], name, most);
+  std::span<const Json> list(std::string_view name, size_t max_size = SIZE_MAX) const {
+    return list_in((*this)[name], name, max_size);
   }
   std::span<const Json::Object::value_type> entries(std::string_view name) const {
     const Json& json = (*this)[name];
@@ -249,8 +252,8 @@ class Fields {
   }
   // Calls set(index, number) for each element of a column.
   template <class Set>
-  void column(std::string_view name, size_t most, const Set& set) const {
-    const auto values = list(name, most);
+  void column(std::string_view name, size_t max_size, const Set& set) const {
+    const auto values = list(name, max_size);
     for (size_t i = 0; i < values.size(); ++i) set(i, number_in(values[i], name));
   }
 
@@ -295,7 +298,7 @@ void read_metrics(const Fields& fields, ProcessRecord& process) {
       const double number = std::clamp<double>(time / process.interval_seconds,
                                                process.first_interval, kMaxIntervals - 1);
       process.interval(static_cast<uint32_t>(number))
-          .metrics[without_controls(name)]
+          .metrics[replace_control_characters(name)]
           .add({time, *point[1].number(), fields.number_in(point[2], "metrics")});
     }
   }
@@ -352,14 +355,15 @@ RunFacts facts_in(const Fields& fields) {
                  .micro_batches = fields.flag("micro_batches"),
                  .dense_values = fields.large_whole("dense_values")};
   for (const auto& [name, value] : fields.entries("final_metrics")) {
-    if (value.number()) facts.final_metrics.push_back({without_controls(name), *value.number()});
+    if (value.number())
+      facts.final_metrics.push_back({replace_control_characters(name), *value.number()});
   }
   for (const Json& element : fields.list("tables")) {
     const Fields table = fields.nested(element);
     facts.tables.push_back({table.text("name"), table.large_whole("rows"), table.whole("dim")});
   }
   for (const auto& [key, value] : fields.entries("settings")) {
-    facts.settings[without_controls(key)] = fields.text_in(value, "settings");
+    facts.settings[replace_control_characters(key)] = fields.text_in(value, "settings");
   }
   for (const Json& key : fields.list("written_settings")) {
     facts.written_settings.push_back(fields.text_in(key, "written_settings"));
@@ -381,8 +385,8 @@ Json to_json(const ProcessRecord& process, uint32_t from_interval, bool with_inc
   Json::Array workers, hot_rows, incidents;
   for (size_t w = 0; w < process.workers; ++w) workers.push_back(worker_json(intervals, w));
   for (const HotRow& row : process.hot_rows) {
-    hot_rows.push_back(
-        Json::Object{{"table", row.table}, {"key", row.key}, {"seconds", amount(row.seconds)}});
+    hot_rows.push_back(Json::Object{
+        {"table", row.table}, {"key", row.key}, {"seconds", amount_json(row.seconds)}});
   }
   for (const Incident& incident : process.incidents) {
     if (with_incidents) incidents.push_back(incident_json(incident));
@@ -405,7 +409,7 @@ Json to_json(const ProcessRecord& process, uint32_t from_interval, bool with_inc
   json.emplace_back("metrics", metrics_json(intervals));
   json.emplace_back("peers", peers_json(process.peers));
   for (const auto& field : kTotalFields)
-    json.emplace_back(field.name, amount(process.*field.member));
+    json.emplace_back(field.name, amount_json(process.*field.member));
   json.emplace_back("step_times", step_times_json(process.step_times));
   json.emplace_back("hot_rows", std::move(hot_rows));
   json.emplace_back("incidents", std::move(incidents));
@@ -466,12 +470,12 @@ RunRecord parse_record(std::string_view text, const std::string& place) {
   RunRecord record{facts_in(fields.nested(fields["run"]))};
   // A genuine record has at least one number for nearly every interval of every worker. Without
   // this limit, a forged one of a few kilobytes could take gigabytes of memory.
-  const size_t most_cells = kMaxIntervals * kMaxIntervals + text.size();
+  const size_t max_cells = kMaxIntervals * kMaxIntervals + text.size();
   size_t cells = 0;
   for (const Json& element : fields.list("processes")) {
     ProcessRecord process = process_from_json(element, place);
     cells += std::max(process.workers, 1U) * process.intervals.size();
-    if (cells > most_cells) fields.fail("workers", "complete for each interval");
+    if (cells > max_cells) fields.fail("workers", "complete for each interval");
     record.merge(std::move(process));
   }
   return record;

@@ -53,7 +53,7 @@ void RecordStateMachine::on_notice(const Notice& notice, Instant now, Outbox& ou
   } else if (const auto* changed = std::get_if<MembershipChanged>(&notice)) {
     on_membership(changed->membership);
   } else if (std::holds_alternative<Connected>(notice)) {
-    ask_for_time(now, out);  // while the links are quiet
+    ask_for_time(now, out);  // the links are still idle, so the round trip is short
     if (started_at_) send_records(now, out);
   } else if (std::holds_alternative<JobStarted>(notice)) {
     on_job_started(now, out);
@@ -99,14 +99,14 @@ void RecordStateMachine::on_job_started(Instant now, Outbox& out) {
   tick(now, out);
 }
 
-// When this node last heard from the first of the members that have failed, or else when its
-// workers were stopped.
+// Returns the earliest time at which the last message of a failed member arrived. If no member has
+// failed, returns the time at which the workers were stopped.
 Instant RecordStateMachine::first_silence() const {
   Instant first = *paused_at_;
   for (const Member& member : working_) {
     if (has_process(membership_.members, member) || has_process(leaving_, member)) continue;
-    const auto heard = last_heard_.find(member.node);
-    if (heard != last_heard_.end()) first = std::min(first, heard->second);
+    const auto last_message = last_heard_.find(member.node);
+    if (last_message != last_heard_.end()) first = std::min(first, last_message->second);
   }
   return first;
 }
@@ -126,8 +126,8 @@ void RecordStateMachine::note_changed_members(Instant now) {
   }
 }
 
-// An eighth of the time so far, so that a node that fails early has still reported most of its
-// work.
+// The period is an eighth of the time since the start, within limits, so that a node that fails
+// early has still reported most of its work.
 Duration RecordStateMachine::period(Instant now) const {
   const Duration usual =
       std::clamp(Duration{(now - *started_at_).ns / 8}, options_.shortest_period, kLongestPeriod);
@@ -173,12 +173,12 @@ void RecordStateMachine::send_records(Instant now, Outbox& out) {
 
 void RecordStateMachine::ask_for_time(Instant now, Outbox& out) {
   if (collectors_.empty() || leads()) return;
-  Writer question;
-  question.put(now);
-  out.send(collectors_[0].node, Kind::time_request, std::move(question).take());
+  Writer request;
+  request.put(now);
+  out.send(collectors_[0].node, Kind::time_request, std::move(request).take());
 }
 
-// A message that makes no sense is dropped, because a job must not fail for the sake of its record.
+// An invalid message is dropped, because a problem with the record must not make the job fail.
 void RecordStateMachine::on_message(const Envelope& message, Instant now, Outbox& out) {
   if (!paused_at_) last_heard_[message.from] = now;
   Reader reader(message.body);

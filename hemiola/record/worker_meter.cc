@@ -6,8 +6,9 @@
 namespace hemiola::record {
 namespace {
 
-// A step has stalled if it takes this many times as long as usual, and this much more. The second
-// keeps the ordinary delays of the operating system's scheduler from counting.
+// A step has stalled if it takes longer than kStallFactor times its usual time plus kShortestStall
+// seconds. The added seconds keep ordinary delays of the operating system's scheduler from
+// counting.
 constexpr double kStallFactor = 4, kShortestStall = 0.02;
 constexpr uint32_t kWarmUpSteps = 3;
 constexpr size_t kMaxSamples = 64, kMaxHotRows = 8;
@@ -118,7 +119,8 @@ double WorkerMeter::close_step(StallDetector& detector, double examples) {
   return step.computed.seconds() - stall;
 }
 
-// Keeps every k-th step, and doubles k whenever there are too many.
+// Keeps the time of every k-th step. When there are too many samples, drops every other one and
+// doubles k.
 void WorkerMeter::sample_step(double seconds_per_example) {
   if (++steps_ % steps_per_sample_ != 0) return;
   std::vector<double>& samples = reading_.step_times.samples;

@@ -8,8 +8,8 @@ namespace hemiola {
 
 std::optional<double> CommunicationDetector::observe(const Waited& waited, Instant now) {
   constexpr Duration kShortestRun = seconds(10);
-  const auto continues = [](const auto& then, const auto& is) {
-    return then.first == is.first && then.second <= is.second;
+  const auto continues = [](const auto& earlier, const auto& later) {
+    return earlier.first == later.first && earlier.second <= later.second;
   };
   if (!std::ranges::equal(at_start_, waited, continues)) {
     at_start_ = waited;

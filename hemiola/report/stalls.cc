@@ -11,23 +11,23 @@
 namespace hemiola {
 
 std::optional<std::string> StragglerDetector::observe(const Waited& waited, Instant now) {
-  constexpr Duration kShort = seconds(2), kLong = seconds(10);
-  const auto follows = [](const auto& then, const auto& is) {
-    return then.first == is.first && then.second <= is.second;
+  constexpr Duration kShortWindow = seconds(2), kLongWindow = seconds(10);
+  const auto follows = [](const auto& earlier, const auto& later) {
+    return earlier.first == later.first && earlier.second <= later.second;
   };
   if (!samples_.empty() && !std::ranges::equal(samples_.back().waited, waited, follows))
     samples_.clear();
   if (waited.size() < 2) return std::nullopt;
   samples_.push_back({now, waited});
-  while (samples_.size() > 1 && now - samples_[1].at >= kLong) samples_.pop_front();
-  const auto severe = find_straggler(kShort, 0.6);
-  return severe ? severe : find_straggler(kLong, 0.25);
+  while (samples_.size() > 1 && now - samples_[1].at >= kLongWindow) samples_.pop_front();
+  const auto severe = find_straggler(kShortWindow, 0.6);
+  return severe ? severe : find_straggler(kLongWindow, 0.25);
 }
 
 std::optional<std::string> StragglerDetector::find_straggler(Duration span, double tolerated) {
   const Sample& last = samples_.back();
   const auto first = std::find_if(samples_.rbegin(), samples_.rend(),
-                                  [&](const Sample& l) { return last.at - l.at >= span; });
+                                  [&](const Sample& s) { return last.at - s.at >= span; });
   if (first == samples_.rend()) return std::nullopt;
   span = last.at - first->at;
   const auto share = [&](NodeId n) {

@@ -30,9 +30,9 @@ void make_folder(const std::string& folder) {
 
 void WorkerTotals::add_earlier(const WorkerTotals& earlier) {
   time += earlier.time;
-  WorkerStats unnamed = earlier.tables;
-  for (TableStats& table : unnamed.tables) table.waited_for.clear();
-  tables += unnamed;
+  WorkerStats without_per_node_waits = earlier.tables;
+  for (TableStats& table : without_per_node_waits.tables) table.waited_for.clear();
+  tables += without_per_node_waits;
   delays += earlier.delays;
   for (const auto& [reason, count] : earlier.rounds) rounds[reason] += count;
 }
@@ -99,18 +99,19 @@ MetricsFile::MetricsFile(const std::string& folder, bool keep_lines)
     : path_(folder + "/metrics.jsonl") {
   make_folder(folder);
   std::error_code error;
-  const bool taken =
+  const bool file_exists =
       std::filesystem::is_regular_file(std::filesystem::symlink_status(path_, error));
-  const std::string name = taken ? path_ + ".part" + std::to_string(::getpid()) + "-0" : path_;
+  const std::string name =
+      file_exists ? path_ + ".part" + std::to_string(::getpid()) + "-0" : path_;
   fd_ = ::open(name.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0666);
-  if (fd_ >= 0 && taken && keep_lines) {
+  if (fd_ >= 0 && file_exists && keep_lines) {
     std::ifstream old(path_);
     unwritten_.assign(std::istreambuf_iterator<char>(old), {});
     write();
     unwritten_.clear();
     has_copied_lines_ = true;
   }
-  if (fd_ < 0 || (taken && ::rename(name.c_str(), path_.c_str()) != 0)) {
+  if (fd_ < 0 || (file_exists && ::rename(name.c_str(), path_.c_str()) != 0)) {
     const int cause = errno;
     throw DiskError("cannot write " + path_ + ": " + errno_text(cause), cause);
   }
@@ -128,32 +129,32 @@ std::string MetricsFile::add(std::span<const EpochRecord> epochs) {
 }
 
 bool MetricsFile::replaced() const {
-  struct stat own, there;
-  return ::stat(path_.c_str(), &there) == 0 &&
-         (::fstat(fd_, &own) != 0 || own.st_ino != there.st_ino);
+  struct stat open_file, at_path;
+  return ::stat(path_.c_str(), &at_path) == 0 &&
+         (::fstat(fd_, &open_file) != 0 || open_file.st_ino != at_path.st_ino);
 }
 
-// Writes whole lines in one call, so that a killed process leaves no partial line. A partial line
-// on a full disk is removed again.
+// Writes whole lines in one call, so that a killed process leaves no partial line. If the write
+// fails halfway, for example on a full disk, the file is truncated to its previous size.
 std::string MetricsFile::write() {
   if (has_copied_lines_ && ::ftruncate(fd_, 0) != 0) {
     return "cannot write " + path_ + ": " + errno_text(errno);
   }
   has_copied_lines_ = false;
-  const off_t before = ::lseek(fd_, 0, SEEK_END);
+  const off_t old_size = ::lseek(fd_, 0, SEEK_END);
   size_t done = 0;
-  ssize_t now = 0;
+  ssize_t written = 0;
   do {
-    now = ::write(fd_, unwritten_.data() + done, unwritten_.size() - done);
-    if (now > 0) done += static_cast<size_t>(now);
-  } while (done < unwritten_.size() && (now > 0 || (now < 0 && errno == EINTR)));
-  std::string why;
+    written = ::write(fd_, unwritten_.data() + done, unwritten_.size() - done);
+    if (written > 0) done += static_cast<size_t>(written);
+  } while (done < unwritten_.size() && (written > 0 || (written < 0 && errno == EINTR)));
+  std::string failure;
   if (done < unwritten_.size()) {
-    why = "cannot write " + path_ + ": " + errno_text(errno);
-    if (::ftruncate(fd_, before) == 0) done = 0;
+    failure = "cannot write " + path_ + ": " + errno_text(errno);
+    if (::ftruncate(fd_, old_size) == 0) done = 0;
   }
   unwritten_.erase(0, done);
-  return why;
+  return failure;
 }
 
 }  // namespace hemiola

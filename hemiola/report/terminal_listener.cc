@@ -60,7 +60,7 @@ class ActivityTicker {
   std::thread thread_;
 };
 
-// Gets one event at a time.
+// Its methods are not called concurrently, because EventStream delivers one event at a time.
 class TerminalPrinter {
  public:
   explicit TerminalPrinter(const Output& output)
@@ -74,8 +74,8 @@ class TerminalPrinter {
   void operator()(const CheckpointSaved&) {}
   void operator()(const MetricsPlotted&) {}
   void operator()(const NodesChanged&) {}  // the leader's log message also gives the reason
-  // The sources of these events print a line of their own, which says more.
-  void operator()(const NodeKilled&) {}  // the launcher says what it does about it
+  // The code that emits the following events prints a more detailed line of its own.
+  void operator()(const NodeKilled&) {}  // the launcher reports how it responds
   void operator()(const WaitingForDiskSpace&) {}
   void operator()(const StopRequested&) {}
   void operator()(const TrialFinished&) {}

@@ -86,19 +86,21 @@ std::string epoch_text(uint32_t epoch, uint32_t epochs) {
   return epochs > 0 ? fmt::format("epoch {}/{}", epoch, epochs) : fmt::format("epoch {}", epoch);
 }
 
-// How far a run got that has ended early, and whether it can be resumed.
+// For a run that has ended early: how far it got, and whether it can be resumed.
 std::string early_lines(const Summary& s) {
-  const PartialEpoch& beyond = s.totals.beyond;
+  const PartialEpoch& partial_epoch = s.totals.beyond;
   std::string text = "\nended early";
-  // Otherwise the program has hardly begun, or does not count its work in epochs.
-  if (!s.epochs.empty() || beyond.share > 0)
+  // The epochs are left out if the program has barely begun, or does not count its work in epochs.
+  if (!s.epochs.empty() || partial_epoch.share > 0)
     text += fmt::format(", with {} whole epochs", s.epochs.size());
-  if (beyond.share > 0) text += fmt::format(" and {:.0f} % of the next", 100 * beyond.share);
-  if (beyond.saved && beyond.metrics.empty()) text += "; the saved model is not measured";
+  if (partial_epoch.share > 0)
+    text += fmt::format(" and {:.0f} % of the next", 100 * partial_epoch.share);
+  if (partial_epoch.saved && partial_epoch.metrics.empty())
+    text += "; the saved model is not measured";
   if (!s.checkpoints || !s.checkpoints->has_last) return text + "; no checkpoint has this state";
-  if (!beyond.again) return text + "; --resume goes on from there";
+  if (!partial_epoch.again) return text + "; --resume goes on from there";
   return text + "; to stay equal bit by bit --resume does that part again, which took " +
-         human_seconds(beyond.seconds);
+         human_seconds(partial_epoch.seconds);
 }
 
 }  // namespace

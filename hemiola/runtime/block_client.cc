@@ -10,8 +10,8 @@ constexpr Duration kShortBlock = milliseconds(20);
 // A request costs the nodes about 50 us, so a worker asks for this much work at once.
 constexpr Duration kWorkPerRequest = milliseconds(5);
 constexpr int64_t kMaxBlocksPerRequest = 32;
-// One node answers all requests. So that their rate stays the same however large the job is, the
-// two limits above are multiplied by the number of groups of this many workers.
+// The leader answers all requests. To keep their total rate independent of the size of the job, the
+// two limits above are multiplied by the number of workers divided by this constant.
 constexpr int64_t kWorkersPerScale = 16;
 
 // The column groups of a grid are the partitions of this table, in order (Run::grid()).
@@ -43,7 +43,7 @@ bool should_reserve_columns(const BlockPlan& plan, const TableSet& tables) {
 BlockClient::~BlockClient() {
   try {
     if (in_flight_) port_.wait(call_);
-  } catch (const std::exception&) {  // the generation has ended, and the call with it
+  } catch (const std::exception&) {  // the end of the generation has aborted the call
   }
 }
 
@@ -154,10 +154,14 @@ void BlockClient::adapt(Duration took, Duration busy, bool has_examples, const P
   const int64_t scale = std::max<int64_t>(1, place.workers() / kWorkersPerScale);
   const Duration work_per_request{scale * kWorkPerRequest.ns};
   blocks_are_short_ = busy < std::max(kShortBlock, work_per_request) && place.nodes > 1;
-  const int64_t fit = blocks_are_short_ && has_examples ? work_per_request.ns / (took.ns + 1) : 1;
-  batch_ = static_cast<uint32_t>(std::clamp<int64_t>(fit, 1, scale * kMaxBlocksPerRequest));
-  // Nodes that merge take their whole share of a short pass, of which the scheduler would give an
-  // eighth. Asking early would then take the blocks of nodes that have not asked yet.
+  const int64_t blocks_that_fit =
+      blocks_are_short_ && has_examples ? work_per_request.ns / (took.ns + 1) : 1;
+  batch_ =
+      static_cast<uint32_t>(std::clamp<int64_t>(blocks_that_fit, 1, scale * kMaxBlocksPerRequest));
+  // Under the scheme "merge", a node takes its whole share of a short pass at once. The scheduler
+  // may grant only an eighth of a request (BlockScheduler::several()), so the request is eight
+  // times as large. The next request is not sent early, because it would take the blocks of nodes
+  // that have not asked yet.
   if (merges && pass_.plan->blocks.size() <= batch_ / 2 * place.workers()) {
     batch_ *= 8;
     blocks_are_short_ = false;

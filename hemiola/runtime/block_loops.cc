@@ -15,7 +15,8 @@ namespace {
 
 constexpr size_t kMaxBlocks = size_t{1} << 24, kMaxSums = 1024;
 
-// Under "allreduce" all replicas must have the same bits. An error would show in no other result.
+// Under "allreduce" all replicas must be bit-identical. This is checked explicitly, because a
+// difference would not show in any other result.
 void require_equal_replicas(WorkerGeneration& generation, uint32_t epoch) {
   const auto own = generation.state->fingerprint();
   if (!own) return;
@@ -62,7 +63,8 @@ void BlockLoops::begin_generation(WorkerGeneration& generation) {
   }
   if (!in_hand_) return;
   in_hand_->timed = false;
-  // The scheduler learns the plan from the leader's worker, which may be in a long block.
+  // The scheduler learns the plan from a request of the leader's worker. That worker may be busy
+  // with a long block, so the request is sent now.
   if (!generation.is_leader()) return;
   open_pass(generation);
   generation.blocks.request();
@@ -72,7 +74,8 @@ void BlockLoops::share_held_blocks(WorkerGeneration& generation) {
   std::vector<double> own;
   for (const FinishedBlock& finished : finished_) own.push_back(finished.block.block);
   if (in_hand_) own.push_back(in_hand_->work.block);
-  // First every worker learns where its blocks end in the list of all.
+  // A first sum tells each worker where its blocks end in the combined list of all workers' blocks.
+  // A second sum then fills that list.
   const uint32_t self = generation.port.worker().value;
   std::vector<double> ends(generation.place().workers());
   std::fill(ends.begin() + self, ends.end(), static_cast<double>(own.size()));
@@ -106,16 +109,19 @@ void BlockLoops::open(Kind kind, BlockPlan plan, Purpose purpose) {
 std::shared_ptr<const BlockPlan> BlockLoops::plan_for(WorkerGeneration& generation) const {
   BlockPlan plan = plan_;
   if (kind_ == Kind::evaluation) return std::make_shared<const BlockPlan>(std::move(plan));
-  // Replicas that keep AdaGrad's sums to themselves learn worse from the same blocks each time.
+  // Averaged replicas do not share AdaGrad's sums, and learn worse if they get the same blocks in
+  // every pass.
   plan.stays = !config_.sync.averages() || config_.sync.average.rule.merges();
-  // Stamps protect a failed node's block only until another process uses that node's number (see
-  // ask_for_block()). With one queue of blocks for all nodes, such a block is repeated soon.
+  // The stamps (row_copies.h) of a failed node's block are valid only until another process uses
+  // that node's number (see ask_for_block()). If all nodes take blocks from one queue, such a block
+  // is repeated soon.
   if (kind_ == Kind::copying && declared_.has_stamps()) plan.stays = false;
   const TableSet& tables = generation.node.tables;
   // A worker must not hold a column while it waits for others in a round of averaging.
   plan.workers_reserve_columns = !generation.node.borrowed_replicas && !config_.sync.strict &&
                                  should_reserve_columns(plan, tables);
-  // After a failure the scheduler must not send the partitions of the surviving nodes around.
+  // Tell the scheduler each partition's home, so that it does not move the partitions of the
+  // surviving nodes after a failure.
   if (tables.rotated() && tables.recovers()) {
     const uint32_t partitions = tables.options(TableId{0}).spec.rows;
     for (const NodeId home : table::homes_of(partitions, tables.place(), tables.roster())) {
@@ -127,26 +133,27 @@ std::shared_ptr<const BlockPlan> BlockLoops::plan_for(WorkerGeneration& generati
 
 void BlockLoops::open_pass(WorkerGeneration& generation) {
   const bool evaluates = kind_ == Kind::evaluation;
-  const bool stamps = kind_ == Kind::copying && declared_.has_stamps();
+  const bool uses_stamps = kind_ == Kind::copying && declared_.has_stamps();
   const bool rotates = generation.node.tables.rotated() && generation.place().nodes > 1;
   // An evaluation belongs to the loop before it. The order of blocks does not depend on the number
   // of the pass, so a run that is resumed with more epochs equals one that was never interrupted.
   const uint32_t loops = position_.counters.block_loops;
   const uint32_t loop = evaluates && loops > 0 ? loops - 1 : loops;
-  // With stamps a process that has just joined takes no blocks, which fixed shares do not allow.
-  const bool unchanged = generation.log().history().counts().changes == 0;
+  // With stamps, a process that has just joined takes no blocks. Blocks therefore cannot be
+  // assigned to fixed workers once the membership has changed.
+  const bool membership_unchanged = generation.log().history().counts().changes == 0;
   const bool continues = generation.blocks.is_open(position_.pass);  // after a pause
   generation.blocks.open({.number = position_.pass,
                           .plan = plan_for(generation),
                           .seed = mix(mix(config_.seed, loop), 2 * loop + (evaluates ? 1 : 0)),
-                          .fixed = config_.sync.strict && (!stamps || unchanged),
+                          .fixed = config_.sync.strict && (!uses_stamps || membership_unchanged),
                           .look_ahead = evaluates           ? 0U
                                         : rotates           ? 2U
                                         : plan_.looks_ahead ? 1U
                                                             : 0U,
                           .always_early = evaluates || rotates,
-                          .batches = !evaluates && !stamps,
-                          .one_at_a_time = stamps},
+                          .batches = !evaluates && !uses_stamps,
+                          .one_at_a_time = uses_stamps},
                          finished_);
   pass_opened_ = generation.port.now();
   if (evaluates || continues) return;
@@ -170,8 +177,9 @@ void BlockLoops::discard_blocks_of_other_plan(WorkerGeneration& generation) {
   }
 }
 
-// A worker has one stamp in a row. It must not overwrite that of a block that may be repeated: its
-// own last block, or that of the failed process whose number it has.
+// Each row has only one stamp for each worker. A worker must not overwrite the stamp of a block
+// that may still be repeated, which is either its own last block or that of the failed process
+// whose worker number it has taken over.
 std::optional<Work> BlockLoops::ask_for_block(WorkerGeneration& generation) {
   if (plan_.blocks.empty()) return std::nullopt;
   if (kind_ != Kind::copying || !declared_.has_stamps()) return generation.blocks.next();
@@ -179,8 +187,8 @@ std::optional<Work> BlockLoops::ask_for_block(WorkerGeneration& generation) {
   if (joined_in_pass_ == position_.pass && !on_leader) return std::nullopt;
   if (!finished_.empty()) generation.state->secure(true);
   const auto work = generation.blocks.next();
-  // The leader's report is durable once its successor has it. A later round trip on the same link
-  // confirms that.
+  // The leader's own report of a finished block survives a failure only once its successor has
+  // received it. A later round trip on the same link confirms that.
   if (work && on_leader) generation.state->secure(true);
   return work;
 }
@@ -218,7 +226,9 @@ void BlockLoops::finish_block(WorkerGeneration& generation, double examples) {
   rows_.end_block();
   std::vector<double> values{plan_hash_, examples};
   values.insert(values.end(), added_.begin(), added_.end());
-  // It is in the list before anything can abort the attempt, and is not safe until secure() says.
+  // The block is added to the list before any call that could abort the attempt. A training block
+  // may be reported only when its updates are backed up, so its safe point is UINT64_MAX until
+  // secure() returns the real one.
   finished_.push_back({{block.work.block, std::move(values)}, 0});
   if (kind_ == Kind::evaluation) return;
   finished_.back().safe_point = UINT64_MAX;
@@ -252,7 +262,8 @@ std::optional<PassTotals> BlockLoops::try_to_close(WorkerGeneration& generation)
     replicas_.average(generation);
     expiry_.remove_expired_rows(generation);
     position_.changed = position_.stepped = false;
-    // So the model that is evaluated last is the one that is saved, whichever node fails between.
+    // Gather the model after the last epoch, so that the saved model equals the one that was
+    // evaluated last, even if a node fails in between.
     const auto& epoch = position_.epoch;
     if (epoch && epoch->index + 1 == epoch->count) state.gather();
     require_equal_replicas(generation, epoch ? epoch->index : 0);
@@ -285,7 +296,8 @@ void BlockLoops::end_loop(WorkerGeneration& generation, const PassTotals& totals
   record.seconds = totals.ended - position_.epoch->began;
   record.elapsed = totals.ended;
   if (declared_.averages_tables() && !config_.sync.average.rule.merges()) {
-    // Both are sums over the workers: of distances to the mean, and of the mean's squared length.
+    // Both values are sums over the workers: reduced[1] of the squared distances to the mean, and
+    // reduced[2] of the mean's squared length.
     record.spread = std::sqrt(totals.reduced[1] / std::max(totals.reduced[2], 1e-30));
   }
 }
@@ -323,8 +335,8 @@ std::optional<Examples> BlockLoops::next_examples() {
 
 void BlockLoops::for_each_block(const BlockPlan& plan, const std::function<void(Block&)>& body) {
   operations_.require_outside_blocks("for_each_block()");
-  // The first time round, check that all workers have come here with the same plan. Otherwise they
-  // would wait for each other in different places.
+  // Check that all workers have come here with the same plan, because they would otherwise wait for
+  // each other in different places. In a loop over epochs, only the first epoch checks this.
   if (!position_.epoch || position_.epoch->index == 0) {
     operations_.run({"for_each_block()", fmt::format(" with plan {:08x}", hash_of(plan) >> 32)});
   }
@@ -388,7 +400,8 @@ void BlockLoops::evaluate_parts(WorkerGeneration& generation, const Evaluation& 
     in_hand_ = {Work{.block = part}};
     finish_block(generation, 1);
   };
-  // Parts go where their partitions are, unless some may have been done in an earlier generation.
+  // Each part is evaluated on the node that has its partition. If some parts may have been done in
+  // an earlier generation, the scheduler assigns the parts instead.
   const bool rotates = generation.node.tables.rotated() && generation.place().nodes > 1;
   if (rotates && evaluation.partition_of && generation.closed_last_pass && !generation.stopping()) {
     open_pass(generation);
@@ -403,9 +416,9 @@ std::vector<Metric> BlockLoops::evaluate(const Evaluation& evaluation) {
   BlockPlan plan;
   plan.blocks.assign(evaluation.parts, BlockSpec{.examples = 1});
   open(Kind::evaluation, std::move(plan), Purpose::evaluation);
-  const Totals of_training = totals_;
+  const Totals training_totals = totals_;
   slot_.until_done([&](WorkerGeneration& generation) { evaluate_parts(generation, evaluation); });
-  std::vector<double> sums = std::exchange(totals_, of_training).sums;
+  std::vector<double> sums = std::exchange(totals_, training_totals).sums;
   sums.resize(evaluation.sums);
   return evaluation.metrics(sums);
 }
@@ -422,7 +435,8 @@ void BlockLoops::add(double value, size_t which) {
 void BlockLoops::step(size_t examples) {
   stepped_in_block_ = true;
   if (examples == 0) examples = in_hand_ ? plan_.blocks[in_hand_->work.block].examples : 1;
-  bool begun = false;  // clocks and rounds start anew in a generation, so a step is not repeated
+  // An aborted step is not repeated, because clocks and rounds restart in each generation.
+  bool begun = false;
   slot_.until_done([&](WorkerGeneration& generation) {
     rows_.take_changes_for_step(generation);
     const bool has_averaged = replicas_.resume_exchanges(generation);
@@ -435,7 +449,7 @@ void BlockLoops::step(size_t examples) {
   });
 }
 
-// An estimate from this node's own examples, which needs no message.
+// Estimates the job's progress from this node's own examples, so that no message is needed.
 void BlockLoops::report_progress(WorkerGeneration& generation, size_t examples) {
   if (generation.node.steps) return;  // with exact steps, loops over blocks do not train
   const uint64_t done =

@@ -13,19 +13,20 @@ namespace hemiola::runtime {
 namespace {
 
 bool same_setting(const Manifest& manifest, const EngineConfig& config, std::string_view key) {
-  const auto then = manifest.settings.find(std::string(key));
+  const auto stored = manifest.settings.find(std::string(key));
   for (const auto& [name, value] : config.values) {
     if (name != key) continue;
-    return then != manifest.settings.end() && config.same_value(name, then->second, value);
+    return stored != manifest.settings.end() && config.same_value(name, stored->second, value);
   }
-  return then == manifest.settings.end();
+  return stored == manifest.settings.end();
 }
 
 std::string counted(uint64_t n, const std::string& what) {
   return std::to_string(n) + " " + what + (n == 1 ? "" : "s");
 }
 
-// Checkpoints of version 2 have no restart points. Theirs is the start of the unfinished epoch.
+// Checkpoints of version 2 have no restart points, so this creates one at the start of the
+// unfinished epoch.
 ProgressLog log_of_version_2(const Manifest& manifest) {
   const double ended = manifest.epochs.empty() ? 0 : manifest.epochs.back().elapsed;
   const uint32_t epochs = manifest.epoch();
@@ -52,7 +53,7 @@ void require_same_kind_of_state(const CheckpointReader& checkpoint, const Declar
               ErrorCode::incompatible);
 }
 
-// The rows of a checkpoint that is open already.
+// Reads rows from a checkpoint that is already open.
 class ResumedRows final : public RowSource {
  public:
   explicit ResumedRows(const CheckpointReader& checkpoint) : checkpoint_(checkpoint) {}
@@ -109,22 +110,24 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
 ResumePlan resume_plan(const Manifest& manifest, const EngineConfig& config,
                        bool borrows_replicas) {
   const uint32_t nodes = config.cluster.nodes, workers = config.cluster.workers;
-  std::string place = manifest.nodes == nodes
-                          ? ""
-                          : counted(manifest.nodes, "node") + " wrote it, " +
-                                counted(nodes, "node") + (nodes == 1 ? " reads it" : " read it");
-  if (borrows_replicas) return {Resuming::all, place};
+  std::string note = manifest.nodes == nodes
+                         ? ""
+                         : counted(manifest.nodes, "node") + " wrote it, " +
+                               counted(nodes, "node") + (nodes == 1 ? " reads it" : " read it");
+  if (borrows_replicas) return {Resuming::all, note};
   if (!config.sync.averages()) {
-    if (manifest.averages) place = "the mean of its replicas becomes the tables' rows";
-    return {Resuming::all, place};
+    if (manifest.averages) note = "the mean of its replicas becomes the tables' rows";
+    return {Resuming::all, note};
   }
   if (!manifest.averages) return {Resuming::model, "every replica starts from the tables' rows"};
-  // All nodes have all rows at the end of an epoch.
-  if (config.sync.scheme->average->merges()) return {Resuming::model, place};
-  const uint32_t then = manifest.nodes * manifest.workers, now = nodes * workers;
-  if (then != now) {
-    return {Resuming::model, "it has the replicas of " + counted(then, "worker") + ", now there " +
-                                 (now == 1 ? "is " : "are ") + std::to_string(now) +
+  // Under "merge" all nodes have the whole model at the end of an epoch.
+  if (config.sync.scheme->average->merges()) return {Resuming::model, note};
+  const uint32_t stored_workers = manifest.nodes * manifest.workers,
+                 current_workers = nodes * workers;
+  if (stored_workers != current_workers) {
+    return {Resuming::model, "it has the replicas of " + counted(stored_workers, "worker") +
+                                 ", now there " + (current_workers == 1 ? "is " : "are ") +
+                                 std::to_string(current_workers) +
                                  ": every replica starts from their mean"};
   }
   for (const char* key : {"sync.scheme", "sync.compress", "sync.topology", "sync.outer_rate",
@@ -135,7 +138,7 @@ ResumePlan resume_plan(const Manifest& manifest, const EngineConfig& config,
   }
   if (manifest.nodes != nodes) {
     return {Resuming::replicas,
-            place + ": replicas are restored, but not what codecs had left for later rounds"};
+            note + ": replicas are restored, but not what codecs had left for later rounds"};
   }
   return {Resuming::all, ""};
 }

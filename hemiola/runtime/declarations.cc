@@ -19,7 +19,7 @@ namespace {
 
 constexpr uint64_t kMaxRows = UINT32_MAX - 1, kMaxRowLength = 1 << 24;
 constexpr size_t kReplicaRow = 256;  // floats in a row of a replica's table
-// Rounds of "merge" in an epoch. With fewer the nodes learn worse.
+// Limits on the number of rounds of "merge" in an epoch. With fewer rounds the nodes learn worse.
 constexpr uint64_t kMinMergeRounds = 8, kMaxMergeRounds = 1 << 16;
 
 std::string initial_values_text(const DeclaredTable& table) {
@@ -56,7 +56,7 @@ void require_known_tables(const char* key, const std::map<std::string, T>& by_ta
   }
 }
 
-// The edges of a topology that a file describes.
+// Returns the edges of a topology that is defined in a file, and no edges for any other topology.
 std::vector<Edge> edges_of_topology(const std::string& topology) {
   const std::string path = topology.empty() ? "" : parse_topology(topology).path;
   if (path.empty()) return {};
@@ -125,15 +125,15 @@ bool needs_parameter_server(const TableSpec& spec) {
   return spec.sparse() || !spec.optimizer.adds();
 }
 
-// The beginning of a message about such a table.
+// Begins an error message about a table for which needs_parameter_server() is true.
 std::string why_on_parameter_server(const TableSpec& spec) {
   return fmt::format("`{}` {}", spec.name,
                      spec.sparse() ? "has no `rows` and is therefore sparse" : "has an optimizer");
 }
 
-// Only the tables of a parameter server can be sparse or have an optimizer. Rotated partitions are
-// plain arrays, which the workers change in place, and so are averaged tables. Whether the tables
-// are averaged is known only when all declarations are made.
+// Only the tables of a parameter server can be sparse or have an optimizer, because rotated
+// partitions and averaged tables are plain arrays that the workers change in place. Whether the
+// tables are averaged is known only after all declarations, so close() checks that case.
 void require_parameter_server(const DeclaredTable& table, const SyncOptions& sync) {
   const TableSpec& spec = table.spec;
   const std::string subject = why_on_parameter_server(spec);
@@ -180,8 +180,9 @@ TableId Declarations::add_table(const std::string& name, const TableShape& shape
       shape.exact && config_.survives() ? 2 * config_.max_nodes() * config_.cluster.workers : 0;
   const auto rows = static_cast<uint32_t>(shape.rows);
   const GrowthLimits growth = growth_limits_of(name, shape, config_.sync);
-  const uint64_t hidden = stamps + shape.optimizer.state_length(shape.dim) + growth.columns();
-  DeclaredTable table{.spec = {name, rows, static_cast<uint32_t>(length + hidden),
+  const uint64_t hidden_columns =
+      stamps + shape.optimizer.state_length(shape.dim) + growth.columns();
+  DeclaredTable table{.spec = {name, rows, static_cast<uint32_t>(length + hidden_columns),
                                static_cast<uint32_t>(shape.dim), shape.init.rule, shape.optimizer},
                       .length = static_cast<uint32_t>(length),
                       .exact = shape.exact,
@@ -350,7 +351,7 @@ void Declarations::close() {
                             scheme_can_borrow() ? " in a program without a replica" : ""));
   }
   has_model_ = !tables_.empty();
-  // Clocks and barriers belong to the tables, so there must be one.
+  // Clocks and barriers are implemented by the tables, so a job needs at least one table.
   if (!has_model_) add_table("none", {.rows = 1});
   closed_ = true;
 }
@@ -400,7 +401,8 @@ bool Declarations::is_replica(const DeclaredTable& candidate) const {
          });
 }
 
-// The default of sync.copies under an averaging scheme is meant for a job without trained tables.
+// Under an averaging scheme sync.copies defaults to 1, which assumes that no tables are trained. A
+// job that does train tables gets the default of the parameter server instead.
 uint32_t Declarations::copies_of_rows() const {
   if (!trains_tables()) return 1;
   if (!config_.sync.averages() || config_.has_named("sync.copies")) return config_.sync.copies;
@@ -442,7 +444,8 @@ std::vector<TableOptions> Declarations::table_options() const {
                       table.spec.name));
     }
     if (!rotates() || !partitioned) {
-      // Only partitions rotate. Should nodes join a job of one node, its rows move one by one.
+      // Only partitions can rotate. If nodes join a job that began with one node, its rows are
+      // relocated individually instead.
       if (options.placement.rotates()) options.placement = parse_placement("relocate");
       all.push_back(std::move(options));
       continue;
@@ -473,9 +476,10 @@ std::unique_ptr<ReplicaSet> Declarations::make_replicas(const Place& place,
     }
     const uint64_t examples = description_.examples / place.nodes;
     options.merge = description_.merge;
-    const uint64_t cheap = options.merge.examples > 0 ? examples / options.merge.examples : 0;
+    const uint64_t affordable_rounds =
+        options.merge.examples > 0 ? examples / options.merge.examples : 0;
     options.merge_rounds =
-        static_cast<uint32_t>(std::clamp(cheap, kMinMergeRounds, kMaxMergeRounds));
+        static_cast<uint32_t>(std::clamp(affordable_rounds, kMinMergeRounds, kMaxMergeRounds));
     options.merge_after = examples / options.merge_rounds + 1;
   }
   return std::make_unique<ReplicaSet>(specs(), place, options);

@@ -11,7 +11,8 @@ constexpr uint64_t kChecksPerLifetime = 4;
 
 }  // namespace
 
-// Workers can only sum, so each has places of its own in the list.
+// Takes the maximum of both counts over all workers. The only collective operation is a sum, so
+// each worker writes its counts into its own elements of a vector that is otherwise zero.
 void ExpirySchedule::agree_on_progress(WorkerGeneration& generation) {
   const size_t workers = generation.place().workers(), self = generation.port.worker().value;
   std::vector<double> all(2 * workers);
@@ -36,8 +37,8 @@ void ExpirySchedule::remove_expired_rows(WorkerGeneration& generation) {
   }
   if (!has_checked) return;
   generation.model_is_evaluated = false;
-  // A worker that passes the barrier knows that the rows are gone from all backups too. If none
-  // gets that far, the check is repeated.
+  // A worker that passes the barrier knows that the rows are also gone from all backups. If no
+  // worker passes it, the check is repeated.
   client.secure(true);
   client.barrier();
   progress.steps_at_last_check = progress.steps;

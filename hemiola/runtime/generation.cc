@@ -45,7 +45,7 @@ void WorkerGeneration::begin() {
   if (node.memory && !node.first_pass) watch_new_share();
   state->barrier();
   state->run_hooks(Hook::When::start);
-  // Nobody may take a step while others still count as idle.
+  // This empty sum is a barrier: no worker may take a step while others still count as idle.
   if (node.replicas) sum({});
 }
 
@@ -70,7 +70,8 @@ bool WorkerGeneration::learn_whether_concluded() {
   return true;
 }
 
-// A node's share of dense tables grows only after a change of the membership, and slowly.
+// Sparse tables may grow at any time, so they are always checked. A node's share of dense tables
+// grows only after a change of the membership, and slowly, so it is checked at most every 10 ms.
 void WorkerGeneration::watch_memory() {
   bool has_sparse_table = false;
   for (TableId t{0}; t.value < node.tables.size(); ++t.value) {
@@ -90,8 +91,9 @@ void WorkerGeneration::stop_if_short_of_memory(uint64_t coming_bytes) {
   port.call(stop);
 }
 
-// After the loss of a node, the others copy its share behind the training. If they cannot hold it,
-// they must not even begin, because writing the last checkpoint takes longer than copying.
+// After a node is lost, the others copy its rows in the background while they train. If they cannot
+// hold these rows, they must not even begin to copy, because the copying would finish before the
+// last checkpoint is written.
 void WorkerGeneration::watch_new_share() {
   const TableSet::Memory used = node.tables.memory();
   const double owned = sum({is_first_of_node() ? static_cast<double>(used.owned_bytes) : 0})[0];
@@ -143,15 +145,15 @@ std::optional<PassTotals> WorkerGeneration::close_pass(std::vector<double> value
 }
 
 WorkerTotals WorkerGeneration::spent() {
-  // Under averages: the time spent waiting for others at the ends of passes.
-  const Duration at_rest = node.replicas ? state->waited() - state->averaged() : Duration{};
+  // Under an averaging scheme, this is the time spent waiting for others at the ends of passes.
+  const Duration at_pass_ends = node.replicas ? state->waited() - state->averaged() : Duration{};
   WorkerTotals own;
   own.tables.tables = state->stats();
   own.time.compute =
       std::max(0.0, seconds_since_begin() - (idle + evaluating + blocked()).seconds());
   own.time.evaluate = evaluating.seconds();
   own.time.average = (state->averaged() + averaging.waited).seconds();
-  own.time.idle = (idle + state->stalled() + at_rest).seconds();
+  own.time.idle = (idle + state->stalled() + at_pass_ends).seconds();
   own.delays = node.borrowed_replicas ? averaging.delays : state->delays();
   own.rounds = node.borrowed_replicas ? averaging.rounds : state->rounds();
   return own;

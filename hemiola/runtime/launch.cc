@@ -9,11 +9,12 @@
 namespace hemiola {
 namespace {
 
-// For a user program, adds what follows from its command and from the environment.
-Config completed_for(const std::vector<std::string>& command, Config config) {
+// For a user program, completes the configuration with a job name that is derived from the command,
+// and with the settings in the environment.
+Config config_for_command(const std::vector<std::string>& command, Config config) {
   if (config.frontend || command.empty()) return config;
   if (config.name.empty()) config.name = job_name_of(command);
-  std::vector<std::string> settings;  // later ones win
+  std::vector<std::string> settings;  // later settings override earlier ones
   for (const NamedSetting& setting : settings_in(environment())) {
     settings.push_back(setting.key + "=" + setting.text);
   }
@@ -32,7 +33,7 @@ void explain_thread_count(const std::vector<std::string>& command, runtime::Node
 }  // namespace
 
 int launch(const Config& config, const LaunchOptions& options) {
-  runtime::NodeSetup setup = runtime::setup_of(completed_for(options.command, config));
+  runtime::NodeSetup setup = runtime::setup_of(config_for_command(options.command, config));
   check_connection_options(setup.engine(), !options.hosts.empty());
   const std::optional<RunFolder> folder = runtime::choose_run(setup);
   if (folder) runtime::announce_folder(setup);

@@ -14,14 +14,14 @@
 namespace hemiola::runtime {
 namespace {
 
-constexpr Duration kBetweenAsks = milliseconds(50);
-// Beside each row of a sparse table there are its id and its entry in an index.
+constexpr Duration kKernelQueryInterval = milliseconds(50);
+// The extra bytes for each row of a sparse table: its id and its entry in an index.
 constexpr uint64_t kSparseRowOverhead = 16;
 
-uint64_t room_in(uint64_t memory) { return memory / 5 * 4; }
+uint64_t room_for_rows_in(uint64_t memory) { return memory / 5 * 4; }
 
-// What must stay free while the workers finish their blocks and a checkpoint is written.
-uint64_t reserve_of(uint64_t limit) {
+// The bytes that must stay free while the workers finish their blocks and a checkpoint is written.
+uint64_t memory_reserve_for(uint64_t limit) {
   return std::clamp(limit / 10, std::min(limit / 3, uint64_t{128} << 20), uint64_t{4} << 30);
 }
 
@@ -60,19 +60,20 @@ struct ControlGroup {
 // The control groups that limit the memory of a process, which is "self" or a process id.
 std::vector<ControlGroup> control_groups_of(const std::string& process) {
   std::vector<ControlGroup> found;
-  // A line for each hierarchy: `4:memory:/job`, or `0::/job` in the second version.
+  // The file has a line for each hierarchy: `4:memory:/job` in cgroup v1, or `0::/job` in v2.
   std::ifstream groups("/proc/" + process + "/cgroup");
   for (std::string line; std::getline(groups, line);) {
-    const bool first = line.find(":memory:") != line.npos;
-    if (!first && !line.starts_with("0::")) continue;
-    const std::string root = first ? "/sys/fs/cgroup/memory" : "/sys/fs/cgroup";
-    const std::string file = first ? "/memory.limit_in_bytes" : "/memory.max";
-    // The limits of the groups around it hold too. In a container its own group is the root.
+    const bool is_version_1 = line.find(":memory:") != line.npos;
+    if (!is_version_1 && !line.starts_with("0::")) continue;
+    const std::string root = is_version_1 ? "/sys/fs/cgroup/memory" : "/sys/fs/cgroup";
+    const std::string file = is_version_1 ? "/memory.limit_in_bytes" : "/memory.max";
+    // The limits of all ancestor groups also apply. Inside a container, the container's group
+    // appears as the root.
     for (std::string group = line.substr(line.find('/'));; group.resize(group.rfind('/'))) {
       if (group == "/") group.clear();
       uint64_t limit = 0;
       if (std::ifstream(root + group + file) >> limit && limit < physical_memory()) {
-        found.push_back({root + group, first, limit});
+        found.push_back({root + group, is_version_1, limit});
       }
       if (group.empty()) break;
     }
@@ -87,7 +88,7 @@ uint64_t memory_of(const std::string& process) {
 }
 
 MemoryWatch::Free tighter_of(MemoryWatch::Free a, MemoryWatch::Free b) {
-  return a.bytes + reserve_of(b.limit) <= b.bytes + reserve_of(a.limit) ? a : b;
+  return a.bytes + memory_reserve_for(b.limit) <= b.bytes + memory_reserve_for(a.limit) ? a : b;
 }
 
 // The kernel does not know of a limit from cluster.memory_mb, so the process compares its own size
@@ -125,25 +126,26 @@ uint64_t memory_limit_on_one_machine(const EngineConfig& config) {
 
 void check_memory(const EngineConfig& config, std::span<const TableSpec> tables, uint64_t memory) {
   if (!config.sync.averages()) return;
-  uint64_t model = 0;
+  uint64_t model_bytes = 0;
   for (const TableSpec& table : tables) {
-    model += uint64_t{table.rows} * table.row_length * sizeof(float);
+    model_bytes += uint64_t{table.rows} * table.row_length * sizeof(float);
   }
-  // The rows of the node, or of each worker, the mean, and messages. Nodes that merge also have
-  // the lists of their rounds.
+  // A node needs one copy of the model for each worker, one for the mean and one for messages.
+  // Under "merge" the workers share one copy, but the node also needs the lists that its rounds
+  // use.
   const AverageRule& rule = config.sync.average.rule;
-  const uint64_t times = rule.merges() ? 4 : 2 + uint64_t{config.cluster.workers};
-  if (model * times <= memory) return;
+  const uint64_t model_copies = rule.merges() ? 4 : 2 + uint64_t{config.cluster.workers};
+  if (model_bytes * model_copies <= memory) return;
   throw Error("under sync.scheme=" + rule.name() + " each node needs " +
-                  human_bytes(model * times) + " for a model of " + human_bytes(model) +
-                  ", and may use " + human_bytes(memory) +
+                  human_bytes(model_bytes * model_copies) + " for a model of " +
+                  human_bytes(model_bytes) + ", and may use " + human_bytes(memory) +
                   "; sync.scheme=essp(3) spreads the model over the nodes",
               ErrorCode::out_of_memory);
 }
 
 void require_room_for_tables(const EngineConfig& config, std::span<const TableSpec> tables,
                              const Manifest* resumed, uint64_t memory) {
-  TableLoad load{0, config.sync.copies, config.cluster.nodes, room_in(memory)};
+  TableLoad load{0, config.sync.copies, config.cluster.nodes, room_for_rows_in(memory)};
   for (const TableSpec& table : tables) load.bytes += bytes_of(table, resumed);
   if (load.fits()) return;
   throw Error("the tables do not fit into memory: " + load.advice(), ErrorCode::out_of_memory);
@@ -175,7 +177,7 @@ MemoryWatch::Free MemoryWatch::ask_kernel() {
 }
 
 MemoryWatch::MemoryWatch(uint64_t limit, Free (*ask)())
-    : limit_(limit), ask_(ask), room_(room_in(limit)) {}
+    : limit_(limit), ask_(ask), room_(room_for_rows_in(limit)) {}
 
 bool MemoryWatch::runs_short(Rows rows, uint32_t nodes, Instant now) {
   const std::lock_guard lock(mutex_);
@@ -184,9 +186,9 @@ bool MemoryWatch::runs_short(Rows rows, uint32_t nodes, Instant now) {
   if (is_short_ || bytes <= *first_bytes_ + limit_ / 100) return false;
   // Small tables are not to blame if the machine is full, and more nodes would not help.
   if (ask_ && bytes * nodes >= limit_ / 10 && (now >= next_ask_ || rows.coming > 0)) {
-    next_ask_ = now + kBetweenAsks;
+    next_ask_ = now + kKernelQueryInterval;
     const Free free = tighter_of_own_limit(ask_(), limit_);
-    const uint64_t reserve = reserve_of(free.limit);
+    const uint64_t reserve = memory_reserve_for(free.limit);
     if (free.bytes < reserve + rows.coming) {
       is_short_ = true;
       room_ = std::min<uint64_t>(room_, rows.bytes + free.bytes - std::min(free.bytes, reserve));

@@ -26,10 +26,10 @@ uint64_t rows_in(const table::FetchCall& fetch) {
   return fetch.keys.size() + fetch.leased_out.size();
 }
 
-// One of the fetched rows. A row that the program has asked for several times is that much more
-// likely. REQUIRES: there is one.
+// Returns the key of a random fetched row. A row's probability grows with the number of times that
+// the program has asked for it. REQUIRES: the call has fetched at least one row.
 Key random_row(const table::FetchCall& fetch, Random& random) {
-  constexpr int kAttempts = 4;  // to draw a row that was not at hand
+  constexpr int kAttempts = 4;  // to draw a requested row that had to be fetched
   for (int attempt = 0; fetch.requested && attempt < kAttempts; ++attempt) {
     const std::span<const uint32_t> places = fetch.requested->places();
     const Key key = fetch.requested->keys()[places[random.below(places.size())]];
@@ -49,8 +49,8 @@ record::Activity MeteredWorker::switch_to(record::Activity activity) {
 }
 
 void MeteredWorker::begin_micro_batch(uint64_t step, uint32_t in_step) {
-  const uint64_t ended = step - std::min(step, std::exchange(last_step_, step));
-  if (meter_) meter_->begin_micro_batch(ended, in_step, recorder_->now());
+  const uint64_t steps_ended = step - std::min(step, std::exchange(last_step_, step));
+  if (meter_) meter_->begin_micro_batch(steps_ended, in_step, recorder_->now());
 }
 
 void MeteredWorker::Port::start_measuring(std::function<record::ProcessUsage()> row_reads,
@@ -60,7 +60,8 @@ void MeteredWorker::Port::start_measuring(std::function<record::ProcessUsage()> 
   has_keys_ = has_keys;
 }
 
-// A worker that posts a call may run the node's event loop for a while.
+// Posting is measured too, because a worker that posts a call may run the node's event loop for a
+// while.
 void MeteredWorker::Port::post(Call& call) {
   if (!is_measuring_) return real_.post(call);
   worker_.meter_->begin_call(worker_.recorder_->now());

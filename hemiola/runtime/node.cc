@@ -14,17 +14,18 @@
 namespace hemiola::runtime {
 namespace {
 
-// With all settings but those of [cluster], which only say where the model was trained.
+// The manifest has all settings except those of [cluster], which only say where the model was
+// trained.
 Manifest manifest_of(const EngineConfig& config, const Description& description) {
-  Manifest about;
-  about.job = config.name;
-  about.model = description.kind;
+  Manifest manifest;
+  manifest.job = config.name;
+  manifest.model = description.kind;
   for (const auto& [key, value] : config.values) {
-    if (!key.starts_with("cluster.")) about.settings[key] = value;
+    if (!key.starts_with("cluster.")) manifest.settings[key] = value;
   }
-  for (const auto& [key, value] : description.settings) about.settings[key] = value;
-  about.facts = description.facts;
-  return about;
+  for (const auto& [key, value] : description.settings) manifest.settings[key] = value;
+  manifest.facts = description.facts;
+  return manifest;
 }
 
 uint32_t planned_workers_of(const EngineConfig& config, const Flags& flags) {
@@ -120,8 +121,8 @@ void Node::attach(NodeCore& core, ClusterStateMachine& cluster, Attachment attac
   std::vector<const Declarations*> of_workers;
   for (const auto& worker : workers_) of_workers.push_back(&worker->declared);
   state_.emplace(config_, of_workers, self_, attachment_.large_bytes, attachment_.steps);
-  // With an external store the job may have begun already. Then this node hears which run it is
-  // when it joins.
+  // With an external membership store the job may already have begun. This node then learns which
+  // run it belongs to only when it joins.
   const bool knows_run = driver_.simulated || !config_.has_external_store();
   if (knows_run) enter_folder();
   open_run(attachment_.comes_later);
@@ -133,7 +134,8 @@ void Node::attach(NodeCore& core, ClusterStateMachine& cluster, Attachment attac
     setup_.events->text(text);
   }
   if (resumed_ && !resumed_->text.empty()) setup_.events->text(resumed_->text + "\n");
-  if (knows_run) report();  // so a folder that cannot be written is noticed before training
+  // Create the report now, so that an unwritable folder is noticed before training.
+  if (knows_run) report();
 }
 
 // Refuses tables that cannot fit, before they are allocated.
@@ -177,7 +179,8 @@ void Node::open_run(bool joins_later) {
   if (config_.checkpoint.every.never() || !setup_.config.writes_files || !allowed) return;
 
   CheckpointOptions options = config_.checkpoint;
-  if (memory_) {  // the last checkpoint of a node that is short of memory must not exhaust it
+  // Limit the buffers, so that a node that is short of memory can still write its last checkpoint.
+  if (memory_) {
     const uint64_t affordable = std::max<uint64_t>(memory_->limit() / 16 / options.buffer_bytes, 2);
     options.buffers = static_cast<uint32_t>(std::min<uint64_t>(options.buffers, affordable));
   }
@@ -185,22 +188,22 @@ void Node::open_run(bool joins_later) {
   options.resumed = flags.resume.number;
   options.last_before = flags.resume.last;
   JobData data = declared().job_data();
-  Manifest about = manifest_of(config_, declared().description());
-  about.averages = declared().averages_tables();
-  about.scheme = scheme_text(config_, declared());
-  about.seed = config_.seed;
-  about.planned_workers = planned_workers_of(config_, flags);
-  about.data = data.examples;
-  about.tables = stored_tables(data);
+  Manifest manifest = manifest_of(config_, declared().description());
+  manifest.averages = declared().averages_tables();
+  manifest.scheme = scheme_text(config_, declared());
+  manifest.seed = config_.seed;
+  manifest.planned_workers = planned_workers_of(config_, flags);
+  manifest.data = data.examples;
+  manifest.tables = stored_tables(data);
   const double elapsed = resumed_ ? resumed_->log().elapsed().seconds() : 0;
   const auto& store = attachment_.sending_store;
   const auto announce = [this](const std::string& folder) {
     if (recorder_) recorder_->observe(CheckpointSaved{folder});
     setup_.events->emit(CheckpointSaved{folder});
   };
-  checkpoints_ =
-      std::make_unique<Checkpoints>(std::move(options), std::move(about), std::move(data), elapsed,
-                                    log_to(*setup_.events), store ? *store : disk(), announce);
+  checkpoints_ = std::make_unique<Checkpoints>(std::move(options), std::move(manifest),
+                                               std::move(data), elapsed, log_to(*setup_.events),
+                                               store ? *store : disk(), announce);
 }
 
 void Node::renew(NodeCore& core, ClusterStateMachine& cluster, const Membership& membership) {
@@ -321,14 +324,14 @@ void Node::conclude(const JobOver& over) {
     report_->publish();
     report_->announce_result();
   } catch (const Error&) {
-    if (over.ok) throw;  // otherwise the job has its reason already
+    if (over.ok) throw;  // a job that has already failed keeps its original error
   }
 }
 
 void Node::close(const JobOver& over) {
   if (record_files_) record_files_->close();
-  const Error why = error_of_outcome(over);
-  for (const auto& worker : workers_) worker->slot.close(why);
+  const Error error = error_of_outcome(over);
+  for (const auto& worker : workers_) worker->slot.close(error);
 }
 
 }  // namespace hemiola::runtime

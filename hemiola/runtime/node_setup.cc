@@ -28,7 +28,8 @@ EngineSettings settings_of(const Config& config, const std::vector<NamedSetting>
   const auto write = [&](std::string key, std::string text) {
     written.push_back({std::move(key), std::move(text), "the configuration"});
   };
-  // Defaults are left out, because a supervisor passes on what was written.
+  // Defaults are left out, because a supervisor passes these settings on as if the user had written
+  // them.
   const Config defaults;
   write("job.name", config.name.empty() ? program_invocation_short_name : config.name);
   if (config.nodes != defaults.nodes) write("cluster.nodes", std::to_string(config.nodes));
@@ -63,7 +64,7 @@ NodeSetup setup_of(const Config& config, const std::vector<NamedSetting>& from_l
   NodeSetup setup{config, settings_of(config, from_launcher), flags_of(config),
                   std::make_shared<EventStream>(config.output, config.listener)};
   require_nodes_of_faults(setup);
-  // A frontend prints its own.
+  // A frontend prints the notices itself.
   for (const std::string& notice : setup.settings.notices()) {
     if (!config.frontend) setup.events->log(Level::warning, notice);
   }
@@ -81,11 +82,11 @@ uint32_t state_machines_of(const EngineConfig& config) { return config.sync.aver
 std::string agreement_text(const EngineConfig& config) {
   std::string text;
   for (const auto& [key, value] : config.values) {
-    const bool own = key == "cluster.secret_file" || key == "cluster.rendezvous" ||
-                     key == "cluster.cert" || key == "cluster.key" || key == "cluster.ca" ||
-                     key == "cluster.memory_mb" || key == "cluster.membership_dir" ||
-                     key.starts_with("cluster.etcd_");
-    if (!own) text += key + " = " + value + "\n";
+    const bool may_differ = key == "cluster.secret_file" || key == "cluster.rendezvous" ||
+                            key == "cluster.cert" || key == "cluster.key" || key == "cluster.ca" ||
+                            key == "cluster.memory_mb" || key == "cluster.membership_dir" ||
+                            key.starts_with("cluster.etcd_");
+    if (!may_differ) text += key + " = " + value + "\n";
   }
   return text;
 }

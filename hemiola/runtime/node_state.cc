@@ -42,7 +42,7 @@ NodeState::NodeState(const EngineConfig& config, std::vector<const Declarations*
   std::vector<BorrowedMemory> memory;
   for (const Declarations* declared : of_workers_) memory.push_back(declared->borrowed_memory());
   replicas_ = declared_.make_replicas(place, std::move(memory));
-  // A node that joins later has another rank. It makes its tables when it knows that.
+  // A node that joins later does not know its rank yet, so it makes its tables in renew_tables().
   if (self.value < config.cluster.nodes) {
     make_tables(place, {.first = place.nodes}, TableSet::Start::with_job);
   }
@@ -76,16 +76,17 @@ void NodeState::renew_tables(NodeCore& core, const Place& place, const Membershi
   const bool is_new_node = membership_.members.empty();
   const bool recovers = membership.begun && trains_tables();
   Roster roster = roster_of(membership, config_.cluster.nodes);
-  bool as_assumed = is_new_node && !membership.begun && place.nodes == config_.cluster.nodes &&
-                    membership.leaving.empty() && roster.generation == Roster{}.generation;
-  for (uint32_t n = 0; n < place.nodes; ++n) as_assumed &= roster.nodes[n] == n;
+  bool initial_tables_fit = is_new_node && !membership.begun &&
+                            place.nodes == config_.cluster.nodes && membership.leaving.empty() &&
+                            roster.generation == Roster{}.generation;
+  for (uint32_t n = 0; n < place.nodes; ++n) initial_tables_fit &= roster.nodes[n] == n;
   const std::string checkpoint = storage.resumed ? storage.resumed->checkpoint.path() : "";
   const std::string preloaded = std::exchange(preloaded_checkpoint_, "");
-  as_assumed &= preloaded.empty() || preloaded == checkpoint;
-  const bool is_loaded = as_assumed && preloaded == checkpoint;
+  initial_tables_fit &= preloaded.empty() || preloaded == checkpoint;
+  const bool is_loaded = initial_tables_fit && preloaded == checkpoint;
   if (recovers && !is_new_node) {
     tables_->begin_generation(place, std::move(roster));
-  } else if (!as_assumed) {
+  } else if (!initial_tables_fit) {
     make_tables(place, std::move(roster),
                 recovers ? TableSet::Start::as_joiner : TableSet::Start::with_job);
   }
@@ -115,7 +116,7 @@ void NodeState::renew(NodeCore& core, const Membership& membership, const Storag
                     static_cast<uint32_t>(membership.nodes()), config_.cluster.workers,
                     static_cast<uint32_t>(membership.leaving.size())};
   // Until workers have run, all nodes start from the same initial values or checkpoint.
-  const bool first = !membership.begun;
+  const bool before_training = !membership.begun;
   auto* table = static_cast<TableStateMachine*>(core.machine(StateMachineId::table));
   auto* average = dynamic_cast<AverageStateMachine*>(core.machine(StateMachineId::average));
   if (table && trains_tables()) table->end_generation();
@@ -124,8 +125,8 @@ void NodeState::renew(NodeCore& core, const Membership& membership, const Storag
   core.replace(StateMachineId::average, nullptr);
   core.replace(StateMachineId::steps, nullptr);
   end_generation();
-  if (steps_ && first && !steps_->has_model) start_steps(storage.resumed);
-  if (first) finished_totals_.clear();
+  if (steps_ && before_training && !steps_->has_model) start_steps(storage.resumed);
+  if (before_training) finished_totals_.clear();
 
   renew_tables(core, place, membership, storage);
   if (place.leaves()) {
@@ -151,17 +152,17 @@ bool NodeState::lacks_model() const {
 
 void NodeState::make_replicas(NodeCore& core, const Membership& membership,
                               const Resumed* resumed) {
-  const bool first = !membership.begun, untouched = membership_.members.empty();
+  const bool before_training = !membership.begun, is_new_node = membership_.members.empty();
   const Place& place = tables_->place();
   const bool is_borrowed = replicas_->is_borrowed();
-  if (first && !untouched && !is_borrowed) {
+  if (before_training && !is_new_node && !is_borrowed) {
     replicas_ = std::make_unique<ReplicaSet>(declared_.specs(), place, replicas_->options());
   }
   replicas_->move_to(place);
-  if (!first && untouched) replicas_->on_joining_running_job();
-  auto machine = std::make_unique<AverageStateMachine>(*replicas_, !first);
-  if (first && resumed && is_borrowed) load_borrowed_replicas(*resumed);
-  if (first && resumed && !is_borrowed) {
+  if (!before_training && is_new_node) replicas_->on_joining_running_job();
+  auto machine = std::make_unique<AverageStateMachine>(*replicas_, !before_training);
+  if (before_training && resumed && is_borrowed) load_borrowed_replicas(*resumed);
+  if (before_training && resumed && !is_borrowed) {
     restore_replicas(resumed->checkpoint, resumed->plan.what, *replicas_, *machine);
   }
   core.replace(StateMachineId::average, std::move(machine));
@@ -188,7 +189,7 @@ void NodeState::make_steps(NodeCore& core, const Membership& membership,
 void NodeState::leave(NodeCore& core) {
   if (!replicas_) return;
   replicas_->move_to(tables_->place());
-  if (replicas_->is_borrowed()) {  // the program may be computing in them, so they are not sent
+  if (replicas_->is_borrowed()) {  // they are not sent, because the program may be using them
     return core.replace(StateMachineId::average, std::make_unique<AverageStateMachine>(*replicas_));
   }
   core.replace(StateMachineId::average, std::make_unique<AverageLeaver>(*replicas_));

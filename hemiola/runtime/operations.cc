@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::string_view kDiscardedPass = "a discarded pass";
 
-// Small enough that its sum over all workers is exact.
+// The hash has only 32 bits, so that its sum over all workers is exact in a double.
 double hash_of_name(std::string_view name) { return static_cast<double>(hash_bytes(name) >> 32); }
 
 // `sums` start with the number of workers and the sum of their hashes.
@@ -71,7 +71,8 @@ std::optional<PassTotals> Operations::recorded(WorkerGeneration& generation,
   return std::nullopt;
 }
 
-// Every operation begins alike, so workers that are in different ones meet here and notice it.
+// Every operation begins with the same barrier and sum. Workers that are in different operations
+// therefore meet here, and detect the mismatch.
 bool Operations::synchronise(WorkerGeneration& generation, const std::string& call, bool averages) {
   rows_.take_changes(generation);
   replicas_.end_exchanges(generation);
@@ -108,10 +109,12 @@ std::optional<PassTotals> Operations::close(WorkerGeneration& generation, std::s
 }
 
 void Operations::discard_pass(WorkerGeneration& generation) {
-  // The numbers of its blocks are in the stamps of exact tables, so they are not used again.
-  const double numbers = generation.is_leader() ? generation.log().done().rbegin()->first + 1.0 : 0;
+  // The numbers of this pass's blocks are in the stamps of exact tables. The pass records how many
+  // numbers to skip, so that they are not used again.
+  const double numbers_to_skip =
+      generation.is_leader() ? generation.log().done().rbegin()->first + 1.0 : 0;
   const auto met = position_.met_in_generation;  // the programs stay in the same operation
-  close(generation, kDiscardedPass, {numbers});
+  close(generation, kDiscardedPass, {numbers_to_skip});
   position_.met_in_generation = met;
 }
 

@@ -33,8 +33,9 @@ bool hashes_are_equal(std::span<const double> sums, uint64_t workers) {
 
 void ProgramReplicas::start(WorkerGeneration& generation) {
   if (!declared_.borrows_replicas() || declared_.exact_steps()) return;
-  if (!before_replay_.empty()) return;  // an earlier attempt has got the model
-  // The node may have seen several generations by now, but no mean without this worker.
+  if (!before_replay_.empty()) return;  // an earlier attempt has obtained the model
+  // The node may have gone through several generations by now, but no mean can have been computed
+  // without this worker, so joined_running_job() still says whether it lacks the model.
   has_model_ = !generation.node.borrowed_replicas->joined_running_job();
   hash_after_mean_ = hash();
   position_.after_replay = [this] { undo_replayed_changes(); };
@@ -42,9 +43,10 @@ void ProgramReplicas::start(WorkerGeneration& generation) {
   resume_exchanges(generation);
 }
 
-// The workers that have the model take part when they come to a step or an operation that is new.
-// The mean then includes all that the program does on its way there, so a process that joins has to
-// undo that as well, and not only the operations that it replays.
+// Workers that have the model take part in the mean when they reach a step or an operation that the
+// job has not completed yet. The mean then includes all that the program has done up to that point.
+// A joining process must therefore undo its changes up to that point too, and not only those up to
+// the last operation that it replays.
 bool ProgramReplicas::resume_exchanges(WorkerGeneration& generation) {
   if (!are_in_use() || declared_.exact_steps()) return false;
   if (has_model_ && generation.catching_up()) return false;
@@ -71,7 +73,8 @@ void ProgramReplicas::undo_replayed_changes() {
 }
 
 Duration ProgramReplicas::lend(WorkerGeneration& generation, AverageCall& call) {
-  const AveragedValues& memory = declared_.replicas()[0].memory;  // only a single one has callbacks
+  // A replica has callbacks only if it is the program's only replica.
+  const AveragedValues& memory = declared_.replicas()[0].memory;
   if (memory.copy_from_model) memory.copy_from_model();
   const Instant start = generation.port.now();
   generation.port.call(call);
@@ -85,8 +88,8 @@ void ProgramReplicas::step(WorkerGeneration& generation, uint64_t examples) {
   if (!are_in_use() || !averaging.is_running) return;
   const AverageRule& rule = generation.node.borrowed_replicas->options().rule;
   if (generation.place().workers() == 1 && !rule.has_outer_optimizer()) return;
-  // A loop over blocks also takes steps if it only evaluates. They must not start rounds, in which
-  // momentum would move the model.
+  // A loop over blocks takes steps even if it only evaluates. Such steps must not start averaging
+  // rounds, because momentum would move the model in them.
   has_changed_ = has_changed_ || declared_.exact_steps() || hash() != hash_after_mean_;
   if (!has_changed_) return;
   StepCall call;

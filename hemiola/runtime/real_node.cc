@@ -32,9 +32,9 @@ namespace {
 // Without this check the shortage would show much later, as a peer that never arrives or as a model
 // that cannot be saved.
 void require_file_descriptors(const EngineConfig& config) {
-  // For the event loop, the membership store, and the files of data and results.
-  constexpr size_t kBesideLinks = 16;
-  const size_t needed = kBesideLinks + config.cluster.nodes - 1;
+  // These are needed for the event loop, the membership store, and the data and result files.
+  constexpr size_t kNonLinkDescriptors = 16;
+  const size_t needed = kNonLinkDescriptors + config.cluster.nodes - 1;
   std::vector<net::Fd> opened;
   while (opened.size() < needed) {
     net::Fd next(::eventfd(0, EFD_CLOEXEC));
@@ -48,7 +48,7 @@ void require_file_descriptors(const EngineConfig& config) {
                   needed));
 }
 
-// Where the membership is stored outside of the nodes; nullptr: the leader stores it.
+// Connects to the service that stores the membership. Returns nullptr if the leader stores it.
 std::unique_ptr<net::MembershipStore> membership_store_for(const EngineConfig& config,
                                                            const NodePlace& place) {
   if (!place.store_socket.empty()) return net::membership_service_at(place.store_socket);
@@ -117,26 +117,27 @@ Node::Driver RealNode::driver_for_node() {
 }
 
 void RealNode::read_supervisor_instructions(const Config& config) {
-  const NodeOrder& order = supervisor_->order();
-  std::vector<NamedSetting> settings = order.settings;
-  settings.push_back({"cluster.nodes", std::to_string(order.nodes), "the launcher"});
+  const NodeOrder& instructions = supervisor_->order();
+  std::vector<NamedSetting> settings = instructions.settings;
+  settings.push_back({"cluster.nodes", std::to_string(instructions.nodes), "the launcher"});
   Config merged = config;
   Output& output = merged.output;
-  output.quiet = output.quiet || order.flags.quiet;
-  output.verbose = output.verbose || order.flags.verbose;
-  output.json = output.json || order.flags.json;
+  output.quiet = output.quiet || instructions.flags.quiet;
+  output.verbose = output.verbose || instructions.flags.verbose;
+  output.json = output.json || instructions.flags.json;
   // A user's program prints lines of its own, which would run into a line that is being redrawn.
-  output.terminal = order.flags.terminal && (config.frontend || output.terminal);
-  output.colour = order.flags.colour;
-  if (!order.flags.events_file.empty()) output.events_file = order.flags.events_file;
+  output.terminal = instructions.flags.terminal && (config.frontend || output.terminal);
+  output.colour = instructions.flags.colour;
+  if (!instructions.flags.events_file.empty()) output.events_file = instructions.flags.events_file;
   setup_ = setup_of(merged, settings);
-  setup_.flags = order.flags;
-  place_ = order.place;
+  setup_.flags = instructions.flags;
+  place_ = instructions.place;
   if (!place_.comes_later) fetch_checkpoint(setup_, place_.self.value == 0);
 }
 
 void RealNode::find_place(const Config& config) {
-  // How many nodes there are is known from the launcher, and decides which settings go together.
+  // The launcher is examined first, because it provides the number of nodes, on which the valid
+  // combinations of settings depend.
   std::optional<LaunchPlace> launched = config.frontend ? config.frontend->place : std::nullopt;
   std::vector<NamedSetting> from_launcher;
   if (!config.frontend) {
@@ -161,7 +162,8 @@ void RealNode::find_place(const Config& config) {
                     engine.max_nodes()));
   }
   if (!launched || (launched->rank == 0 && !launched->later)) {
-    // With a store the job may be running already. Then this node joins it, and its choice is void.
+    // With an external store the job may already be running. This node then joins it, and the run
+    // that it chooses here is ignored.
     const bool may_be_running = launched && engine.has_external_store();
     try {
       if (auto folder = choose_run(setup_); folder && !may_be_running) {
@@ -181,7 +183,8 @@ void RealNode::find_place(const Config& config) {
 
 void RealNode::take_signals() {
   if (!supervisor_ && !setup_.config.handles_signals) return;
-  // A command line keeps them blocked, so that no signal changes its exit code at the last moment.
+  // A frontend such as `hemiola train` keeps the stop signals blocked, so that a signal cannot
+  // change its exit code at the last moment.
   const sigset_t signals = net::stop_signal_set();
   if (setup_.config.frontend) ::pthread_sigmask(SIG_BLOCK, &signals, nullptr);
   using From = net::LeaveRequests::From;
@@ -250,7 +253,7 @@ void RealNode::connect() {
   }
 }
 
-// The warning comes only now, so that a job that cannot start says nothing but the reason.
+// The warning is delayed until now, so that a job that cannot start prints only its error.
 void RealNode::on_first_training(WorkerId first_worker) {
   if (!is_alone() && !supervisor_ && first_worker == WorkerId{0}) {
     warn_if_job_depends_on_node_0(setup_.engine(), *setup_.events);
@@ -300,7 +303,7 @@ void RealNode::run_loop() {
     warn_of_unreached_throw(setup_);
   }
   over = node_->outcome(std::move(over));
-  // The program gets no exception that would say this.
+  // Log why this node has left, because the program gets no exception that would say so.
   if (job_finished(over) && over.left && !supervisor_)
     setup_.events->log(Level::warning, over.reason);
   if (membership_store_ && over.ok && !over.left) {
@@ -361,7 +364,7 @@ void RealNode::on_ready(const std::exception* failure) {
   }
 }
 
-// This node cannot take part. The others hear why, unless there are none.
+// Tells the other nodes why this node cannot take part. If there are none, the job ends at once.
 void RealNode::refuse(const std::exception& error) {
   if (!is_alone()) {
     return driver_->post_event(Prepared{.error = exception_text(error), .code = code_of(error)});
@@ -385,7 +388,8 @@ bool RealNode::prepare(const Program& program) {
   try {
     locate_run();
     if (!program.prepare) return true;
-    // With an external store a node may hear only when it joins from what the run resumes.
+    // With an external store, a node may learn only when it joins which checkpoint the run resumes
+    // from.
     const Preparation preparation{
         setup_.engine().has_external_store() ? "" : located_run_->flags.resume.path,
         exchange_,

@@ -45,7 +45,8 @@ record::RunFacts facts_of(const EngineConfig& config, const Declarations& declar
     facts.tables.push_back(
         {table.spec.name, table.spec.sparse() ? 0 : table.spec.rows, table.length});
   }
-  // Reports are passed around, and the address of etcd may contain a password.
+  // The etcd settings are left out, because people share reports and the address may contain a
+  // password.
   for (const auto& [key, value] : config.values) {
     if (!key.starts_with("cluster.etcd")) facts.settings[key] = value;
   }
@@ -120,7 +121,7 @@ void RecordFiles::write_soon() {
   };
   try {
     background_.post(write);
-  } catch (const std::system_error&) {  // there is no thread for it
+  } catch (const std::system_error&) {  // the background thread could not be started
     next_write_ns_ = INT64_MAX;
   }
 }
@@ -145,7 +146,7 @@ void RecordFiles::write_last(const std::function<void(record::RunFacts&)>& descr
                       std::string(record::kBottleneckNames[static_cast<size_t>(first.cause)]),
                       first.node, first.sentence, diagnosis.incidents});
   } catch (const std::exception& error) {
-    // A run that has failed should give only its own reason.
+    // If the run has failed, this is not a warning, so that the user sees only the run's own error.
     const bool has_failed = facts_.state == record::RunFacts::State::failed;
     events_.log(has_failed ? Level::info : Level::warning,
                 fmt::format("the run has no report: {}", error.what()));

@@ -94,10 +94,12 @@ std::optional<int> RestartableLoops::first_epoch(int count) {
     if (!restored) return;
     report_records(generation);
     state.iteration = restored->iteration;
-    // With another number of epochs the model that save() has kept is no longer the result.
+    // If the number of epochs has changed, the model that save() has kept is no longer the result.
     if (restored->count != wanted) position_.counters.saved_epoch = 0;
     state.left = restored->left && restored->count == wanted;
-    // A resumed run may have another number of epochs. What followed the point is then void.
+    // A resumed run may have a different number of epochs. If that changes whether the loop
+    // continues, the passes that were logged after the restart point no longer apply, and are
+    // skipped.
     if (state.left || (!restored->left && state.iteration < wanted)) return;
     const auto& points = generation.log().restart_points();
     const auto has_later_steps = [&](const auto& entry) {
@@ -155,7 +157,8 @@ std::optional<int> RestartableLoops::next_epoch() {
 }
 
 void RestartableLoops::leave_epochs() {
-  // Inside a loop over blocks only an exception can have led here, and the job fails.
+  // Inside a loop over blocks, only an exception can have ended the epoch. The job then fails, so
+  // the epoch is not completed.
   if (position_.epoch && !operations_.inside_blocks && std::uncaught_exceptions() == 0) {
     complete_epoch(true);
   }

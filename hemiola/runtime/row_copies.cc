@@ -14,11 +14,11 @@
 namespace hemiola::runtime {
 namespace {
 
-constexpr uint32_t kStamps = 1 << 22;  // float arithmetic is exact in this range
+constexpr uint32_t kStampLimit = 1 << 22;  // float arithmetic is exact in this range
 constexpr size_t kRecentCopies = 16;
-constexpr size_t kLine = 16;  // floats in a cache line
-constexpr size_t kAhead = 4;
-constexpr uint32_t kLongestLead = (1U << 30) - 1;  // steps; clocks have 31 bits
+constexpr size_t kFloatsPerCacheLine = 16;
+constexpr size_t kRowPrefetchDistance = 4;
+constexpr uint32_t kMaxPrefetchSteps = (1U << 30) - 1;  // clocks have 31 bits
 
 void check_keys(const TableSpec& spec, std::span<const Key> keys) {
   if (spec.sparse()) return;
@@ -31,8 +31,9 @@ void check_keys(const TableSpec& spec, std::span<const Key> keys) {
 }
 
 void prefetch_row_ahead(std::span<float* const> rows, size_t i, size_t length) {
-  if (i + kAhead >= rows.size()) return;
-  for (size_t c = 0; c < length; c += kLine) __builtin_prefetch(rows[i + kAhead] + c);
+  if (i + kRowPrefetchDistance >= rows.size()) return;
+  for (size_t c = 0; c < length; c += kFloatsPerCacheLine)
+    __builtin_prefetch(rows[i + kRowPrefetchDistance] + c);
 }
 
 }  // namespace
@@ -52,7 +53,8 @@ Parameters& RowCopies::for_reading(WorkerGeneration& generation) const {
 
 // A process that is catching up would read newer values than the others did at the same point of
 // the program, so it withdraws from the job. There are two exceptions. Inside a restartable loop
-// only registered state outlives the iteration, and in a resumed job all workers read the same.
+// only registered state outlives the iteration, and in a resumed job all workers read the same
+// values.
 void RowCopies::require_trustworthy_reads(WorkerGeneration& generation) const {
   if (generation.catching_up() && !position_.in_restartable_loop && !generation.node.first_pass)
     withdraw_(generation);
@@ -157,9 +159,10 @@ std::span<const Key> RowCopies::make_room(WorkerGeneration& generation, TableId 
   copies.places.assign(distinct.places().begin(), distinct.places().end());
   const size_t floats = distinct.keys().size() * declared_.table(table).length;
   auto& memory = copies.memory;
-  memory.resize(std::max(memory.size(), (with_base ? 2 : 1) * floats + kLine));
-  const size_t ahead = -reinterpret_cast<uintptr_t>(memory.data()) / sizeof(float) % kLine;
-  copies.values = {&memory[ahead], floats};
+  memory.resize(std::max(memory.size(), (with_base ? 2 : 1) * floats + kFloatsPerCacheLine));
+  const size_t padding =
+      -reinterpret_cast<uintptr_t>(memory.data()) / sizeof(float) % kFloatsPerCacheLine;
+  copies.values = {&memory[padding], floats};
   return distinct.keys();
 }
 
@@ -217,7 +220,7 @@ void RowCopies::pull_into(TableId table, std::span<const Key> keys, std::span<fl
   }
   slot_.until_done([&](WorkerGeneration& generation) {
     require_trustworthy_reads(generation);
-    free_copies(generation, table);  // for the edits that it pushes
+    free_copies(generation, table);  // called only to push the released edits
     Client* const client = client_of(generation);
     if (!client) return read_for_program(generation, table, keys, rows);
     table::DistinctKeys& distinct = client->distinct_keys(table);
@@ -243,9 +246,9 @@ void RowCopies::check_edit(TableId table) const {
 Edited RowCopies::edit(TableId table, const Keys& keys) {
   check_edit(table);
   check_keys(declared_.table(table).spec, keys.all);
-  const bool races = config_.max_nodes() == 1 && !config_.sync.averages() &&
-                     config_.sync.updates == SyncOptions::Updates::lockfree;
-  const bool in_place = !declared_.averages_tables() && (is_alone() || races);
+  const bool allows_races = config_.max_nodes() == 1 && !config_.sync.averages() &&
+                            config_.sync.updates == SyncOptions::Updates::lockfree;
+  const bool in_place = !declared_.averages_tables() && (is_alone() || allows_races);
   Edited edited;
   slot_.until_done([&](WorkerGeneration& generation) {
     require_trustworthy_reads(generation);
@@ -283,11 +286,11 @@ std::vector<float> RowCopies::values(TableId table) {
   });
   const size_t length = declared_.table(table).length;
   std::vector<float> all(spec.rows * length);
-  const size_t at_once = (size_t{1} << 20) / spec.row_length + 1;
+  const size_t rows_per_read = (size_t{1} << 20) / spec.row_length + 1;
   std::vector<Key> keys;
   for (uint32_t k = 0; k < spec.rows;) {
     const auto rest = std::span(all).subspan(k * length);
-    for (keys.clear(); k < spec.rows && keys.size() < at_once; ++k) keys.push_back(Key{k});
+    for (keys.clear(); k < spec.rows && keys.size() < rows_per_read; ++k) keys.push_back(Key{k});
     slot_.until_done([&](WorkerGeneration& generation) {
       read_for_program(generation, table, keys, rest.first(keys.size() * length));
     });
@@ -352,8 +355,8 @@ void RowCopies::add(WorkerGeneration& generation, TableId table, std::span<const
   if (generation.catching_up()) return;
   const TableSpec& spec = declared_.table(table).spec;
   const size_t length = declared_.table(table).length, stamps = spec.row_length - length;
-  if (stamps > 0 && (pushed_in_block_ + keys.size() > kStamps || *block_ >= kStamps)) {
-    throw Error("`" + spec.name + "` is exact, so the job may have " + std::to_string(kStamps) +
+  if (stamps > 0 && (pushed_in_block_ + keys.size() > kStampLimit || *block_ >= kStampLimit)) {
+    throw Error("`" + spec.name + "` is exact, so the job may have " + std::to_string(kStampLimit) +
                 " blocks, each of which pushes so many rows; choose another size of blocks");
   }
   Parameters& to = generation.state->training();
@@ -455,15 +458,15 @@ void RowCopies::push(std::span<const Part> parts) {
   for (const Part& part : parts) check_push(part);
   steps_.clear();
   for (const Part& part : parts) steps_.push_back(next_step(part.table));
-  size_t passed = 0;  // parts that another attempt must not add again
+  size_t parts_done = 0;  // a repeated attempt must not add these parts again
   slot_.until_done([&](WorkerGeneration& generation) {
     Client* const client = client_of(generation);
     pushes_.clear();
-    for (size_t i = 0; i < parts.size(); passed = std::max(passed, ++i)) {
+    for (size_t i = 0; i < parts.size(); parts_done = std::max(parts_done, ++i)) {
       const auto& [table, keys, updates] = parts[i];
       if (client && !declared_.table(table).exact) {
         if (!keys.empty()) pushes_.push_back({table, keys, updates, steps_[i]});
-      } else if (i >= passed) {
+      } else if (i >= parts_done) {
         // These tables are changed in place, and their changes travel together when the step ends.
         add(generation, table, keys, updates, nullptr);
       }
@@ -481,7 +484,7 @@ void RowCopies::prefetch(std::span<const Part> parts, uint32_t steps) {
   slot_.try_once([&](WorkerGeneration& generation) {
     Client* const client = client_of(generation);
     if (!client) return;  // replicas have all rows, and rotating partitions follow the blocks
-    const Clock first = client->clock() + static_cast<int32_t>(std::min(steps, kLongestLead));
+    const Clock first = client->clock() + static_cast<int32_t>(std::min(steps, kMaxPrefetchSteps));
     client->intend(uses, first, first + 1);
   });
 }
@@ -525,9 +528,9 @@ void RowCopies::take_replica(WorkerGeneration& generation, Replica& replica) {
     return overwrite(training);
   }
   // Tables sum the changes of all workers, whereas a replica must get their mean.
-  const uint32_t among = declared_.averages_tables() ? 1 : generation.place().workers();
+  const uint32_t divisor = declared_.averages_tables() ? 1 : generation.place().workers();
   add(generation, replica.table, replica.keys, replica.values, replica.base.data(),
-      1 / static_cast<float>(among));
+      1 / static_cast<float>(divisor));
 }
 
 void RowCopies::show_replicas(WorkerGeneration& generation) {

@@ -28,8 +28,8 @@ std::vector<TablePart> parts_of(const std::vector<TableUpdates>& pushes) {
   return parts;
 }
 
-// A process that resumes or replaces another continues with the leader's learning rate and count of
-// pushes.
+// Registers the optimizer's learning rate and count of pushes as program state, so that a process
+// that resumes the run or replaces another process continues with the leader's values.
 void register_optimizer(Run& run, runtime::Worker& worker, TableId table) {
   const TableSpec& spec = worker.declared.table(table).spec;
   if (spec.optimizer.adds()) return;
@@ -185,12 +185,13 @@ Totals Run::for_each_block(const BlockPlan& plan, const std::function<void(Block
 
 BlockPlan Run::grid(const Table& rows, const Table& columns,
                     std::span<const uint32_t> examples) const {
-  const auto& down = worker_.declared.table(rows.id()).details.partitions;
-  const auto& across = worker_.declared.table(columns.id()).details.partitions;
-  if (rows.id().value != 0 || columns.id().value != 1 || down.size() != 1 || across.size() != 1) {
+  const auto& row_partitions = worker_.declared.table(rows.id()).details.partitions;
+  const auto& column_partitions = worker_.declared.table(columns.id()).details.partitions;
+  if (rows.id().value != 0 || columns.id().value != 1 || row_partitions.size() != 1 ||
+      column_partitions.size() != 1) {
     throw Error("grid() takes the first and the second table, and both need `partitions`");
   }
-  const uint32_t height = down[0].count, width = across[0].count;
+  const uint32_t height = row_partitions[0].count, width = column_partitions[0].count;
   if (examples.size() != size_t{height} * width) {
     throw Error(fmt::format("a grid of {} by {} partitions needs {} numbers of examples, not {}",
                             height, width, size_t{height} * width, examples.size()));
@@ -200,7 +201,7 @@ BlockPlan Run::grid(const Table& rows, const Table& columns,
     plan.blocks.push_back({examples[b], b / width, height + b % width});
   }
   // Moving a partition costs about as much as four examples for each of its rows.
-  plan.min_examples_to_move = 4 * down[0].rows_in(0);
+  plan.min_examples_to_move = 4 * row_partitions[0].rows_in(0);
   return plan;
 }
 
@@ -269,20 +270,23 @@ int Run::workers() const {
 }
 int Run::id() const { return static_cast<int>(worker_.id); }
 int Run::planned_workers() {
-  return worker_.ask([](auto& now) { return static_cast<int>(now.node.planned_workers); });
+  return worker_.ask(
+      [](auto& generation) { return static_cast<int>(generation.node.planned_workers); });
 }
 bool Run::is_leader() {
-  return worker_.ask([](auto& now) { return now.is_leader(); });
+  return worker_.ask([](auto& generation) { return generation.is_leader(); });
 }
 double Run::now() {
-  return worker_.ask([](auto& current) { return (current.port.now() - Instant{}).seconds(); });
+  return worker_.ask(
+      [](auto& generation) { return (generation.port.now() - Instant{}).seconds(); });
 }
 
 void Run::spend(double seconds) {
   if (!(seconds >= 0 && seconds <= 1e6)) {
     throw Error(fmt::format("spend() takes 0 to 1e6 seconds, not {}", seconds));
   }
-  worker_.slot.try_once([&](auto& current) { current.port.spend(hemiola::seconds(seconds)); });
+  worker_.slot.try_once(
+      [&](auto& generation) { generation.port.spend(hemiola::seconds(seconds)); });
 }
 
 Run join(const Config& config) {

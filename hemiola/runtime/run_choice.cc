@@ -15,12 +15,14 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// The run or the checkpoints that Config::resume means.
-std::string source_of_resume(const NodeSetup& setup, const std::string& named) {
-  if (!named.empty()) return resolve_run(named, has_checkpoint);
-  const std::string& out = setup.flags.run_folder;
-  const std::string from =
-      out.empty() ? resolve_run("runs/" + setup.settings.name(), has_checkpoint) : out;
+// Returns the path of the run or the checkpoints to resume from. `requested` is the value of
+// Config::resume; if it is empty, this job's own run is used.
+std::string source_of_resume(const NodeSetup& setup, const std::string& requested) {
+  if (!requested.empty()) return resolve_run(requested, has_checkpoint);
+  const std::string& run_folder = setup.flags.run_folder;
+  const std::string from = run_folder.empty()
+                               ? resolve_run("runs/" + setup.settings.name(), has_checkpoint)
+                               : run_folder;
   if (!checkpoints_in(from + "/checkpoints").empty()) return from;
   throw Error(
       fmt::format("there is no checkpoint in {} to resume from; start without --resume, or "
@@ -31,14 +33,14 @@ std::string source_of_resume(const NodeSetup& setup, const std::string& named) {
 RunFolder begin_run(NodeSetup& setup, const std::optional<std::string>& resume,
                     const std::string& runs) {
   Flags& flags = setup.flags;
-  const bool named = !flags.run_folder.empty();
+  const bool has_folder = !flags.run_folder.empty();
   if (resume == kResumeIfAny) {
-    const std::string run = named ? flags.run_folder : resolve_run(runs, has_checkpoint);
-    // Then this node joins it, and need not wait for the folder.
+    const std::string run = has_folder ? flags.run_folder : resolve_run(runs, has_checkpoint);
+    // If the run is still in progress, this node will join it, so it need not wait for the folder.
     if (setup.settings.has_external_store() && is_alive(run))
       throw Error("the run in " + run + " is alive");
     if (has_checkpoint(run)) return begin_run(setup, "", runs);
-    const bool has_failed = named && has_run(run) && !is_there(run + "/summary.json");
+    const bool has_failed = has_folder && has_run(run) && !is_there(run + "/summary.json");
     if (!has_failed) return begin_run(setup, std::nullopt, runs);
     RunFolder folder = RunFolder::resume(run);
     flags.run_id = folder.run_id();
@@ -47,17 +49,17 @@ RunFolder begin_run(NodeSetup& setup, const std::optional<std::string>& resume,
   const std::string from = resume ? source_of_resume(setup, *resume) : "";
   std::error_code error;
   const bool continues =
-      resume && has_run(from) && (!named || fs::equivalent(from, flags.run_folder, error));
-  RunFolder folder = continues ? RunFolder::resume(from)
-                     : named   ? RunFolder::begin(flags.run_folder)
-                               : RunFolder::next(runs);
+      resume && has_run(from) && (!has_folder || fs::equivalent(from, flags.run_folder, error));
+  RunFolder folder = continues    ? RunFolder::resume(from)
+                     : has_folder ? RunFolder::begin(flags.run_folder)
+                                  : RunFolder::next(runs);
   flags.run_folder = folder.path();
   flags.run_id = folder.run_id();
   if (resume) flags.resume = checkpoint_to_resume(setup, continues ? "" : from, *setup.events);
   return folder;
 }
 
-void let_frontend_check(const NodeSetup& setup, const Manifest& manifest) {
+void run_frontend_resume_check(const NodeSetup& setup, const Manifest& manifest) {
   const auto& frontend = setup.config.frontend;
   if (frontend && frontend->check_resume) frontend->check_resume(manifest);
 }
@@ -66,7 +68,7 @@ void let_frontend_check(const NodeSetup& setup, const Manifest& manifest) {
 ResumeFlags start_from_model(const NodeSetup& setup, const std::string& folder,
                              EventStream& events) {
   const Manifest manifest = read_manifest(folder);
-  let_frontend_check(setup, manifest);
+  run_frontend_resume_check(setup, manifest);
   verify(folder, manifest);
   events.text(fmt::format("starts from the model in {}\n", folder));
   return {.path = folder, .planned_workers = setup.settings.nodes() * setup.settings.workers()};
@@ -111,17 +113,17 @@ ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from
   const bool is_model = !from.empty() && is_there(from + "/" + std::string(kManifestFile)) &&
                         read_manifest(from).sequence == 0;
   if (is_model) return start_from_model(setup, from, events);
-  const std::string own = checkpoint_folder(setup.engine(), setup.flags);
-  auto places = from.empty() ? checkpoints_in(own) : resolve_checkpoints(from);
-  if (from.empty() && places.empty()) places = resolve_checkpoints(setup.flags.run_folder);
-  const auto good = newest_good(places, [&](const std::string& why) {
+  const std::string own_folder = checkpoint_folder(setup.engine(), setup.flags);
+  auto candidates = from.empty() ? checkpoints_in(own_folder) : resolve_checkpoints(from);
+  if (from.empty() && candidates.empty()) candidates = resolve_checkpoints(setup.flags.run_folder);
+  const auto checkpoint = newest_good(candidates, [&](const std::string& why) {
     events.log(Level::warning, "a checkpoint is not used: " + why);
   });
-  if (!good) throw Error("no checkpoint is whole, so the run cannot resume");
-  const Manifest& manifest = good->manifest;
-  let_frontend_check(setup, manifest);
+  if (!checkpoint) throw Error("no checkpoint is whole, so the run cannot resume");
+  const Manifest& manifest = checkpoint->manifest;
+  run_frontend_resume_check(setup, manifest);
 
-  std::string text = "resumes from " + good->path;
+  std::string text = "resumes from " + checkpoint->path;
   const auto& frontend = setup.config.frontend;
   // A user's program need not have epochs.
   if (frontend || manifest.epoch() > 0) text += fmt::format(", epoch {}", manifest.epoch());
@@ -129,15 +131,16 @@ ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from
   if (const size_t blocks = manifest.blocks_done_in_epoch(); blocks > 0) {
     text += fmt::format(" and {} block{}", blocks, blocks == 1 ? "" : "s");
   }
-  // Only the nodes know the scheme of a user's program.
+  // Without a frontend the scheme is not known yet, because it depends on what the user's program
+  // declares on the nodes.
   const std::string restored = frontend ? resume_plan(manifest, setup.engine()).text : "";
   events.text(text + (restored.empty() ? "" : "; ") + restored + "\n");
 
-  ResumeFlags resume{good->path, manifest.epoch(), manifest.planned_workers, 0, 0};
+  ResumeFlags resume{checkpoint->path, manifest.epoch(), manifest.planned_workers, 0, 0};
   std::error_code error;
-  if (fs::equivalent(folder_of(good->path), own, error)) {
+  if (fs::equivalent(folder_of(checkpoint->path), own_folder, error)) {
     resume.number = manifest.sequence;
-    resume.last = next_sequence(own) - 1;
+    resume.last = next_sequence(own_folder) - 1;
   }
   return resume;
 }
@@ -154,18 +157,19 @@ void link_checkpoints(const EngineConfig& config, const Flags& flags) {
 }
 
 bool join_run(const EngineConfig& config, const std::string& text, Flags& flags) {
-  Flags told = flags;
-  if (!decode_run_identity(text, told))
+  Flags received = flags;
+  if (!decode_run_identity(text, received))
     throw Error("what the first node tells about the run cannot be read");
-  if (!told.refusal.empty()) throw Error(told.refusal);
-  // A launcher names the run, but it does not know of a checkpoint that node 0 has fetched.
-  if (told.run_id == flags.run_id && (flags.resume || !told.resume)) return false;
-  if (flags.folder_is_explicit) told.run_folder = flags.run_folder;
-  ResumeFlags& resume = told.resume;
+  if (!received.refusal.empty()) throw Error(received.refusal);
+  // A launcher gives all nodes the same run id, but it does not know about a checkpoint that node 0
+  // has fetched.
+  if (received.run_id == flags.run_id && (flags.resume || !received.resume)) return false;
+  if (flags.folder_is_explicit) received.run_folder = flags.run_folder;
+  ResumeFlags& resume = received.resume;
   if (resume.number > 0) {
-    resume.path = checkpoint_folder(config, told) + "/" + checkpoint_name(resume.number);
+    resume.path = checkpoint_folder(config, received) + "/" + checkpoint_name(resume.number);
   }
-  flags = told;
+  flags = received;
   return true;
 }
 

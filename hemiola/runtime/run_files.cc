@@ -18,10 +18,11 @@
 namespace hemiola::runtime {
 namespace {
 
-// Shorter than any silence for which a node is removed.
-constexpr Duration kSurelyLeads = seconds(1);
+// A leader can rely on still being the leader for this long after the other nodes last followed it,
+// because no node is removed for such a short silence.
+constexpr Duration kLeadershipValidFor = seconds(1);
 // A run that is asked to stop evaluates its model for at most this long.
-constexpr Duration kFinalEvaluation = seconds(3);
+constexpr Duration kFinalEvaluationLimit = seconds(3);
 constexpr size_t kRecentBlockCosts = 1 << 16;
 
 std::optional<Error> error_of(const std::function<void()>& attempt) {
@@ -37,8 +38,8 @@ void warn(WorkerGeneration& generation, const std::string& line) {
   if (RunReport* report = generation.report()) report->events().log(Level::warning, line);
 }
 
-// Brings the model to rest on the nodes. Throws on a node whose part is not finite, before anything
-// is written or reported.
+// Prepares the model for being saved. If a node's part of it is not finite, this throws on that
+// node, before anything is written or reported.
 void gather_finite_model(WorkerGeneration& generation) {
   generation.prepare_saving_replicas();
   generation.state->gather();
@@ -59,13 +60,15 @@ bool make_room_on_disk(WorkerGeneration& generation) {
   if (generation.any(report && report->free_reserve())) return true;
   const Checkpoints* checkpoints = generation.node.checkpoints;
   if (!checkpoints) return false;
-  const std::string gone =
+  const std::string removed =
       generation.is_leader() ? remove_spare_checkpoint(checkpoints->folder()) : "";
-  if (!gone.empty()) warn(generation, "the disk is full, so " + gone + " is deleted to make room");
-  return generation.any(!gone.empty());
+  if (!removed.empty())
+    warn(generation, "the disk is full, so " + removed + " is deleted to make room");
+  return generation.any(!removed.empty());
 }
 
-// It is not there if the disk failed, or if the run was resumed in another folder.
+// Whether the run's folder contains the model that was saved in `epoch`. The model is missing if
+// the disk failed, or if the run was resumed in another folder.
 bool folder_has_model_of(WorkerGeneration& generation, uint32_t epoch) {
   const ModelSaver* saver = generation.node.saver;
   return saver && epoch > 0 &&
@@ -77,20 +80,22 @@ std::set<uint64_t> rotated_partitions_on(const TableSet& tables) {
   const auto& rotated = tables.options(TableId{0}).rotated;
   if (!rotated) return {};
   const RowPartitions& range = rotated->partitions;
-  std::set<uint64_t> here;
+  std::set<uint64_t> local_partitions;
   for (const PartitionView& view : tables.owned_partitions(TableId{0})) {
-    if (view.first_key - range.first < range.count) here.insert(view.first_key - range.first);
+    if (view.first_key - range.first < range.count)
+      local_partitions.insert(view.first_key - range.first);
   }
-  return here;
+  return local_partitions;
 }
 
-// If any node is short of memory, all workers get the size of the tables.
+// If any node is short of memory, returns the size of the tables in all workers.
 std::optional<TableLoad> load_if_short_of_memory(WorkerGeneration& generation, uint32_t copies) {
   const MemoryWatch* watch = generation.node.memory;
   if (!watch || !generation.any(watch->is_short())) return std::nullopt;
   generation.node.tables.pause_copying = true;
   const Place& place = generation.place();
-  std::vector<double> own(1 + place.nodes);  // the owned bytes, and then the room of each node
+  // The first value is the number of owned bytes. The room that is left on each node follows.
+  std::vector<double> own(1 + place.nodes);
   if (generation.is_first_of_node()) {
     own[0] = static_cast<double>(generation.node.tables.memory().owned_bytes);
     own[1 + place.self.value] = static_cast<double>(watch->room());
@@ -121,24 +126,26 @@ std::vector<uint32_t> local_parts(WorkerGeneration& generation, const Evaluation
   const TableSet& tables = generation.node.tables;
   const Place& place = tables.place();
   const bool by_partition = tables.rotated() && evaluation.partition_of;
-  std::set<uint64_t> here;
-  if (by_partition && generation.is_first_of_node()) here = rotated_partitions_on(tables);
+  std::set<uint64_t> local_partitions;
+  if (by_partition && generation.is_first_of_node())
+    local_partitions = rotated_partitions_on(tables);
   std::vector<double> node_of(evaluation.parts);
   for (uint32_t part = 0; part < evaluation.parts; ++part) {
     if (!by_partition) {
       node_of[part] = part;
-    } else if (here.contains(evaluation.partition_of(part).value)) {
+    } else if (local_partitions.contains(evaluation.partition_of(part).value)) {
       node_of[part] = place.self.value;
     }
   }
-  // This gives exactly one node also to a partition that is on its way between two.
+  // The sum assigns each part to exactly one node, even if its partition is moving between two
+  // nodes.
   if (by_partition) node_of = generation.sum(std::move(node_of));
   std::vector<uint32_t> parts;
-  uint32_t turn = generation.port.worker().value - place.first_worker().value;
+  uint32_t parts_to_skip = generation.port.worker().value - place.first_worker().value;
   for (uint32_t part = 0; part < evaluation.parts; ++part) {
     if (static_cast<uint32_t>(node_of[part]) % place.nodes != place.self.value) continue;
-    if (turn == 0) parts.push_back(part);
-    turn = turn == 0 ? place.workers_per_node - 1 : turn - 1;
+    if (parts_to_skip == 0) parts.push_back(part);
+    parts_to_skip = parts_to_skip == 0 ? place.workers_per_node - 1 : parts_to_skip - 1;
   }
   return parts;
 }
@@ -215,7 +222,8 @@ void RunFiles::checkpoint_between_steps(WorkerGeneration& generation) {
     write_checkpoint(generation, checkpoint_point(generation, false));
 }
 
-// After a change of the membership some workers may be past this point, so it is then skipped.
+// The checkpoint is skipped after a membership change, because some workers may already be past
+// this point.
 void RunFiles::checkpoint_after_epoch(WorkerGeneration& generation, bool last) {
   if (!generation.node.checkpoints || !generation.closed_last_pass) return;
   if (generation.stopping() && !last) return;
@@ -225,11 +233,13 @@ void RunFiles::checkpoint_after_epoch(WorkerGeneration& generation, bool last) {
   generation.has_final_checkpoint = last;
 }
 
-// Finding out whether a checkpoint is due costs a sum, so this asks only a few times per interval.
+// Finding out whether a checkpoint is due costs a collective sum, so this checks only a few times
+// per checkpoint interval.
 void RunFiles::checkpoint_after_operation(WorkerGeneration& generation, double previous_end) {
-  const double slice = config_.checkpoint.every.seconds / 16;
-  if (!generation.node.checkpoints || position_.epoch || slice == 0) return;
-  if (std::floor(position_.counters.last_pass_ended / slice) == std::floor(previous_end / slice)) {
+  const double check_interval = config_.checkpoint.every.seconds / 16;
+  if (!generation.node.checkpoints || position_.epoch || check_interval == 0) return;
+  if (std::floor(position_.counters.last_pass_ended / check_interval) ==
+      std::floor(previous_end / check_interval)) {
     return;
   }
   write_checkpoint(generation, checkpoint_point(generation, false));
@@ -253,8 +263,8 @@ void RunFiles::write_last_checkpoint(WorkerGeneration& generation) {
   } while (wait_for_checkpoint(generation) && make_room_on_disk(generation));
 }
 
-// The first worker of each node saves. The others wait, so that nobody changes a row. Returns what
-// has failed on this node.
+// The first worker of each node saves the model. The other workers wait, so that no row changes
+// meanwhile. Returns this node's error, if there was one.
 std::optional<Error> RunFiles::try_to_save(WorkerGeneration& generation, uint32_t epoch) const {
   if (!generation.node.saver) return std::nullopt;
   const MeteredWorker::Scope saving(generation.meter, record::Activity::saving);
@@ -290,23 +300,23 @@ void RunFiles::save_model(WorkerGeneration& generation, uint32_t epoch) {
   generation.allow_rebalancing();
 }
 
-// On a full disk this makes room, or waits for it. Other failures get a second try, because a node
-// that was wrongly removed may have been in the way. Returns false if another node has failed and
-// ends the job.
+// If a disk is full, this frees space or waits for space. Other failures are retried once, because
+// a node that was wrongly removed from the job may have interfered. Returns false if another node
+// has failed, in which case that node ends the job.
 bool RunFiles::insist(WorkerGeneration& generation,
                       const std::function<std::optional<Error>()>& attempt) const {
   const Duration patience = config_.cluster.patience;
   const Instant until = generation.port.now() + patience;
-  for (bool again = false, waits = false;; again = true) {
+  for (bool is_retry = false, is_waiting = false;; is_retry = true) {
     const std::optional<Error> error = attempt();
     if (!generation.any(error.has_value())) return true;
     const bool full = generation.any(error && error->code() == ErrorCode::disk_full);
-    if (full ? !waits && make_room_on_disk(generation) : !again) continue;
+    if (full ? !is_waiting && make_room_on_disk(generation) : !is_retry) continue;
     if (!full || generation.any(generation.port.now() >= until) || generation.stopping()) {
       if (error) throw *error;
       return false;
     }
-    if (!std::exchange(waits, true)) {
+    if (!std::exchange(is_waiting, true)) {
       warn(generation, fmt::format("{}; waiting up to {} for room (cluster.patience_s)",
                                    error ? error->what() : "the disk of another node is full",
                                    text_of(patience)));
@@ -320,31 +330,32 @@ bool RunFiles::insist(WorkerGeneration& generation,
 
 PartialEpoch RunFiles::progress_beyond_last_epoch(WorkerGeneration& generation, bool saves) const {
   const auto [log, elapsed] = generation.current_log();
-  PartialEpoch beyond;
+  PartialEpoch partial;
   if (trains_in_unfinished_pass()) {
-    beyond.share = examples_done_in(log) / static_cast<double>(loop_examples);
+    partial.share = examples_done_in(log) / static_cast<double>(loop_examples);
   } else if (position_.epoch && position_.records.back().samples > 0) {
-    beyond.share = share_of_steps;
+    partial.share = share_of_steps;
   }
-  beyond.seconds = elapsed.seconds() - position_.counters.last_pass_ended;
-  beyond.again = uses_snapshot(generation) && beyond.share > 0;
-  beyond.saved = saves && !generation.model_is_evaluated;
+  partial.seconds = elapsed.seconds() - position_.counters.last_pass_ended;
+  partial.again = uses_snapshot(generation) && partial.share > 0;
+  partial.saved = saves && !generation.model_is_evaluated;
   const auto& evaluation = declared_.description().final_evaluation;
-  if (!beyond.saved || !evaluation) return beyond;
+  if (!partial.saved || !evaluation) return partial;
 
-  const Instant until = generation.port.now() + kFinalEvaluation;
+  const Instant until = generation.port.now() + kFinalEvaluationLimit;
   std::vector<double> sums(evaluation->sums);
-  bool late = false;
+  bool timed_out = false;
   for (const uint32_t part : local_parts(generation, *evaluation)) {
-    late = generation.port.now() > until;
-    if (late) break;
-    std::vector<double> of_part(sums.size());
-    evaluation->evaluate(part, generation.state->evaluation(), of_part);
+    timed_out = generation.port.now() > until;
+    if (timed_out) break;
+    std::vector<double> part_sums(sums.size());
+    evaluation->evaluate(part, generation.state->evaluation(), part_sums);
     generation.state->evaluation().release_rows();
-    for (size_t i = 0; i < sums.size(); ++i) sums[i] += of_part[i];
+    for (size_t i = 0; i < sums.size(); ++i) sums[i] += part_sums[i];
   }
-  if (!generation.any(late)) beyond.metrics = evaluation->metrics(generation.sum(std::move(sums)));
-  return beyond;
+  if (!generation.any(timed_out))
+    partial.metrics = evaluation->metrics(generation.sum(std::move(sums)));
+  return partial;
 }
 
 void RunFiles::fail_if_short_of_memory(WorkerGeneration& generation) {
@@ -364,8 +375,8 @@ void RunFiles::conclude(WorkerGeneration& generation, Concluded how) {
   const bool early = how == Concluded::early;
   if (early) fail_if_short_of_memory(generation);
   gather_finite_model(generation);
-  // A failure may have cost the checkpoint of the last epoch. A resumed run that had nothing left
-  // to do needs none.
+  // The checkpoint of the last epoch may be missing because of a node failure. A resumed run that
+  // had nothing left to do needs no new checkpoint.
   const bool did_nothing = generation.node.first_pass == position_.pass && position_.pass > 0;
   if (early || !(generation.has_final_checkpoint || did_nothing)) write_last_checkpoint(generation);
 
@@ -375,22 +386,23 @@ void RunFiles::conclude(WorkerGeneration& generation, Concluded how) {
   // Rows may have been lost since the last evaluation.
   const bool stale =
       !generation.model_is_evaluated && generation.log().history().counts().rows.lost() > 0;
-  const PartialEpoch beyond =
+  const PartialEpoch partial =
       early || stale ? progress_beyond_last_epoch(generation, saves && generation.node.saver)
                      : PartialEpoch{};
   RunTotals totals = totals_of_all_workers(generation);
   if (RunReport* report = generation.report()) {
     totals.ended_early = early;
-    totals.beyond = beyond;
+    totals.beyond = partial;
     totals.ns_per_example = typical_cost();
     report->finished(records, std::move(totals), position_.counters.last_pass_ended, saved_epoch);
   }
   const auto epoch = static_cast<uint32_t>(saved_epoch > 0 ? records.size() : 0);
   if (saves && !insist(generation, [&] { return try_to_save(generation, epoch); })) return;
   wait_for_checkpoint(generation);
-  // The leader has this before the sums that follow.
-  record::SendRecord last_part;
-  if (generation.node.is_recorded && generation.is_first_of_node()) generation.port.call(last_part);
+  // The node's record reaches the leader before the sums in publish_summary() do.
+  record::SendRecord send_record;
+  if (generation.node.is_recorded && generation.is_first_of_node())
+    generation.port.call(send_record);
   publish_summary(generation, how);
 }
 
@@ -401,16 +413,18 @@ void RunFiles::publish_summary(WorkerGeneration& generation, Concluded how) cons
     std::function<void()> commit;
     std::optional<Error> error;
     if (report) error = error_of([&] { commit = report->draft(); });
-    // The parts of one sum may have been sent long ago. Two sums show that the others still follow
-    // this leader, so a later leader will find the draft and delete it.
-    const Instant followed = generation.port.now();
+    // One sum does not prove that the other nodes still follow this leader, because they may have
+    // sent their contributions long ago. A second sum does, so any later leader will find the draft
+    // and delete it.
+    const Instant confirmed_at = generation.port.now();
     generation.sum({});
     generation.sum({});
     if (commit) error = error_of(commit);
     const bool first_try = !std::exchange(tried, true);
     if (!generation.is_leader() || error) return error;
-    // The next leader may have reported the result. Then this one never gets to a second try.
-    if (first_try && generation.port.now() - followed > kSurelyLeads) {
+    // If this node was delayed, a new leader may have reported the result already. The error forces
+    // a second try, which this node reaches only if it has not been replaced.
+    if (first_try && generation.port.now() - confirmed_at > kLeadershipValidFor) {
       return Error("this node was held up");
     }
     if (commit) report->announce_result();
@@ -425,7 +439,7 @@ void RunFiles::note_cost(double ns_per_example) {
   block_costs_[blocks_timed_++ % kRecentBlockCosts] = ns_per_example;
 }
 
-// The median, which other load on the machine hardly changes.
+// The median is used because other load on the machine hardly changes it.
 double RunFiles::typical_cost() {
   if (block_costs_.empty()) return 0;
   const auto middle = block_costs_.begin() + static_cast<ptrdiff_t>(block_costs_.size() / 2);

@@ -36,8 +36,8 @@ RunReport::RunReport(const NodeSetup& setup, const Flags& flags, const Declarati
   reserve_room();
 }
 
-// About as much as the model and the summary need. A disk that cannot give it is no reason not to
-// train.
+// Reserves about as much disk space as the model and the summary need. If the disk cannot provide
+// it, training proceeds without a reserve.
 void RunReport::reserve_room() {
   constexpr uint64_t kRecordBytes = 512, kKeyAndNameBytes = 24, kKnownBytesPerExample = 8;
   const auto& frontend = setup_.config.frontend;
@@ -49,9 +49,9 @@ void RunReport::reserve_room() {
     }
     bytes += std::min<uint64_t>(kKnownBytesPerExample * declared_.description().examples, 64 << 20);
   }
-  std::error_code unknown;
+  std::error_code ignored;
   bytes =
-      std::min<uint64_t>(bytes, std::filesystem::space(flags_.run_folder, unknown).available / 2);
+      std::min<uint64_t>(bytes, std::filesystem::space(flags_.run_folder, ignored).available / 2);
   reserve_ = ::open(flags_.run_folder.c_str(), O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
   if (::fallocate(reserve_, 0, 0, static_cast<off_t>(bytes)) != 0) free_reserve();
 }
@@ -80,9 +80,9 @@ void RunReport::begin_generation(const WorkerGeneration& generation) {
 void RunReport::add_records(std::span<const EpochRecord> records, bool announce_last,
                             uint32_t planned) {
   if (records.size() <= summary_.epochs.size()) return;
-  const auto fresh = records.subspan(summary_.epochs.size());
-  summary_.epochs.insert(summary_.epochs.end(), fresh.begin(), fresh.end());
-  const std::string error = metrics_ ? metrics_->add(fresh) : "";
+  const auto new_records = records.subspan(summary_.epochs.size());
+  summary_.epochs.insert(summary_.epochs.end(), new_records.begin(), new_records.end());
+  const std::string error = metrics_ ? metrics_->add(new_records) : "";
   if (!error.empty() && !std::exchange(warned_of_metrics_, true)) {
     events().log(Level::warning, error + "; training goes on, and what is missing there follows");
   }
@@ -124,7 +124,7 @@ std::function<void()> RunReport::draft() {
 }
 
 void RunReport::publish() {
-  // Signals wait until the file is complete, so that no half of it is left.
+  // Signals are blocked until the file is complete, so that no partial file is left behind.
   struct BlockedSignals {
     sigset_t before;
     BlockedSignals() {

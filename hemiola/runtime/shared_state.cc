@@ -184,8 +184,8 @@ class SharedReplicas final : public SharedState {
 
  private:
   uint64_t seed(uint32_t pass) const {
-    const uint64_t first = mix(replicas_.options().seed, port_.worker().value, 0x5a3);
-    return pass == 0 ? first : mix(first, pass);
+    const uint64_t worker_seed = mix(replicas_.options().seed, port_.worker().value, 0x5a3);
+    return pass == 0 ? worker_seed : mix(worker_seed, pass);
   }
 
   ReplicaSet& replicas_;

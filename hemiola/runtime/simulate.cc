@@ -33,7 +33,8 @@ const char* name_of_fault(const NodeSetup& setup, bool kills) {
                : setup.fault_name("--restart", "simulation.restarts");
 }
 
-// In order of time. At equal times a restart comes first, so it needs an earlier kill.
+// Returns the kills and restarts in order of time. At equal times a restart comes first, so its
+// kill must have a strictly earlier time.
 std::vector<NodeFault> node_faults(const NodeSetup& setup) {
   const Simulation& simulation = setup.config.simulation;
   const uint32_t nodes = setup.settings.nodes();
@@ -44,13 +45,13 @@ std::vector<NodeFault> node_faults(const NodeSetup& setup) {
   std::ranges::stable_sort(faults, {}, [](const NodeFault& fault) { return fault.at.ns; });
   std::vector<bool> alive(nodes, true);
   for (const NodeFault& fault : faults) {
-    const std::string names =
+    const std::string prefix =
         fmt::format("{} names node {}", name_of_fault(setup, fault.kills), fault.node);
     if (fault.node >= nodes) {
-      throw Error(fmt::format("{}, but the nodes are 0 to {}", names, nodes - 1));
+      throw Error(fmt::format("{}, but the nodes are 0 to {}", prefix, nodes - 1));
     }
     if (alive[fault.node] != fault.kills) {
-      throw Error(fmt::format("{}, which is {} then; add {} with an earlier time", names,
+      throw Error(fmt::format("{}, which is {} then; add {} with an earlier time", prefix,
                               fault.kills ? "dead" : "alive", name_of_fault(setup, !fault.kills)));
     }
     alive[fault.node] = !fault.kills;
@@ -64,7 +65,8 @@ size_t full_size(const Simulation::Miniature& miniature, Kind kind, size_t bytes
     if (bytes <= header) return bytes;
     return header + static_cast<size_t>(static_cast<double>(bytes - header) * scale);
   };
-  // Messages up to this size only coordinate, if their kind may also carry values.
+  // Some kinds of message may or may not carry model values. Up to this size they are assumed to
+  // carry none, and are not scaled.
   constexpr size_t kWithoutValues = 64;
   switch (kind) {
     case Kind::partial_sum:
@@ -90,55 +92,59 @@ size_t full_size(const Simulation::Miniature& miniature, Kind kind, size_t bytes
   }
 }
 
-// The simulator's heartbeats queue behind the messages of a miniature, which may take minutes.
+// In the simulator, heartbeats queue behind the scaled-up messages of a miniature, which may take
+// minutes to send.
 void disable_failure_detection(ClusterOptions& cluster) {
   cluster.on_silence = OnSilence::wait;
   cluster.heartbeat = seconds(1000);
   cluster.silence_warn = cluster.silence_limit = seconds(1e6);
 }
 
-bool has_valid_numbers(const Simulation& wanted) {
+bool has_valid_numbers(const Simulation& simulation) {
   const auto is_time = [](double time) { return time >= 0; };
   const auto is_factor = [](double factor) { return factor > 0; };
-  return std::ranges::all_of(std::array{wanted.ns_per_example, wanted.latency, wanted.jitter,
-                                        wanted.seconds_per_message, wanted.ns_per_byte.value_or(0),
-                                        wanted.hand_over_seconds},
-                             is_time) &&
-         std::ranges::all_of(std::array{wanted.bytes_per_second, wanted.miniature.dense_scale,
-                                        wanted.miniature.row_scale},
-                             is_factor) &&
-         std::ranges::all_of(wanted.speeds, is_factor);
+  return std::ranges::all_of(
+             std::array{simulation.ns_per_example, simulation.latency, simulation.jitter,
+                        simulation.seconds_per_message, simulation.ns_per_byte.value_or(0),
+                        simulation.hand_over_seconds},
+             is_time) &&
+         std::ranges::all_of(
+             std::array{simulation.bytes_per_second, simulation.miniature.dense_scale,
+                        simulation.miniature.row_scale},
+             is_factor) &&
+         std::ranges::all_of(simulation.speeds, is_factor);
 }
 
 sim::WorldOptions world_options(const NodeSetup& setup) {
-  const Simulation& wanted = setup.config.simulation;
-  if (!has_valid_numbers(wanted)) {
+  const Simulation& simulation = setup.config.simulation;
+  if (!has_valid_numbers(simulation)) {
     throw Error("a simulation needs times of 0 or more, and speeds above 0");
   }
-  if (wanted.speeds.size() > setup.settings.nodes()) {
+  if (simulation.speeds.size() > setup.settings.nodes()) {
     throw Error(fmt::format("{} names node {}, but the nodes are 0 to {}",
                             setup.fault_name("--slow-node", "simulation.speeds"),
-                            wanted.speeds.size() - 1, setup.settings.nodes() - 1));
+                            simulation.speeds.size() - 1, setup.settings.nodes() - 1));
   }
   sim::WorldOptions options;
   options.seed = setup.settings.seed();
   options.hashes_messages = false;
   options.membership_store = setup.settings.survives();
-  options.network.latency = seconds(wanted.latency);
-  options.network.jitter = seconds(wanted.jitter);
-  options.network.nic_bytes_per_second = wanted.bytes_per_second;
-  // Packing rows, the socket, and merging them, as bench/scaling/simulator_accuracy.py measures.
+  options.network.latency = seconds(simulation.latency);
+  options.network.jitter = seconds(simulation.jitter);
+  options.network.nic_bytes_per_second = simulation.bytes_per_second;
+  // This is the cost of packing rows, sending them through the socket and merging them, as measured
+  // by bench/scaling/simulator_accuracy.py.
   if (setup.settings.rotates() || setup.settings.merges()) options.loop_ns_per_byte = 1;
-  options.loop_ns_per_byte = wanted.ns_per_byte.value_or(options.loop_ns_per_byte);
-  options.loop_cost_per_message = nanoseconds(std::llround(1e9 * wanted.seconds_per_message));
-  options.hand_over = nanoseconds(std::llround(1e9 * wanted.hand_over_seconds));
-  if (wanted.miniature.dense_scale != 1 || wanted.miniature.row_scale != 1) {
-    options.modelled_size = std::bind_front(full_size, wanted.miniature);
+  options.loop_ns_per_byte = simulation.ns_per_byte.value_or(options.loop_ns_per_byte);
+  options.loop_cost_per_message = nanoseconds(std::llround(1e9 * simulation.seconds_per_message));
+  options.hand_over = nanoseconds(std::llround(1e9 * simulation.hand_over_seconds));
+  if (simulation.miniature.dense_scale != 1 || simulation.miniature.row_scale != 1) {
+    options.modelled_size = std::bind_front(full_size, simulation.miniature);
   }
-  options.on_departure = wanted.on_message;
-  options.computer.spread = wanted.spread;
-  options.computer.speeds = wanted.speeds;
-  if (wanted.power_cut_at > 0) options.deadline = Instant{seconds(wanted.power_cut_at).ns};
+  options.on_departure = simulation.on_message;
+  options.computer.spread = simulation.spread;
+  options.computer.speeds = simulation.speeds;
+  if (simulation.power_cut_at > 0) options.deadline = Instant{seconds(simulation.power_cut_at).ns};
   options.log = [&events = *setup.events](Instant, NodeId, Level level, std::string_view line) {
     events.log(level, line);
   };
@@ -151,14 +157,14 @@ std::string utilisation_text(const sim::World& world, Duration span) {
   const auto nodes = static_cast<uint32_t>(world.nodes());
   const auto describe = [&](const char* what, const auto& busy) {
     double sum = 0;
-    uint32_t most = 0;
+    uint32_t busiest = 0;
     for (uint32_t n = 0; n < nodes; ++n) {
       sum += busy(NodeId{n}).seconds();
-      if (busy(NodeId{n}) > busy(NodeId{most})) most = n;
+      if (busy(NodeId{n}) > busy(NodeId{busiest})) busiest = n;
     }
     return fmt::format("{} {:.0f} % of the time, node {} {:.0f} %", what,
-                       100 * sum / nodes / span.seconds(), most,
-                       100 * busy(NodeId{most}).seconds() / span.seconds());
+                       100 * sum / nodes / span.seconds(), busiest,
+                       100 * busy(NodeId{busiest}).seconds() / span.seconds());
   };
   return fmt::format(
       "{}; {}; {}\n",
@@ -186,7 +192,7 @@ class Simulator {
       world_->inject(fault.kills ? sim::kill(fault.at, node) : sim::restart(fault.at, node));
     }
     const sim::Outcome outcome = world_->run();
-    if (outcome.finished) describe(outcome);
+    if (outcome.finished) warn_of_ineffective_faults(outcome);
     return conclude(outcome);
   }
 
@@ -196,7 +202,7 @@ class Simulator {
   Instant now() const { return world_ ? world_->now() : ended_at_; }
 
   Process start_process(NodeId id) {
-    const bool restarts = processes_.size() >= setup_.settings.nodes();
+    const bool is_restart = processes_.size() >= setup_.settings.nodes();
     ClusterOptions cluster = simulated_cluster(setup_.engine(), id, processes_.size() + 1);
     steps::Tuning tuning;
     if (const uint32_t values = setup_.config.simulation.miniature.chunk_values) {
@@ -216,11 +222,12 @@ class Simulator {
             .now =
                 setup_.config.writes_files ? [this] { return now(); } : std::function<Instant()>(),
             .attachment = {.flags = setup_.flags,
-                           .comes_later = restarts,
+                           .comes_later = is_restart,
                            .before_summary = [this] { report_utilisation(); },
                            .steps = tuning}});
-    // All nodes share this process's memory, so they could share a replica by mistake. That of a
-    // killed process stays allocated, because its program is unwound only at the end.
+    // All nodes share this process's memory, so they could use the same replica by mistake. The
+    // replica of a killed process stays allocated, because its program is unwound only when the
+    // simulation ends.
     for (const auto& worker : process.node().workers())
       worker->declared.claim_replica_memory(replicas_);
     return {process.take_core(), [&process](WorkerPort& port) { process.serve(port); }};
@@ -250,8 +257,9 @@ class Simulator {
     }
   }
 
-  // Whoever asks for a fault takes the result for that of a run with this fault.
-  void describe(const sim::Outcome& outcome) const {
+  // Warns of faults that did not take effect as requested, because the user would otherwise assume
+  // that the result reflects them.
+  void warn_of_ineffective_faults(const sim::Outcome& outcome) const {
     EventStream& events = *setup_.events;
     for (const uint32_t node : restarted_) {
       events.log(Level::warning,
@@ -267,10 +275,10 @@ class Simulator {
           fmt::format("{} of node {} had no effect, because the job ended before, after {}us",
                       name_of_fault(setup_, fault.kills), fault.node, outcome.end.ns / 1000));
     }
-    const bool stayed =
+    const bool throwing_node_is_member =
         !setup_.settings.survives() ||
         world_->membership_in_store().has(NodeId{setup_.flags.faults.throwing_node});
-    if (outcome.over.ok && stayed) warn_of_unreached_throw(setup_);
+    if (outcome.over.ok && throwing_node_is_member) warn_of_unreached_throw(setup_);
   }
 
   Result conclude(const sim::Outcome& outcome) {
@@ -285,14 +293,15 @@ class Simulator {
     }
     ended_at_ = world_->now();
     world_.reset();
-    // The job's results may be on disk, whatever has happened to it afterwards.
+    // The job's results may already be on disk, even if the job failed afterwards.
     const auto has_results = [&](SimulatedNode& process) { return process.node().outcome({}).ok; };
-    const auto witness = std::ranges::find_if(processes_, has_results);
-    if (witness != processes_.end()) over = witness->node().outcome(over);
+    const auto with_results = std::ranges::find_if(processes_, has_results);
+    if (with_results != processes_.end()) over = with_results->node().outcome(over);
     std::optional<Result> result;
     for (SimulatedNode& process : processes_) {
       JobOver own = over;
-      own.left = witness != processes_.end() || !outcome.finished;  // then it publishes nothing
+      // With `left` set, conclude() publishes nothing.
+      own.left = with_results != processes_.end() || !outcome.finished;
       process.node().conclude(own);
       process.node().close(over);
       if (has_results(process)) result = process.node().workers()[0]->result;
@@ -311,8 +320,8 @@ class Simulator {
   std::set<uint32_t> restarted_;
   Instant ended_at_;
   bool asked_to_stop_ = false, has_reported_ = false;
-  std::list<SimulatedNode> processes_;  // also those that were killed
-  std::optional<sim::World> world_;     // ends before them
+  std::list<SimulatedNode> processes_;  // including those that were killed
+  std::optional<sim::World> world_;     // must be destroyed before `processes_`
 };
 
 }  // namespace

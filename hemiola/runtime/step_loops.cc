@@ -13,12 +13,13 @@
 namespace hemiola::runtime {
 namespace {
 
-// The restart points of loops of steps are numbered apart from those of epochs() and commit().
+// In restart points, the ids of loops of steps start at this number, to keep them apart from those
+// of epochs() and commit().
 constexpr uint32_t kFirstLoopOfSteps = 2u << 30;
 constexpr uint32_t kMaxMicroBatches = 1 << 20;
 
-// Tells the job itself instead of throwing into the program, so that the error keeps its code
-// whatever the program does with exceptions.
+// Reports the error directly to the job instead of throwing it into the program, so that the error
+// keeps its code whatever the program does with exceptions.
 [[noreturn]] void fail_with(WorkerGeneration& generation, const Error& error, bool only_this_node) {
   Fail fail;
   fail.text = error.what();
@@ -76,7 +77,8 @@ StepLoops::StepLoops(ExactModel model, const SyncOptions& sync, WorkerSlot& slot
 
 void StepLoops::fetch_state(WorkerGeneration& generation) {
   node_ = generation.node.steps;
-  // The programs of a concluded job reach no position at which they could send their state.
+  // If the job has concluded, no other program will reach a position at which it could send its
+  // state.
   if (generation.was_concluded) operations_.conclude(generation, generation.node.concluded);
   steps::FetchState fetch;
   call_steps(generation, fetch);
@@ -113,7 +115,8 @@ void StepLoops::load_state_if_reached() {
     return;
   }
   // No step is left to replay, so the code that follows, such as that after the training loop,
-  // expects the trained model. It gets a preview, and the state is loaded again at its position.
+  // expects the trained model. The state is therefore loaded now, and again when the program
+  // reaches the position at which it was saved.
   const bool is_in_step = pending_->note.micro_batches > 0;
   if (is_in_step || std::exchange(pending_->was_previewed, true)) return;
   loops_.keeping_variables([this] { model_.load(pending_->state.span()); });
@@ -121,11 +124,12 @@ void StepLoops::load_state_if_reached() {
 
 void StepLoops::load_pending_state(WorkerGeneration& generation) {
   const StateNote& note = pending_->note;
-  // A job that resumes with more epochs does not come to the operation that wrote its checkpoint.
-  const bool is_there = steps_done() == note.open.step &&
-                        (pending_->is_checkpoint ||
-                         (position_.pass == note.pass && micro_batches_ == note.micro_batches));
-  if (!is_there && pending_->is_checkpoint) {
+  // A job that resumes with more epochs never reaches the operation that wrote its checkpoint, so
+  // for a checkpoint only the number of steps must match.
+  const bool is_at_position = steps_done() == note.open.step &&
+                              (pending_->is_checkpoint || (position_.pass == note.pass &&
+                                                           micro_batches_ == note.micro_batches));
+  if (!is_at_position && pending_->is_checkpoint) {
     const Error error(fmt::format("the checkpoint was written after {} steps, but this program "
                                   "comes to that point after {}; resume with the same data and "
                                   "batch size, and with at least as many epochs",
@@ -133,7 +137,7 @@ void StepLoops::load_pending_state(WorkerGeneration& generation) {
                       ErrorCode::incompatible);
     fail_with(generation, error, false);
   }
-  if (!is_there) {
+  if (!is_at_position) {
     const Error error(fmt::format(
         "this new process does not come to the point where the job is (after {} steps and {} "
         "collective operations, not {} and {}); run the same program with the same batch sizes, "
@@ -182,11 +186,12 @@ bool StepLoops::checkpoint_is_overdue(WorkerGeneration& generation) const {
 bool StepLoops::meet(WorkerGeneration& generation) {
   using Answer = steps::Arrive::Answer;
   if (position_.met_in_generation == generation.node.number) return true;
-  // The job has stopped in a generation whose end this program has missed, so nobody else will
-  // come.
+  // The job has concluded in an earlier generation without this program noticing, so no other
+  // worker will arrive.
   if (generation.was_concluded) operations_.conclude(generation, generation.node.concluded);
   if (pending_) load_pending_state(generation);
-  replicas_.end_exchanges(generation);  // or others could wait for this worker in a round
+  // Without this, other workers could be left waiting for this one in an averaging round.
+  replicas_.end_exchanges(generation);
   steps::Arrive arrive;
   arrive.arrival = arrival(generation);
   position_.met_in_generation = generation.node.number;
@@ -231,7 +236,8 @@ std::optional<uint64_t> StepLoops::first_step(Cursor& loop, uint64_t count) {
     loop.index = restored->iteration;
     was_left = restored->left;
     skipped_a_break_ = restored->left && restored->iteration < restored->count;
-    // A resumed run may have more steps. What followed the end of the shorter loop is then void.
+    // A resumed run may have more steps than the original one. The operations that followed the end
+    // of the shorter loop are then skipped instead of replayed.
     if (restored->left && restored->iteration == restored->count && count > restored->count) {
       was_left = false;
       position_.pass = generation.log().pass();
@@ -245,8 +251,9 @@ std::optional<uint64_t> StepLoops::first_step(Cursor& loop, uint64_t count) {
   return std::nullopt;
 }
 
-// A loop that the checkpoint does not know, although the program has not reached the checkpoint
-// yet, is additional training. What the earlier run did in its place, such as saving, is then void.
+// If the program has not reached the checkpoint's position yet and begins a loop that the
+// checkpoint does not know, that loop is additional training. The operations that the earlier run
+// performed in its place, such as saving, are then skipped instead of replayed.
 void StepLoops::extend_resumed_run(WorkerGeneration& generation) {
   if (!pending_ || !pending_->is_checkpoint) return;
   if (skipped_a_break_) {
@@ -276,7 +283,8 @@ std::optional<uint64_t> StepLoops::next_step(Cursor& loop) {
 
 std::optional<uint64_t> StepLoops::begin_step(Cursor& loop) {
   const bool is_last = loop.index >= loop.count;
-  // The program expects the averaged model after a loop of local steps, so that ends with a pause.
+  // The program expects the averaged model after a loop of local steps, so such a loop ends with a
+  // pause.
   loop.is_open = !is_last || (is_local() && position_.counters.pause_is_due);
   current_ = loop;
   files_.share_of_steps = is_last ? 1 : static_cast<double>(loop.index) / loop.count;
@@ -289,7 +297,8 @@ std::optional<uint64_t> StepLoops::begin_step(Cursor& loop) {
 }
 
 bool StepLoops::warm_start_is_over(const Cursor& loop) const {
-  // A checkpoint of exact steps is replayed as it was written.
+  // While a checkpoint of exact steps is being replayed, the steps stay exact, as they were when it
+  // was written.
   if (pending_ && pending_->is_checkpoint &&
       (steps_done() < pending_->note.open.step || position_.pass < pending_->note.pass)) {
     return false;
@@ -301,7 +310,8 @@ bool StepLoops::warm_start_is_over(const Cursor& loop) const {
          std::min<double>(std::round(options.warm_start * planned), options.warm_start_limit);
 }
 
-// The meeting of this operation compares the models, so all workers start from the same one.
+// The workers compare their models when they meet for this operation, so all of them begin the
+// local steps with the same model.
 void StepLoops::go_over_to_local_steps(const Cursor& loop) {
   position_.counters.steps_are_local = true;
   has_compared_model_ = false;
@@ -316,8 +326,8 @@ void StepLoops::make_restart_point(const Cursor& loop) {
                             {.iteration = loop.index, .count = loop.count, .left = !loop.is_open});
 }
 
-// After a change of the membership some workers may be past the pause. Its work is then skipped,
-// and a later step asks for another pause.
+// After a membership change, some workers may already be past the pause. The check for a stop
+// request and the checkpoint are then skipped, and a later step asks for another pause.
 void StepLoops::pause(const Cursor& loop) {
   operations_.run({.name = "a pause between two steps", .may_stop = false});
   position_.counters.pause_is_due = false;
@@ -330,8 +340,8 @@ void StepLoops::pause(const Cursor& loop) {
   });
 }
 
-// A garbage collector may destroy a loop long after the program has left it. A restart point would
-// then have the wrong position, and without one a new process replays the `break`.
+// A garbage collector may destroy a loop long after the program has left it. No restart point is
+// made then, because it would have the wrong position. A new process replays the `break` instead.
 void StepLoops::leave_steps(Cursor& loop) {
   const bool is_current = loop.number == current_.number &&
                           (!position_.epoch || position_.records.size() == loop.epoch_records);
@@ -434,12 +444,13 @@ bool StepLoops::contribute(const Contribution& contribution) {
   const uint32_t index = *std::exchange(computing_, std::nullopt);
   if (is_local()) {
     local_.add(contribution);
-    slot_.try_once([&](WorkerGeneration& now) { now.charges.step(contribution.examples); });
+    slot_.try_once(
+        [&](WorkerGeneration& generation) { generation.charges.step(contribution.examples); });
     return true;
   }
   bool is_charged = false, is_added = false;
   slot_.until_done([&](WorkerGeneration& generation) {
-    if (is_added) return;  // the node has told the new leader of it
+    if (is_added) return;  // the node has already reported the micro-batch to the new leader
     if (!std::exchange(is_charged, true)) generation.charges.step(contribution.examples);
     if (!meet(generation)) return;
     steps::ClaimMicroBatch claim;
@@ -473,7 +484,7 @@ void StepLoops::end_step(steps::StepOutcome outcome) {
 }
 
 void StepLoops::report_progress(WorkerGeneration& generation) {
-  // Of a local step, only this node's share is known.
+  // In a local step only this node's share of the examples is known, so the total is extrapolated.
   const uint64_t in_step =
       is_local() && outcome_.micro_batches > 0
           ? outcome_.totals.examples * local_.micro_batches_of_step() / outcome_.micro_batches

@@ -14,8 +14,8 @@
 namespace hemiola::runtime {
 namespace {
 
-// Every worker would throw the same Error, so it ends the job. After any other exception only this
-// node leaves, if the others can continue.
+// An Error ends the whole job, because every worker would throw the same one. After any other
+// exception only this node leaves, if the others can continue.
 void report_failure(WorkerPort& port, const std::exception& error) {
   Fail call;
   call.text = exception_text(error);
@@ -61,8 +61,8 @@ Worker::Worker(const NodeSetup& node_setup, uint32_t worker_id, WorkerHost host,
       loops(slot, position, operations, files),
       host_(std::move(host)) {}
 
-void Worker::serve(WorkerPort& drivers_port, NodeGeneration& node) {
-  MeteredWorker::Port port(drivers_port, meter);
+void Worker::serve(WorkerPort& driver_port, NodeGeneration& node) {
+  MeteredWorker::Port port(driver_port, meter);
   WorkerGeneration generation(port, node, declared, position, meter);
   try {
     generation.after_step = [](size_t) {};
@@ -73,7 +73,7 @@ void Worker::serve(WorkerPort& drivers_port, NodeGeneration& node) {
     port.start_measuring([&] { return generation.row_reads(); }, !node.tables.rotated());
     slot.offer(generation);
     port.stop_measuring();
-  } catch (const JobEnded&) {  // before the program got the generation
+  } catch (const JobEnded&) {  // the generation ended before it was offered to the program
   } catch (const std::exception& error) {
     try {
       report_failure(port, error);
@@ -116,8 +116,8 @@ void Worker::fail(const std::exception& error) {
   }
 }
 
-// A process that catches up would read newer values than the others did at this point. Everything
-// that it computed from them would be in doubt, so it leaves the job to the others.
+// A process that is catching up would read newer values than the others did at this point. Its
+// results could then differ from theirs, so it leaves the job.
 void Worker::withdraw(WorkerGeneration& generation) {
   const std::string why = fmt::format(
       "the new process of node {} cannot catch up: it reads a table outside of blocks(), once() "
@@ -162,22 +162,24 @@ void Worker::once(const std::function<void()>& action) {
   operations.run({"once()"});
   rows.begin_block(position.counters.blocks_before++);
   for (bool done = false; !done;) {
-    const bool mine = ask([this](WorkerGeneration& now) {
-      if (now.catching_up()) return false;
-      if (!now.was_concluded) operations.before_new_operation(now);
-      return now.is_leader();
+    const bool runs_action = ask([this](WorkerGeneration& generation) {
+      if (generation.catching_up()) return false;
+      if (!generation.was_concluded) operations.before_new_operation(generation);
+      return generation.is_leader();
     });
-    if (mine) {
+    if (runs_action) {
       action();
-      std::cout.flush();  // what it has printed must not be lost with this process
+      std::cout.flush();  // the action's output must not be lost if this process fails
       std::fflush(stdout);
     }
-    done = operations.run({.name = "the end of once()", .values = {mine ? 1.0 : 0.0}})[0] > 0;
+    done =
+        operations.run({.name = "the end of once()", .values = {runs_action ? 1.0 : 0.0}})[0] > 0;
   }
   rows.end_block();
 }
 
-// The first pass is in the checkpoint, so a resumed run does not repeat the pushes before it.
+// This takes two collective operations. The checkpoint is written in the second and records the
+// first as complete, so a resumed run does not repeat the pushes that came before.
 void Worker::checkpoint() {
   operations.run({"checkpoint()"});
   operations.run({.name = "the end of checkpoint()",
@@ -186,7 +188,8 @@ void Worker::checkpoint() {
 
 void Worker::save() {
   if (steps) throw Error("save() saves tables; write a model of exact steps yourself, in once()");
-  // A model from before the first record counts as that of epoch 1, because 0 means none.
+  // A model that is saved before the first epoch has a record counts as the model of epoch 1,
+  // because 0 means that no model was saved.
   const auto epoch = static_cast<uint32_t>(std::max<size_t>(position.records.size(), 1));
   if (setup.config.saves_model) {
     operations.run(

@@ -9,7 +9,7 @@
 namespace hemiola::runtime {
 namespace {
 
-// As much as a thread has. Only the pages that are touched take memory.
+// This is the stack size of a thread. Only the pages that are touched take memory.
 constexpr size_t kProgramStackBytes = size_t{8} << 20;
 
 }  // namespace
@@ -73,8 +73,10 @@ void WorkerSlot::offer(WorkerGeneration& generation) {
   offered_ = &generation;
   changed_.notify_all();
   lock.unlock();
-  generation.port.sleep(seconds(1e9));  // the end of the generation wakes it
-  offered_ = nullptr;  // before taking the lock, or a busy program would take it again and again
+  generation.port.sleep(seconds(1e9));  // the end of the generation interrupts this sleep
+  // The offer is withdrawn before locking, because a busy program could otherwise keep taking the
+  // lock for new attempts.
+  offered_ = nullptr;
   lock.lock();
 }
 

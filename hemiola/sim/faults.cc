@@ -10,7 +10,7 @@
 namespace hemiola::sim {
 namespace {
 
-bool is_of_pair(Fault::Kind kind) {
+bool involves_two_nodes(Fault::Kind kind) {
   return kind <= Fault::Kind::clog || kind == Fault::Kind::half_open;
 }
 
@@ -59,14 +59,14 @@ std::string to_string(const Fault& fault) {
                                            "thaw",       "slow",      "kill",  "restart",
                                            "store away", "half open", "leave", "store forgets"};
   const auto kind = static_cast<size_t>(fault.kind);
-  const bool pair = is_of_pair(fault.kind);
-  const bool of_store =
+  const bool is_link_fault = involves_two_nodes(fault.kind);
+  const bool is_store_fault =
       fault.kind == Fault::Kind::store_away || fault.kind == Fault::Kind::store_forgets;
   std::string text = kNames[kind];
-  if (pair) {
+  if (is_link_fault) {
     text += fmt::format(" {} {} {}", fault.a.value,
                         fault.kind == Fault::Kind::drop_link ? "-" : "to", fault.b.value);
-  } else if (!of_store) {
+  } else if (!is_store_fault) {
     text += fmt::format(" node {}", fault.a.value);
   }
   text += fmt::format(" at {:.6f} s", static_cast<double>(fault.at.ns) * 1e-9);
@@ -88,12 +88,12 @@ std::string to_string(const Fault& fault) {
 
 namespace {
 
-struct Draw {
+struct FaultRandomizer {
   Random random;
   const SwizzleOptions& options;
 
-  Duration span(Duration most) {
-    return Duration{1 + static_cast<int64_t>(random.below(static_cast<uint64_t>(most.ns)))};
+  Duration span(Duration limit) {
+    return Duration{1 + static_cast<int64_t>(random.below(static_cast<uint64_t>(limit.ns)))};
   }
   Instant moment() { return Instant{span(options.horizon).ns}; }
   NodeId node() { return NodeId{static_cast<uint32_t>(random.below(options.nodes))}; }
@@ -103,18 +103,19 @@ struct Draw {
   }
 };
 
-Fault one(Draw& draw, Fault::Kind kind) {
+Fault draw_fault(FaultRandomizer& draw, Fault::Kind kind) {
   const NodeId node = draw.node();
   const NodeId peer = draw.options.nodes > 1 ? draw.other_than(node) : node;
   Fault fault{kind, draw.moment(), node, peer, draw.span(draw.options.longest)};
-  if (!is_of_pair(kind)) fault.b = node;
+  if (!involves_two_nodes(kind)) fault.b = node;
   if (kind == Fault::Kind::clog) fault.extra = draw.span(draw.options.longest);
   if (kind == Fault::Kind::slow) fault.factor = draw.random.uniform(2, 20);
   return fault;
 }
 
-// Nodes go silent one after another, and come back in another order.
-void burst(Draw& draw, std::vector<Fault>& faults) {
+// Clogs all outgoing links of a random subset of the nodes. The clogs begin one after another, and
+// end in an independent order.
+void add_clog_burst(FaultRandomizer& draw, std::vector<Fault>& faults) {
   const Instant start = draw.moment();
   for (uint32_t node = 0; node < draw.options.nodes; ++node) {
     if (draw.random.chance(0.5)) continue;
@@ -131,33 +132,33 @@ void burst(Draw& draw, std::vector<Fault>& faults) {
 
 std::vector<Fault> swizzle(uint64_t seed, const SwizzleOptions& options) {
   HEMIOLA_CHECK(options.nodes > 0 && options.horizon.ns > 0 && options.longest.ns > 0);
-  Draw draw{Random(mix(seed, 0x7377697a7aULL)), options};
-  const bool pairs = options.nodes > 1;
+  FaultRandomizer draw{Random(mix(seed, 0x7377697a7aULL)), options};
+  const bool has_links = options.nodes > 1;
   std::vector<Fault::Kind> kinds;
-  if (options.drops && pairs) kinds.push_back(Fault::Kind::drop_link);
-  if (options.cuts && pairs) kinds.push_back(Fault::Kind::cut_one_way);
-  if (options.clogs && pairs) kinds.push_back(Fault::Kind::clog);
+  if (options.drops && has_links) kinds.push_back(Fault::Kind::drop_link);
+  if (options.cuts && has_links) kinds.push_back(Fault::Kind::cut_one_way);
+  if (options.clogs && has_links) kinds.push_back(Fault::Kind::clog);
   if (options.freezes) kinds.push_back(Fault::Kind::freeze);
   if (options.slows) kinds.push_back(Fault::Kind::slow);
-  if (options.half_opens && pairs) kinds.push_back(Fault::Kind::half_open);
+  if (options.half_opens && has_links) kinds.push_back(Fault::Kind::half_open);
 
   std::vector<Fault> faults;
-  const auto most = static_cast<uint64_t>(2 * options.faults_per_node * options.nodes);
-  for (uint64_t left = kinds.empty() ? 0 : draw.random.below(most + 1); left > 0; --left) {
-    faults.push_back(one(draw, kinds[draw.random.below(kinds.size())]));
+  const auto limit = static_cast<uint64_t>(2 * options.faults_per_node * options.nodes);
+  for (uint64_t left = kinds.empty() ? 0 : draw.random.below(limit + 1); left > 0; --left) {
+    faults.push_back(draw_fault(draw, kinds[draw.random.below(kinds.size())]));
   }
-  if (options.clogs && pairs && draw.random.chance(0.5)) burst(draw, faults);
+  if (options.clogs && has_links && draw.random.chance(0.5)) add_clog_burst(draw, faults);
 
   std::vector<uint32_t> victims(options.nodes);
   for (uint32_t i = 0; i < options.nodes; ++i) victims[i] = i;
   shuffle(victims, draw.random);
-  const bool come_back = options.back_after > Duration{};
-  const uint32_t kills = come_back ? options.kills : std::min(options.kills, options.nodes);
+  const bool restarts_victims = options.back_after > Duration{};
+  const uint32_t kills = restarts_victims ? options.kills : std::min(options.kills, options.nodes);
   for (uint32_t i = 0; i < kills; ++i) {
     const NodeId victim{victims[i % options.nodes]};
     const Instant at = draw.moment();
     faults.push_back(kill(at, victim));
-    if (!come_back) continue;
+    if (!restarts_victims) continue;
     faults.push_back(restart(at + options.back_after + draw.span(options.longest), victim));
   }
   for (uint32_t i = 0; i < options.store_away; ++i) {

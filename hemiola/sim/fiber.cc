@@ -24,9 +24,9 @@ namespace hemiola::sim {
 namespace context = boost::context::detail;
 
 struct FiberEntry {
-  static void enter(context::transfer_t came) {
-    auto* self = static_cast<Fiber*>(came.data);
-    self->other_ = came.fctx;
+  static void enter(context::transfer_t transfer) {
+    auto* self = static_cast<Fiber*>(transfer.data);
+    self->other_ = transfer.fctx;
     self->run();
   }
 };
@@ -55,7 +55,8 @@ Fiber::~Fiber() {
   __tsan_destroy_fiber(own_tsan_fiber_);
 #endif
 #ifdef HEMIOLA_SANITIZE_ADDRESS
-  // The outermost frames never return. Their poison would remain for whatever is mapped here next.
+  // The outermost frames never return, so AddressSanitizer's poisoning of them would otherwise
+  // affect whatever is mapped here next.
   __asan_unpoison_memory_region(mapping_, mapping_bytes_);
 #endif
   munmap(mapping_, mapping_bytes_);
@@ -86,10 +87,10 @@ void Fiber::run() {
 void Fiber::switch_over(Shadow& from, Shadow& to, [[maybe_unused]] bool last) {
   // The layout of __cxa_eh_globals is fixed by the Itanium C++ ABI, section 2.2.2.
   auto* const globals = abi::__cxa_get_globals();
-  Exceptions mine;
-  std::memcpy(static_cast<void*>(&mine), globals, sizeof mine);
+  Exceptions saved;
+  std::memcpy(static_cast<void*>(&saved), globals, sizeof saved);
   std::memcpy(static_cast<void*>(globals), &exceptions_, sizeof exceptions_);
-  exceptions_ = mine;
+  exceptions_ = saved;
 #ifdef HEMIOLA_SANITIZE_ADDRESS
   __sanitizer_start_switch_fiber(last ? nullptr : &from.fake_stack, to.stack_bottom,
                                  to.stack_bytes);
@@ -98,8 +99,8 @@ void Fiber::switch_over(Shadow& from, Shadow& to, [[maybe_unused]] bool last) {
   from.fiber = __tsan_get_current_fiber();
   __tsan_switch_to_fiber(to.fiber, 0);
 #endif
-  const context::transfer_t came = context::jump_fcontext(other_, this);
-  other_ = came.fctx;
+  const context::transfer_t transfer = context::jump_fcontext(other_, this);
+  other_ = transfer.fctx;
   arrived(from, to);
 }
 

@@ -43,28 +43,29 @@ std::optional<Instant> Network::depart(NodeId from, NodeId to, size_t body_bytes
   Link& path = link(from, to);
   if (!path.open) return std::nullopt;
   const size_t bytes = wire_bytes(body_bytes);
-  const int64_t card = transfer_ns(bytes, model_.nic_bytes_per_second);
-  const int64_t wire = transfer_ns(bytes, model_.link_bytes_per_second);
-  // A busy link delays only its own messages: after the card each link has a queue.
+  const int64_t card_ns = transfer_ns(bytes, model_.nic_bytes_per_second);
+  const int64_t link_ns = transfer_ns(bytes, model_.link_bytes_per_second);
+  // A busy link delays only its own messages, because each link has its own queue behind the
+  // network card.
   const int64_t start = std::max(at.ns, out_free_[from.value]);
-  out_free_[from.value] = start + card;
-  out_busy_[from.value] += card;
-  path.free_at = std::max(start, path.free_at) + wire;
-  const int64_t gone = std::max(path.free_at, start + card);
-  const int64_t arrival = gone + delay(path, at).ns;
+  out_free_[from.value] = start + card_ns;
+  out_busy_[from.value] += card_ns;
+  path.free_at = std::max(start, path.free_at) + link_ns;
+  const int64_t sent_at = std::max(path.free_at, start + card_ns);
+  const int64_t arrival = sent_at + delay(path, at).ns;
   path.last_arrival = std::max(arrival, path.last_arrival + 1);
   return Instant{path.last_arrival};
 }
 
-// An idle card receives while the bits arrive, so it has the whole message with the last bit.
+// An idle card processes a message while it arrives, so it adds no delay.
 Instant Network::admit(NodeId to, size_t body_bytes, Instant at) {
   if (model_.nic_bytes_per_second <= 0) return at;
-  int64_t& free = in_free_[to.value];
-  const int64_t card =
+  int64_t& free_at = in_free_[to.value];
+  const int64_t card_ns =
       std::max<int64_t>(1, transfer_ns(wire_bytes(body_bytes), model_.nic_bytes_per_second));
-  free = std::max(at.ns, free + card);
-  in_busy_[to.value] += card;
-  return Instant{free};
+  free_at = std::max(at.ns, free_at + card_ns);
+  in_busy_[to.value] += card_ns;
+  return Instant{free_at};
 }
 
 Duration Network::delay(const Link& path, Instant at) {

@@ -22,7 +22,7 @@ void Trace::line(Instant at, NodeId node, std::string_view what, std::string_vie
 namespace {
 
 // Uses both halves of the product, so that each bit of the word affects all bits of the lane.
-uint64_t stir(uint64_t lane, uint64_t word) {
+uint64_t mix_into_lane(uint64_t lane, uint64_t word) {
   __extension__ using Wide = unsigned __int128;
   const Wide product = static_cast<Wide>(lane ^ word) * 0x9fb21c651e98df25ULL;
   return static_cast<uint64_t>(product) ^ static_cast<uint64_t>(product >> 64);
@@ -30,19 +30,19 @@ uint64_t stir(uint64_t lane, uint64_t word) {
 
 }  // namespace
 
-// Four lanes, so that their multiplications overlap.
+// The hash has four independent lanes, so that the processor can overlap their multiplications.
 uint64_t hash_of(std::span<const std::byte> bytes) {
   uint64_t lanes[4] = {mix(1), mix(2), mix(3), mix(bytes.size())};
   size_t at = 0;
   for (; at + 32 <= bytes.size(); at += 32) {
     uint64_t words[4];
     std::memcpy(words, bytes.data() + at, 32);
-    for (int i = 0; i < 4; ++i) lanes[i] = stir(lanes[i], words[i]);
+    for (int i = 0; i < 4; ++i) lanes[i] = mix_into_lane(lanes[i], words[i]);
   }
   for (int i = 0; at < bytes.size(); at += 8, ++i) {
     uint64_t word = 0;
     std::memcpy(&word, bytes.data() + at, std::min<size_t>(8, bytes.size() - at));
-    lanes[i] = stir(lanes[i], word);
+    lanes[i] = mix_into_lane(lanes[i], word);
   }
   return mix(lanes[0] ^ mix(lanes[1] ^ mix(lanes[2] ^ mix(lanes[3]))));
 }

@@ -12,7 +12,7 @@ namespace hemiola::sim {
 namespace {
 
 constexpr int64_t kClockCostNs = 20;
-constexpr int64_t kLongestLeadNs = 100'000;
+constexpr int64_t kMaxLeadNs = 100'000;
 
 const char* name_of(StateMachineId id) {
   switch (id) {
@@ -47,7 +47,7 @@ Worker::Worker(World& world, WorkerId id, NodeId node, uint32_t index, uint32_t 
       fiber_(world.options().stack_bytes, [this, main] {
         try {
           main(*this);
-        } catch (const JobEnded&) {  // the job is over: the usual end
+        } catch (const JobEnded&) {  // this is how a worker normally ends when the job is over
         }
       }) {}
 
@@ -78,7 +78,7 @@ void Worker::wait(Call& call) {
 
 Instant Worker::now() {
   lead_ns_ += kClockCostNs;
-  if (lead_ns_ > kLongestLeadNs && !over_) {
+  if (lead_ns_ > kMaxLeadNs && !over_) {
     world_.push_resume(*this, settle());
     fiber_.yield();
   }
@@ -121,9 +121,9 @@ Instant Worker::settle() {
 
 std::string Worker::state() const {
   if (ended()) return {};
-  static constexpr const char* kDoes[] = {"is ready", "waits for the ", "computes", "sleeps"};
+  static constexpr const char* kStateTexts[] = {"is ready", "waits for the ", "computes", "sleeps"};
   return fmt::format("worker {} on node {} {}{} since {:.6f} s", id_.value, node_.value,
-                     kDoes[static_cast<size_t>(state_)],
+                     kStateTexts[static_cast<size_t>(state_)],
                      waiting_for_ ? name_of(waiting_for_->target) : "",
                      static_cast<double>(since_.ns) * 1e-9);
 }

@@ -14,9 +14,9 @@ namespace {
 // Stands in for the cluster state machine in tests that run without one.
 class ClusterStub : public StateMachine {
  public:
-  enum Step : uint64_t { tell_membership, tell_start, tell_end, ask_start };
+  enum Step : uint64_t { announce_membership, announce_start, announce_end, poll_start };
 
-  // not_ready: how many of all nodes have not sent StateReady; 0: none needs to.
+  // `not_ready` is shared by all nodes, and counts those that must still send StateReady.
   ClusterStub(const Membership& membership, size_t& not_ready)
       : membership_(membership), not_ready_(not_ready) {}
 
@@ -26,14 +26,14 @@ class ClusterStub : public StateMachine {
     }
     const auto* fired = std::get_if<TimerFired>(&event);
     if (!fired) return;
-    if (fired->tag == tell_membership) out.notify(MembershipChanged{membership_});
-    if (fired->tag == tell_end) out.notify(JobOver{true, "all workers have returned"});
-    if (fired->tag == tell_start && not_ready_ > 0) out.notify(Connected{});
-    if (fired->tag != tell_start && fired->tag != ask_start) return;
+    if (fired->tag == announce_membership) out.notify(MembershipChanged{membership_});
+    if (fired->tag == announce_end) out.notify(JobOver{true, "all workers have returned"});
+    if (fired->tag == announce_start && not_ready_ > 0) out.notify(Connected{});
+    if (fired->tag != announce_start && fired->tag != poll_start) return;
     if (not_ready_ == 0) {
       out.notices.emplace_back(JobStarted{});
     } else {
-      out.wake_at(StateMachineId::cluster, now + microseconds(200), ask_start);
+      out.wake_at(StateMachineId::cluster, now + microseconds(200), poll_start);
     }
   }
 
@@ -136,7 +136,7 @@ void World::start() {
       put({.what = What::timer,
            .node = id,
            .number = static_cast<uint32_t>(StateMachineId::cluster),
-           .tag = ClusterStub::tell_start});
+           .tag = ClusterStub::announce_start});
     }
     each.busy_until = Instant{} + network_->up_to(options_.start_spread);
     schedule_loop(id, each);
@@ -156,7 +156,7 @@ Outcome World::conclude(std::string stuck) {
       handle(id, allocate({.what = What::timer,
                            .node = id,
                            .number = static_cast<uint32_t>(StateMachineId::cluster),
-                           .tag = ClusterStub::tell_end}));
+                           .tag = ClusterStub::announce_end}));
     }
   }
   Outcome outcome;
@@ -202,7 +202,7 @@ void World::unwind_workers(const std::string& reason) {
   }
 }
 
-// ---- the queue
+// ---- the event queue
 
 uint32_t World::allocate(Record record) {
   if (free_slots_.empty()) {
@@ -272,24 +272,24 @@ void World::dispatch(uint32_t slot) {
     default:
       break;
   }
-  const Record own = std::move(record);
+  const Record event = std::move(record);
   release_slot(slot);
-  if (own.what == What::loop) {
-    node(own.node).loop_due = false;
-    turn_loop(own.node);
-  } else if (own.what == What::connect) {
-    connect(own);
-  } else if (own.what == What::release) {
-    release(own.peer, own.node);
-  } else if (own.what == What::ask_store) {
-    ask_store(own);
-  } else if (own.what == What::half_open_ends) {
-    end_half_open(own);
-  } else if (own.what == What::freeze_ends) {
-    Node& frozen = node(own.node);
-    if (frozen.frozen && frozen.freeze_number == own.number) thaw_node(own.node);
+  if (event.what == What::loop) {
+    node(event.node).loop_due = false;
+    turn_loop(event.node);
+  } else if (event.what == What::connect) {
+    connect(event);
+  } else if (event.what == What::release) {
+    release(event.peer, event.node);
+  } else if (event.what == What::ask_store) {
+    ask_store(event);
+  } else if (event.what == What::half_open_ends) {
+    end_half_open(event);
+  } else if (event.what == What::freeze_ends) {
+    Node& frozen = node(event.node);
+    if (frozen.frozen && frozen.freeze_number == event.number) thaw_node(event.node);
   } else {
-    apply(faults_[own.tag]);
+    apply(faults_[event.tag]);
   }
 }
 

@@ -12,11 +12,11 @@ namespace hemiola::sim {
 
 namespace {
 
-constexpr Duration kGrace = milliseconds(1000);
+constexpr Duration kGoodbyeGracePeriod = milliseconds(1000);
 
 }  // namespace
 
-// ---- the way of a message
+// ---- message delivery
 
 // A message has reached the receiver's end of a link. It is held back if the link is cut, and
 // otherwise passes through the network card.
@@ -42,7 +42,8 @@ void World::arrive(uint32_t slot) {
     ++node(record.node).counters.messages_received;
   } else {
     Link& own = network_->link(record.node, record.peer);
-    if (record.age != own.ended) return release_slot(slot);  // this end has hung up itself
+    // The event is outdated if this end has closed the connection itself.
+    if (record.age != own.ended) return release_slot(slot);
     own.open = false;
   }
   enqueue(slot);
@@ -80,39 +81,42 @@ void World::lose_all(std::vector<uint32_t>& slots) {
 // ---- connections
 
 void World::dial(NodeId from, NodeId to, Instant at, bool has_listened) {
-  constexpr const char* kNobody = "nobody answers at this address";
-  if (to.value >= nodes_.size() || to == from) return lose(from, to, kNobody, at);
-  Link& there = network_->link(from, to);
+  constexpr const char* kNoAnswer = "nobody answers at this address";
+  if (to.value >= nodes_.size() || to == from) return lose(from, to, kNoAnswer, at);
+  Link& forward = network_->link(from, to);
   Link& back = network_->link(to, from);
   if (gone(to)) {
-    // The peer's machine refuses the connection, which needs a working network.
-    const bool is_refused = at >= std::max({there.down_until, there.held_until, back.held_until});
-    return lose(from, to, kNobody, at, has_listened && is_refused);
+    // The peer's machine refuses the connection, but the refusal arrives only if the network works.
+    const bool is_refused =
+        at >= std::max({forward.down_until, forward.held_until, back.held_until});
+    return lose(from, to, kNoAnswer, at, has_listened && is_refused);
   }
-  if (there.open) return;
-  there.dialled = true;
-  // PeerUp is in flight, unless the other end only believes that it is connected.
-  if (there.connecting || (back.open && !back.is_half_open)) return;
-  if (there.down_until == kForever) {
-    lose_what_is_underway(there);
+  if (forward.open) return;
+  forward.dialled = true;
+  // If the other end is connected, PeerUp is already on its way to this end, unless that connection
+  // is half-open.
+  if (forward.connecting || (back.open && !back.is_half_open)) return;
+  if (forward.down_until == kForever) {
+    lose_what_is_underway(forward);
     return lose(from, to, "the connection cannot be made", at);
   }
-  there.connecting = back.connecting = true;
-  push(std::max(at, there.down_until) + network_->delay(there, at), {.what = What::connect,
-                                                                     .node = from,
-                                                                     .peer = to,
-                                                                     .number = there.generation,
-                                                                     .age = there.ended});
+  forward.connecting = back.connecting = true;
+  push(std::max(at, forward.down_until) + network_->delay(forward, at),
+       {.what = What::connect,
+        .node = from,
+        .peer = to,
+        .number = forward.generation,
+        .age = forward.ended});
 }
 
 // The first packet has arrived: both ends get PeerUp, each after a delay of its own.
 void World::connect(const Record& record) {
   const NodeId ends[2] = {record.node, record.peer};
-  Link& there = network_->link(ends[0], ends[1]);
+  Link& forward = network_->link(ends[0], ends[1]);
   Link& back = network_->link(ends[1], ends[0]);
-  if (record.number != there.generation || record.age != there.ended) return;
+  if (record.number != forward.generation || record.age != forward.ended) return;
   if (gone(ends[0]) || gone(ends[1])) return;
-  const Instant open_again = std::max(there.held_until, back.held_until);
+  const Instant open_again = std::max(forward.held_until, back.held_until);
   if (open_again == kForever) {
     for (int i = 0; i < 2; ++i) {
       Link& path = network_->link(ends[i], ends[1 - i]);
@@ -125,19 +129,19 @@ void World::connect(const Record& record) {
     return push(open_again, {.what = What::connect,
                              .node = ends[0],
                              .peer = ends[1],
-                             .number = there.generation,
-                             .age = there.ended});
+                             .number = forward.generation,
+                             .age = forward.ended});
   }
   for (int i = 0; i < 2; ++i) {
     const NodeId end = ends[i];
     const NodeId peer = ends[1 - i];
     Link& towards = network_->link(peer, end);
-    // PeerUp comes after all that an earlier connection delivered, and after its PeerLost.
+    // PeerUp must come after all messages of an earlier connection, and after its PeerLost.
     const Instant soonest = now_ + network_->delay(towards, now_);
     const Instant at{std::max(soonest.ns, towards.last_arrival + 1)};
     towards.last_arrival = at.ns;
     push(at, {.what = What::peer_up,
-              .again = there.was_open,
+              .again = forward.was_open,
               .node = end,
               .peer = peer,
               .number = network_->link(end, peer).generation,
@@ -159,7 +163,8 @@ void World::peer_up(uint32_t slot) {
   enqueue(slot);
 }
 
-// PeerLost for an end that notices the loss itself, not through the link.
+// Schedules PeerLost for an end that notices the loss by itself, so the event does not travel over
+// the link.
 void World::lose(NodeId at_end, NodeId peer, const char* why, Instant at, bool closed) {
   push(at + network_->up_to(options_.network.notice), {.what = What::peer_lost,
                                                        .admitted = true,
@@ -171,38 +176,39 @@ void World::lose(NodeId at_end, NodeId peer, const char* why, Instant at, bool c
 
 void World::drop_connection(NodeId a, NodeId b, Instant down_until, bool reset) {
   if (a == b || gone(a) || gone(b)) return;
-  Link& there = network_->link(a, b);
+  Link& forward = network_->link(a, b);
   Link& back = network_->link(b, a);
-  down_until = std::max(down_until, there.down_until);
-  there.down_until = back.down_until = down_until;
-  const bool wanted = there.open || back.open || there.connecting || back.connecting;
-  const bool for_ever = down_until == kForever;
-  if (there.open || (there.dialled && for_ever)) lose(a, b, "connection lost", now_, reset);
-  if (back.open || (back.dialled && for_ever)) lose(b, a, "connection lost", now_, reset);
-  lose_what_is_underway(there);
+  down_until = std::max(down_until, forward.down_until);
+  forward.down_until = back.down_until = down_until;
+  const bool was_in_use = forward.open || back.open || forward.connecting || back.connecting;
+  const bool is_permanent = down_until == kForever;
+  if (forward.open || (forward.dialled && is_permanent)) lose(a, b, "connection lost", now_, reset);
+  if (back.open || (back.dialled && is_permanent)) lose(b, a, "connection lost", now_, reset);
+  lose_what_is_underway(forward);
   lose_what_is_underway(back);
-  if (!wanted || for_ever) return;
-  there.connecting = back.connecting = true;
-  // First both ends must have noticed the loss.
+  if (!was_in_use || is_permanent) return;
+  forward.connecting = back.connecting = true;
+  // The connection is restored only after both ends have noticed the loss.
   const Instant earliest = now_ + options_.network.notice + Duration{1};
-  push(std::max(earliest, down_until) + network_->delay(there, now_), {.what = What::connect,
-                                                                       .node = a,
-                                                                       .peer = b,
-                                                                       .number = there.generation,
-                                                                       .age = there.ended});
+  push(std::max(earliest, down_until) + network_->delay(forward, now_),
+       {.what = What::connect,
+        .node = a,
+        .peer = b,
+        .number = forward.generation,
+        .age = forward.ended});
 }
 
 void World::half_open(NodeId a, NodeId b, Instant end) {
-  Link& there = network_->link(a, b);
+  Link& forward = network_->link(a, b);
   Link& back = network_->link(b, a);
-  if (a == b || gone(a) || gone(b) || !there.open || !back.open || end == kForever) return;
-  lose_what_is_underway(there);
+  if (a == b || gone(a) || gone(b) || !forward.open || !back.open || end == kForever) return;
+  lose_what_is_underway(forward);
   lose_what_is_underway(back);
   lose(a, b, "connection lost", now_);
   back.open = back.is_half_open = true;
-  // No new connection before the other end, too, has noticed the loss.
+  // No new connection can be made until the other end has noticed the loss too.
   const Instant noticed = end + options_.network.notice + Duration{1};
-  there.down_until = back.down_until = std::max(noticed, there.down_until);
+  forward.down_until = back.down_until = std::max(noticed, forward.down_until);
   push(end, {.what = What::half_open_ends,
              .node = b,
              .peer = a,
@@ -299,8 +305,9 @@ void World::thaw_node(NodeId id) {
   if (!state.loop_due && !state.inbox.empty()) schedule_loop(id, state);
 }
 
-// The kernel closes a killed node's sockets. Messages that it had sent may still arrive; they are
-// lost if it had not read all that its peers had sent.
+// The kernel closes a killed node's sockets. Messages that the node had sent may still arrive, but
+// TCP discards them if the node had unread input. The simulator chooses between the two cases at
+// random.
 void World::kill_node(NodeId id) {
   Node& state = node(id);
   if (state.killed) return;
@@ -325,7 +332,7 @@ void World::restart_node(NodeId id) {
   Node& state = node(id);
   if (!state.killed && !state.over) return;
   HEMIOLA_CHECK(options_.reborn && !clusterless_);
-  if (state.over) {  // its end no longer counts
+  if (state.over) {  // the old process's result no longer counts for the job's outcome
     any_over_ = false;
     for (const auto& other : nodes_) {
       if (other->over && other.get() != &state) count_end(other->how);
@@ -355,12 +362,12 @@ void World::restart_node(NodeId id) {
   schedule_loop(id, state);
 }
 
-// A node whose job is over says goodbye. Its peers count it as lost only if their own job goes on
-// for longer than kGrace.
+// A node whose job is over closes its connections gracefully. Its peers count it as lost only if
+// their own job goes on for longer than kGoodbyeGracePeriod.
 void World::leave(NodeId id) {
   for (NodeId peer{0}; peer.value < nodes_.size(); ++peer.value) {
     if (peer == id || node(peer).killed) continue;
-    close(id, peer, kGrace, "it left: its job is over");
+    close(id, peer, kGoodbyeGracePeriod, "it left: its job is over");
   }
 }
 

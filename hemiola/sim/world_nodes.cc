@@ -43,7 +43,8 @@ void World::turn_loop(NodeId id) {
 void World::handle(NodeId id, uint32_t slot) {
   Node& state = node(id);
   Record& record = records_[slot];
-  // The job is over here, or the worker that posted the call may be gone.
+  // Drops the event if the job is over on this node, or if its worker or state machine no longer
+  // exists.
   if (state.over || is_stale(record)) return release_slot(slot);
   note(record);
   const auto cost =
@@ -210,13 +211,13 @@ void World::act_on(NodeId id, Notice& notice) {
   }
 }
 
-// Chooses the outcome of the job. The end of a node that has left or was removed counts only if
-// there is no other.
+// Updates the outcome of the job with one node's result. The result of a node that has left or was
+// removed counts only if there is no other, and a failure takes precedence over a success.
 void World::count_end(const JobOver& over) {
-  const auto weight = [](const JobOver& o) {
+  const auto priority = [](const JobOver& o) {
     return (o.alone || o.fenced || o.left ? 0 : 2) + (o.ok ? 0 : 1);
   };
-  if (!any_over_ || weight(over) > weight(over_)) over_ = over;
+  if (!any_over_ || priority(over) > priority(over_)) over_ = over;
   any_over_ = true;
 }
 
@@ -234,7 +235,7 @@ void World::end_job(NodeId id, const JobOver& over) {
     Worker& worker = *workers_[index];
     if (worker.ended()) continue;
     worker.over_ = &state.how.reason;
-    if (worker.ended()) {  // it had not begun
+    if (worker.ended()) {  // the worker had not started yet
       --workers_left_;
     } else {
       push_resume(worker, now_);
@@ -270,7 +271,7 @@ void World::part_workers(NodeId id) {
     Worker& worker = *workers_[index];
     if (worker.ended()) continue;
     worker.over_ = &kMembershipChanges;
-    if (worker.ended()) {  // it had not begun
+    if (worker.ended()) {  // the worker had not started yet
       --workers_left_;
     } else {
       push_resume(worker, now_);
@@ -293,9 +294,9 @@ void World::report_if_parted(NodeId id) {
 void World::complete(NodeId id, Call& call, Instant at) {
   call.done.store(1, std::memory_order_release);
   const Node& state = node(id);
-  const uint32_t place = call.worker.value - state.self.first_worker.value;
-  if (place >= state.workers.size()) return;
-  const Worker& worker = *workers_[state.workers[place]];
+  const uint32_t local_index = call.worker.value - state.self.first_worker.value;
+  if (local_index >= state.workers.size()) return;
+  const Worker& worker = *workers_[state.workers[local_index]];
   if (worker.waiting_for_ == &call) push_resume(worker, std::max(hand_over(at), worker.since_));
 }
 
@@ -308,17 +309,17 @@ void World::notify_of_store(NodeId id) {
 
 // A record without a proposal means that the store is available again, and notifies all nodes.
 void World::ask_store(const Record& record) {
-  const bool away = now_ < store_away_until_;
+  const bool is_unavailable = now_ < store_away_until_;
   if (!record.proposal) {
-    for (NodeId id{0}; !away && id.value < nodes_.size(); ++id.value) notify_of_store(id);
+    for (NodeId id{0}; !is_unavailable && id.value < nodes_.size(); ++id.value) notify_of_store(id);
     return;
   }
-  if (away) {
+  if (is_unavailable) {
     push(now_ + options_.network.notice, {.what = What::store_lost, .node = record.node});
     return;
   }
-  const bool late = record.proposal->after != stored_.generation;
-  if (late && !options_.store_takes_all) return notify_of_store(record.node);
+  const bool is_outdated = record.proposal->after != stored_.generation;
+  if (is_outdated && !options_.store_takes_all) return notify_of_store(record.node);
   stored_ = record.proposal->membership;
   for (NodeId id{0}; id.value < nodes_.size(); ++id.value) notify_of_store(id);
 }
@@ -333,11 +334,12 @@ void World::resume(uint32_t slot) {
     state.stalled.emplace_back(slot, now_);
     return;
   }
-  // Work that was going on when the node froze ends later by the frozen time.
-  const int64_t behind = state.frozen_ns - worker.frozen_ns_;
-  if (worker.state_ == Worker::State::spending && behind > 0 && !worker.over_) {
+  // A computation that was in progress when the node froze is prolonged by the length of the
+  // freeze.
+  const int64_t frozen_delay_ns = state.frozen_ns - worker.frozen_ns_;
+  if (worker.state_ == Worker::State::spending && frozen_delay_ns > 0 && !worker.over_) {
     worker.frozen_ns_ = state.frozen_ns;
-    return push_slot(now_ + Duration{behind}, slot);
+    return push_slot(now_ + Duration{frozen_delay_ns}, slot);
   }
   release_slot(slot);
   trace_.note(uint64_t{worker.id_.value} << 32 | static_cast<uint64_t>(now_.ns & UINT32_MAX));

@@ -62,7 +62,8 @@ std::vector<Exponent> Accumulator::add(std::span<const std::span<const float>> t
   for (size_t t = 0; t < tensors.size(); ++t) {
     const std::span<const float> values = tensors[t];
     const float factor = options_.tensors[t].averaged ? static_cast<float>(weight) : 1;
-    // A mean over no tokens is NaN, and must not spoil the step in which it has no weight.
+    // A micro-batch with a weight of zero is skipped, because its mean over no tokens is NaN and
+    // would spoil the sum.
     if (values.empty() || factor == 0) continue;
     std::byte* sum = sums_.data() + starts_[t] * bytes_per_value();
     const bool first = !has_sum_[t];

@@ -7,8 +7,8 @@
 namespace hemiola::steps {
 namespace {
 
-// A small model is spread over all nodes, but not in chunks so small that their messages cost more
-// than their values.
+// A small model is spread over all nodes, but chunks have a minimum size so that the overhead per
+// message does not dominate.
 size_t values_per_chunk(size_t values, uint32_t nodes, const Tuning& tuning) {
   const size_t even_share = (values + nodes - 1) / nodes;
   return std::clamp(even_share, std::max<size_t>(tuning.chunk_values / 16, 1), tuning.chunk_values);

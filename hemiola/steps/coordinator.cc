@@ -187,17 +187,18 @@ void Coordinator::begin_sum_or_repeat(Outbox& out) {
   StepOutcome outcome = outcome_of_reports();
   const bool has_ranges = options_.precision == SumPrecision::fixed64 &&
                           options_.tuning.sabotage != Sabotage::ignores_overflow;
-  std::optional<size_t> misfit;
-  for (size_t tensor = 0; has_ranges && !misfit && tensor < open_.ranges.size(); ++tensor) {
-    if (!open_.ranges[tensor].fits(outcome.largest[tensor], outcome.micro_batches)) misfit = tensor;
+  std::optional<size_t> out_of_range;
+  for (size_t tensor = 0; has_ranges && !out_of_range && tensor < open_.ranges.size(); ++tensor) {
+    if (!open_.ranges[tensor].fits(outcome.largest[tensor], outcome.micro_batches))
+      out_of_range = tensor;
   }
-  if (!misfit) {
+  if (!out_of_range) {
     send_to_all(Kind::begin_sum, encode(outcome), out);
     outcome_ = std::move(outcome);
     return;
   }
   out.log(Level::info, fmt::format("step {} is repeated, because `{}` needs another range",
-                                   open_.step + 1, options_.tensors[*misfit].name));
+                                   open_.step + 1, options_.tensors[*out_of_range].name));
   for (size_t tensor = 0; tensor < open_.ranges.size(); ++tensor) {
     const Exponent largest = outcome.largest[tensor];
     if (has_sum(largest) && largest != kAllZero) open_.ranges[tensor] = Range::around(largest);

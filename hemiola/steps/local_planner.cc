@@ -9,7 +9,7 @@ LocalPlanner::Plans LocalPlanner::on_step_begun(NodeId from, const LocalStepBegu
   Node& node = nodes_[from.value];
   node.step = begun.step;
   while (!node.backlog.empty() && node.backlog.front() <= begun.step) node.backlog.pop_front();
-  // A node that has not come to the last pause yet will get what it wants there.
+  // A request from a node that has not reached the last planned pause yet is served by that pause.
   pause_is_wanted_ = pause_is_wanted_ || (begun.wants_pause && begun.step >= planning_.pause_at);
   // The first local step may follow exact steps, or a checkpoint.
   planning_.planned_steps = std::max(planning_.planned_steps, begun.step);
@@ -20,24 +20,26 @@ LocalPlanner::Plans LocalPlanner::on_step_begun(NodeId from, const LocalStepBegu
   return plans;
 }
 
-// The node whose report has led here has no more than kLookAhead shares, so somebody is available.
+// At least one node is available, because the node whose report triggered the planning has at most
+// kLookAhead shares in its backlog.
 std::vector<uint32_t> LocalPlanner::divide(uint32_t micro_batches) const {
   const auto count = static_cast<uint32_t>(nodes_.size());
   std::vector<uint32_t> available;
   for (uint32_t i = 0; i < count; ++i) {
-    const auto n = static_cast<uint32_t>((planning_.planned_steps + i) % count);  // so ties rotate
+    // The first node rotates from step to step, so that ties do not always favour the same node.
+    const auto n = static_cast<uint32_t>((planning_.planned_steps + i) % count);
     if (nodes_[n].has_model && nodes_[n].backlog.size() < kMaxBacklog) available.push_back(n);
   }
   require_well_formed(!available.empty());
-  uint64_t front = 0;
-  for (const uint32_t n : available) front = std::max(front, nodes_[n].step);
+  uint64_t furthest_step = 0;
+  for (const uint32_t n : available) furthest_step = std::max(furthest_step, nodes_[n].step);
 
   std::vector<uint32_t> sizes(count);
-  uint32_t left = micro_batches;
-  for (const uint32_t n : available) left -= sizes[n] = micro_batches / count;
-  std::erase_if(available, [&](uint32_t n) { return nodes_[n].step + 1 < front; });
+  uint32_t remaining = micro_batches;
+  for (const uint32_t n : available) remaining -= sizes[n] = micro_batches / count;
+  std::erase_if(available, [&](uint32_t n) { return nodes_[n].step + 1 < furthest_step; });
   std::ranges::stable_sort(available, {}, [&](uint32_t n) { return nodes_[n].backlog.size(); });
-  for (uint32_t i = 0; i < left; ++i) ++sizes[available[i % available.size()]];
+  for (uint32_t i = 0; i < remaining; ++i) ++sizes[available[i % available.size()]];
   return sizes;
 }
 

@@ -52,8 +52,9 @@ void Meeting::order_transfer(NodeId donor, Outbox& out) {
   out.send(donor, Kind::send_state, encode(SendState{{need_state_.begin(), need_state_.end()}}));
 }
 
-// Of equally large groups, the one with the most senior node wins. Before the first step that node
-// wins anyway, because it may be the only one that has loaded pretrained weights.
+// The model that most nodes have wins, and a tie goes to the node with the lowest rank. Before the
+// first step that node always wins, because it may be the only one that has loaded pretrained
+// weights.
 void Meeting::compare_models(Outbox& out) {
   std::map<uint64_t, size_t> votes;
   for (const auto& hash : hashes_) {
@@ -86,8 +87,8 @@ std::vector<NodeId> Meeting::take_released(Outbox& out) {
 
   std::vector<NodeId> released;
   std::erase_if(waiting_, [&](NodeId node) {
-    const bool needs_nobody = position_->is_step() && !hashes_[node.value] && node != donor_;
-    if (!needs_nobody && !(all_have_arrived && !donor_)) return false;
+    const bool may_proceed_alone = position_->is_step() && !hashes_[node.value] && node != donor_;
+    if (!may_proceed_alone && !(all_have_arrived && !donor_)) return false;
     released.push_back(node);
     return true;
   });

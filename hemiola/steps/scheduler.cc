@@ -9,14 +9,15 @@
 namespace hemiola::steps {
 namespace {
 
-// A duplicate must promise to take at most 1 / kClearlyFaster of the time that is left.
-constexpr double kClearlyFaster = 1.25;
+// A micro-batch is duplicated only if the idle node is expected to need less than 1 /
+// kRequiredSpeedup of the time that the original has left.
+constexpr double kRequiredSpeedup = 1.25;
 // The weight of a new measurement in a node's estimate.
 constexpr double kSmoothing = 0.3;
 // A stall counts as at most this many times the estimate, so that the estimate soon recovers.
-constexpr double kLongestMeasurement = 3;
-// A node that was too slow for a whole step is not measured, so its estimate shrinks by this factor
-// until it gets another chance.
+constexpr double kMaxMeasurementRatio = 3;
+// A node that is too slow to get any work in a step is not measured, so its estimate shrinks by
+// this factor in each such step until it gets work again.
 constexpr double kDecayWhileUnmeasured = 0.8;
 
 }  // namespace
@@ -64,13 +65,14 @@ void MicroBatchScheduler::measure(Node& node, double seconds) {
   seconds = std::max(seconds, 1e-9);
   if (node.seconds == 0) node.seconds = seconds;
   node.seconds +=
-      kSmoothing * (std::min(seconds, kLongestMeasurement * node.seconds) - node.seconds);
+      kSmoothing * (std::min(seconds, kMaxMeasurementRatio * node.seconds) - node.seconds);
   typical_ = node.seconds;
 }
 
 bool MicroBatchScheduler::claim(NodeId claimant, uint64_t step, uint32_t index, Instant now) {
   Node& node = nodes_[claimant.value];
-  // A node may also bring a micro-batch that it was given before the membership changed.
+  // A node may also claim a micro-batch that is not its current task, because it was assigned
+  // before the membership changed.
   if (node.task && node.task->step == step && node.task->index == index) {
     const Task task = *std::exchange(node.task, std::nullopt);
     measure(node, (now - task.since).seconds() / task.micro_batches());
@@ -122,7 +124,7 @@ Instant MicroBatchScheduler::due(const Node& node) const {
   return node.task->since + seconds(node.task->micro_batches() * seconds_of(node));
 }
 
-// A node that is overdue is expected to need as long again as it is overdue.
+// A node that is overdue by some time is expected to need that much time again.
 Duration MicroBatchScheduler::time_left(const Node& node, Instant now) const {
   if (!node.task) return {};
   const Instant end = due(node);
@@ -161,7 +163,8 @@ uint32_t MicroBatchScheduler::take_unassigned(Node& node) {
 std::vector<uint32_t> MicroBatchScheduler::take_lease(Node& node) {
   if (node.may_have_old_task) return {};
   std::vector<uint32_t> leased;
-  // Each round adds one micro-batch to those leased and the last one, which is not.
+  // The `+ 2` counts the micro-batch that this iteration adds and the task's final micro-batch,
+  // which is not leased.
   while (node.share.size() > 1 &&
          static_cast<double>(leased.size() + 2) * node.seconds <= seconds_per_assignment_) {
     leased.push_back(take_unassigned(node));
@@ -178,11 +181,12 @@ MicroBatchScheduler::Node* MicroBatchScheduler::fastest_idle_node() {
 }
 
 // A lease is revoked if an idle node would clearly finish one of its micro-batches sooner. Each
-// idle node justifies one revocation at a time, and the latest leases go first.
+// idle node justifies one revocation at a time, and the leases with the most time left are revoked
+// first.
 void MicroBatchScheduler::revoke_leases(Instant now, Decisions& decisions) {
   const Node* const fastest = fastest_idle_node();
   if (!fastest) return;
-  const Duration needed = seconds(kClearlyFaster * seconds_of(*fastest));
+  const Duration needed = seconds(kRequiredSpeedup * seconds_of(*fastest));
   auto helpers = std::ranges::count_if(nodes_, &Node::is_idle);
   std::vector<Node*> late;
   for (Node& node : nodes_) {
@@ -207,24 +211,25 @@ void MicroBatchScheduler::revoke_leases(Instant now, Decisions& decisions) {
 bool MicroBatchScheduler::duplicate_one(Instant now, Decisions& decisions) {
   Node* const fastest = fastest_idle_node();
   if (!fastest || typical_ == 0) return false;
-  const Duration needed = seconds(kClearlyFaster * seconds_of(*fastest));
+  const Duration needed = seconds(kRequiredSpeedup * seconds_of(*fastest));
 
-  struct Outlook {
+  struct Forecast {
     Duration left;
     Instant late_at;
   };
-  std::map<uint32_t, Outlook> outlooks;  // by micro-batch, for the best of the nodes that have it
+  std::map<uint32_t, Forecast> forecasts;  // by micro-batch, for the best of the nodes that have it
   for (const Node& node : nodes_) {
     if (!node.task || node.task->step != step_ || accepted_[node.task->index]) continue;
-    const Outlook own{time_left(node, now), due(node) + needed + nanoseconds(1)};
-    Outlook& best = outlooks.try_emplace(node.task->index, own).first->second;
+    const Forecast own{time_left(node, now), due(node) + needed + nanoseconds(1)};
+    Forecast& best = forecasts.try_emplace(node.task->index, own).first->second;
     best = {std::min(best.left, own.left), std::max(best.late_at, own.late_at)};
   }
-  if (outlooks.empty()) return false;
-  const auto latest = std::ranges::max_element(outlooks, {}, [](auto& o) { return o.second.left; });
+  if (forecasts.empty()) return false;
+  const auto latest =
+      std::ranges::max_element(forecasts, {}, [](auto& o) { return o.second.left; });
   if (latest->second.left > needed) return give(*fastest, {}, latest->first, now, decisions), true;
   const auto next =
-      std::ranges::min_element(outlooks, {}, [](auto& o) { return o.second.late_at; });
+      std::ranges::min_element(forecasts, {}, [](auto& o) { return o.second.late_at; });
   decisions.ask_again = next->second.late_at;
   return false;
 }
@@ -235,7 +240,8 @@ void MicroBatchScheduler::give(Node& node, std::vector<uint32_t> leased, uint32_
   node.has_had_work = true;
   node.task = {step_, index, now, leased};
   for (const uint32_t leased_index : leased) accepted_[leased_index] = true;
-  // The last micro-batch is kept from other nodes too, so that no step ends during a lease.
+  // The task's final micro-batch is also withheld from other nodes, so that a step cannot end
+  // during a lease.
   if (!leased.empty()) accepted_[index] = true;
   Assignment assignment{index, {}, std::move(leased)};
   auto& upcoming = assignment.upcoming;

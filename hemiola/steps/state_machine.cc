@@ -65,7 +65,8 @@ void StepStateMachine::on_message(const Envelope& message, Instant now, Outbox& 
       return on_lease_revoked(out);
     case Kind::claim_answer:
       claim_answer_ = decode<Claim>(message.body);
-      // The program has brought from an earlier generation the very micro-batch that it was given.
+      // The new assignment may be the same micro-batch that the program began in an earlier
+      // generation and has just claimed. It must not be computed again.
       if (assignment_ && assignment_->index == claim_answer_->index) assignment_.reset();
       return;
     case Kind::local_step_plan:
@@ -137,8 +138,8 @@ void StepStateMachine::on_plan(const LocalStepPlan& plan) {
   if (!plan.share.empty()) steps_.shares[plan.planning.planned_steps - 1] = plan.share;
 }
 
-// A node that has the model must also know the open step, because it may be the only one to
-// survive.
+// The received state is accepted only once the open step is known, because a node that has the
+// model may be the only one to survive.
 void StepStateMachine::keep_received_state(Outbox& out) {
   if (!received_ || !knows_open_step_) return;
   steps_.snapshot = std::exchange(received_, std::nullopt);

@@ -82,13 +82,13 @@ std::optional<Checkpoints::Contents> Checkpoints::hold(const Point& point, Worke
   if (point.gather) point.gather();
   auto contents = content(point, port, sum);
   if (!contents) return contents;
-  for (ShardContent& one : *contents) one.detach();
+  for (ShardContent& shard : *contents) shard.detach();
   sum({});
   return contents;
 }
 
-// Node 0 waits for its disk last, because meanwhile it would not notice that another node has
-// failed.
+// Node 0 waits for its background thread after the other nodes have waited for theirs, because
+// during that wait it would not notice that another node has failed.
 bool Checkpoints::settle(const Place& place, WorkerPort& port, const Sum& sum) {
   const bool acts_for_node = port.worker() == place.first_worker();
   const bool is_leader = port.worker().value == 0;
@@ -104,12 +104,14 @@ bool Checkpoints::due(const Point& point, WorkerPort& port, const Sum& sum) cons
   if (options_.every.never()) return false;
   if (point.last || point.forced) return true;
   if (options_.every.epochs > 0) return point.epoch % options_.every.epochs == 0;
-  const bool late = point.elapsed - last_elapsed_ >= options_.every.seconds;
-  return sum({port.worker().value == 0 && late ? 1.0 : 0.0})[0] > 0;
+  const bool is_due = point.elapsed - last_elapsed_ >= options_.every.seconds;
+  return sum({port.worker().value == 0 && is_due ? 1.0 : 0.0})[0] > 0;
 }
 
 // Agrees with all nodes on the checkpoint to write now.
 Checkpoints::Next Checkpoints::agree(const Point& point, bool acts_for_node, const Sum& sum) {
+  // The values are the checkpoint's number, whether a node is still writing, whether a node's
+  // last part has failed, and whether the folder was created.
   std::vector<double> own(4);
   const bool is_leader = acts_for_node && point.tables.place().self.value == 0;
   if (is_leader) {
@@ -139,7 +141,7 @@ std::string Checkpoints::path_of(uint32_t sequence) const {
   return options_.folder + "/" + checkpoint_name(sequence);
 }
 
-// Returns false if the disk fails. The nodes report that when they try to write.
+// Returns false on a disk error. The nodes report the error later, when they try to write.
 bool Checkpoints::make_folder(const std::string& path) const {
   try {
     make_folders(options_.folder, store_);
@@ -154,7 +156,8 @@ bool Checkpoints::make_folder(const std::string& path) const {
 Checkpoints::Visibility Checkpoints::check_visibility(const Point& point, uint32_t sequence,
                                                       bool acts_for_node, const Sum& sum) {
   const Place& place = point.tables.place();
-  // By node: cannot see the folder; then: uploads its files.
+  // The first half says for each node whether it cannot see the folder, and the second half whether
+  // it uploads its files.
   std::vector<double> cannot_see(2 * place.nodes);
   if (acts_for_node) cannot_see[place.self.value] = is_there(path_of(sequence)) ? 0 : 1;
   if (acts_for_node) cannot_see[place.nodes + place.self.value] = store_.is_remote() ? 1 : 0;
@@ -201,14 +204,14 @@ std::optional<Checkpoints::Contents> Checkpoints::content(const Point& point, Wo
     }
     return contents;
   }
-  const bool alike = replicas_are_equal(*point.replicas, port.worker(), sum);
+  const bool all_equal = replicas_are_equal(*point.replicas, port.worker(), sum);
   if (port.worker() != point.tables.place().first_worker()) return Contents();
-  const auto keep = [&](StateFields& fields) {
+  const auto collect_fields = [&](StateFields& fields) {
     CheckpointCall call;
     call.fields = &fields;
     port.call(call);
   };
-  return Contents{ShardContent(*point.replicas, keep, alike)};
+  return Contents{ShardContent(*point.replicas, collect_fields, all_equal)};
 }
 
 void Checkpoints::begin_writing(const Point& point, uint32_t sequence, const Contents& contents) {
@@ -310,11 +313,11 @@ void Checkpoints::publish(Writing& writing) {
 
 Manifest Checkpoints::wait_for_part(const Writing& writing, uint32_t node) const {
   const std::string path = writing.path + "/" + part_file(node);
-  std::chrono::duration<double> waited(0), waited_short(0);
+  std::chrono::duration<double> waited(0), waited_with_short_timeout(0);
   for (std::chrono::milliseconds poll = kFirstPoll; !is_there(path);
        poll = std::min(2 * poll, kLongestPoll)) {
     if ((parts_lost_ && !is_there(path)) || waited.count() >= options_.patience_seconds ||
-        waited_short.count() >= options_.short_patience_seconds) {
+        waited_with_short_timeout.count() >= options_.short_patience_seconds) {
       throw Error(fmt::format("node {} has not written its part into {}{}", node, writing.path,
                               short_timeout_ ? "" : "; all nodes must see this folder"));
     }
@@ -324,7 +327,7 @@ Manifest Checkpoints::wait_for_part(const Writing& writing, uint32_t node) const
                                        name_of(writing.manifest)));
     }
     waited += poll;
-    if (short_timeout_) waited_short += poll;
+    if (short_timeout_) waited_with_short_timeout += poll;
   }
   return parse_manifest(text_in(path), path, true);
 }

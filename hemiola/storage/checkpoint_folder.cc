@@ -28,8 +28,8 @@ std::optional<uint32_t> sequence_of(std::string_view name) {
   return sequence;
 }
 
-// True for files of a checkpoint: the folder may also hold the user's own files.
-bool is_ours(std::string_view name) {
+// Whether a checkpoint can have a file of this name. Its folder may also hold the user's own files.
+bool is_checkpoint_file(std::string_view name) {
   return name.find(".safetensors") != name.npos || name.starts_with("names.") ||
          name.starts_with("state.") || name.starts_with("node-") || name.starts_with(kManifestFile);
 }
@@ -88,10 +88,12 @@ std::string checkpoints_of_run(const std::string& run) {
   const fs::path target = fs::canonical(path, error);
   const std::string lock = read_regular_file(run + "/lock");
   const std::string run_id = lock.substr(0, lock.find('\n'));
-  // The lock may be forged too, so a date or a word at the end of a name must not pass as a run id.
-  const bool looks_drawn = run_id.size() == 8 && run_id.find_first_of("abcdef") != run_id.npos &&
-                           run_id.find_first_not_of("0123456789abcdef") == run_id.npos;
-  if (looks_drawn && target.filename().string().ends_with("-" + run_id)) return path;
+  // The lock file may be forged too, so its text must look like a random run id. Otherwise a date
+  // or a word at the end of the target's name could pass as one.
+  const bool looks_like_run_id = run_id.size() == 8 &&
+                                 run_id.find_first_of("abcdef") != run_id.npos &&
+                                 run_id.find_first_not_of("0123456789abcdef") == run_id.npos;
+  if (looks_like_run_id && target.filename().string().ends_with("-" + run_id)) return path;
   throw Error(path + " is a symbolic link to " + (error ? "a folder" : target.string()) +
               ", which this run has not made; remove the link, and use checkpoint.dir to "
               "keep checkpoints in another folder");
@@ -200,9 +202,9 @@ void remove_checkpoint(const std::string& checkpoint, const FileStore& store) {
     if (store.remove(manifest) != 0 || store.sync_folder(checkpoint) != 0) return;
   }
   for (const std::string& name : names_in(checkpoint)) {
-    if (is_ours(name) && store.remove(checkpoint + "/" + name) != 0) return;
+    if (is_checkpoint_file(name) && store.remove(checkpoint + "/" + name) != 0) return;
   }
-  [[maybe_unused]] const int ignored = store.remove(checkpoint);  // harmless without a manifest
+  [[maybe_unused]] const int ignored = store.remove(checkpoint);  // a leftover folder is harmless
 }
 
 std::string remove_spare_checkpoint(const std::string& folder) {

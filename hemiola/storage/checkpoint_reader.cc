@@ -24,7 +24,7 @@ class SavedStrategyState final : public StateFields {
   void number(std::string_view name, double& value) override { read(name, value); }
   void floats(std::string_view name, std::span<float> values) override {
     const auto bytes = data(name);
-    if (bytes.size() != values.size_bytes()) lacks(name);
+    if (bytes.size() != values.size_bytes()) throw_missing_field(name);
     std::memcpy(values.data(), bytes.data(), bytes.size());
   }
   void floats(std::string_view name, std::vector<float>& values) override {
@@ -34,7 +34,7 @@ class SavedStrategyState final : public StateFields {
   }
 
  private:
-  [[noreturn]] void lacks(std::string_view name) const {
+  [[noreturn]] void throw_missing_field(std::string_view name) const {
     throw Error(path_ + " has no `average." + std::string(name) +
                 "` that fits, so another version has probably written it; resume under another "
                 "sync.scheme, which starts from its mean");
@@ -42,14 +42,15 @@ class SavedStrategyState final : public StateFields {
 
   std::span<const std::byte> data(std::string_view name) const {
     const TensorInfo* info = file_.find("average." + std::string(name));
-    if (!info || info->dtype != DType::f32) lacks(name);
+    if (!info || info->dtype != DType::f32) throw_missing_field(name);
     return file_.data(*info);
   }
 
   template <class T>
   void read(std::string_view name, T& value) const {
     const auto found = file_.metadata().find("average." + std::string(name));
-    if (found == file_.metadata().end() || !parse_all(found->second, value)) lacks(name);
+    if (found == file_.metadata().end() || !parse_all(found->second, value))
+      throw_missing_field(name);
   }
 
   const SafetensorsFile& file_;
@@ -75,40 +76,42 @@ bool same_shape(const StoredTable& a, const StoredTable& b) {
 }
 
 // Whether the rows have the same state, apart from the stamps of exact tables.
-bool same_state(const StoredTable& then, const StoredTable& now) {
+bool same_state(const StoredTable& saved, const StoredTable& now) {
   const uint64_t wanted = now.state_columns - now.stamp_columns;
-  // Earlier versions did not record that a table is exact. Its stamps come in pairs.
-  if (now.exact && !then.exact) {
-    return then.state_columns >= wanted && (then.state_columns - wanted) % 2 == 0;
+  // Earlier versions did not record that a table is exact. Stamps come in pairs, so any even number
+  // of additional columns is accepted.
+  if (now.exact && !saved.exact) {
+    return saved.state_columns >= wanted && (saved.state_columns - wanted) % 2 == 0;
   }
-  return then.state_columns == wanted + then.stamp_columns;
+  return saved.state_columns == wanted + saved.stamp_columns;
 }
 
 // How many floats at the start of each row are taken from the checkpoint.
-uint32_t restored_length(const StoredTable& then, const StoredTable& now, bool keeps_stamps) {
-  if (!same_state(then, now) || then.optimizer != now.optimizer) return now.columns;
-  // The stamp of a table that is not exact is the age of the row, which does not refer to blocks.
-  const bool with_stamps = (keeps_stamps || !now.exact) && then.row_length() == now.row_length();
+uint32_t restored_length(const StoredTable& saved, const StoredTable& now, bool keeps_stamps) {
+  if (!same_state(saved, now) || saved.optimizer != now.optimizer) return now.columns;
+  // In a table that is not exact, the stamp is the age of the row. It does not refer to blocks, so
+  // it can be restored even without `keeps_stamps`.
+  const bool with_stamps = (keeps_stamps || !now.exact) && saved.row_length() == now.row_length();
   return now.row_length() - (with_stamps ? 0 : now.stamp_columns);
 }
 
-[[noreturn]] void refuse_other_optimizer(const StoredTable& then, const StoredTable& now) {
+[[noreturn]] void refuse_other_optimizer(const StoredTable& saved, const StoredTable& now) {
   const auto text_of = [](const StoredTable& table) {
     return table.optimizer.empty() ? "no optimizer" : "the optimizer " + shown(table.optimizer);
   };
   throw Error(fmt::format("table `{}` has {} in the checkpoint, but {} here; declare the same, or "
                           "start from the values of a saved model with --resume RUN/model",
-                          then.name, text_of(then), text_of(now)),
+                          saved.name, text_of(saved), text_of(now)),
               ErrorCode::incompatible);
 }
 
 }  // namespace
 
 void require_fits(const Manifest& manifest, const JobData& now) {
-  const auto refuse = [](const std::string& then, const std::string& is) {
-    throw Error(
-        "the checkpoint belongs to another model or other data: there " + then + ", here " + is,
-        ErrorCode::incompatible);
+  const auto refuse = [](const std::string& saved, const std::string& current) {
+    throw Error("the checkpoint belongs to another model or other data: there " + saved +
+                    ", here " + current,
+                ErrorCode::incompatible);
   };
   const auto tables = stored_tables(now);
   if (manifest.tables.size() != tables.size()) {
@@ -116,15 +119,15 @@ void require_fits(const Manifest& manifest, const JobData& now) {
            std::to_string(tables.size()));
   }
   for (size_t t = 0; t < tables.size(); ++t) {
-    const StoredTable& then = manifest.tables[t];
+    const StoredTable& saved = manifest.tables[t];
     // A saved model may lack the optimiser's state, which then starts from its initial values.
     const bool is_model = manifest.sequence == 0 && !manifest.averages;
-    if (!is_model && same_shape(then, tables[t]) && then.optimizer != tables[t].optimizer) {
-      refuse_other_optimizer(then, tables[t]);
+    if (!is_model && same_shape(saved, tables[t]) && saved.optimizer != tables[t].optimizer) {
+      refuse_other_optimizer(saved, tables[t]);
     }
-    const bool state_fits = is_model || same_state(then, tables[t]);
-    if (!same_shape(then, tables[t]) || !state_fits)
-      refuse(shape_text(then), shape_text(tables[t]));
+    const bool state_fits = is_model || same_state(saved, tables[t]);
+    if (!same_shape(saved, tables[t]) || !state_fits)
+      refuse(shape_text(saved), shape_text(tables[t]));
   }
 }
 
@@ -133,14 +136,14 @@ CheckpointReader::CheckpointReader(GoodCheckpoint checkpoint, const JobData& now
   require_fits(good_.manifest, now);
   now_ = now;
   const auto wanted = stored_tables(now);
-  bool finds_any = false;
+  bool matches_any_row = false;
   for (size_t t = 0; t < tables_.size(); ++t) {
     tables_[t].row_length = wanted[t].row_length();
     tables_[t].restored_length = restored_length(spec(t), wanted[t], keeps_stamps);
     if (!spec(t).sparse()) match_rows(t);
-    finds_any = finds_any || !tables_[t].match.matches_no_rows();
+    matches_any_row = matches_any_row || !tables_[t].match.matches_no_rows();
   }
-  if (!finds_any) {
+  if (!matches_any_row) {
     throw Error("the checkpoint belongs to other data: it has none of the rows of table `" +
                     spec(0).name + "`",
                 ErrorCode::incompatible);
@@ -167,7 +170,7 @@ bool CheckpointReader::matches_few_rows() const {
 }
 
 std::string CheckpointReader::changes() const {
-  std::vector<std::string> texts;  // tables may have the same rows
+  std::vector<std::string> texts;  // without duplicates, because tables may share row names
   for (const Table& t : tables_) {
     const std::string& text = t.match.text();
     if (text.empty() || std::find(texts.begin(), texts.end(), text) != texts.end()) continue;
@@ -225,7 +228,7 @@ void CheckpointReader::open_replicas(size_t table) {
       t.replicas.push_back(rows_in(file, "state." + name, s.rows, s.state_columns));
       continue;
     }
-    if (w == 1 && !file.find("worker." + name)) break;  // all have the same model
+    if (w == 1 && !file.find("worker." + name)) break;  // all workers share one replica
     t.replicas.push_back(rows_in(file, "worker." + name, s.rows, s.row_length()));
   }
   const std::string mean = "mean." + s.name;
@@ -242,11 +245,11 @@ void CheckpointReader::row(TableId table, Key key, std::span<float> row) const {
   t.mean.copy(key.value, row.first(s.columns));
   const std::span<float> state = row.subspan(s.columns);
   if (state.empty()) return;
-  std::vector<float> one(row.size());
+  std::vector<float> replica_floats(row.size());
   std::vector<double> sum(state.size());
   for (const RowsIn& replica : t.replicas) {
-    replica.copy(key.value, std::span(one).last(replica.length));
-    for (size_t i = 0; i < sum.size(); ++i) sum[i] += one[s.columns + i];
+    replica.copy(key.value, std::span(replica_floats).last(replica.length));
+    for (size_t i = 0; i < sum.size(); ++i) sum[i] += replica_floats[s.columns + i];
   }
   for (size_t i = 0; i < sum.size(); ++i) {
     state[i] = static_cast<float>(sum[i] / static_cast<double>(t.replicas.size()));
@@ -284,7 +287,7 @@ std::vector<float> CheckpointReader::momentum() const {
   if (!info) return {};
   const auto bytes = files_[0]->data(*info);
   std::vector<float> all;
-  size_t begin = 0;  // of the table
+  size_t begin = 0;  // the offset of the current table, in floats
   for (size_t t = 0; t < tables_.size(); ++t) {
     const size_t columns = spec(t).columns, end = begin + columns * spec(t).rows;
     if (end * sizeof(float) > bytes.size()) return {};

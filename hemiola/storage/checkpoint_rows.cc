@@ -13,9 +13,10 @@ namespace {
 
 constexpr uint64_t kBytesPerTurn = uint64_t{16} << 20;
 
-// True if `newer` descends from `old`. Then both agree, to the last bit of the times, on everything
-// that both still remember: the totals of passes, the records of loops and the finished epochs.
-bool is_before(const Manifest& old, const Manifest& newer) {
+// True if training went through `old` on its way to `newer`. In that case both agree exactly, even
+// in their timestamps, on everything that both still record: the totals of passes, the records of
+// loops and the finished epochs.
+bool is_ancestor_of(const Manifest& old, const Manifest& newer) {
   const ProgressLog& a = *old.progress_log;
   const ProgressLog& b = *newer.progress_log;
   if (old.sequence > newer.sequence || a.pass() > b.pass()) return false;
@@ -72,11 +73,12 @@ std::vector<std::string> CheckpointRows::candidates(uint32_t number) const {
     if (chosen != places.end()) newest = read_manifest(chosen->path);
   } catch (const Error& error) {
     warn_of(error);
-    return paths;  // it is then unknown which of the others belong to this run
+    return paths;  // without this manifest, it is unknown which others belong to this run
   }
   for (const CheckpointPlace& place : places) {
     try {
-      if (place.sequence <= number && (!newest || is_before(read_manifest(place.path), *newest)))
+      if (place.sequence <= number &&
+          (!newest || is_ancestor_of(read_manifest(place.path), *newest)))
         paths.push_back(place.path);
     } catch (const Error& error) {
       warn_of(error);

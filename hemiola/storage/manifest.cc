@@ -17,14 +17,15 @@ namespace {
 
 // The names of files and tables become parts of paths, so they must not lead to another folder.
 void check_file_name(const std::string& name, const JsonReader& f) {
-  const bool beside = !name.empty() && name[0] != '.' &&
-                      name.find_first_of(std::string_view("/\0", 2)) == name.npos;
-  if (!beside) f.fail(shown(name) + " is no name of a file beside it");
+  const bool is_plain_name = !name.empty() && name[0] != '.' &&
+                             name.find_first_of(std::string_view("/\0", 2)) == name.npos;
+  if (!is_plain_name) f.fail(shown(name) + " is no name of a file beside it");
 }
 
 }  // namespace
 
-// The names of all fields in manifest.json; in this namespace, where JsonReader finds them.
+// These functions define the names of all fields in manifest.json. They are outside of the
+// anonymous namespace so that JsonReader can find them.
 
 template <class F>
 void fields(F& f, StoredFile& v) {
@@ -226,9 +227,9 @@ void fields(F& f, Manifest& v) {
 namespace {
 
 constexpr std::string_view kFormat = "hemiola model";
-constexpr uint32_t kWithoutChecksum = 1;  // this version was only of models
-constexpr std::string_view kChecksum = ",\n  \"checksum\": ";
-constexpr std::string_view kEnd = "\n}\n";
+constexpr uint32_t kVersionWithoutChecksum = 1;  // used only for models, not checkpoints
+constexpr std::string_view kChecksumPrefix = ",\n  \"checksum\": ";
+constexpr std::string_view kManifestEnd = "\n}\n";
 // The upper limits of cluster.nodes and cluster.workers.
 constexpr uint32_t kMaxNodes = 4096, kMaxWorkers = 1024;
 
@@ -248,9 +249,10 @@ const char* stored_name(RowOptimizer::Kind kind) {
 }
 
 bool has_right_checksum(std::string_view text) {
-  const size_t at = std::min(text.rfind(kChecksum), text.size());
+  const size_t at = std::min(text.rfind(kChecksumPrefix), text.size());
   const uint32_t sum = crc32(std::as_bytes(std::span(text.substr(0, at))));
-  return text.substr(at) == std::string(kChecksum) + std::to_string(sum) + std::string(kEnd);
+  return text.substr(at) ==
+         std::string(kChecksumPrefix) + std::to_string(sum) + std::string(kManifestEnd);
 }
 
 void check(const Manifest& m, bool part, const JsonReader& f) {
@@ -272,9 +274,9 @@ void check(const Manifest& m, bool part, const JsonReader& f) {
       f.fail(quoted + "is sparse, so it can have neither replicas nor named rows");
     }
     const uint64_t rows = t.rows_in_shards();
-    uint64_t of_kinds = 0;
-    for (const RowKind& k : t.kinds) of_kinds += k.rows;
-    if (!t.kinds.empty() && of_kinds != t.rows) {
+    uint64_t rows_in_kinds = 0;
+    for (const RowKind& k : t.kinds) rows_in_kinds += k.rows;
+    if (!t.kinds.empty() && rows_in_kinds != t.rows) {
       f.fail(quoted + "has another number of rows than its kinds");
     }
     if (m.averages || part || t.sparse() || rows == t.rows) continue;
@@ -354,13 +356,14 @@ std::string to_json(const Manifest& manifest) {
   std::string text = to_text(std::move(json), 4);
   text.resize(text.size() - 2);  // "\n}"
   const uint32_t sum = crc32(std::as_bytes(std::span(text)));
-  return text + std::string(kChecksum) + std::to_string(sum) + std::string(kEnd);
+  return text + std::string(kChecksumPrefix) + std::to_string(sum) + std::string(kManifestEnd);
 }
 
 Manifest parse_manifest(std::string_view text, const std::string& path, bool part) {
   const std::string about = path + " is no manifest";
-  const bool whole = has_right_checksum(text);
-  if (!whole && text.find(kChecksum) != text.npos) throw Error(about + ": its checksum is wrong");
+  const bool checksum_matches = has_right_checksum(text);
+  if (!checksum_matches && text.find(kChecksumPrefix) != text.npos)
+    throw Error(about + ": its checksum is wrong");
   const Json json = parse_json(text, about);
   JsonReader f(about, json);
   Head head;
@@ -372,11 +375,12 @@ Manifest parse_manifest(std::string_view text, const std::string& path, bool par
   }
   if (head.format != kFormat) f.fail("its `format` is wrong");
   fields(f, head);
-  if (head.version < kWithoutChecksum || head.version > Manifest::kVersion) {
+  if (head.version < kVersionWithoutChecksum || head.version > Manifest::kVersion) {
     throw Error(fmt::format("{} is of version {}; this program reads versions up to {}", path,
                             head.version, Manifest::kVersion));
   }
-  if (!whole && head.version != kWithoutChecksum) f.fail("its checksum is missing");
+  if (!checksum_matches && head.version != kVersionWithoutChecksum)
+    f.fail("its checksum is missing");
   Manifest manifest;
   manifest.version = head.version;
   fields(f, manifest);

@@ -68,7 +68,8 @@ Matrix ModelReader::values(const StoredTable& table) const {
                 "its safetensors files in " +
                 folder_ + ", or call ModelReader::each_row()");
   }
-  // The files come first, because a forged manifest could ask for a matrix of any size.
+  // Verify the files before allocating, because a forged manifest could ask for a matrix of any
+  // size.
   const StoredRows rows = verified_rows(folder_, table);
   Matrix matrix(table.rows, table.columns);
   std::vector<float> row(table.columns);
@@ -80,7 +81,8 @@ Matrix ModelReader::values(const StoredTable& table) const {
 
 void ModelReader::each_row(const StoredTable& table, const RowVisitor& visit) const {
   const StoredRows rows = verified_rows(folder_, table);
-  if (table.rows_in_shards() == 0) return;  // then no file vouches for the number of columns
+  // Without rows, the file sizes do not limit the number of columns, which could be forged.
+  if (table.rows_in_shards() == 0) return;
   std::vector<float> row(table.columns);
   rows.each(row, [&](Key key) { visit(key.value, row); });
 }

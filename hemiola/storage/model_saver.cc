@@ -20,7 +20,7 @@ namespace fs = std::filesystem;
 
 // The first number that step() returns counts the failed nodes. In the first step it is followed by
 // the rows, bytes and checksum of each shard.
-constexpr size_t kNumbersOfShard = 3;
+constexpr size_t kNumbersPerShard = 3;
 constexpr size_t kKnownBufferBytes = 1 << 20;
 
 }  // namespace
@@ -44,15 +44,16 @@ void ModelSaver::set_epoch(uint32_t epoch) {
 
 uint32_t ModelSaver::epoch_there() const {
   try {
-    const Manifest there = read_manifest(folder_);
-    const auto epoch = there.facts.find("epoch");
-    return epoch == there.facts.end() ? 0 : static_cast<uint32_t>(epoch->second);
+    const Manifest existing = read_manifest(folder_);
+    const auto epoch = existing.facts.find("epoch");
+    return epoch == existing.facts.end() ? 0 : static_cast<uint32_t>(epoch->second);
   } catch (const Error&) {
     return 0;
   }
 }
 
-// Deleting the temporary files of removed nodes leaves them nothing to rename.
+// Deletes the temporary files, so that a node that was removed from the job has nothing left to
+// rename.
 void ModelSaver::fence() {
   fenced_ = text_in(folder_ + "/" + std::string(kManifestFile));
   for (const std::string& name : names_in(folder_)) {
@@ -74,7 +75,7 @@ std::string ModelSaver::shard_of(size_t table, uint32_t node) const {
 size_t ModelSaver::length() const { return result_index(tables_.in_model(), 0); }
 
 size_t ModelSaver::result_index(size_t table, uint32_t node) const {
-  return 1 + (table * tables_.place().nodes + node) * kNumbersOfShard;
+  return 1 + (table * tables_.place().nodes + node) * kNumbersPerShard;
 }
 
 std::vector<double> ModelSaver::step(uint32_t number, std::span<const double> sums) {
@@ -146,7 +147,7 @@ void ModelSaver::write_shards(std::span<double> out) {
     SafetensorsWriter& file = *shards_.back();
     content.feed([&](std::span<const std::byte> bytes) { file.write(bytes); });
     file.finish();
-    const auto numbers = out.subspan(result_index(t, rank), kNumbersOfShard);
+    const auto numbers = out.subspan(result_index(t, rank), kNumbersPerShard);
     numbers[0] = content.rows();
     numbers[1] = static_cast<double>(file.bytes());
     numbers[2] = file.crc32();
@@ -158,7 +159,7 @@ void ModelSaver::take_shards(std::span<const double> sums) {
     StoredTable& table = manifest_.tables[t];
     uint64_t rows = 0;
     for (uint32_t n = 0; n < tables_.place().nodes; ++n) {
-      const auto numbers = sums.subspan(result_index(t, n), kNumbersOfShard);
+      const auto numbers = sums.subspan(result_index(t, n), kNumbersPerShard);
       rows += static_cast<uint64_t>(numbers[0]);
       table.shards.push_back(
           {{shard_of(t, n), static_cast<uint64_t>(numbers[1]), static_cast<uint32_t>(numbers[2])},
@@ -226,8 +227,8 @@ void ModelSaver::write_known() {
     stored.crc32 = crc32(std::as_bytes(std::span(text)), stored.crc32);
     text.clear();
   };
-  known_([&](std::string_view piece) {
-    text += piece;
+  known_([&](std::string_view chunk) {
+    text += chunk;
     if (text.size() >= kKnownBufferBytes) write();
   });
   write();

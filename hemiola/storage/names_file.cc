@@ -13,28 +13,28 @@
 namespace hemiola {
 namespace {
 
-constexpr size_t kNamesAtOnce = 1 << 16;
+constexpr size_t kNamesChunkBytes = 1 << 16;
 
-// Calls sink(text) with piece after piece.
+// Passes the text of the names file to `sink` in chunks, and returns the file's manifest entry.
 template <class NamesSink>
 StoredFile feed_names(const JobTable& table, const NamesSink& sink) {
   if (!table.names) return {};
   StoredFile file{names_file_name(table.spec.name)};
-  std::string piece;
+  std::string chunk;
   for (uint32_t row = 0; row < table.spec.rows; ++row) {
     const std::string_view name = table.names(row);
-    HEMIOLA_CHECK(name.find('\n') == name.npos);  // names come from lines
+    HEMIOLA_CHECK(name.find('\n') == name.npos);  // names are read from single lines
     if (name.empty()) {
-      piece += fmt::format("#{}", row);
+      chunk += fmt::format("#{}", row);
     } else {
-      piece += name;
+      chunk += name;
     }
-    piece += '\n';
-    if (piece.size() < kNamesAtOnce && row + 1 < table.spec.rows) continue;
-    file.bytes += piece.size();
-    file.crc32 = crc32(std::as_bytes(std::span(piece)), file.crc32);
-    sink(piece);
-    piece.clear();
+    chunk += '\n';
+    if (chunk.size() < kNamesChunkBytes && row + 1 < table.spec.rows) continue;
+    file.bytes += chunk.size();
+    file.crc32 = crc32(std::as_bytes(std::span(chunk)), file.crc32);
+    sink(chunk);
+    chunk.clear();
   }
   return file;
 }

@@ -25,9 +25,9 @@ uint32_t row_of_number(uint32_t number, const std::string& kind, const Dictionar
 std::string change_text(const std::string& kind, uint32_t added, uint32_t gone) {
   if (added + gone == 0) return {};
   const bool ends_in_y = kind.ends_with('y');
-  const std::string all = ends_in_y ? kind.substr(0, kind.size() - 1) + "ies" : kind + "s";
+  const std::string plural_name = ends_in_y ? kind.substr(0, kind.size() - 1) + "ies" : kind + "s";
   std::string text = (added == 0 ? "no" : std::to_string(added)) + " new ";
-  text += added == 1 ? kind : all;
+  text += added == 1 ? kind : plural_name;
   if (gone == 0) return text;
   return fmt::format("{}, {}{}", text, gone, gone == 1 ? " is gone" : " are gone");
 }
@@ -37,12 +37,12 @@ std::string change_text(const std::string& kind, uint32_t added, uint32_t gone) 
 RowMatch::RowMatch(std::span<const RowKind> saved, const Dictionary& names, const JobTable& now)
     : rows_(now.spec.rows, kNew) {
   HEMIOLA_CHECK(saved.size() == now.kinds.size());
-  uint32_t begin = 0, saved_begin = 0;        // of the kind
-  uint32_t previous = 0, saved_previous = 0;  // of the kind before
+  uint32_t begin = 0, saved_begin = 0;        // the first row of the current kind
+  uint32_t previous = 0, saved_previous = 0;  // the first row of the previous kind
   for (size_t k = 0; k < saved.size(); ++k) {
     const RowKind& kind = now.kinds[k];
     // Returns the saved position, within this kind, of the kind's current row i.
-    const auto place = [&](uint32_t i) -> uint32_t {
+    const auto saved_position = [&](uint32_t i) -> uint32_t {
       if (kind.name.empty()) {
         const uint32_t row = rows_[previous + i];
         return row == kNew ? kNew : row - saved_previous;
@@ -54,7 +54,7 @@ RowMatch::RowMatch(std::span<const RowKind> saved, const Dictionary& names, cons
     };
     uint32_t found = 0;
     for (uint32_t i = 0; i < kind.rows; ++i) {
-      const uint32_t at = place(i);
+      const uint32_t at = saved_position(i);
       if (at >= saved[k].rows) continue;
       rows_[begin + i] = saved_begin + at;
       ++found;

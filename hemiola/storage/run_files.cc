@@ -19,20 +19,20 @@ namespace hemiola {
 namespace {
 
 constexpr std::string_view kJobHeading = "# The job of this run, written by `hemiola train`.\n";
-constexpr std::string_view kShard = ".safetensors";
+constexpr std::string_view kShardSuffix = ".safetensors";
 
 bool is_number(std::string_view text) {
   return !text.empty() && text.find_first_not_of("0123456789") == text.npos;
 }
 
 // Whether this is a shard (TABLE.N.safetensors) or a temporary file (NAME.partPROCESS-N).
-bool is_left_over(std::string_view name) {
+bool is_shard_or_temporary(std::string_view name) {
   const size_t part = name.rfind(".part"), dash = name.rfind('-');
   if (part != name.npos && dash != name.npos && dash > part + 5) {
     return is_number(name.substr(part + 5, dash - part - 5)) && is_number(name.substr(dash + 1));
   }
-  if (!name.ends_with(kShard)) return false;
-  name.remove_suffix(kShard.size());
+  if (!name.ends_with(kShardSuffix)) return false;
+  name.remove_suffix(kShardSuffix.size());
   const size_t dot = name.rfind('.');
   return dot != name.npos && is_number(name.substr(dot + 1));
 }
@@ -46,8 +46,8 @@ Manifest manifest_in(const std::string& folder) {
   }
 }
 
-// Whether record.json or report.html begins as Hemiola's own do, or is empty, as a file may be
-// after the machine has crashed.
+// Whether record.json or report.html begins like the files that Hemiola writes. An empty file
+// counts too, because a crash of the machine can leave one.
 bool is_written_by_run(const std::string& folder, std::string_view name) {
   const std::string_view opening =
       name == record::kRecordFile ? record::kRecordOpening : record::kPageOpening;
@@ -59,13 +59,14 @@ bool is_written_by_run(const std::string& folder, std::string_view name) {
   return length == 0 || found == opening;
 }
 
-// Those two files, and what a killed process has left of their next versions.
+// Lists record.json and report.html if a run has written them, and the temporary files that a
+// killed process has left behind while replacing them.
 std::vector<std::string> record_and_report_in(const std::string& folder) {
   std::vector<std::string> names = names_in(folder);
   std::erase_if(names, [&](const std::string& name) {
-    const std::string finished = name.substr(0, name.find(".part"));
-    if (finished != record::kRecordFile && finished != record::kReportFile) return true;
-    return name == finished ? !is_written_by_run(folder, name) : !is_left_over(name);
+    const std::string final_name = name.substr(0, name.find(".part"));
+    if (final_name != record::kRecordFile && final_name != record::kReportFile) return true;
+    return name == final_name ? !is_written_by_run(folder, name) : !is_shard_or_temporary(name);
   });
   return names;
 }
@@ -89,8 +90,8 @@ void check_run_folder(const std::string& folder) {
   constexpr std::string_view kOwnNames[] = {"lock",  "launcher", "summary.json", "metrics.jsonl",
                                             "model", "export",   ".offer"};
   for (const std::string& name : names_in(folder)) {
-    const std::string finished = name.substr(0, name.find(".part"));
-    if (std::ranges::count(kOwnNames, finished) > 0 || name.starts_with(".node-")) {
+    const std::string final_name = name.substr(0, name.find(".part"));
+    if (std::ranges::count(kOwnNames, final_name) > 0 || name.starts_with(".node-")) {
       refuse_special_files_below(folder + "/" + name);
     }
   }
@@ -146,7 +147,7 @@ void remove_record_and_report(const std::string& folder) {
   }
 }
 
-// Earlier versions had no lock.
+// Earlier versions wrote no lock file, so their runs are recognised by a summary or a model.
 bool was_run_in(const std::string& folder) {
   const std::string lock = folder + "/lock";
   try {
@@ -171,7 +172,7 @@ std::vector<std::string> files_of_run(const std::string& folder) {
   std::set<std::string> saved = {std::string(kManifestFile)};
   for (const StoredFile& file : model.files()) saved.insert(file.name);
   for (const std::string& name : names_in(folder + "/model")) {
-    if (saved.contains(name) || is_left_over(name)) add("model/" + name);
+    if (saved.contains(name) || is_shard_or_temporary(name)) add("model/" + name);
   }
   for (const std::string& name : names_of_exports(model)) add("export/" + name);
   return files;

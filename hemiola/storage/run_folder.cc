@@ -89,7 +89,7 @@ std::string lock_in(const std::string& folder) { return folder + "/lock"; }
 
 // Uses open file description locks. Unlike flock, they can be downgraded from exclusive to shared
 // atomically, and can be tested without being taken. On a file system without locks, every request
-// succeeds.
+// succeeds. Returns whether the lock was taken or, for F_OFD_GETLK, whether it could be taken.
 bool lock(int file, int command, short type) {
   struct flock range {};
   range.l_type = type;
@@ -156,26 +156,27 @@ bool RunFolder::open(bool wait) {
     lock_ = ::open(file.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0666);
     if (lock_ < 0 && errno == ENOENT) continue;  // another process is removing the folder
     if (lock_ < 0) throw Error("cannot write " + file + ": " + error_text(errno));
-    const bool alone = lock_exclusively(lock_);
-    if (!alone && wait) lock(lock_, F_OFD_SETLKW, F_RDLCK);
-    struct stat mine {};
-    struct stat there {};
-    const bool still_there = ::fstat(lock_, &mine) == 0 && ::stat(file.c_str(), &there) == 0 &&
-                             mine.st_ino == there.st_ino;
+    const bool is_exclusive = lock_exclusively(lock_);
+    if (!is_exclusive && wait) lock(lock_, F_OFD_SETLKW, F_RDLCK);
+    struct stat opened_file {};
+    struct stat file_at_path {};
+    const bool is_same_file = ::fstat(lock_, &opened_file) == 0 &&
+                              ::stat(file.c_str(), &file_at_path) == 0 &&
+                              opened_file.st_ino == file_at_path.st_ino;
     char text[64];
     const ssize_t size = ::pread(lock_, text, sizeof text, 0);
     try {
       run_id_ = run_id_in({text, static_cast<size_t>(std::max<ssize_t>(size, 0))}, file);
     } catch (const Error&) {
-      ::close(std::exchange(lock_, -1));  // so that the file stays
+      ::close(std::exchange(lock_, -1));  // keeps the destructor from deleting the file
       throw;
     }
     for (const char* name : kInitialFiles) {
-      if (alone && is_there(path_ + name)) preexisting_.insert(name);
+      if (is_exclusive && is_there(path_ + name)) preexisting_.insert(name);
     }
-    if (still_there && (alone || wait)) return alone;
+    if (is_same_file && (is_exclusive || wait)) return is_exclusive;
     ::close(std::exchange(lock_, -1));
-    if (still_there) return false;
+    if (is_same_file) return false;
   }
 }
 
@@ -195,7 +196,7 @@ RunFolder RunFolder::next(const std::string& runs) {
   std::error_code error;  // join() reports a failure
   fs::create_directories(runs, error);
   uint32_t number = newest_in(runs) + 1;
-  // Only one process can make a folder, also where there are no locks.
+  // Creating a folder succeeds for only one process, even on a file system without locks.
   while (!error && !fs::create_directory(numbered(runs, number), error) && !error) ++number;
   return join(numbered(runs, number), new_run_id());
 }
@@ -221,10 +222,10 @@ RunFolder RunFolder::resume(const std::string& folder) {
 RunFolder RunFolder::join(const std::string& folder, const std::string& run_id) {
   for (std::string path = folder;;) {
     RunFolder run(path);
-    const bool alone = run.open(true);
+    const bool is_exclusive = run.open(true);
     const uint32_t number = number_of(path);
-    const bool is_free = alone && !has_run(path);
-    if (alone && (is_free || run.run_id_ == run_id)) run.write_id_and_share(run_id);
+    const bool is_free = is_exclusive && !has_run(path);
+    if (is_exclusive && (is_free || run.run_id_ == run_id)) run.write_id_and_share(run_id);
     if (run.run_id_ == run_id) {
       if (number > 0) link_latest(folder_of(path));
       return run;
@@ -290,19 +291,21 @@ uint64_t size_of_run(const std::string& folder) {
 std::vector<std::string> runs_in(const std::string& folder) {
   const std::string entry = folder.substr(0, folder.find_last_not_of('/') + 1);
   std::error_code error;
-  const fs::path target = fs::read_symlink(entry, error);  // of runs/NAME/latest
+  // The folder may be a link such as runs/NAME/latest.
+  const fs::path target = fs::read_symlink(entry, error);
   if (!error && number_of(target) > 0 && !target.has_parent_path()) {
     const std::string latest = numbered(folder_of(entry), number_of(target));
     return is_link(latest) ? std::vector<std::string>() : runs_in(latest);
   }
-  // These names are ours, so the user has not chosen where such a link leads.
+  // Hemiola creates the entries with these names, so the user has not chosen where such a link
+  // leads.
   if (!error && (fs::path(entry).filename() == "latest" || number_of(entry) > 0)) {
     throw Error(entry + " is a symbolic link to " + target.string() +
                 ", outside of its job's folder; name that run directly if you mean it");
   }
   std::vector<std::string> runs;
   for (const uint32_t n : numbers_in(folder)) runs.push_back(numbered(folder, n));
-  std::erase_if(runs, is_link);  // they could lead to any other run
+  std::erase_if(runs, is_link);  // a link could lead to any other run
   runs.push_back(folder);
   std::erase_if(runs, [](const std::string& run) { return !is_run(run); });
   return runs;

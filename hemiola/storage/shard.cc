@@ -18,7 +18,7 @@ namespace {
 
 double checksum_term(Key key) { return static_cast<double>(mix(key.value) >> 44); }
 
-// On a single node the rows of a dense partition are far apart, so they are fetched ahead.
+// On a single node the rows of a dense partition are far apart, so they are prefetched.
 template <class Visit>
 void for_each_row(const std::vector<PartitionView>& views, const Visit& visit) {
   constexpr uint32_t kAhead = 8;
@@ -115,7 +115,7 @@ ShardContent::ShardContent(const ReplicaSet& replicas,
   const Place& place = replicas.place();
   for (uint32_t w = 0; w < place.workers_per_node; ++w) {
     const WorkerId worker{place.first_worker().value + w};
-    if (replicas.shared() && worker.value > 0) break;  // all have the same model
+    if (replicas.shared() && worker.value > 0) break;  // all workers share one replica
     const bool whole = !alike || worker.value == 0;
     add_replica(fmt::format("{}{}.", whole ? "worker." : "state.", worker.value),
                 replicas.of(worker).rows(), layout, whole ? Columns::all : Columns::state);
@@ -192,13 +192,16 @@ std::optional<std::vector<ShardContent>> tables_at_rest(const TableSet& tables, 
   const bool acts_for_node = port.worker() == tables.place().first_worker();
   for (int tries = 1; tries <= kTries; ++tries) {
     std::vector<ShardContent> shards;
-    std::vector<double> missing;  // for each rotated table: of its rows, and of their checksum
+    // For each rotated table, the shortfall in the number of rows and in the checksum of their
+    // keys.
+    std::vector<double> missing;
     for (TableId t{0}; t.value < tables.in_model(); ++t.value) {
       if (acts_for_node) shards.emplace_back(tables, t);
       if (!rotates(tables, t)) continue;
-      const uint32_t all = port.worker().value == 0 ? tables.model_spec(t).rows : 0;
-      missing.push_back(static_cast<double>(all) - (acts_for_node ? shards.back().rows() : 0));
-      missing.push_back(ShardContent::key_sum_of_all(all) -
+      const uint32_t expected_rows = port.worker().value == 0 ? tables.model_spec(t).rows : 0;
+      missing.push_back(static_cast<double>(expected_rows) -
+                        (acts_for_node ? shards.back().rows() : 0));
+      missing.push_back(ShardContent::key_sum_of_all(expected_rows) -
                         (acts_for_node ? shards.back().key_sum() : 0));
     }
     if (!missing.empty()) missing = sum(std::move(missing));

@@ -56,7 +56,7 @@ StoredRows::OpenShard StoredRows::open(const std::string& path, const Shard& sha
   return open;
 }
 
-// The shards have as many rows as the table: if no row is there twice, none is missing.
+// Together the shards have as many rows as the table, so if no row occurs twice, none is missing.
 bool StoredRows::find_runs() {
   for (uint32_t s = 0; s < shards_.size(); ++s) {
     for (uint32_t i = 0; i < table_.shards[s].rows; ++i) {

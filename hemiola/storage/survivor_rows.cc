@@ -23,7 +23,8 @@ struct CopyRecord {
 };
 constexpr uint64_t kNumbersInRecord = sizeof(CopyRecord) / sizeof(uint64_t);
 
-// The floats of a packed row. As in a PartitionView, the key of a sparse table precedes its row.
+// The number of floats in a packed row. As in a PartitionView, each row of a sparse table is
+// preceded by its key.
 size_t packed_length(const PartitionView& view) {
   return view.row_length + (view.key_step == 0 ? sizeof(Key) / sizeof(float) : 0);
 }
@@ -33,7 +34,7 @@ std::span<const float> packed_row(const PartitionView& view, uint32_t i) {
   return {view.row(i).data() + view.row_length - length, length};
 }
 
-// Makes the view show the packed rows at `rows`.
+// Points the view at the packed rows that begin at `rows`.
 void point_to(const float* rows, PartitionView& view) {
   view.stride = packed_length(view);
   view.chunks = {const_cast<float*>(rows) + view.stride - view.row_length};
@@ -82,7 +83,8 @@ ShardContent newest_copies(const std::deque<SafetensorsFile>& files, size_t tabl
 
 Shard write_merged_shard(const std::string& folder, const std::string& table,
                          const ShardContent& content, const std::deque<SafetensorsFile>& sources) {
-  // Reading the keys of a sparse table touches whole rows, so this counts calls and not bytes.
+  // The pages of the sources are released after about 16 MB of rows. This counts calls (one for
+  // each row) and not written bytes, because reading the keys of a sparse table touches whole rows.
   const size_t calls_per_release = 1 + (size_t{16} << 20) * content.rows() / (1 + content.bytes());
   const std::string name = shard_name(table, 0);
   SafetensorsWriter file(folder + "/" + name, content.tensors(), content.metadata());
@@ -145,10 +147,10 @@ void write_survivor_rows(const std::string& path, std::span<const SurvivorTable>
 
 std::string merge_survivor_rows(const std::string& folder, const std::vector<std::string>& files,
                                 Manifest manifest, const JobData& data) {
-  const std::deque<SafetensorsFile> remains(files.begin(), files.end());
+  const std::deque<SafetensorsFile> survivor_files(files.begin(), files.end());
   std::vector<ShardContent> contents;
   for (size_t t = 0; t < data.tables.size(); ++t) {
-    contents.push_back(newest_copies(remains, t, data.tables[t].spec));
+    contents.push_back(newest_copies(survivor_files, t, data.tables[t].spec));
   }
   const auto newest = newest_good(folder, [](const std::string&) {});
   if (newest && newest->manifest.data == manifest.data &&
@@ -163,7 +165,7 @@ std::string merge_survivor_rows(const std::string& folder, const std::vector<std
   }
   for (size_t t = 0; t < data.tables.size(); ++t) {
     StoredTable& table = manifest.tables[t];
-    table.shards = {write_merged_shard(path, table.name, contents[t], remains)};
+    table.shards = {write_merged_shard(path, table.name, contents[t], survivor_files)};
     table.names = write_names(path, data.tables[t]);
   }
   if (const int error = disk().sync_folder(folder); error != 0) {

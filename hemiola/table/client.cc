@@ -102,8 +102,8 @@ void Client::push(TableId table, std::span<const Key> keys, std::span<const floa
   push(std::array{Update{table, keys, updates, step}});
 }
 
-// All waiting comes before the first change, so the end of the generation finds the pushes to all
-// tables either done or not begun.
+// All waiting happens before the first change. If the generation ends, the pushes are therefore
+// either done for all tables or not begun for any.
 void Client::push(std::span<const Update> pushes) {
   bool reports = false;
   for (const auto& [table, keys, updates, step] : pushes) {
@@ -184,7 +184,7 @@ void Client::intend(std::span<const Use> uses, Clock first, Clock last) {
     intents_.push_back({table, first, last, rows.keys_to_announce(keys)});
     if (intents_.back().keys.empty()) intents_.pop_back();
   }
-  // Later intents travel with the next tick.
+  // Intents for later clocks are passed on with the next tick.
   if (intents_.size() == before || first > clock_ + 1) return;
   table::IntendCall& call = calls_->next_intend();
   call.intents.swap(intents_);
@@ -251,7 +251,8 @@ void Client::tick() {
   table::FlushCall& call = prepare_flush(TableCall::Operation::tick);
   call.intents.swap(intents_);
   calls_->post(call, clock_);
-  // The loop publishes this clock after the rows that it covers, so seeing it is enough.
+  // The event loop publishes the slowest clock only after the rows that it covers, so a worker that
+  // sees a high enough value need not wait for the call.
   const Clock slowest{tables_.slowest.load(std::memory_order_acquire)};
   if (!tables_.gate().may_start(clock_, slowest))
     calls_->wait(call, TableId{0}, &TableStats::wait_clock);

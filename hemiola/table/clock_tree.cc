@@ -59,11 +59,13 @@ ClockMark ClockTree::of_own_workers() const {
 ClockMark ClockTree::with_inputs(ClockMark mark) const {
   for (const auto& [node, input] : inputs_) {
     if (input.barriers > mark.barriers) {
-      // That node has passed our next barrier already, so it knows where all continue.
+      // That node has already passed this node's next barrier, so it knows the clock at which all
+      // workers continue.
       mark.last = std::max(mark.last, input.start + -1);
       continue;
     }
-    // A node that has not reported since our last barrier has passed it too.
+    // A node that has not reported since the last barrier has passed it too, so it is at least at
+    // the clock that followed the barrier.
     const bool is_current = input.barriers == mark.barriers;
     const Clock clock = is_current ? input.clock : mark.start;
     if (is_current) mark.last = std::max(mark.last, input.last);

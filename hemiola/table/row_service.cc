@@ -10,9 +10,10 @@ namespace {
 
 // Workers wait while the log has more than this, which bounds the memory of updates in flight.
 constexpr size_t kMostLogBytes = size_t{24} << 20;
-// With backups, leased rows are written back after so many times TableOptions::pace.
+// With backups, leased rows are written back at intervals of this many times TableOptions::pace.
 constexpr int64_t kPacesPerWriteBack = 10;
-// After checking so much for expired rows the event loop gets a turn, so that heartbeats continue.
+// expire() returns after checking this many bytes, so that the event loop can still send
+// heartbeats.
 constexpr size_t kExpiryBytesPerCall = size_t{16} << 20;
 
 }  // namespace
@@ -69,7 +70,7 @@ void RowService::start() {
   replicator_.start();
 }
 
-// The rows of a push may have several owners by now.
+// Owners may have changed since a push was logged, so each push is split by the present owners.
 void RowService::resend_log() {
   const RowFormat& format = table_.format;
   for (PushLog::Push& push : table_.log.pushes_to_resend()) {
@@ -97,7 +98,7 @@ void RowService::resend_log() {
 
 bool RowService::is_ready_for_workers() const {
   if (!started_ || nodes_resending_ > 0) return false;
-  // A node that leaves takes its log with it.
+  // A leaving node cannot resend its log later, so it waits until all logged pushes are safe.
   if (context_.place.leaves()) return table_.log.is_safe_through(table_.log.last_number());
   return !repairs_before_start_ || is_replicated();
 }
@@ -180,20 +181,20 @@ bool RowService::take_from_owner(const ReceivedSection& section) {
   if (!reader.ok() || head.cache >= caches_.size() || head.mode > CopyMode::refresh) return false;
   CacheParts& parts = *caches_[head.cache];
   const auto guard = parts.cache.lock();
-  bool readable = true;
+  bool is_well_formed = true;
   if (section.kind == Section::rows) {
-    readable = parts.fetcher.on_rows(section.from, head, rest_of(reader));
+    is_well_formed = parts.fetcher.on_rows(section.from, head, rest_of(reader));
   } else if (section.kind == Section::round) {
     parts.fetcher.on_round(section.from, reader.get<Clock>());
   } else {
     const auto records = Records::read(rest_of(reader), table_.format, 0);
-    readable = records && table_.policy.leases();
-    if (readable && section.kind == Section::grant) parts.fetcher.on_grant(records->keys);
-    if (readable && section.kind == Section::recall)
+    is_well_formed = records && table_.policy.leases();
+    if (is_well_formed && section.kind == Section::grant) parts.fetcher.on_grant(records->keys);
+    if (is_well_formed && section.kind == Section::recall)
       parts.evictor.end_leases(section.from, records->keys);
   }
   parts.evictor.tell_owners();
-  return readable && reader.finished();
+  return is_well_formed && reader.finished();
 }
 
 void RowService::note_changes(std::span<const OwnedRow> rows, NodeId author) {
@@ -202,7 +203,7 @@ void RowService::note_changes(std::span<const OwnedRow> rows, NodeId author) {
   const bool refreshes = server_.directory_entries() > 0;
   for (size_t i = 0; i < rows.size() && (backs_up || refreshes); ++i) {
     if (i + kPrefetchDistance < rows.size()) __builtin_prefetch(rows[i + kPrefetchDistance].flags);
-    if (rows[i].values == nullptr) continue;  // it is not admitted yet
+    if (rows[i].values == nullptr) continue;  // the row is not admitted yet
     if (backs_up) replicator_.note_change(rows[i]);
     if (refreshes) server_.note_change(rows[i], author);
   }
@@ -355,7 +356,8 @@ void RowService::stop_wanting(CacheParts& parts, std::span<const Key> keys) {
   if (table_.policy.leases()) server_.offer_leases(keys);
 }
 
-// A strict table's pushes stay in the log until their worker has ticked, so it must not wait.
+// A strict table's pushes stay in the log until their worker has ticked, so making that worker wait
+// for the log to shrink would deadlock.
 std::optional<NodeId> RowService::backlog() const {
   if (table_.log.bytes() <= kMostLogBytes || table_.options.staleness.strict) return std::nullopt;
   return table_.log.slowest_owner();
@@ -370,7 +372,8 @@ TableService::Commit RowService::begin_commit(bool hurry) {
     parts->sender.write_back();
     parts->sender.finish();
   }
-  // Other workers' pushes of the current clock are held back until the one that waits has ticked.
+  // In a strict table, the pushes of the current clock are held back until all workers have ticked,
+  // including the one that waits for this commit. So the commit covers only complete clocks.
   const bool strict = table_.options.staleness.strict;
   return {strict ? last_push_of_complete_clocks_ : flushed(), replicator_.request_sweep(hurry)};
 }

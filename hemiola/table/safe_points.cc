@@ -16,14 +16,14 @@ void SafePoints::begin_commit() {
     if (!commits_.empty()) return;
     if (last_ == begun_ && std::ranges::none_of(services_, &TableService::holds_back_updates))
       return;
-    Duration distance;
+    Duration interval;
     for (const auto& service : services_)
-      distance = std::max(distance, service->time_between_commits());
+      interval = std::max(interval, service->time_between_commits());
     if (!last_commit_) last_commit_ = context_.now;
-    if (context_.now < *last_commit_ + distance) return context_.wake_at(*last_commit_ + distance);
+    if (context_.now < *last_commit_ + interval) return context_.wake_at(*last_commit_ + interval);
   }
-  // The answer confirms that the next node has everything that was sent to it earlier, which
-  // includes a leader's copy of the progress log.
+  // The pong confirms that the backup node has received everything that was sent to it earlier. If
+  // this node is the leader, that includes the copy of the progress log.
   if (hurry) {
     context_.frames.open(backup_node_of(context_.place.self, context_.place), Section::ping);
     ++pings_;

@@ -54,13 +54,13 @@ class TableStateMachine::Parts {
   table::WorkerCalls calls_;
   std::optional<table::Recovery> recovery_;  // until the services have started
 
-  uint32_t barriers_ = 0;  // that the services know of
+  uint32_t barriers_ = 0;  // the number of barriers that the services have been told about
   bool connected_ = false;
   bool reported_ready_ = false;
   bool reported_replicated_ = false;
-  uint32_t replicated_nodes_ = 0;  // on the leader
+  uint32_t replicated_nodes_ = 0;  // on the leader: the nodes that have reported complete backups
   RowsRecovered recovered_;
-  std::vector<Instant> timers_;  // that have not fired yet
+  std::vector<Instant> timers_;  // the times of the timers that have not fired yet
 };
 
 TableStateMachine::Parts::Parts(TableSet& tables, RowSource* lost_rows)
@@ -172,8 +172,9 @@ void TableStateMachine::Parts::report_progress() {
     return;
   const Place& place = context_.place;
   reported_replicated_ = place.leaves() || is_replicated();
-  // Until then, the copies on leaving nodes may be the only backups.
   if (!reported_ready_) recovered_ = context_.tables.unreported_recovery;
+  // Until all partitions are replicated, the copies on leaving nodes may be the only backups. So
+  // StateReady asks those nodes to stay, and is sent again when they are no longer needed.
   if (!reported_ready_ || (reported_replicated_ && place.leaving > 0)) {
     context_.out->notify(
         StateReady{StateMachineId::table, recovered_, !reported_replicated_ && place.leaving > 0});

@@ -17,27 +17,28 @@ constexpr size_t kSmallestCacheRows = 2;
 
 void validate(const TableOptions& options) {
   const TableSpec& spec = options.spec;
-  const auto refuse = [&](std::string_view why) {
+  const auto reject = [&](std::string_view why) {
     throw Error(fmt::format("table `{}` {}", spec.name, why));
   };
-  if (spec.row_length == 0) refuse("needs at least one column");
+  if (spec.row_length == 0) reject("needs at least one column");
   if (options.placement.adapts() && options.staleness.strict) {
-    refuse("is strict, which needs the placement static; use that, or the scheme bsp");
+    reject("is strict, which needs the placement static; use that, or the scheme bsp");
   }
   if (options.placement.rotates() && (spec.sparse() || !spec.optimizer.adds())) {
-    refuse("cannot rotate, because it is sparse or has an optimizer; choose another placement");
+    reject("cannot rotate, because it is sparse or has an optimizer; choose another placement");
   }
   if (spec.sparse() && spec.init.kind == Initialiser::Kind::given) {
-    refuse("is sparse, so its initial values cannot be given row by row");
+    reject("is sparse, so its initial values cannot be given row by row");
   }
   const bool is_limited = options.growth.any();
   if (is_limited && (!spec.sparse() || options.staleness.strict || options.placement.adapts())) {
-    refuse("has limits on its growth, so it must be sparse, static and not strict");
+    reject("has limits on its growth, so it must be sparse, static and not strict");
   }
-  const uint64_t with_state =
+  const uint64_t required_row_length =
       spec.values() + spec.optimizer.state_length(spec.values()) + (is_limited ? 1 : 0);
-  if ((is_limited || !spec.optimizer.adds()) && spec.row_length != with_state) {
-    refuse(fmt::format("needs rows of {} floats for its values and its optimizer", with_state));
+  if ((is_limited || !spec.optimizer.adds()) && spec.row_length != required_row_length) {
+    reject(fmt::format("needs rows of {} floats for its values and its optimizer",
+                       required_row_length));
   }
 }
 
@@ -114,7 +115,7 @@ void load_rotated(NodeTable& table, TableId model_table, RowSource& source) {
 
 }  // namespace table
 
-// Nodes that begin with the job can compute each other's identities. 0 is no identity.
+// Nodes that begin with the job can compute each other's identities. 0 is never a valid identity.
 uint64_t TableSet::identity_of_founder(NodeId rank) { return uint64_t{rank.value} + 1; }
 
 TableSet::TableSet(TableSetup setup, const Place& place, Roster roster, Start start)
@@ -134,13 +135,13 @@ TableSet::TableSet(TableSetup setup, const Place& place, Roster roster, Start st
   for (TableId id{0}; id.value < setup_.tables.size(); ++id.value) {
     const TableOptions& table = options(id);
     const StalenessRule rule = table.staleness;
-    const bool lax = table.sabotage == Sabotage::bound_off_by_one;
-    if (rule.bounded()) gate_.bound = std::min(gate_.bound, rule.bound + (lax ? 1 : 0));
+    const bool is_sabotaged = table.sabotage == Sabotage::bound_off_by_one;
+    if (rule.bounded()) gate_.bound = std::min(gate_.bound, rule.bound + (is_sabotaged ? 1 : 0));
     ticks_unheard_ &= !rule.bounded() && table.placement.rotates();
     const TableOptions* const previous = id.value > 0 ? &setup_.tables[id.value - 1] : nullptr;
-    const bool continues = table.rotated && previous && previous->rotated &&
-                           previous->model().name == table.model().name;
-    if (!continues) model_starts_.push_back(id.value);
+    const bool continues_model_table = table.rotated && previous && previous->rotated &&
+                                       previous->model().name == table.model().name;
+    if (!continues_model_table) model_starts_.push_back(id.value);
     tables_.push_back(std::make_unique<table::NodeTable>(id, table, capacities[id.value]));
   }
   model_starts_.push_back(size());

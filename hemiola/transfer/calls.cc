@@ -8,7 +8,7 @@
 namespace hemiola {
 namespace {
 
-Bytes with(Writer head, const Bytes& bytes) {
+Bytes with_payload(Writer head, const Bytes& bytes) {
   if (!bytes.empty()) std::memcpy(head.skip(bytes.size()), bytes.data(), bytes.size());
   return std::move(head).take();
 }
@@ -22,7 +22,7 @@ Bytes rest_of(const Reader& in, const Bytes& body) {
 Bytes FileRequest::encode(uint64_t id) const {
   Writer out(64 + name.size() + bytes.size());
   out.put(id).put(what).put_text(name).put(offset).put(size);
-  return with(std::move(out), bytes);
+  return with_payload(std::move(out), bytes);
 }
 
 std::optional<FileRequest> FileRequest::decode(const Bytes& body, uint64_t& id) {
@@ -42,7 +42,7 @@ std::optional<FileRequest> FileRequest::decode(const Bytes& body, uint64_t& id) 
 Bytes FileAnswer::encode(uint64_t id) const {
   Writer out(64 + error.size() + bytes.size());
   out.put(id).put_text(error).put(file_size);
-  return with(std::move(out), bytes);
+  return with_payload(std::move(out), bytes);
 }
 
 std::optional<FileAnswer> FileAnswer::decode(const Bytes& body, uint64_t& id) {

@@ -26,11 +26,11 @@ FileAnswer read_part(const std::string& path, uint64_t offset, uint32_t size) {
   part.file_size = static_cast<uint64_t>(info.st_size);
   const uint64_t left = part.file_size > offset ? part.file_size - offset : 0;
   MutableBytes bytes(std::min<uint64_t>(size, left));
-  for (size_t got = 0; error == 0 && got < bytes.size();) {
-    const ssize_t n =
-        ::pread(fd, bytes.data() + got, bytes.size() - got, static_cast<off_t>(offset + got));
+  for (size_t bytes_read = 0; error == 0 && bytes_read < bytes.size();) {
+    const ssize_t n = ::pread(fd, bytes.data() + bytes_read, bytes.size() - bytes_read,
+                              static_cast<off_t>(offset + bytes_read));
     if (n > 0) {
-      got += static_cast<size_t>(n);
+      bytes_read += static_cast<size_t>(n);
     } else if (n == 0 || errno != EINTR) {
       error = n == 0 ? EIO : errno;  // EIO: the file has shrunk
     }
@@ -43,12 +43,13 @@ FileAnswer read_part(const std::string& path, uint64_t offset, uint32_t size) {
 
 }  // namespace
 
-// Peers are trusted, but a name must not leave the folder by mistake.
+// Peers are trusted. This check only prevents a name from pointing outside the folder by mistake.
 FilePlaces files_in(std::string folder) {
   return [folder = std::move(folder)](const std::string& name) {
     const std::filesystem::path path(name);
-    const bool out = std::any_of(path.begin(), path.end(), [](const auto& p) { return p == ".."; });
-    if (name.empty() || path.is_absolute() || out) {
+    const bool has_parent_part =
+        std::any_of(path.begin(), path.end(), [](const auto& p) { return p == ".."; });
+    if (name.empty() || path.is_absolute() || has_parent_part) {
       throw Error("`" + name + "` is no name of a file in " + folder);
     }
     return folder + "/" + name;

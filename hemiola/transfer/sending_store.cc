@@ -47,9 +47,9 @@ bool SendingStore::is_remote() const {
 
 std::string SendingStore::local_path_of(const std::string& name) const {
   std::unique_lock lock(mutex_);
-  for (const auto& [begin, folder] : folders_) {
-    if (!name.starts_with(begin)) continue;
-    const std::string path = files_in(folder)(name.substr(begin.size()));
+  for (const auto& [prefix, folder] : folders_) {
+    if (!name.starts_with(prefix)) continue;
+    const std::string path = files_in(folder)(name.substr(prefix.size()));
     lock.unlock();
     std::error_code ignored;
     std::filesystem::create_directories(folder_of(path), ignored);
@@ -69,9 +69,9 @@ int SendingStore::rename(const std::string& from, const std::string& to) const {
   std::unique_lock lock(mutex_);
   const FileTransfer transfer(run_call_, leader_.node);
   std::string name;
-  for (const auto& [begin, folder] : folders_) {
+  for (const auto& [prefix, folder] : folders_) {
     if (!name.empty() || !to.starts_with(folder + "/")) continue;
-    name = begin + to.substr(folder.size() + 1);
+    name = prefix + to.substr(folder.size() + 1);
     emptied_.insert({folder, folder_of(to)});
   }
   lock.unlock();

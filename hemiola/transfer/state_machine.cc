@@ -8,7 +8,7 @@
 namespace hemiola {
 namespace {
 
-constexpr Duration kAnswerTime = milliseconds(5000);  // applies during a membership change
+constexpr Duration kFileAnswerTimeout = milliseconds(5000);  // applies during a membership change
 
 // Whether the request must time out during a membership change. Workers wait for the model files
 // that they send, and the change cannot complete until the workers have stopped.
@@ -16,7 +16,7 @@ bool delays_membership_change(const AskFile& ask) {
   return !ask.patient || ask.request.what != FileRequest::What::read;
 }
 
-std::string gone_text(NodeId node) {
+std::string node_left_message(NodeId node) {
   return fmt::format("node {} has left the job before it had the whole file", node.value);
 }
 
@@ -56,9 +56,9 @@ void FileStateMachine::on(Event& event, Instant now, Outbox& out) {
     }
     // Drop the peer's queued requests. If it is alive, it resends them when it reconnects.
     std::erase_if(requests_, [&](const auto& request) {
-      const bool its = request.first.first == lost->peer;
-      if (its) unanswered_.erase(request.first);
-      return its;
+      const bool is_from_lost_peer = request.first.first == lost->peer;
+      if (is_from_lost_peer) unanswered_.erase(request.first);
+      return is_from_lost_peer;
     });
   } else if (auto* notice = std::get_if<Notice>(&event)) {
     if (const auto* changed = std::get_if<MembershipChanged>(notice))
@@ -68,7 +68,7 @@ void FileStateMachine::on(Event& event, Instant now, Outbox& out) {
       fail_requests([&](const auto& at) { return cannot_be_delivered(*at.second); }, out);
       for (const auto& [id, ask] : pending_) {
         if (delays_membership_change(*ask))
-          out.wake_at(StateMachineId::files, now + kAnswerTime, id);
+          out.wake_at(StateMachineId::files, now + kFileAnswerTimeout, id);
       }
     }
   } else if (auto* fired = std::get_if<TimerFired>(&event)) {
@@ -83,11 +83,11 @@ void FileStateMachine::on_call(FileCall& call, Instant now, Outbox& out) {
     auto& ask = static_cast<AskFile&>(call);
     if (cannot_be_delivered(ask) ||
         (ask.to != kAnyNode && !membership_.members.empty() && !membership_.has(ask.to))) {
-      return out.complete(ask, gone_text(ask.to), ErrorCode::unavailable);
+      return out.complete(ask, node_left_message(ask.to), ErrorCode::unavailable);
     }
     pending_[++last_id_] = &ask;
     if (membership_changing_ && delays_membership_change(ask))
-      out.wake_at(StateMachineId::files, now + kAnswerTime, last_id_);
+      out.wake_at(StateMachineId::files, now + kFileAnswerTimeout, last_id_);
     send(last_id_, ask, out);
   } else if (call.op == FileCall::Op::next) {
     servers_.push_back(static_cast<NextFileRequest*>(&call));
@@ -112,8 +112,9 @@ void FileStateMachine::on_message(const Envelope& message, Outbox& out) {
     auto request = FileRequest::decode(message.body, id);
     if (!request) return out.log(Level::warning, "dropped an unreadable request for a file");
     clients_.insert(message.from);
-    const Id who{message.from, id};
-    if (unanswered_.insert(who).second) requests_.emplace_back(who, std::move(*request));
+    const Id request_id{message.from, id};
+    if (unanswered_.insert(request_id).second)
+      requests_.emplace_back(request_id, std::move(*request));
   } else if (message.kind == Kind::give_file) {
     auto answer = FileAnswer::decode(message.body, id);
     const auto at = answer ? pending_.find(id) : pending_.end();
@@ -130,7 +131,7 @@ void FileStateMachine::on_membership(const Membership& membership, Outbox& out) 
   std::erase_if(pending_, [&](const auto& at) {
     const NodeId to = at.second->to;
     if (to == kAnyNode || membership.has(to)) return false;
-    out.complete(*at.second, gone_text(to), ErrorCode::unavailable);
+    out.complete(*at.second, node_left_message(to), ErrorCode::unavailable);
     return true;
   });
   std::erase_if(clients_, [&](NodeId client) {

@@ -1,5 +1,5 @@
-// Reads tables where they lie, through Arrow's C stream interface, some rows at a time.
-// Source: the specifications "C data interface", "C stream interface" and "Columnar format".
+// Reads tables in place through Arrow's C stream interface, a batch of rows at a time. It follows
+// Arrow's specifications "C data interface", "C stream interface" and "Columnar format".
 #include <algorithm>
 #include <cmath>
 #include <cstdio>
@@ -10,12 +10,13 @@
 namespace hemiola {
 namespace {
 
+// These have the layouts of Arrow's ArrowSchema, ArrowArray and ArrowArrayStream.
 struct Schema {
   const char *format, *name, *metadata;
   int64_t flags, n_children;
   Schema **children, *dictionary;
   void (*release)(Schema*);
-  void* own;
+  void* private_data;
 };
 
 struct Array {
@@ -23,7 +24,7 @@ struct Array {
   const char** buffers;
   Array **children, *dictionary;
   void (*release)(Array*);
-  void* own;
+  void* private_data;
 
   template <class T>
   T get(int64_t i) const {
@@ -40,10 +41,11 @@ struct Stream {
   int (*get_next)(Stream*, Array*);
   const char* (*get_last_error)(Stream*);
   void (*release)(Stream*);
-  void* own;
+  void* private_data;
 };
 
-// Here and below `i` counts from the begin of the buffers. Null: the column has no numbers.
+// Here and below, `i` counts from the beginning of the buffers, so it includes the array's offset.
+// Returns an invalid object if the column's type is not numeric.
 nb::object number_at(const char* format, const Array& a, int64_t i) {
   switch (format[0]) {
     case 'b':
@@ -72,9 +74,9 @@ nb::object number_at(const char* format, const Array& a, int64_t i) {
   int scale = 0, bits = 128;
   if (format[0] != 'd' || std::sscanf(format, "d:%*d,%d,%d", &scale, &bits) < 1) return {};
   const nb::bytes bytes(a.buffers[1] + i * (bits / 8), bits / 8);
-  const nb::object whole =
+  const nb::object unscaled =
       nb::int_(0).attr("from_bytes")(bytes, "little", nb::arg("signed") = true);
-  return scale == 0 ? whole : whole / nb::float_(std::pow(10.0, scale));
+  return scale == 0 ? unscaled : unscaled / nb::float_(std::pow(10.0, scale));
 }
 
 std::string_view bytes_at(const char* format, const Array& a, int64_t i) {
@@ -82,7 +84,9 @@ std::string_view bytes_at(const char* format, const Array& a, int64_t i) {
     const size_t width = std::strtoul(format + 2, nullptr, 10);
     return {a.buffers[1] + i * width, width};
   }
-  if (format[0] == 'v') {  // a length, then up to 12 bytes or where more are
+  // A view has 16 bytes: a length, and then either the value itself if it has at most 12 bytes, or
+  // a prefix, a buffer's index and an offset.
+  if (format[0] == 'v') {
     const auto part = [&](int n) { return a.get<uint32_t>(4 * i + n); };
     return {part(0) <= 12 ? a.buffers[1] + 16 * i + 4 : a.buffers[2 + part(2)] + part(3), part(0)};
   }
@@ -93,8 +97,8 @@ std::string_view bytes_at(const char* format, const Array& a, int64_t i) {
 nb::object cell(const Schema& type, const Array& a, int64_t row) {
   const int64_t i = a.offset + row;
   const std::string_view format = type.format;
-  const bool may_lack = a.null_count != 0 && a.n_buffers > 0 && !format.starts_with("+u");
-  if (format == "n" || (may_lack && a.buffers[0] && !a.bit(0, i))) return nb::none();
+  const bool may_have_nulls = a.null_count != 0 && a.n_buffers > 0 && !format.starts_with("+u");
+  if (format == "n" || (may_have_nulls && a.buffers[0] && !a.bit(0, i))) return nb::none();
   if (const nb::object number = number_at(type.format, a, i); number.is_valid()) {
     return type.dictionary ? cell(*type.dictionary, *a.dictionary, nb::cast<int64_t>(number))
                            : number;
@@ -115,7 +119,7 @@ nb::object cell(const Schema& type, const Array& a, int64_t row) {
   return list;
 }
 
-// A stream that is no table is its only column.
+// A stream whose type is not a struct is treated as a table with one column.
 class ArrowRows {
  public:
   explicit ArrowRows(nb::object capsule)
@@ -139,24 +143,24 @@ class ArrowRows {
     return all;
   }
 
-  nb::list next(const std::vector<int64_t>& columns, int64_t most) {
+  nb::list next(const std::vector<int64_t>& columns, int64_t max_rows) {
     nb::list all;
-    for (; done_ == batch_.length; done_ = 0) {
+    for (; next_row_ == batch_.length; next_row_ = 0) {
       if (batch_.release) batch_.release(&batch_);
-      batch_ = {}, done_ = 0;
+      batch_ = {}, next_row_ = 0;
       check((nb::gil_scoped_release(), stream_->get_next(stream_, &batch_)));
       if (!batch_.release) return all;
     }
-    const int64_t end = std::min(batch_.length, done_ + most);
+    const int64_t end = std::min(batch_.length, next_row_ + max_rows);
     for (const int64_t c : columns) {
       nb::list cells;
-      for (int64_t row = done_; row < end; ++row) {
+      for (int64_t row = next_row_; row < end; ++row) {
         cells.append(is_table_ ? cell(type(c), *batch_.children[c], batch_.offset + row)
                                : cell(schema_, batch_, row));
       }
       all.append(cells);
     }
-    done_ = end;
+    next_row_ = end;
     return all;
   }
 
@@ -164,8 +168,8 @@ class ArrowRows {
   const Schema& type(int64_t c) const { return is_table_ ? *schema_.children[c] : schema_; }
   void check(int error) const {
     if (error == 0) return;
-    const char* why = stream_->get_last_error(stream_);
-    throw Error(std::string("cannot read the table: ") + (why ? why : std::strerror(error)));
+    const char* reason = stream_->get_last_error(stream_);
+    throw Error(std::string("cannot read the table: ") + (reason ? reason : std::strerror(error)));
   }
 
   const nb::object capsule_;  // owns the stream
@@ -173,7 +177,7 @@ class ArrowRows {
   Schema schema_{};
   bool is_table_ = false;
   Array batch_{};
-  int64_t done_ = 0;  // rows of the batch
+  int64_t next_row_ = 0;  // the first row of batch_ that has not been returned yet
 };
 
 }  // namespace

@@ -14,7 +14,7 @@ namespace {
 
 using Texts = std::map<std::string, std::string>;
 
-// An order with its settings parsed, because the broker also needs their defaults.
+// An order with its settings parsed, because the Broker in _ray.py also needs their defaults.
 struct ParsedOrder : NodeOrder {
   Job job;
 };
@@ -54,8 +54,9 @@ std::map<std::string, std::vector<std::string>> files_of(const ParsedOrder& orde
   return files;
 }
 
-// The encoded order for a node that runs in an actor, with the addresses and paths that hold there.
-nb::bytes moved(const ParsedOrder& parsed, const Texts& place, const Texts& settings) {
+// Returns the encoded order for a node that runs in an actor, with the addresses and paths that are
+// valid on the actor's machine.
+nb::bytes order_for_actor(const ParsedOrder& parsed, const Texts& place, const Texts& settings) {
   NodeOrder order = parsed;
   for (const auto& [key, text] : settings) order.settings.push_back({key, text, "Ray"});
   order.place.listen = place.at("listen"), order.place.host = place.at("host");
@@ -84,7 +85,7 @@ void bind_launch(nb::module_& m) {
       .def("setting", [](Order o, const std::string& key) { return o.job.engine.text(key); })
       .def("names", [](Order o, const std::string& key) { return o.job.engine.has_named(key); })
       .def("files", files_of)
-      .def("moved", moved);
+      .def("moved", order_for_actor);
   m.attr("left_status") = kLeftStatus;
   const Bytes none = encode_membership(Membership{});
   m.attr("no_membership") = nb::bytes(none.data(), none.size());

@@ -1,5 +1,6 @@
-// Python's values as lines that the program reads, or as data in memory. Numbers and plain words
-// are written here, for speed; python/hemiola/_ids.py spells all other ids.
+// Converts Python values to lines of text for the `hemiola` program, or to training data in memory.
+// For speed, integers and plain words are formatted here. All other ids go to a `spell` function
+// from python/hemiola/_ids.py, which returns their escaped text.
 #include <nanobind/ndarray.h>
 #include <nanobind/stl/unique_ptr.h>
 
@@ -21,24 +22,25 @@ bool add_number(std::string& text, Number number) {
   return true;
 }
 
-// False: it is no usual id, and nothing was added.
-bool add_plain(std::string& text, PyObject* id) {
+// Appends an id that is a 64-bit integer or an ASCII word that needs no escaping. For any other id
+// it appends nothing and returns false.
+bool add_plain_id(std::string& text, PyObject* id) {
   if (PyLong_CheckExact(id)) {
-    int beyond = 0;
-    const long long number = PyLong_AsLongLongAndOverflow(id, &beyond);
-    return beyond == 0 && add_number(text, number);
+    int overflow = 0;
+    const long long number = PyLong_AsLongLongAndOverflow(id, &overflow);
+    return overflow == 0 && add_number(text, number);
   }
   if (!PyUnicode_Check(id) || !PyUnicode_IS_ASCII(id)) return false;
   const std::string_view word(static_cast<const char*>(PyUnicode_DATA(id)),
                               PyUnicode_GET_LENGTH(id));
-  const auto is_odd = [](char c) { return c <= ' ' || c == '\\'; };
-  if (word.empty() || word[0] <= '%' || std::ranges::any_of(word, is_odd)) return false;
+  const auto needs_escaping = [](char c) { return c <= ' ' || c == '\\'; };
+  if (word.empty() || word[0] <= '%' || std::ranges::any_of(word, needs_escaping)) return false;
   text += word;
   return true;
 }
 
 void add_id(std::string& text, nb::handle id, nb::handle spell) {
-  if (add_plain(text, id.ptr())) return;
+  if (add_plain_id(text, id.ptr())) return;
   const auto name = nb::cast<nb::bytes>(spell(id));
   text.append(name.c_str(), name.size());
 }
@@ -53,21 +55,23 @@ float rating_of(nb::handle rating) {
 }
 
 void add_rating(std::string& text, float number) {
-  const bool whole =
+  const bool is_integer =
       std::abs(number) < 1e6F && number == static_cast<float>(static_cast<int>(number));
-  whole ? add_number(text, static_cast<int>(number)) : add_number(text, number);
+  is_integer ? add_number(text, static_cast<int>(number)) : add_number(text, number);
 }
 
 template <class T>
 using Numbers = nb::ndarray<const T, nb::ndim<1>, nb::c_contig>;
 using Cells = std::vector<nb::object>;  // by column: a list, or Numbers<int64_t>
 
-// Row after row it calls number(column, int64_t), or other(column, value, what spells it).
+// Visits the cells row by row. It calls number(column, int64_t) for a cell of an array, and
+// other(column, value, the column's element of `spell`) for a cell of a list. Error messages count
+// the rows from `first_row` on.
 template <class Number, class Other>
-void for_cells(const Cells& columns, const nb::list& spell, size_t before, Number number,
-               Other other) {
+void for_each_cell(const Cells& columns, const nb::list& spell, size_t first_row, Number number,
+                   Other other) {
   const size_t rows = nb::len(columns.at(0));
-  std::vector<const int64_t*> numbers;  // by column; nullptr: it is a list
+  std::vector<const int64_t*> numbers;  // by column; nullptr if the column is a list
   for (const nb::object& column : columns) {
     if (nb::len(column) != rows || columns.size() > spell.size())
       throw Error("a column is missing");
@@ -86,21 +90,22 @@ void for_cells(const Cells& columns, const nb::list& spell, size_t before, Numbe
       }
     }
   } catch (const Error& error) {
-    throw Error("row " + std::to_string(before + row) + ": " + error.what());
+    throw Error("row " + std::to_string(first_row + row) + ": " + error.what());
   } catch (const nb::python_error& error) {
     if (!error.matches(PyExc_ValueError)) throw;
-    throw Error("row " + std::to_string(before + row) + ": " + nb::str(error.value()).c_str());
+    throw Error("row " + std::to_string(first_row + row) + ": " + nb::str(error.value()).c_str());
   }
 }
 
-nb::bytes records(const Cells& columns, const nb::list& spell, size_t before) {
+nb::bytes records(const Cells& columns, const nb::list& spell, size_t first_row) {
   std::string text;
-  const auto end = [&](size_t c) { text += c + 1 < columns.size() ? '\t' : '\n'; };
-  for_cells(
-      columns, spell, before, [&](size_t c, int64_t n) { add_number(text, n), end(c); },
-      [&](size_t c, nb::handle value, nb::handle how) {
-        how.is_none() ? add_rating(text, rating_of(value)) : add_id(text, value, how);
-        end(c);
+  const auto end_cell = [&](size_t c) { text += c + 1 < columns.size() ? '\t' : '\n'; };
+  for_each_cell(
+      columns, spell, first_row, [&](size_t c, int64_t n) { add_number(text, n), end_cell(c); },
+      [&](size_t c, nb::handle value, nb::handle spell_value) {
+        spell_value.is_none() ? add_rating(text, rating_of(value))
+                              : add_id(text, value, spell_value);
+        end_cell(c);
       });
   return nb::bytes(text.data(), text.size());
 }
@@ -111,29 +116,32 @@ void add_events(MemoryData& data, const Cells& columns, const nb::list& spell) {
     c == 0 ? to.user.push_back(data.users.row_of(id)) : to.item.push_back(data.items.row_of(id));
   };
   std::string name;
-  for_cells(
+  for_each_cell(
       columns, spell, to.size(),
       [&](size_t c, int64_t n) { c < 2 ? add(c, n) : to.value.push_back(static_cast<float>(n)); },
-      [&](size_t c, nb::handle value, nb::handle how) {
+      [&](size_t c, nb::handle value, nb::handle spell_value) {
         if (c == 2) return to.value.push_back(rating_of(value));
-        name.clear(), add_id(name, value, how), add(c, std::string_view(name));
+        name.clear(), add_id(name, value, spell_value), add(c, std::string_view(name));
       });
-  while (to.size() < to.user.size()) to.value.push_back(INFINITY);  // clicks
+  // Without a column of ratings the events are clicks, which are stored as infinite ratings.
+  while (to.size() < to.user.size()) to.value.push_back(INFINITY);
 }
 
 std::vector<float> scores_of_pairs(const Predictor& model, const Cells& columns,
-                                   const nb::list& spell, size_t before) {
+                                   const nb::list& spell, size_t first_row) {
   const auto& pairs = dynamic_cast<const UserItems&>(model);
   std::vector<float> scores;
   std::string names[2];
-  const auto end = [&](size_t c) {
+  const auto end_cell = [&](size_t c) {
     if (c == 0) return;
     scores.push_back(pairs.score(names[0], names[1]));
     names[0].clear(), names[1].clear();
   };
-  for_cells(
-      columns, spell, before, [&](size_t c, int64_t n) { add_number(names[c], n), end(c); },
-      [&](size_t c, nb::handle value, nb::handle how) { add_id(names[c], value, how), end(c); });
+  for_each_cell(
+      columns, spell, first_row, [&](size_t c, int64_t n) { add_number(names[c], n), end_cell(c); },
+      [&](size_t c, nb::handle value, nb::handle spell_value) {
+        add_id(names[c], value, spell_value), end_cell(c);
+      });
   return scores;
 }
 
@@ -149,7 +157,8 @@ void borrow_examples(MemoryData& data, const nb::dict& arrays) {
   find("wide_index", to.wide_index);
 }
 
-// Training consumes its data, so a second training needs a copy. Borrowed examples stay borrowed.
+// Training consumes its data, so a second training needs a copy. The arrays of borrow_examples()
+// are shared and not copied.
 std::unique_ptr<MemoryData> copy_of(const MemoryData& data) {
   auto copy = std::make_unique<MemoryData>();
   copy->users.append(data.users), copy->items.append(data.items);

@@ -1,4 +1,4 @@
-// Saved models, and what `hemiola predict` asks them.
+// Gives Python access to saved models, and to the predictions that `hemiola predict` offers.
 #include <nanobind/ndarray.h>
 #include <nanobind/stl/optional.h>
 #include <nanobind/stl/tuple.h>
@@ -33,9 +33,10 @@ auto exported(const ModelReader& model, const std::string& table) {
 }
 
 nb::list labels(const ModelReader& model, const std::string& table) {
-  const RowLabels of(model, model.table(table));
+  const RowLabels row_labels(model, model.table(table));
   nb::list all;
-  for (uint32_t row = 0; row < of.rows(); ++row) all.append(python_text(of.label(row)));
+  for (uint32_t row = 0; row < row_labels.rows(); ++row)
+    all.append(python_text(row_labels.label(row)));
   return all;
 }
 
@@ -59,18 +60,19 @@ nb::list pairs_of(const std::vector<Answer>& answers) {
   return all;
 }
 
-// Both hold Python's lock: a Predictor is for one thread at a time.
-nb::list answer(Predictor& asked, const std::vector<nb::bytes>& names, uint32_t top) {
-  return pairs_of(asked.answer(texts_of(names), top));
+// answer() and recommend() keep the GIL, because only one thread at a time may use a Predictor.
+nb::list answer(Predictor& model_predictor, const std::vector<nb::bytes>& names, uint32_t top) {
+  return pairs_of(model_predictor.answer(texts_of(names), top));
 }
 
-nb::list recommend(Predictor& asked, const std::vector<nb::bytes>& users, uint32_t top,
+nb::list recommend(Predictor& model_predictor, const std::vector<nb::bytes>& users, uint32_t top,
                    const std::optional<std::vector<nb::bytes>>& candidates,
                    const std::vector<nb::bytes>& excluded) {
   ItemFilter filter{.excluded = texts_of(excluded)};
   if (candidates) filter.candidates = texts_of(*candidates);
   nb::list all;
-  for (const auto& best : dynamic_cast<UserItems&>(asked).recommend(texts_of(users), top, filter))
+  for (const auto& best :
+       dynamic_cast<UserItems&>(model_predictor).recommend(texts_of(users), top, filter))
     all.append(pairs_of(best));
   return all;
 }
@@ -87,7 +89,8 @@ auto score(const ModelReader& model, const std::string& path, uint32_t threads,
   return std::tuple(std::move(text), std::move(quality), scored.note);
 }
 
-// By role, as in a file.
+// For each role, such as user or item, returns the index of the column that has a usual name for
+// that role, if there is one. The rules are those for the header line of a file.
 auto places_by_name(const std::vector<std::string>& names, bool triples) {
   std::vector<std::optional<size_t>> places;
   for (const ColumnRole& role : triples ? triple_roles() : rating_roles()) {
@@ -97,14 +100,15 @@ auto places_by_name(const std::vector<std::string>& names, bool triples) {
   return places;
 }
 
-// What `hemiola train` takes data for: "ratings", "clicks" or neither, and the name of a column of
-// numbers that it does not accept as ratings.
-nb::tuple events_in(const DetectedFormat& look) {
+// Returns how `hemiola train` interprets the data ("ratings", "clicks", or "" for anything else),
+// and the name of a numeric column that it does not accept as ratings, if there is one.
+nb::tuple events_in(const DetectedFormat& detected) {
   using Holds = DetectedFormat::Holds;
-  const char* kind = look.holds == Holds::ratings  ? "ratings"
-                     : look.holds == Holds::clicks ? "clicks"
-                                                   : "";
-  return nb::make_tuple(kind, python_text(look.no_ratings.empty() ? "" : look.columns.called(2)));
+  const char* kind = detected.holds == Holds::ratings  ? "ratings"
+                     : detected.holds == Holds::clicks ? "clicks"
+                                                       : "";
+  return nb::make_tuple(kind,
+                        python_text(detected.no_ratings.empty() ? "" : detected.columns.called(2)));
 }
 
 void fold_file_in(const ModelReader& model, const std::string& path, const std::string& folder,
@@ -141,7 +145,7 @@ void bind_models(nb::module_& m) {
         [](const std::string& text) { return events_in(detect_text_format(text)); });
   m.def("runs_in", runs_in);
   m.def("resolve_run",
-        [](const std::string& said) { return resolve_run(said, has_trained_model); });
+        [](const std::string& run_name) { return resolve_run(run_name, has_trained_model); });
 }
 
 }  // namespace hemiola

@@ -19,7 +19,8 @@ struct ResultOwner {
   std::shared_ptr<JoinedRun> joined;
 };
 
-// Python's exit handlers cannot change the exit code. This runs after them.
+// Python's `atexit` handlers cannot change the exit code, so this registers a C handler that runs
+// after them.
 void override_exit_code(int code) {
   static int exit_with = 0;
   exit_with = code;
@@ -63,7 +64,8 @@ nb::list history_of(Self self) {
   return records;
 }
 
-// For finish(), which succeeds also in a process that has come too late.
+// Like Run::is_leader(), but returns false in a process that has joined after the end of the job,
+// because finish() must succeed there too.
 bool leads_at_end(Run& run) {
   try {
     return run.is_leader();

@@ -19,7 +19,7 @@
 namespace hemiola {
 namespace {
 
-// A row's *position* counts through all shards. Thread safety: any threads may share it.
+// A row's *position* is its index in the concatenation of all shards. This class is thread-safe.
 class MappedTable {
  public:
   // Verifies the files, which reads them once.
@@ -30,7 +30,7 @@ class MappedTable {
   const StoredTable& stored() const { return table_; }
   uint64_t size() const { return size_; }
 
-  // Copies the rows from the position `first` on, and keeps none of their pages.
+  // Copies the ids and rows from the position `first` on, and then releases the mapped pages.
   void read(uint64_t first, std::span<uint64_t> ids, std::span<float> rows) const {
     if (first > size_ || ids.size() > size_ - first) throw nb::index_error();
     for (size_t i = 0; i < ids.size(); ++i) {
@@ -40,7 +40,8 @@ class MappedTable {
     for (const MappedShard& shard : shards_) shard.file->release_pages();
   }
 
-  // Copies the rows that exist, unless `rows` is empty.
+  // Sets found[i] to whether ids[i] has a row. Unless `rows` is empty, it also copies the rows
+  // found.
   void look_up(std::span<const uint64_t> ids, std::span<bool> found, std::span<float> rows) const {
     {
       const std::lock_guard lock(index_mutex_);
@@ -58,7 +59,7 @@ class MappedTable {
 
   struct MappedShard {
     std::unique_ptr<SafetensorsFile> file;
-    uint64_t first = 0;  // position
+    uint64_t first = 0;  // the position of the shard's first row
     const std::byte* keys = nullptr;
     const std::byte* values = nullptr;
   };
@@ -95,8 +96,9 @@ class MappedTable {
     std::memcpy(to, shard.values + (position - shard.first) * bytes, bytes);
   }
 
-  // The cell that has the id's position, or else the free one in which it belongs. The first try is
-  // chosen by the top bits of the hash, as a partition is, so a partition's cells are neighbours.
+  // Returns the cell that has the id's position, or else the free cell in which it belongs. The top
+  // bits of the hash choose the first cell to try. They also choose the partition, so the cells of
+  // one partition are adjacent.
   size_t cell_of(const std::vector<uint32_t>& index, uint64_t id) const {
     auto cell = static_cast<size_t>(__uint128_t{table::hash_of(Key{id})} * index.size() >> 64);
     while (index[cell] != kFree && id_at(index[cell]) != id) {

@@ -1,10 +1,11 @@
 // The methods of hemiola._core.Worker (worker.h) for tables and samplers, which Python refers to by
 // their numbers.
 //
-// A pull or a push sweeps the processor's caches, after which each line of Python costs many times
-// what it does in a tight loop. So these calls take the script's arguments as they are, and accept
-// the usual case themselves. For anything else they decline, and python/hemiola/_parameter_server
-// converts the arguments or says what is wrong with them.
+// A pull or a push evicts the interpreter from the processor's caches, after which each line of
+// Python costs many times as much as in a tight loop. So these calls take the script's arguments
+// unchecked, and handle the usual case themselves. For any other arguments they return None or
+// false, and python/hemiola/_parameter_server converts the arguments or reports what is wrong with
+// them.
 #include <nanobind/ndarray.h>
 #include <nanobind/stl/tuple.h>
 #include <nanobind/stl/vector.h>
@@ -25,12 +26,12 @@ namespace {
 using Ids = PythonArray<const int64_t>;
 using Floats = PythonArray<const float>;
 
-// The kind, and two numbers or an array.
+// The kind of initialiser, its two numeric parameters, and the array for the kind "values".
 using InitFields = std::tuple<std::string, double, double, nb::object>;
 // The fields of RowOptimizer in their order.
 using OptimizerFields = std::tuple<std::string, float, float, float, float, float>;
 
-// What the calls need of NumPy, looked up once.
+// The NumPy objects that the calls need, which are looked up only once.
 struct NumPy {
   nb::object module = nb::module_::import_("numpy");
   nb::object ndarray = module.attr("ndarray"), empty = module.attr("empty");
@@ -78,7 +79,8 @@ size_t declare_table(PythonWorker& self, const std::string& name, uint64_t rows,
   });
 }
 
-// The values with which these rows start in the table `number` of a job with this seed.
+// Computes the initial values that the rows with these ids have in the table `number` of a job with
+// this seed.
 void initial_rows(const InitFields& init, uint64_t seed, uint64_t number, uint32_t dim,
                   nb::handle id_array, nb::handle row_array) {
   TableSpec spec{.row_length = dim, .init = init_from(init).rule};
@@ -92,7 +94,8 @@ void initial_rows(const InitFields& init, uint64_t seed, uint64_t number, uint32
   }
 }
 
-// Rows are short, so a call of memcpy would cost as much as the copy. Whole cache lines need none.
+// Rows are short, so calling memcpy would cost as much as the copy itself. Whole cache lines are
+// copied with a constant size, which the compiler inlines.
 void copy_row(std::span<const float> row, float* to) {
   constexpr size_t kLine = 16;
   size_t at = 0;
@@ -123,7 +126,7 @@ class ReadyArray {
   bool is_ready_ = false;
 };
 
-// An array with room for a row of each id.
+// Returns a new array with room for one row per id.
 nb::object array_for(const ReadyArray<int64_t>& ids, size_t dim, const NumPy& numpy) {
   nb::list shape;
   for (const Py_ssize_t length : ids.shape()) shape.append(length);
@@ -200,8 +203,8 @@ bool can_push(const ReadyArray<int64_t>& ids, const ReadyArray<float>& updates, 
 }
 
 // Returns false, and pushes nothing, if an array needs conversion, if the shapes do not fit, or if
-// the table `adds` and an update is not finite. The engine checks gradients at once, but what is
-// added to a row only when the row is sent or saved.
+// the table `adds` and an update is not finite. The last check is needed because the engine checks
+// gradients at once, but checks plain additions only when the row is sent or saved.
 bool push_rows(PythonWorker& self, const NumPy& numpy, size_t table, size_t dim, bool adds,
                nb::handle id_array, nb::handle update_array) {
   const ReadyArray<int64_t> ids(id_array, numpy, numpy.int64);

@@ -45,8 +45,8 @@ class Training {
     return status;
   }
 
-  // Asks the run to stop gracefully. Returns false if it has not begun, so there is nothing to
-  // save.
+  // Asks the run to stop gracefully. Returns false if the run has not begun, in which case there is
+  // nothing to save.
   bool end() {
     stop_.request_stop();
     return has_started_;
@@ -57,7 +57,8 @@ class Training {
   std::atomic<bool> has_started_ = false;
 };
 
-// Whether a setting only says how to learn, and names no file, folder, address or process.
+// Whether a setting only affects how the model is trained, and names no file, folder, address or
+// process.
 bool is_learning_setting(const std::string& key) {
   const KnownSetting* known = find_known(key);
   if (!known || known->setting.names() != Setting::Path::none) return false;

@@ -85,7 +85,7 @@ std::optional<uint64_t> PythonWorker::next(uint64_t loop) {
 
 void PythonWorker::leave(uint64_t loop) {
   if (!joined_) return;
-  if (depth_ > 0 && caller_ != std::this_thread::get_id()) return;  // finish() leaves it
+  if (depth_ > 0 && caller_ != std::this_thread::get_id()) return;  // finish() closes the loop
   const bool was_leaving = std::exchange(is_leaving_loop_, true);
   caller_ = std::this_thread::get_id();  // so that no other thread begins a call meanwhile
   ++depth_;
@@ -149,7 +149,8 @@ void PythonWorker::declare_exact_steps(ExactModel model, nb::object save, nb::ob
       const char* data = bytes.empty() ? "" : reinterpret_cast<const char*>(bytes.data());
       const nb::object view = nb::steal(
           PyMemoryView_FromMemory(const_cast<char*>(data), std::ssize(bytes), PyBUF_READ));
-      // A traceback may keep the view, which then refuses access in place of reading freed memory.
+      // A traceback may keep the view alive. Once released, the view raises an exception on access
+      // instead of reading freed memory.
       const auto release = [&] {
         if (!nb::steal(PyObject_CallMethod(view.ptr(), "release", nullptr))) PyErr_Clear();
       };
@@ -200,7 +201,7 @@ void PythonWorker::close() {
   callback_failed_ = true;  // the script's functions are not called any more
   leave_all_loops();
   exact_.reset();
-  // Views of results may keep the Run alive, but not its part in the job.
+  // Views of results may keep the Run alive, so this worker's part in the job is ended explicitly.
   fail(Error("the program has left the job without calling finish()"));
   {
     std::shared_ptr<JoinedRun> joined = std::move(joined_);

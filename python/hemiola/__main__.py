@@ -1,4 +1,4 @@
-"""The command `hemiola`: the program itself, to which Python adds Parquet files and `--on ray`.
+"""The `hemiola` command. It runs the C++ program, and adds support for Parquet and `--on ray`.
 
 Most commands need neither, so modules are imported only by the commands that use them.
 """
@@ -11,7 +11,7 @@ COMMANDS_THAT_READ_DATA = ("train", "tune", "sim", "join", "predict")
 
 
 def start_of_command(words):
-    """Where the user program's command begins among the words of `hemiola run`."""
+    """Returns the index at which the user's command begins in the arguments of `hemiola run`."""
     at = 1
     while at < len(words) and words[at] != "--":
         word, following = words[at], "".join(words[at + 1:at + 2])
@@ -47,16 +47,16 @@ def on_ray(words, command):
         launcher = subprocess.Popen(tied([PROGRAM, *words, *broker.words]), env=environment(),
                                     start_new_session=True)
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-            signal.signal(number, lambda heard, _: launcher.send_signal(heard))
+            signal.signal(number, lambda received, _: launcher.send_signal(received))
         status = launcher.wait()
     return status if status >= 0 else 128 - status
 
 
 def main():
     arguments = sys.argv[1:]
-    own = start_of_command(arguments) if arguments[:1] == ["run"] else len(arguments)
-    command = arguments[own:]  # these words are not for us
-    words = [part for word in arguments[:own]
+    own_count = start_of_command(arguments) if arguments[:1] == ["run"] else len(arguments)
+    command = arguments[own_count:]  # the user program and its arguments
+    words = [part for word in arguments[:own_count]
              for part in (["--on", "ray"] if word == "--on=ray" else [word])]
     may_name_parquet = any(".parquet" in word or ".pq" in word for word in words)
     try:

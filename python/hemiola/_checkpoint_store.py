@@ -98,7 +98,7 @@ class CheckpointStore:
         return sorted({int(match[1]) for match in found if match}, reverse=True)
 
     def manifest(self, number: int) -> bytes | None:
-        """Returns None if the checkpoint is incomplete."""
+        """Returns a checkpoint's manifest, or None if the checkpoint is incomplete."""
         try:
             return self._files.cat_file(self._path(number, MANIFEST))
         except FileNotFoundError:
@@ -120,7 +120,7 @@ class CheckpointStore:
         return number
 
     def remove_old(self, newest: int, keep: int, damaged: set[int]) -> None:
-        """Removes what is older than `newest`, except for the latest `keep - 1` good ones."""
+        """Removes the checkpoints older than `newest`, except the latest `keep - 1` intact ones."""
         kept = 1
         for number in self.numbers():
             if number >= newest:
@@ -144,7 +144,7 @@ class CheckpointStore:
         for name, expected in files.items():
             if _is_intact(folder / name, expected):
                 continue
-            with _published(folder / name) as target:
+            with _atomic_write(folder / name) as target:
                 try:
                     with self._files.open(self._path(number, name), "rb") as source:
                         found = _size_and_checksum(source, expected[0], copy_to=target)
@@ -152,7 +152,7 @@ class CheckpointStore:
                     raise DamagedCheckpoint(f"{name} is missing") from None
                 if found != expected:
                     raise DamagedCheckpoint(f"{name} differs from the manifest")
-        with _published(folder / MANIFEST) as target:
+        with _atomic_write(folder / MANIFEST) as target:
             target.write(manifest)
 
     def _path(self, number: int, *name: str) -> str:
@@ -162,7 +162,7 @@ class CheckpointStore:
 def _size_and_checksum(
     source: BinaryIO, expected_size: int, copy_to: BinaryIO | None = None
 ) -> tuple[int, int]:
-    """Reads to the end, or until it is clear that the file is too long."""
+    """Returns a file's size and CRC-32. It stops reading once the size exceeds `expected_size`."""
     size = checksum = 0
     while size <= expected_size and (chunk := source.read(_CHUNK_BYTES)):
         size, checksum = size + len(chunk), zlib.crc32(chunk, checksum)
@@ -179,7 +179,7 @@ def _is_intact(path: Path, expected: tuple[int, int]) -> bool:
 
 
 @contextlib.contextmanager
-def _published(path: Path) -> Iterator[BinaryIO]:
+def _atomic_write(path: Path) -> Iterator[BinaryIO]:
     """Yields a new file that replaces `path` only if the block ends without an exception."""
     temporary = path.with_name(f".{uuid.uuid4().hex}.part")
     try:

@@ -21,7 +21,7 @@ from ._events import EventCallback, EventDelivery
 from ._remote_checkpoints import RemoteCheckpoints
 
 # These are raised as Error, with a traceback. All other codes become JobEnded.
-MISTAKES_OF_THE_PROGRAM = ("invalid_input", "incompatible", "diverged")
+USER_ERROR_CODES = ("invalid_input", "incompatible", "diverged")
 
 # Every call must know whether it is in a forked child, and os.getpid() is a system call.
 _this_process = [os.getpid()]
@@ -29,12 +29,12 @@ os.register_at_fork(after_in_child=lambda: _this_process.append(os.getpid()))
 
 
 class JobEnded(SystemExit):
-    """The job has ended for this process. If nobody catches this, it exits without a traceback.
+    """The job has ended for this process. If uncaught, the process exits without a traceback.
 
     Attributes:
         code: the exit code, as in docs/reference/endings.md.
         reason: the cause, such as "interrupted", "left", "removed" or "job_over".
-        message: the same as a sentence.
+        message: the cause as a sentence.
     """
 
     code: int
@@ -57,7 +57,7 @@ def whole_number(value: int, what: str, least: int = 0, most: int = 2**63 - 1) -
 
 
 def describe(error: BaseException) -> str:
-    """What the other nodes are told about the exception that ends this one."""
+    """Describes the exception that ends this node, for the report to the other nodes."""
     if isinstance(error, SystemExit):
         return f"the script has called exit({error.code!r})"
     text = f"{type(error).__name__}: {error}" if str(error) else type(error).__name__
@@ -70,7 +70,7 @@ def describe(error: BaseException) -> str:
 
 def exception_for(error: Error) -> BaseException:
     """The exception that a script gets for an error of the engine."""
-    if error.code in MISTAKES_OF_THE_PROGRAM:
+    if error.code in USER_ERROR_CODES:
         return error
     # Our launcher prints why a node has ended, and a stopped run has reported that itself.
     if not _core.has_supervisor() and error.code != "interrupted":
@@ -81,7 +81,8 @@ def exception_for(error: Error) -> BaseException:
 def _wait_for_uploads(remote: RemoteCheckpoints) -> None:
     try:
         remote.close()
-    except Error as error:  # the launcher has heard the job's outcome, and will not print this
+    except Error as error:
+        # The launcher has already received the job's outcome, so it will not print this error.
         print(f"hemiola: {error}", file=sys.stderr, flush=True)
         raise JobEnded(error.code, str(error)) from None
 
@@ -97,14 +98,15 @@ class Engine:
             self._worker: _core.Worker | None = self._join(checkpoint_url, on_event, config)
         except BaseException as error:
             self._listeners.close()
-            if isinstance(error, Error) and error.code not in MISTAKES_OF_THE_PROGRAM:
+            if isinstance(error, Error) and error.code not in USER_ERROR_CODES:
                 raise exception_for(error) from None
             raise
         self._release, self._process = release, _this_process[-1]
-        self._history: list[dict[str, float]] = []  # this and the next outlive the worker
+        self._history: list[dict[str, float]] = []  # close() saves this and `_folder`
         self._folder = ""
         self._ending: BaseException | None = None
-        # By `break` or by an exception, which look the same to a generator.
+        # Whether the last loop was left early, by `break` or by an exception. A generator cannot
+        # tell the two apart.
         self.has_left_a_loop = False
 
     def _join(self, checkpoint_url: str | None, on_event: EventCallback | None,
@@ -116,18 +118,19 @@ class Engine:
         if checkpoint_url:
             remote = RemoteCheckpoints(checkpoint_url)
             self._listeners.callback(_wait_for_uploads, remote)
-            # It has a queue of its own, so that a slow `on_event` cannot delay an upload.
+            # Uploads have their own queue, so that a slow `on_event` cannot delay them.
             uploads = EventDelivery(remote.on_event, waits_forever=True)
             queues.append(self._listeners.enter_context(uploads).queue)
             fetch = remote.fetch
-        # Under `hemiola run` the engine ignores `resume`, but asks this if it has nothing else.
+        # Under `hemiola run` the engine ignores `resume`, but it calls `fetch` if the job has no
+        # other checkpoint.
         if config["resume"] not in (None, "", "auto") and _core.has_supervisor():
             fetch = functools.partial(os.path.abspath, config["resume"])
         return _core.Worker(**config, fetch_checkpoint=fetch, event_queues=queues)
 
     @property
     def is_open(self) -> bool:
-        """False after the end, and in a forked child, which has none of the engine's threads."""
+        """False after close(), and in a forked child, which has none of the engine's threads."""
         return self._worker is not None and self._process == _this_process[-1]
 
     def call(self, method: str, *arguments: Any) -> Any:
@@ -144,10 +147,10 @@ class Engine:
         try:
             return getattr(worker, method)(*arguments)
         except BaseException as error:
-            if worker.callback_failed():  # the engine was interrupted in the middle of something
+            if worker.callback_failed():  # the exception has interrupted an engine operation
                 self.close(error)
                 raise
-            if not isinstance(error, Error) or error.code in MISTAKES_OF_THE_PROGRAM:
+            if not isinstance(error, Error) or error.code in USER_ERROR_CODES:
                 raise
             self.close(error)
             self._ending = exception_for(error)
@@ -171,12 +174,12 @@ class Engine:
         return self.call("history") if self.is_open else self._history
 
     def folder(self) -> str:
-        """The run's folder, or "" if this process has not been told."""
+        """The run's folder, or "" if this process does not know it."""
         worker = self._worker
         return worker.folder() if worker and self.is_open else self._folder
 
     def flush_events(self) -> None:
-        """Waits until `on_event` has had the events so far, unless it is stuck."""
+        """Waits until `on_event` has handled all events so far, unless it is stuck."""
         if self._user_events:
             self._user_events.flush()
 

@@ -33,10 +33,11 @@ from ._saved import (json_object, learning_parameters, model_files, open_inside,
 from ._tables import is_text_file, write_table
 from ._temp import own_folder, scratch
 
-ABOUT = "estimator.json"
+ABOUT = "estimator.json"  # the parameters, and what else only Python needs to know about the model
 FACTS = "facts.tsv"
-KEPT = (ABOUT, FACTS, "summary.json", "metrics.jsonl")  # the files kept beside the model
-FORM_SETTINGS = ("model.dim", "model.scorer")  # a warm start keeps them
+# The files that a saved estimator has besides the model.
+KEPT_FILES = (ABOUT, FACTS, "summary.json", "metrics.jsonl")
+SHAPE_SETTINGS = ("model.dim", "model.scorer")  # a warm start cannot change these
 
 
 class NotFitted(Error, AttributeError):
@@ -45,13 +46,14 @@ class NotFitted(Error, AttributeError):
 
 
 def not_fitted(message):
-    """In a program that uses scikit-learn, the error is its NotFittedError too."""
-    theirs = sys.modules.get("sklearn.exceptions")
-    cls = type("NotFitted", (NotFitted, theirs.NotFittedError), {}) if theirs else NotFitted
+    """Returns a NotFitted error, which is also a NotFittedError if scikit-learn is imported."""
+    errors = sys.modules.get("sklearn.exceptions")
+    cls = type("NotFitted", (NotFitted, errors.NotFittedError), {}) if errors else NotFitted
     return cls(message)
 
 
 def own_run():
+    """Returns the record of a new temporary run folder, which is deleted with the record."""
     run = _runs.RunRecord(tempfile.mkdtemp(prefix="model_", dir=own_folder()))
     # Unlike weakref.finalize, this also runs when a forked child exits, and only in the process
     # that created it. At exit, the main process leaves its folders for own_folder() to delete, so
@@ -62,7 +64,7 @@ def own_run():
 
 def files_of(run, model=True):
     """Maps each file of a saved estimator to its name in the run. Only these are ever copied."""
-    files = {name: name for name in KEPT if os.path.lexists(run.path / name)}
+    files = {name: name for name in KEPT_FILES if os.path.lexists(run.path / name)}
     return files | {f"model/{Path(name).name}": name for name in model_files(run.path) if model}
 
 
@@ -135,8 +137,8 @@ class Estimator:
         return self
 
     def __repr__(self):
-        usual = type(self)().get_params()
-        named = [f"{k}={v!r}" for k, v in self.get_params().items() if repr(v) != repr(usual[k])]
+        defaults = type(self)().get_params()
+        named = [f"{k}={v!r}" for k, v in self.get_params().items() if repr(v) != repr(defaults[k])]
         return f"{type(self).__name__}({', '.join(named)})"
 
     def _name_and_folder(self):
@@ -170,7 +172,7 @@ class Estimator:
     def _needs_file(self):
         """Whether the data must be written to a file and trained on in a separate process.
 
-        That is so for several nodes and for settings about files.
+        This is the case with several nodes, and with most settings of the data or the cluster.
         """
         keys = set(self.settings or {}) - {"data.hold_out", "data.min_count", "cluster.workers"}
         return (self.nodes != 1
@@ -186,19 +188,19 @@ class Estimator:
         start = self.run_._reader.folder() if self._starts_warm() else ""
         settings = self._settings(defaults)
         if start:
-            self._require_same_form(settings)
+            self._require_same_shape(settings)
         may_refit = self.refit and settings.get("data.hold_out") != 0
-        spare = source.copy() if may_refit and isinstance(source, Memory) else source
+        refit_source = source.copy() if may_refit and isinstance(source, Memory) else source
         with delivery_to(on_event) as delivery:
-            early = self._run_program(source, settings, run, start, delivery)
-            if may_refit and not early and has_held_out(_runs.RunRecord(run.path)):
-                early = self._refit(spare, settings, run, start, delivery)
+            interrupted = self._run_program(source, settings, run, start, delivery)
+            if may_refit and not interrupted and has_held_out(_runs.RunRecord(run.path)):
+                interrupted = self._refit(refit_source, settings, run, start, delivery)
         if start:
             self._carry_over(_runs.RunRecord(run.path))
         shutil.rmtree(run.path / "checkpoints", ignore_errors=True)
-        (run.path / ABOUT).write_text(self._about_text(about))
+        (run.path / ABOUT).write_text(self._estimator_json(about))
         self._take(run)
-        if early:
+        if interrupted:
             warnings.warn("interrupted: the model has what was learnt until now", stacklevel=3)
         return self
 
@@ -206,11 +208,11 @@ class Estimator:
         return self.warm_start and self.__sklearn_is_fitted__()
 
     def _carry_over(self, run):
-        """After a warm start, adds to the new model what the program has not kept of the old."""
+        """After a warm start, copies the parts of the old model that training has not kept."""
 
-    def _require_same_form(self, settings):
+    def _require_same_shape(self, settings):
         """A warm start cannot change the length or the meaning of the vectors."""
-        for key in FORM_SETTINGS:
+        for key in SHAPE_SETTINGS:
             earlier, now = self.run_.settings.get(key, "auto"), str(settings.get(key, "auto"))
             if now != earlier and "auto" not in (earlier, now):
                 raise Error(self._with_parameter_names(
@@ -226,7 +228,7 @@ class Estimator:
         defaults = defaults | {"job.name": type(self).__name__}
         if self._starts_warm():
             earlier = self.run_.settings
-            defaults |= {key: earlier[key] for key in FORM_SETTINGS if key in earlier}
+            defaults |= {key: earlier[key] for key in SHAPE_SETTINGS if key in earlier}
             # The model may have learnt the rows that would be held out, so they cannot tell when
             # to stop.
             defaults.setdefault("train.epochs", self.run_.result.get("epoch", 0))
@@ -251,7 +253,7 @@ class Estimator:
         return False
 
     def _run_program(self, source, settings, run, start, delivery):
-        """Returns whether the training was interrupted."""
+        """Runs one training, and returns whether it was interrupted."""
         try:
             return _program.train(source, settings, run, self.nodes, self.verbose, start, delivery)
         except Error as error:
@@ -268,19 +270,20 @@ class Estimator:
         settings = settings | {"train.epochs": run.result["epoch"], "data.hold_out": 0,
                                "train.evaluate_every": 0}
         settings.pop("train.evaluate_on", None)
-        whole = own_run()
+        refit_run = own_run()
         try:
-            if self._run_program(source, settings, whole, start, delivery):
+            if self._run_program(source, settings, refit_run, start, delivery):
                 return True
         except KeyboardInterrupt:
             return True
         shutil.rmtree(run.path / "model")
-        (whole.path / "model").rename(run.path / "model")
+        (refit_run.path / "model").rename(run.path / "model")
         return False
 
-    def _about_text(self, about):
-        """The text of estimator.json. Of the parameters it has only those that load() accepts."""
-        params = {name: list(value.items()) if isinstance(value, dict) else value  # any keys
+    def _estimator_json(self, about):
+        """Returns the text of estimator.json, with only those parameters that load() accepts."""
+        # A dict is stored as a list of pairs, because JSON allows only strings as keys.
+        params = {name: list(value.items()) if isinstance(value, dict) else value
                   for name, value in self.get_params().items()}
         about = json.loads(json.dumps(
             about | {"params": params},
@@ -296,6 +299,7 @@ class Estimator:
                 .replace("data.columns.user and data.columns.item", "columns=[...]"))
 
     def _take(self, run):
+        """Makes `run` the fitted model, and clears everything cached from the previous one."""
         for name in list(vars(self)):
             if isinstance(getattr(type(self), name, None), functools.cached_property):
                 delattr(self, name)
@@ -326,24 +330,25 @@ class Estimator:
         return self._predictor(given, only_new).answer(names, how_many(n))
 
     def _columns_of_file(self, columns):
-        """Python counts columns from 0, the program from 1."""
+        """Returns the settings for `columns`. Python counts columns from 0, the program from 1."""
         return {f"data.columns.{role}": name + 1 if isinstance(name, int) else name
                 for role, name in zip(self._ROLES, columns or [])}
 
     @property
     def _called(self):
+        """The names or numbers of the columns that the training has selected, by role."""
         named = {role: self.run_.settings.get(f"data.columns.{role}") for role in self._ROLES}
         return {role: name for role, name in named.items() if name}
 
     @contextlib.contextmanager
     def _like_training(self, data, ids):
-        """Yields a file of these data, with the same columns as the training file."""
+        """Yields the path of a file of these data, with the same columns as the training file."""
         if is_text_file(data):
             yield os.path.expanduser(data)
             return
-        usual = self._about.get("columns")
+        training_columns = self._about.get("columns")
         with scratch("data.tsv") as path:
-            write_table(data, path, self._ROLES, ids, None, usual, self._called)
+            write_table(data, path, self._ROLES, ids, None, training_columns, self._called)
             yield str(path)
 
     def _scored(self, data, ids):
@@ -353,9 +358,9 @@ class Estimator:
         return np.array([line.partition("\t")[0] for line in lines if line], float), *quality
 
     def _quality(self, data, ids):
-        _, quality, wrong = self._scored(data, ids)
-        if wrong:
-            raise Error(f"{wrong}; put the file back, or fit() a table")
+        _, quality, problem = self._scored(data, ids)
+        if problem:
+            raise Error(f"{problem}; put the file back, or fit() a table")
         if list(quality) == ["unknown"]:
             raise Error("nothing can be measured: it needs new rows with ids that the model "
                         "knows, and the columns that it has learnt from")
@@ -367,17 +372,17 @@ class Estimator:
         if path == Path.cwd():
             raise Error("save() replaces a folder, so name another than the working directory")
         if path.exists():
-            there = set(os.listdir(path)) if path.is_dir() else {path.name}
-            if there and (ABOUT not in there or there - {"model", *KEPT}):
+            existing = set(os.listdir(path)) if path.is_dir() else {path.name}
+            if existing and (ABOUT not in existing or existing - {"model", *KEPT_FILES}):
                 raise Error(f"{path} holds something else than a saved model; name a new folder")
         path.parent.mkdir(parents=True, exist_ok=True)
-        with tempfile.TemporaryDirectory(dir=path.parent, prefix=f".{path.name}") as drafts:
-            copy_run(self.run_, Path(drafts, "new"))
-            Path(drafts, "new", ABOUT).touch()
+        with tempfile.TemporaryDirectory(dir=path.parent, prefix=f".{path.name}") as staging:
+            copy_run(self.run_, Path(staging, "new"))
+            Path(staging, "new", ABOUT).touch()
             if path.exists():
-                shutil.copymode(path, Path(drafts, "new"))
-                path.rename(Path(drafts, "old"))
-            Path(drafts, "new").rename(path)
+                shutil.copymode(path, Path(staging, "new"))
+                path.rename(Path(staging, "old"))
+            Path(staging, "new").rename(path)
 
     @classmethod
     def load(cls, path: str | os.PathLike) -> Self:
@@ -399,7 +404,7 @@ class Estimator:
             params, ignored = learning_parameters(cls, about.get("params", {}))
             self.set_params(**{name: dict(value) if isinstance(value, list) else value
                                for name, value in params.items()})
-            (run.path / ABOUT).write_text(self._about_text(about))
+            (run.path / ABOUT).write_text(self._estimator_json(about))
             self._take(run)
         except (AttributeError, LookupError, TypeError) as error:
             raise Error(f"{saved.path / ABOUT} is damaged: {error}") from None
@@ -421,7 +426,7 @@ class Estimator:
             run = own_run()
             (run.path / "model").mkdir()
             for name, content in files.items():
-                if name not in KEPT:
+                if name not in KEPT_FILES:
                     name = "model/" + plain_name(name.removeprefix("model/"))
                 (run.path / name).write_bytes(content)
             self._take(run)

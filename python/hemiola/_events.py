@@ -1,9 +1,9 @@
 """Delivers the events of a run to a Python function, without letting it hold up the job.
 
-The engine only appends events to a bounded queue (python/bindings/event_queue.h). A thread of
-their own takes them from there and calls the function, so it may be slow, block or raise. That
-thread polls, and never waits inside the extension module, where an exiting interpreter could not
-end it safely. docs/python/events.md is the guide.
+The engine only appends events to a bounded queue (python/bindings/event_queue.h). A separate
+thread takes them from there and calls the function, so the function may be slow, block or raise.
+That thread polls, and never waits inside the extension module, where an exiting interpreter could
+not end it safely. docs/python/events.md is the guide.
 """
 
 import contextlib
@@ -23,9 +23,9 @@ from ._core import Error
 Event = dict[str, Any]
 EventCallback = Callable[[Event], object]
 
-CAPACITY = 65536  # events that wait for the callback
+CAPACITY = 65536  # the maximum number of events that wait for the callback
 POLL_SECONDS = 0.05
-PATIENCE_SECONDS = 10.0  # for one call of the callback, when the program waits for it
+PATIENCE_SECONDS = 10.0  # how long flush() and close() wait for one call of the callback
 
 
 def _warn(text: str) -> None:
@@ -47,13 +47,13 @@ class EventDelivery:
             raise Error(f"on_event must be a function that takes an event, not {callback!r}")
         self.queue = _core.EventQueue(CAPACITY)
         self._callback = callback
-        self._patience = math.inf if waits_forever else PATIENCE_SECONDS
+        self._timeout = math.inf if waits_forever else PATIENCE_SECONDS
         self._has_raised = False
-        self._changed = threading.Condition()  # guards the next three
+        self._changed = threading.Condition()  # guards the next three fields
         self._delivered = 0
-        self._call_began: float | None = None  # while the callback runs
+        self._call_began: float | None = None  # set while the callback runs
         self._is_closed = False
-        # It starts now, because an interpreter that is exiting cannot start threads.
+        # The thread starts now, because an interpreter that is exiting cannot start threads.
         self._thread = threading.Thread(target=self._work, name="hemiola-events", daemon=True)
         self._thread.start()
 
@@ -69,11 +69,11 @@ class EventDelivery:
 
     def flush(self) -> bool:
         """Waits until the events so far are delivered. Returns False if the callback is stuck."""
-        wanted = self.queue.accepted()
+        accepted = self.queue.accepted()
         with self._changed:
             self._changed.notify_all()
-            while self._delivered < wanted:
-                if self._call_began and time.monotonic() - self._call_began > self._patience:
+            while self._delivered < accepted:
+                if self._call_began and time.monotonic() - self._call_began > self._timeout:
                     return False
                 self._changed.wait(POLL_SECONDS)
         return True
@@ -87,9 +87,9 @@ class EventDelivery:
                 self._is_closed = True
                 self._changed.notify_all()
         if is_complete:
-            self._thread.join(self._patience if math.isfinite(self._patience) else None)
+            self._thread.join(self._timeout if math.isfinite(self._timeout) else None)
         else:
-            _warn(f"on_event has not returned for {self._patience:g} seconds, so it does not get "
+            _warn(f"on_event has not returned for {self._timeout:g} seconds, so it does not get "
                   "the remaining events")
         if dropped := self.queue.dropped():
             _warn(f"on_event has missed {dropped} events, because it was too slow")

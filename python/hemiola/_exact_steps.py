@@ -63,7 +63,7 @@ class ExactSteps:
 
     @property
     def loop_number(self) -> int:
-        """The number of loops of steps() that the job has begun before the current one."""
+        """The number of steps() loops that the job has started before the current one."""
         return self._engine.call("loop_number")
 
     @property

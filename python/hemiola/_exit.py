@@ -29,7 +29,7 @@ class _OpenRun(NamedTuple):
 
 
 _open_run: _OpenRun | None = None
-_final_exit: list[SystemExit] = []  # the one with which the interpreter is exiting
+_final_exit: list[SystemExit] = []  # holds the SystemExit with which the interpreter is exiting
 
 
 def is_interactive() -> bool:
@@ -51,13 +51,13 @@ def end_with_script(end: Callable[[BaseException | None], None]) -> None:
 
 
 def end_open_run() -> None:
-    """Ends the open run, if there is one, according to how the program has fared since it began."""
+    """Ends the open run, if any, with the uncaught exception or SystemExit since it began."""
     global _open_run
     run, _open_run = _open_run, None
     if run is None:
         return
     last = getattr(sys, "last_value", None)
-    if run.thread is not threading.current_thread():  # its exceptions are unknown here
+    if run.thread is not threading.current_thread():  # its exceptions are not visible here
         run.end(RuntimeError("a thread has left its run open; use `with hemiola.join()`"))
     elif _final_exit:
         run.end(_final_exit[0])
@@ -99,7 +99,8 @@ def _watch_for_exit() -> None:
     attributes["code"] = property(read_code, code.__set__, code.__delete__, code.__doc__)
     ctypes.pythonapi.PyType_Modified(ctypes.py_object(SystemExit))
 
-    if sys.version_info < (3, 12):  # there sys.exit() makes no exception object unless it is caught
+    # Before Python 3.12, sys.exit() creates no exception object unless the exception is caught.
+    if sys.version_info < (3, 12):
         @functools.wraps(sys.exit)
         def exit_with_object(status: object = None, /) -> NoReturn:
             raise SystemExit(status)

@@ -20,7 +20,7 @@ from ._tables import is_table, is_text_file, write_table
 
 @dataclasses.dataclass(kw_only=True, eq=False, repr=False)
 class KnowledgeGraph(Estimator):
-    """Learns to complete rows of head, relation and tail.
+    """Learns to complete (head, relation, tail) triples.
 
     `model` is "complex", "distmult", "transe", "rotate" or "rescal". Without `epochs` it holds some
     triples out, and stops when their prediction no longer improves.
@@ -38,13 +38,13 @@ class KnowledgeGraph(Estimator):
     def fit(self, triples: Any, *, columns: Sequence[str | int] | None = None,
             on_event: EventCallback | None = None) -> Self:
         """Learns from `triples`, which is a table or a file."""
-        usual = {"data.kind": "triples"}
+        defaults = {"data.kind": "triples"}
         if is_text_file(triples):
-            usual |= self._columns_of_file(columns)
-            return self._train(triples, usual, {"columns": columns}, on_event)
+            defaults |= self._columns_of_file(columns)
+            return self._train(triples, defaults, {"columns": columns}, on_event)
         run, ids = own_run(), [Ids(), Ids()]
         columns = write_table(triples, run.path / FACTS, self._ROLES, [*ids, ids[0]], columns)
-        return self._train(run.path / FACTS, usual,
+        return self._train(run.path / FACTS, defaults,
                            {"ids": [vars(i) for i in ids], "columns": columns}, on_event, run)
 
     def _carry_over(self, run):
@@ -97,10 +97,10 @@ class KnowledgeGraph(Estimator):
             known = [known]
         ids = [*self._ids, self._ids[0]]
         with contextlib.ExitStack() as files:
-            asked, *further = [files.enter_context(self._like_training(facts, ids))
-                               for facts in (triples, *known)]
-            _, quality, missing = self.run_._reader.score(asked, len(os.sched_getaffinity(0)),
-                                                          further)
+            test_file, *known_files = [files.enter_context(self._like_training(facts, ids))
+                                       for facts in (triples, *known)]
+            _, quality, missing = self.run_._reader.score(test_file, len(os.sched_getaffinity(0)),
+                                                          known_files)
         if missing:
             raise Error(f"{missing}; put the file back, or fit() a table")
         if "mrr" not in quality:
@@ -108,8 +108,8 @@ class KnowledgeGraph(Estimator):
                         "relation that the model does not know")
         return quality
 
-    def _entities(self, answers):
-        return [(self._ids[0].value(name), score) for name, score in answers]
+    def _entities(self, predictions):
+        return [(self._ids[0].value(name), score) for name, score in predictions]
 
     @cached_property
     def entities_(self) -> list:

@@ -1,8 +1,8 @@
 """Carries the known facts of a knowledge graph over a warm start.
 
-The program saves with a model only the facts that it was given in that run. Filtered ranks and
-`new=True` must also leave out those of earlier fits, so they are merged into the new model's file.
-Its format is described in apps/models/kge/known_triples.h.
+A saved model contains only the facts that were given to its own run. Filtered ranks and `new=True`
+must also exclude the facts of earlier fits, so these are merged into the new model's file. Its
+format is described in apps/models/kge/known_triples.h.
 """
 
 import warnings
@@ -28,7 +28,7 @@ def new_row_numbers(earlier, run, table):
 
 
 def add_earlier_facts(earlier, run):
-    """Rewrites the model of `run`, which must be opened anew afterwards."""
+    """Adds the facts of `earlier` to the model of `run`, which must be reopened afterwards."""
     if not earlier._reader.known():
         warnings.warn("the earlier model was saved without its facts, so new=True does not leave "
                       "them out and evaluate() needs them as known=...; fit on the old and the new "

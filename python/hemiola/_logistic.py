@@ -10,18 +10,18 @@ import numpy as np
 from ._core import Error, Memory
 from ._estimator import Estimator
 from ._events import EventCallback
-from ._ids import plain, tagged, untagged
+from ._ids import to_builtin, to_tagged, from_tagged
 from ._tables import is_text_file, opened
 from ._temp import scratch
 
-VALUES = 1 << 16  # how many values are converted at once
+CHUNK_SIZE = 1 << 16  # how many values are converted at once
 
 
-class NotNumbers(Error, TypeError):
+class NotNumericError(Error, TypeError):
     pass
 
 
-def names_of(X):
+def column_names(X):
     names = list(getattr(X, "column_names", getattr(X, "columns", [])))
     return names if all(isinstance(name, str) for name in names) else []
 
@@ -43,8 +43,8 @@ def as_matrix(X):
             X = np.asarray(X)
             values = X = X if X.dtype.kind in "biufc" else X.astype(float)
         except (TypeError, ValueError) as error:
-            raise NotNumbers("X must hold numbers only, so encode its words first: "
-                             f"{error}") from None
+            raise NotNumericError("X must hold numbers only, so encode its words first: "
+                                  f"{error}") from None
     if X.ndim != 2:
         raise Error(f"X has the shape {X.shape}. Reshape your data to a row for each example and a "
                     "column for each feature")
@@ -58,7 +58,7 @@ def as_matrix(X):
     return X
 
 
-def by_example(values, name, rows):
+def one_per_example(values, name, rows):
     values = np.asarray(values)
     if values.shape not in ((rows,), (rows, 1)):
         raise Error(f"{name} has the shape {values.shape}, but needs a value for each of the "
@@ -66,11 +66,11 @@ def by_example(values, name, rows):
     return values.ravel()
 
 
-def pieces(array):
-    return (array[at:at + VALUES] for at in range(0, len(array), VALUES))
+def chunks_of(array):
+    return (array[at:at + CHUNK_SIZE] for at in range(0, len(array), CHUNK_SIZE))
 
 
-def arrays_of(X):
+def example_arrays(X):
     """The arrays of apps/data/tabular/example_arrays.h. They share memory with X if possible."""
     arrays = {}
     if hasattr(X, "indptr"):
@@ -80,7 +80,7 @@ def arrays_of(X):
         arrays = {"length": np.diff(X.indptr).astype(np.uint32),
                   "index" if index.itemsize == 4 else "wide_index": index}
         X = X.data[:X.nnz]
-        if all((piece == 1).all() for piece in pieces(X)):
+        if all((chunk == 1).all() for chunk in chunks_of(X)):
             return arrays
     if X.dtype == np.float64 and X.flags.c_contiguous and X.flags.aligned:
         return arrays | {"wide_value": X.ravel()}
@@ -88,17 +88,19 @@ def arrays_of(X):
 
 
 def write_arrays(path, arrays):
-    room, header, at = 1016, {}, 0
+    """Writes the result of example_arrays() as a safetensors file, with 32-bit values."""
+    header_size, header, at = 1016, {}, 0
     with open(path, "wb") as file:
-        file.seek(8 + room)
+        file.seek(8 + header_size)
         for name, array in arrays.items():
             name = name.removeprefix("wide_")
-            ours, theirs = ("<u4", "U32") if name in ("length", "index") else ("<f4", "F32")
-            size = sum(file.write(part.astype(ours).data) for part in pieces(array))
-            header[name] = {"dtype": theirs, "shape": [size // 4], "data_offsets": [at, at + size]}
+            dtype, code = ("<u4", "U32") if name in ("length", "index") else ("<f4", "F32")
+            size = sum(file.write(part.astype(dtype).data) for part in chunks_of(array))
+            header[name] = {"dtype": code, "shape": [size // 4], "data_offsets": [at, at + size]}
             at += size
         file.seek(0)
-        file.write(room.to_bytes(8, "little") + json.dumps(header).ljust(room).encode())
+        file.write(header_size.to_bytes(8, "little")
+                   + json.dumps(header).ljust(header_size).encode())
 
 
 def effective_share(weights):
@@ -109,17 +111,17 @@ def effective_share(weights):
 
 
 def weighted_sample(rows, weights, size=4000):
-    """Some rows and a weight for each, so that their weighted sums estimate those of all rows.
+    """Samples rows, with weights such that their weighted sums estimate those of all rows.
 
     Rows are drawn in proportion to their weights, because a uniform sample may miss the heavy ones.
     """
     random = np.random.default_rng(0)
     if weights is None:
-        some = random.choice(rows, min(rows, size), replace=False)
-        return some, np.full(len(some), rows / len(some))
+        sample = random.choice(rows, min(rows, size), replace=False)
+        return sample, np.full(len(sample), rows / len(sample))
     if rows <= size:
-        some = random.permutation(rows)
-        return some, weights[some]
+        sample = random.permutation(rows)
+        return sample, weights[sample]
     bounds = weights.cumsum(dtype=float)
     return bounds.searchsorted(random.random(size) * bounds[-1]), np.full(size, bounds[-1] / size)
 
@@ -150,8 +152,8 @@ class LogisticRegression(Estimator):
     def fit(self, X: Any, y: Any = None, sample_weight: Any = None, *,
             on_event: EventCallback | None = None) -> Self:
         """Learns from a dense or sparse matrix `X`, or from a LIBSVM file, which has the labels."""
-        usual: dict = {"data.kind": "libsvm", "model.kind": "linear", "model.loss": "softmax",
-                       "train.epochs": 10}
+        defaults: dict = {"data.kind": "libsvm", "model.kind": "linear", "model.loss": "softmax",
+                          "train.epochs": 10}
         if (loss := (self.settings or {}).get("model.loss", "softmax")) != "softmax":
             raise Error(f"settings has model.loss={loss}, but LogisticRegression learns only with "
                         "softmax; leave it out")
@@ -160,90 +162,91 @@ class LogisticRegression(Estimator):
         if is_text_file(X):
             if y is not None or sample_weight is not None or self.class_weight:
                 raise Error("a file has its own labels and takes no weights; read it into X and y")
-            return self._train(X, usual, {}, on_event)
+            return self._train(X, defaults, {}, on_event)
         if y is None:
             raise Error("y should be a 1d array with the class of each row of X, but is missing")
-        names, X = names_of(X), as_matrix(X)
+        names, X = column_names(X), as_matrix(X)
         rows, features = X.shape
-        classes, labels = classes_in(by_example(y, "y", rows))
+        classes, labels = classes_in(one_per_example(y, "y", rows))
         if self._starts_warm() and (features != self.n_features_in_
                                     or not np.array_equal(classes, self.classes_)):
             raise Error("warm_start needs the features and the classes of the earlier fit")
         if self._starts_warm():
-            self._require_learnt_columns(names)
+            self._require_fitted_columns(names)
             names = names or self._about.get("columns", [])
-        arrays = arrays_of(X) | {"label": labels.astype(np.float32)}
+        arrays = example_arrays(X) | {"label": labels.astype(np.float32)}
         if sample_weight is not None or self.class_weight:
             arrays["weight"] = self._weights(classes, labels, sample_weight).astype(np.float32)
         share = effective_share(arrays.get("weight"))
         # Few examples need more epochs, and so do many if a few of them have most of the weight.
-        usual["train.epochs"] = int(np.clip(300_000 // (share * rows), 10, 200))
+        defaults["train.epochs"] = int(np.clip(300_000 // (share * rows), 10, 200))
         if share < 1:
             # Uneven weights divide the variance of a step by `share`. The first factor is the
             # program's own default, from apps/models/linear/softmax.cc.
             entries = X.nnz / rows if hasattr(X, "nnz") else features
-            usual["train.learning_rate"] = 5 / np.sqrt(1 + entries) * np.sqrt(share)
+            defaults["train.learning_rate"] = 5 / np.sqrt(1 + entries) * np.sqrt(share)
         if features < 1000 or rows < 10_000:  # threads would only contend for the same weights
-            usual["cluster.workers"] = 1
-        about = {"classes": [[tagged(plain(c)) for c in classes], classes.dtype.str],
+            defaults["cluster.workers"] = 1
+        about = {"classes": [[to_tagged(to_builtin(c)) for c in classes], classes.dtype.str],
                  "features": features, "columns": names}
         if self._needs_file():
             with scratch("examples.safetensors") as path:
                 write_arrays(path, arrays)
                 (job := path.with_name("job.toml")).touch()
-                self._train(job, usual | {"data.train": path}, about, on_event)
+                self._train(job, defaults | {"data.train": path}, about, on_event)
         else:
             (memory := Memory()).borrow_examples(arrays)
-            self._train(memory, usual, about, on_event)
-        is_last = labels == classes.searchsorted(self.classes_[-1])
-        if features <= 256 and self._still_to_gain(X, is_last, arrays.get("weight")) > 0.05:
+            self._train(memory, defaults, about, on_event)
+        is_last_class = labels == classes.searchsorted(self.classes_[-1])
+        if features <= 256 and self._newton_gain(X, is_last_class, arrays.get("weight")) > 0.05:
             warnings.warn("training has ended far from the minimum: take more epochs or a lower "
                           "learning_rate, clip outliers, centre the columns, or decorrelate them",
                           stacklevel=2)
         return self
 
-    def _still_to_gain(self, X, is_last, weights=None):
+    def _newton_gain(self, X, is_last_class, weights=None):
         """Estimates on a sample how much a Newton step for the last class would lower the loss."""
-        some, weights = weighted_sample(len(is_last), weights)
+        sample, weights = weighted_sample(len(is_last_class), weights)
         penalty = 1 / float(self.run_.settings["model.c"])
-        slope, bend = penalty * self.coef_[-1], (penalty + 1e-9) * np.eye(X.shape[1])
-        for at in range(0, len(some), 400):
-            rows, weight = some[at:at + 400], weights[at:at + 400]
+        gradient, hessian = penalty * self.coef_[-1], (penalty + 1e-9) * np.eye(X.shape[1])
+        for at in range(0, len(sample), 400):
+            rows, weight = sample[at:at + 400], weights[at:at + 400]
             part = np.asarray(X[rows].toarray() if hasattr(X, "toarray") else X[rows], float)
-            wrong = self.predict_proba(part)[:, -1] - is_last[rows]
-            if at == 0:  # an outlier would hide what its column can gain
+            residual = self.predict_proba(part)[:, -1] - is_last_class[rows]
+            if at == 0:  # outliers are clipped, because they would hide the gain of their column
                 low, high = np.sort(part, 0)[[len(part) // 50, -1 - len(part) // 50]]
-                reach = np.where(high > low, 10 * (high - low), np.inf)
-                centre = part.clip(low - reach, high + reach).mean(0)
-            part.clip(low - reach, high + reach, out=part)
+                margin = np.where(high > low, 10 * (high - low), np.inf)
+                centre = part.clip(low - margin, high + margin).mean(0)
+            part.clip(low - margin, high + margin, out=part)
             part -= centre
-            slope += part.T @ (weight * wrong)
-            part *= (np.sqrt(weight) * wrong)[:, None]
-            bend += part.T @ part
-        return slope @ np.linalg.lstsq(bend, slope, rcond=None)[0] / 2 / max(weights.sum(), 1e-9)
+            gradient += part.T @ (weight * residual)
+            part *= (np.sqrt(weight) * residual)[:, None]
+            hessian += part.T @ part
+        return gradient @ np.linalg.lstsq(hessian, gradient,
+                                          rcond=None)[0] / 2 / max(weights.sum(), 1e-9)
 
     def _weights(self, classes, labels, given):
         weights = np.ones(len(labels))
         if given is not None:
-            weights *= by_example(given, "sample_weight", len(labels))
+            weights *= one_per_example(given, "sample_weight", len(labels))
         if not (np.isfinite(weights) & (weights >= 0)).all():
             raise Error("each sample_weight must be a number, 0 or more")
         if self.class_weight == "balanced":
             sums = np.bincount(labels, weights)
             return weights * sums.mean() / sums.clip(1e-300)[labels]
-        named = self.class_weight or {}
-        if not isinstance(named, dict) or named.keys() - set(classes.tolist()):
+        by_class = self.class_weight or {}
+        if not isinstance(by_class, dict) or by_class.keys() - set(classes.tolist()):
             raise Error(f'class_weight must be "balanced" or have keys of {classes.tolist()}')
-        return weights * np.array([named.get(c, 1) for c in classes.tolist()])[labels]
+        return weights * np.array([by_class.get(c, 1) for c in classes.tolist()])[labels]
 
-    def _require_learnt_columns(self, names):
-        learnt = self._about.get("columns")
-        if names and learnt and names != learnt:
-            raise Error(f"X has the columns {names}, but fit() had {learnt}")
+    def _require_fitted_columns(self, names):
+        fitted = self._about.get("columns")
+        if names and fitted and names != fitted:
+            raise Error(f"X has the columns {names}, but fit() had {fitted}")
 
     def decision_function(self, X: Any) -> np.ndarray:
         """A score for each class, or with two classes only the score of the second."""
-        self._require_learnt_columns(names_of(X))
+        self._require_fitted_columns(column_names(X))
         X = as_matrix(X)
         if X.shape[1] != self.n_features_in_:
             raise Error(f"X has {X.shape[1]} features, but LogisticRegression is expecting "
@@ -267,8 +270,9 @@ class LogisticRegression(Estimator):
 
     def score(self, X: Any, y: Any, sample_weight: Any = None) -> float:
         """The accuracy."""
-        guess = self.predict(X)
-        return float(np.average(guess == by_example(y, "y", len(guess)), weights=sample_weight))
+        predicted = self.predict(X)
+        return float(np.average(predicted == one_per_example(y, "y", len(predicted)),
+                                weights=sample_weight))
 
     def _take(self, run):
         super()._take(run)
@@ -279,7 +283,7 @@ class LogisticRegression(Estimator):
         self.classes_ = np.array(labels.split(), float)
         if "classes" in self._about:  # a rare class may occur only in the held-out data
             names, kind = self._about["classes"]
-            self.classes_ = np.array([untagged(names[int(c)]) for c in self.classes_], kind)
+            self.classes_ = np.array([from_tagged(names[int(c)]) for c in self.classes_], kind)
         vars(self).pop("feature_names_in_", None)
         if self._about.get("columns"):
             self.feature_names_in_ = np.array(self._about["columns"], object)

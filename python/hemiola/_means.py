@@ -38,7 +38,7 @@ def checksum(text: bytes) -> int:
 
 
 def terms(value: Any, weight: float) -> list[float]:
-    """What one value adds to the sums."""
+    """The terms that one value adds to the sums, in the layout shown above."""
     if isinstance(value, Mapping) and not all(isinstance(key, str) for key in value):
         raise Error(f"the keys of a dict given to mean() must be strings, not {list(value)}")
     keys = sorted(value) if isinstance(value, Mapping) else None

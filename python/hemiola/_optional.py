@@ -3,9 +3,10 @@
 import importlib
 
 
-def needed(module, what):
+def needed(module, feature):
+    """Imports a module. If it is missing, the error names the feature that needs it."""
     try:
         return importlib.import_module(module)
     except ModuleNotFoundError:
         package = module.partition(".")[0]
-        raise ImportError(f"{what} needs {package}: pip install {package}") from None
+        raise ImportError(f"{feature} needs {package}: pip install {package}") from None

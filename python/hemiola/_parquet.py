@@ -15,7 +15,7 @@ from urllib.parse import unquote
 from ._core import Error
 from ._optional import needed
 
-COPIES = Path("runs/.packed/parquet")  # beside the program's own cached copies of data
+CSV_CACHE = Path("runs/.packed/parquet")  # beside the program's own cached copies of data
 FILE_SETTINGS = ("data.train", "data.valid", "data.test", "--input")
 OUTPUT_OPTIONS = ("--out", "--resume")
 MISSING_PARTITION_VALUE = "__HIVE_DEFAULT_PARTITION__"
@@ -25,21 +25,21 @@ def is_parquet(path):
     return path.rstrip("/").endswith((".parquet", ".pq"))
 
 
-def with_csv_copies(words):
+def with_csv_copies(arguments):
     """The same command line, in which each Parquet file is replaced by its copy."""
     converted = []
-    for before, word in zip(["", *words], words):
-        key, equals, value = word.partition("=")
+    for previous, argument in zip(["", *arguments], arguments):
+        key, equals, value = argument.partition("=")
         if equals and key in FILE_SETTINGS:
-            word = f"{key}={copies_of(value)}"
-        elif before not in OUTPUT_OPTIONS and (not equals or os.path.exists(word)):
-            word = copies_of(word)
-        converted.append(word)
+            argument = f"{key}={replace_parquet_paths(value)}"
+        elif previous not in OUTPUT_OPTIONS and (not equals or os.path.exists(argument)):
+            argument = replace_parquet_paths(argument)
+        converted.append(argument)
     return converted
 
 
-def copies_of(paths):
-    """`paths` is one path, or several that are separated by commas."""
+def replace_parquet_paths(paths):
+    """Replaces each Parquet file in a path or a comma-separated list of paths by its CSV copy."""
     listed = [paths] if os.path.exists(paths) else paths.split(",")
     return ",".join(csv_copy(Path(path)) if is_parquet(path) else path for path in listed)
 
@@ -48,7 +48,7 @@ def csv_copy(source):
     """Returns the path of the copy, which has the same stem, so that the job has the same name."""
     if not source.exists():
         raise Error(f"there is no file {source}")
-    folder = COPIES / hashlib.sha256(os.fsencode(source.resolve())).hexdigest()[:16]
+    folder = CSV_CACHE / hashlib.sha256(os.fsencode(source.resolve())).hexdigest()[:16]
     copy, stamp_file = folder / f"{source.stem}.csv", folder / "stamp"
     stamp = repr([(file.name, file.stat().st_size, file.stat().st_mtime_ns)
                   for file in sorted([source, *source.rglob("*")])])
@@ -63,7 +63,7 @@ def csv_copy(source):
 
 
 def partition_type(values):
-    """Numbers only if all values are written as numbers are, so that an id such as 007 survives."""
+    """A numeric type only if all values are canonical numbers, so an id such as 007 stays text."""
     values = values - {MISSING_PARTITION_VALUE}
     if all(re.fullmatch(r"-?(0|[1-9][0-9]{0,17})", value) for value in values):
         return "int64"
@@ -91,13 +91,14 @@ def read_batches(source):
     if partitions := partition_columns(source, files):
         schema = needed("pyarrow", "reading Parquet").schema(partitions)
         files = datasets.dataset(source, partitioning=datasets.partitioning(schema, flavor="hive"))
-    own = [name for name in files.schema.names if not name.startswith("__index_level_")]
-    # Partition columns come last, but the order may decide the roles, and pandas has recorded it.
+    columns = [name for name in files.schema.names if not name.startswith("__index_level_")]
+    # pyarrow puts partition columns last. The order may decide the roles of the columns, so restore
+    # the one that pandas has recorded.
     metadata = files.schema.pandas_metadata or {}
     recorded = [column["name"] for column in metadata.get("columns", [])]
-    if partitions and set(own) <= set(recorded):
-        own.sort(key=recorded.index)
-    return files.scanner(columns=own).to_reader()
+    if partitions and set(columns) <= set(recorded):
+        columns.sort(key=recorded.index)
+    return files.scanner(columns=columns).to_reader()
 
 
 def write_csv(source, path):

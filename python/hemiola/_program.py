@@ -29,8 +29,8 @@ POLL_SECONDS = 0.1
 
 def environment():
     """The environment without the variables by which Slurm, torchrun and others assign ranks."""
-    places = "(SLURM|OMPI|PMI|PET|SKYPILOT|MASTER|JOB|JOBSET)_|(RANK|WORLD_SIZE)$"
-    return {key: text for key, text in os.environ.items() if not re.match(places, key)}
+    rank_variables = "(SLURM|OMPI|PMI|PET|SKYPILOT|MASTER|JOB|JOBSET)_|(RANK|WORLD_SIZE)$"
+    return {key: text for key, text in os.environ.items() if not re.match(rank_variables, key)}
 
 
 def tied(command):
@@ -136,19 +136,20 @@ def wait_or_stop(wait, stop):
     return True
 
 
-def run_in_thread(memory, words, run, events, start):
+def run_in_thread(memory, arguments, run, events, start):
     """Returns the exit status, and whether Ctrl-C has stopped the job."""
     training, ended, status = _core.Training(), threading.Event(), []
     events_file = events.file.name
 
-    def work():  # its closure keeps the data and the run's folder alive if the caller gives up
+    # The closure keeps the data and the run's folder alive if the caller stops waiting.
+    def run_training():
         try:
-            status.append(training.run(memory, words, str(run.path), events_file, start))
+            status.append(training.run(memory, arguments, str(run.path), events_file, start))
         finally:
             ended.set()
 
     try:
-        threading.Thread(target=work, name="hemiola").start()
+        threading.Thread(target=run_training, name="hemiola").start()
         interrupted = wait_or_stop(lambda: events.follow(lambda: ended.wait(POLL_SECONDS)),
                                    training.end)
     finally:
@@ -156,7 +157,7 @@ def run_in_thread(memory, words, run, events, start):
     return status[0] if status else 1, interrupted
 
 
-def run_as_process(path, words, run, events, start, nodes, stderr):
+def run_as_process(path, arguments, run, events, start, nodes, stderr):
     """Returns the exit status, and whether Ctrl-C has stopped the job."""
     on_ray = nodes > 1 and "ray" in sys.modules and sys.modules["ray"].is_initialized()
 
@@ -169,7 +170,7 @@ def run_as_process(path, words, run, events, start, nodes, stderr):
         cache = stack.enter_context(scratch("cache"))
         path = os.path.expanduser(path)
         path = f"./{path}" if path.startswith("-") else path  # it must not look like an option
-        command = [PROGRAM, "train", path, f"data.cache={cache}", *words,
+        command = [PROGRAM, "train", path, f"data.cache={cache}", *arguments,
                    "--out", str(run.path), "--quiet", "--events", events.file.name]
         command += [f"--resume={start}"] if start else []
         if on_ray:
@@ -194,23 +195,23 @@ def train(source, settings, run, nodes, verbose, start="", delivery=None):
     for key in settings:
         if not re.fullmatch(r"\w[\w.]*", str(key)):  # it must not look like an option
             raise Error(f"{key!r} is no name of a setting; `hemiola options` lists them")
-    words = [f"{key}={str(value).lower() if isinstance(value, bool) else value}"
-             for key, value in settings.items()]
+    arguments = [f"{key}={str(value).lower() if isinstance(value, bool) else value}"
+                 for key, value in settings.items()]
     bar = ProgressBar(verbose)
     with (scratch("events.jsonl") as path, open(str(path), "w+b", buffering=0) as file,
           tempfile.TemporaryFile("a+", errors="replace") as stderr):
         events = EventReader(file, bar, delivery)
         try:
             if isinstance(source, _core.Memory):
-                status, interrupted = run_in_thread(source, words, run, events, start)
+                status, interrupted = run_in_thread(source, arguments, run, events, start)
             else:
-                status, interrupted = run_as_process(source, words, run, events, start, nodes,
+                status, interrupted = run_as_process(source, arguments, run, events, start, nodes,
                                                      stderr)
         finally:
             bar.draw("\n")
         stderr.seek(0)
         printed = stderr.read().strip()
-    # A process that crashes leaves no event. What it has printed is then passed on unchanged.
+    # A process that crashes leaves no event. Its error output is then passed on unchanged.
     has_model = (run.path / "model" / "manifest.json").exists()
     if interrupted and not has_model:
         raise KeyboardInterrupt

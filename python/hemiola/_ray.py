@@ -33,8 +33,8 @@ from . import _core
 from ._core import Error
 from ._program import PROGRAM
 from ._ray_files import Collector, send_inputs
-from ._ray_membership import HemiolaMembershipStore, forget, watch
-from ._ray_node import HemiolaNode, in_thread, pump
+from ._ray_membership import HemiolaMembershipStore, delete_memberships, watch
+from ._ray_node import HemiolaNode, in_thread, read_until_eof
 from ._temp import own_folder
 
 PLACEMENT_TIMEOUT_S = 600  # for the first nodes; an autoscaler needs minutes
@@ -45,14 +45,14 @@ class Cancelled(Exception):
 
 
 def workers_for(order):
-    """The number of workers per node: as set, or the most that the free CPUs allow for all."""
+    """The workers per node: the setting, or else the most that the free CPUs allow on all nodes."""
     if order.names("cluster.workers"):
         return int(order.setting("cluster.workers"))
     nodes = int(order.setting("cluster.nodes"))
-    free = [int(has.get("CPU", 0))
-            for has in ray._private.state.available_resources_per_node().values()]
-    return max((share for share in range(1, max(free, default=0) + 1)
-                if sum(cpus // share for cpus in free) >= nodes), default=1)
+    free = [int(resources.get("CPU", 0))
+            for resources in ray._private.state.available_resources_per_node().values()]
+    return max((workers for workers in range(1, max(free, default=0) + 1)
+                if sum(cpus // workers for cpus in free) >= nodes), default=1)
 
 
 class Node:
@@ -63,8 +63,8 @@ class Node:
         self.fds = dict(zip(("control", "out", "err"), socket.recv_fds(stand_in, 1, 3)[1]))
         self.actor = self.order = self.machine = self.address = None
         self.running = self.preempted = False
-        self.folder = ""  # the actor's private one, as the node's process names it
-        self.has_left = False  # gracefully
+        self.folder = ""  # the prefix by which the node's process reaches the actor's folder
+        self.has_left = False  # whether the node has left the job gracefully
 
     def serve(self):
         try:
@@ -103,7 +103,7 @@ class Node:
         settings = send_inputs(self.actor, order)
         if program:
             program.send_files(self.actor)
-            self.folder = f"{folder}/"  # it runs in a working directory of its own
+            self.folder = f"{folder}/"  # a user program has a different working directory
         else:
             settings["cluster.workers"] = str(workers)
             if order.names("data.cache") and order.setting("data.cache"):
@@ -138,12 +138,13 @@ class Node:
             os.set_blocking(fd, True)
             self.fds["events"] = fd
 
-    def wait(self, is_there, need=None):
-        begun, announced = time.monotonic(), False
-        while not is_there():
+    def wait(self, is_ready, need=None):
+        """Polls is_ready(). `need` names the awaited resource, and enables the timeout."""
+        start_time, announced = time.monotonic(), False
+        while not is_ready():
             if select.select([self.stand_in, self.fds["control"]], [], [], 0.05)[0]:
                 raise Cancelled
-            waited = time.monotonic() - begun if need else 0
+            waited = time.monotonic() - start_time if need else 0
             if waited > PLACEMENT_TIMEOUT_S and not self.order.later:
                 raise Error(f"no room for node {self.order.node}, which needs {need}; ask for "
                             "fewer nodes or workers")
@@ -158,7 +159,8 @@ class Node:
                 if channel == "ended":
                     status = data if data < 0 else _core.reported_status(reports, data)
                     self.has_left = status == _core.left_status
-                    return data if self.broker.program else status  # its exit code counts too
+                    # A user program's own exit code is passed on.
+                    return data if self.broker.program else status
                 if channel == "control":
                     reports += data
                     self.write(channel, data)
@@ -170,15 +172,15 @@ class Node:
                     self.write(channel, os.fsencode(self.text_for_driver(os.fsdecode(data))))
 
     def text_for_driver(self, text):
-        """Shows people the run's folder on the driver in place of the node's own."""
+        """Replaces the node's run folder in a message by the run folder on the driver."""
         return text.replace(f" {self.folder}run/", f" {self.order.out}/")
 
     def event_for_driver(self, line):
         """The event as a whole line, with the driver's paths in place of the node's own."""
-        event, own = json.loads(os.fsdecode(line)), f"{self.folder}run"
+        event, node_folder = json.loads(os.fsdecode(line)), f"{self.folder}run"
         for field in event.keys() & {"folder", "path"}:
-            if (path := Path(event[field])).is_relative_to(own):
-                event[field] = str(Path(self.order.out, path.relative_to(own)))
+            if (path := Path(event[field])).is_relative_to(node_folder):
+                event[field] = str(Path(self.order.out, path.relative_to(node_folder)))
         if event.get("resumed_from"):
             event["resumed_from"] = self.order.resume
         if "text" in event:
@@ -197,14 +199,15 @@ class Node:
 
     def forward(self, connection):
         with connection:
-            pump(connection.fileno(), lambda data: self.running and self.send_control(data))
+            read_until_eof(connection.fileno(),
+                           lambda data: self.running and self.send_control(data))
 
     def leave_if_draining(self, draining):
         if self.running and not self.preempted and self.machine in draining:
             self.preempted = True
             self.write("err", f"hemiola: Ray takes the machine of node {self.order.node} away; the "
                               "node leaves and starts again elsewhere\n".encode())
-            self.send_control(b"p")
+            self.send_control(b"p")  # preemption (hemiola/net/leave_requests.h)
 
 
 class Broker:
@@ -226,15 +229,15 @@ class Broker:
         program.chmod(0o700)
         self.words = [str(program), "node"] if self.program else ["--node-program", str(program)]
         self.listener = socket.create_server(address, family=socket.AF_UNIX)
-        self.lock, self.over = threading.Lock(), threading.Event()
+        self.lock, self.closing = threading.Lock(), threading.Event()
         self.nodes, self.collector, self.workers = [], None, 0
-        self.name, self.stores = f"hemiola/{secrets.token_hex(8)}", {}  # by attempt
+        self.name, self.stores = f"hemiola/{secrets.token_hex(8)}", {}  # the stores by attempt
         self.threads = [in_thread(self.accept), in_thread(self.every_second, self.collect),
                         in_thread(self.every_second, self.check_draining)]
         return self
 
     def __exit__(self, failure, *_):
-        self.over.set()
+        self.closing.set()
         self.listener.shutdown(socket.SHUT_RDWR)
         try:
             if not failure:
@@ -250,10 +253,10 @@ class Broker:
                 ray.kill(store)
             for thread in self.threads:
                 thread.join()
-            forget(self.name)
+            delete_memberships(self.name)
             self.listener.close()
             self.folder.cleanup()
-        if not failure and self.collector and self.collector.knows_nothing:
+        if not failure and self.collector and self.collector.is_model_incomplete:
             raise Error("a machine went away with its part of the last model; train again, or "
                         "--resume")
 
@@ -282,8 +285,8 @@ class Broker:
                 os.replace(f"{order.store_socket}.draft", f"{order.store_socket}.view")
 
         def store_on(machine):
-            near = NodeAffinitySchedulingStrategy(machine, soft=True)
-            return HemiolaMembershipStore.options(scheduling_strategy=near).remote(
+            affinity = NodeAffinitySchedulingStrategy(machine, soft=True)
+            return HemiolaMembershipStore.options(scheduling_strategy=affinity).remote(
                 f"{self.name}/{len(self.stores)}")
         with self.lock:
             if order.store_socket and order.attempt not in self.stores:
@@ -300,7 +303,7 @@ class Broker:
         return ready.get(0) if len(ready) >= order.nodes else None
 
     def every_second(self, work):
-        while not self.over.wait(1):
+        while not self.closing.wait(1):
             with contextlib.suppress(OSError):  # the last collect() reports a full disk
                 work()
 

@@ -3,8 +3,8 @@
 Data files and the checkpoint to resume from are sent to each actor before its node starts. Results
 are fetched into the run's folder on the driver while the job runs.
 
-That includes record.json, so a job can be watched, and leaves its record if it is killed. The
-report is made from the last record here, because it names the run's folder.
+The results include record.json, so a job can be watched, and leaves its record if it is killed. The
+report is generated on the driver from the last record, because it contains the run folder's path.
 """
 
 import json
@@ -27,6 +27,7 @@ RECORD, REPORT = "record.json", "report.html"
 
 
 def send(actor, path, name):
+    """Makes a file available as `name` in the actor's folder, by a link or else by a copy."""
     if not ray.get(actor.link.remote(name, os.path.abspath(path), stamp(path))):
         for chunk in chunks_of(path):
             ray.get(actor.append.remote(name, chunk))
@@ -50,8 +51,8 @@ def send_inputs(actor, order):
             for key, paths in order.files().items()}
 
 
-def answers(calls):
-    """Yields (actor, answer) for each actor that is still alive."""
+def results_of_live_actors(calls):
+    """Yields (actor, result) for each actor that is still alive."""
     for actor, call in calls.items():
         try:
             yield actor, ray.get(call)
@@ -60,29 +61,29 @@ def answers(calls):
 
 
 class RecordCopy:
-    """Keeps the record of the job's latest leader in the run's folder, and at its end the report.
+    """Copies the latest leader's record to the run's folder, and writes the report at the end.
 
-    A leader that was replaced may still write a record on its own disk. That one has an earlier
-    generation, which is the version of the set of nodes. Generations are compared only among living
-    actors, because they begin anew when the whole job is restarted.
+    A leader that was replaced may still write a record on its own disk. That record has an earlier
+    generation, and is ignored. Generations are compared only among live actors, because they start
+    again from the beginning when the whole job is restarted.
     """
 
     def __init__(self, folder):
         self.folder = str(folder)
         self.source, self.generation = None, 0  # of the record that was taken last
 
-    def take(self, text, actor, living_actors):
-        facts = json.loads(text)["run"]
-        if self.source in living_actors and facts["generation"] < self.generation:
+    def take(self, text, actor, live_actors):
+        run_info = json.loads(text)["run"]
+        if self.source in live_actors and run_info["generation"] < self.generation:
             return
-        self.source, self.generation = actor, facts["generation"]
-        has_ended = facts["state"] != "running"
+        self.source, self.generation = actor, run_info["generation"]
+        has_ended = run_info["state"] != "running"
         try:
             _core.write_file_of_run(self.folder, RECORD, text)
             if has_ended:
                 page = _core.report_page([(self.folder, self.folder)])
                 _core.write_file_of_run(self.folder, REPORT, page.encode())
-        except Error as error:  # a run never fails for the sake of its report
+        except Error as error:  # a problem with the report must not fail the run
             if has_ended:
                 print(f"hemiola: the run has no report: {error}", file=sys.stderr)
 
@@ -100,7 +101,7 @@ class Collector:
             self.patterns.insert(1, "checkpoints/*/manifest.json")
         self.lock = threading.Lock()
         self.known = {}  # by actor: the stamps of what was fetched
-        self.knows_nothing = False
+        self.is_model_incomplete = False
         self.record = RecordCopy(self.out)
 
     def checkpoints(self):
@@ -110,16 +111,17 @@ class Collector:
         with self.lock:
             calls = {a: a.changed_files.remote(self.patterns, self.known.setdefault(a, {}))
                      for a in actors}
-            changed = dict(answers(calls))
+            changed = dict(results_of_live_actors(calls))
             for actor, texts in changed.items():
-                for name, (now, text) in texts.items():
+                for name, (new_stamp, text) in texts.items():
                     if name == RECORD:
-                        self.record.take(text, actor, living_actors=changed)
+                        self.record.take(text, actor, live_actors=changed)
                     else:
-                        self.take(Path(name), text, actors)
-                    self.known[actor][name] = now
+                        self.store(Path(name), text, actors)
+                    self.known[actor][name] = new_stamp
 
-    def take(self, name, text, actors):
+    def store(self, name, text, actors):
+        """Stores a changed file. For a manifest, it also fetches the files listed in it."""
         with tempfile.TemporaryDirectory(dir=self.out, prefix=".fetched") as drafts:
             draft = Path(drafts, "new")
             draft.mkdir()
@@ -127,22 +129,24 @@ class Collector:
             if name.name != "manifest.json":
                 (draft / name).replace(self.out / name)
                 return
-            whole = self.fetch(name.parent, files_in(text), draft, actors)
+            is_complete = self.fetch(name.parent, files_in(text), draft, actors)
             if name.parent.name == "model":
-                self.knows_nothing = not whole
-            if not whole:
+                self.is_model_incomplete = not is_complete
+            if not is_complete:
                 return
-            place = self.out / name.parent
-            place.parent.mkdir(exist_ok=True)
-            if place.exists():
-                place.rename(Path(drafts, "old"))
-            draft.rename(place)
+            target = self.out / name.parent
+            target.parent.mkdir(exist_ok=True)
+            if target.exists():
+                target.rename(Path(drafts, "old"))
+            draft.rename(target)
         for old in self.checkpoints()[:-self.keep] if name.parent.name != "model" else []:
             shutil.rmtree(old)
 
     @staticmethod
     def fetch(folder, files, into, actors):
-        held = answers({actor: actor.hold.remote(str(folder), files) for actor in actors})
+        """Copies the files of a manifest from the actors. Returns False if any is unavailable."""
+        held = results_of_live_actors({actor: actor.hold.remote(str(folder), files)
+                                       for actor in actors})
         holders = {name: actor for actor, names in held for name in names}
         if len(holders) < len(files):
             return False

@@ -48,6 +48,7 @@ class HemiolaMembershipStore:
         return None if membership == self.membership else self.membership
 
     async def newer(self, generation):
+        """Waits for a membership with a later generation. Returns None once the store is closed."""
         while generation_of(self.membership) <= generation and not self.closed:
             await self.changed.wait()
         return None if self.closed else self.membership
@@ -58,11 +59,11 @@ class HemiolaMembershipStore:
         self.changed.set()
 
 
-def forget(name):
+def delete_memberships(name):
     internal_kv._internal_kv_del(f"{name}/", del_by_prefix=True)
 
 
-def first_answer(calls):
+def first_result(calls):
     return ray.get(ray.wait(calls)[0][0])
 
 
@@ -70,12 +71,12 @@ def watch(stores, on_change):
     """Calls on_change with the membership and each later one, until the stores are closed."""
     generation = -1
     with contextlib.suppress(RayActorError, OSError):
-        while membership := first_answer([store.newer.remote(generation) for store in stores]):
+        while membership := first_result([store.newer.remote(generation) for store in stores]):
             on_change(membership)
             generation = generation_of(membership)
 
 
-def proposals_on(connection):
+def read_proposals(connection):
     with connection.makefile("rb") as stream:
         while frame := stream.read(size := int.from_bytes(stream.read(4), "little")):
             if len(frame) == size:

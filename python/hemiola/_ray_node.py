@@ -25,7 +25,7 @@ import ray
 from ray.exceptions import RayActorError
 
 from ._program import PROGRAM, tied
-from ._ray_membership import generation_of, first_answer, frame_of, proposals_on, watch
+from ._ray_membership import generation_of, first_result, frame_of, read_proposals, watch
 from ._temp import own_folder
 
 CHUNK = 1 << 24  # bytes of a file that are transferred in one call
@@ -33,7 +33,7 @@ BUILT_IN_NODE: tuple[list[str], str, dict[str, str]] = [PROGRAM, "node"], ".", {
 
 
 class PrivateFile(NamedTuple):
-    """As a word of a user program's command, it stands for a file in the actor's folder."""
+    """An argument of a user program's command that stands for a file in the actor's folder."""
 
     name: str
 
@@ -41,8 +41,8 @@ class PrivateFile(NamedTuple):
 def stamp(path):
     """Size and modification time, which identify a version of a file. None if it is missing."""
     with contextlib.suppress(OSError):
-        about = os.stat(path)
-        return about.st_size, about.st_mtime_ns
+        status = os.stat(path)
+        return status.st_size, status.st_mtime_ns
     return None
 
 
@@ -57,17 +57,19 @@ def in_thread(work, *arguments):
     return thread
 
 
-def pump(fd, take):
-    """Calls take with everything that is read, and with b"" at the end."""
+def read_until_eof(fd, on_data):
+    """Calls on_data with everything that is read, and with b"" at the end."""
     with contextlib.suppress(OSError):
         while data := os.read(fd, 1 << 16):
-            take(data)
-    take(b"")
+            on_data(data)
+    on_data(b"")
 
 
 def fifo(path):
-    """Makes a FIFO and returns both ends. The reader sees no end of file until both that writer and
-    all others are closed."""
+    """Creates a FIFO and returns (reader, writer).
+
+    The reader sees no end of file until this writer and all others are closed.
+    """
     os.mkfifo(path)
     writer = open(path, "r+b", buffering=0)  # unlike "wb", this does not wait for a reader
     return open(path, "rb", buffering=0), writer
@@ -75,10 +77,10 @@ def fifo(path):
 
 @ray.remote(max_concurrency=8)
 class HemiolaNode:
-    """Owns a folder and a process. Both go when the actor ends, because their input closes."""
+    """Owns a temporary folder and a process, both of which are removed when the actor ends."""
 
     def __init__(self):
-        self.rays_folder = os.getcwd()  # the job's working_dir, if it has one
+        self.ray_working_dir = os.getcwd()  # the job's working_dir, if it has one
         os.chdir(own_folder())
         self.messages, self.control = queue.Queue(), None
         self.port = socket.socket()  # reserves a port until the node listens on it
@@ -92,16 +94,16 @@ class HemiolaNode:
     def link(self, name, path, known):
         """Links to the file if this machine sees the same one. Returns False if it must be sent."""
         Path(name).parent.mkdir(parents=True, exist_ok=True)
-        sees = stamp(path) == known
-        Path(name).symlink_to(path) if sees else Path(name).touch()
-        return sees
+        is_visible = stamp(path) == known
+        Path(name).symlink_to(path) if is_visible else Path(name).touch()
+        return is_visible
 
     def link_checkpoint(self, name, folder, known):
         """Like link(), but links the folder, because the files in a checkpoint may not be links."""
-        sees = stamp(Path(folder, "manifest.json")) == known
-        if sees:
+        is_visible = stamp(Path(folder, "manifest.json")) == known
+        if is_visible:
             Path(name).symlink_to(folder)
-        return sees
+        return is_visible
 
     def append(self, name, data):
         with open(name, "ab") as file:
@@ -109,14 +111,14 @@ class HemiolaNode:
 
     def start(self, order, stores, program=None):
         """`program` is a user program's (command, working directory, environment variables)."""
-        self.control, theirs = socket.socketpair()
+        self.control, child_end = socket.socketpair()
         listener = socket.create_server("membership", family=socket.AF_UNIX)
         in_thread(self._serve_membership, listener, stores)
         self.port.close()
-        self.send_control(len(order).to_bytes(4, "little"))  # the node expects the size to be there
+        self.send_control(len(order).to_bytes(4, "little"))  # must be there when the node starts
         command, folder, variables = self._adapted(*program) if program else BUILT_IN_NODE
         started = concurrent.futures.Future()
-        in_thread(self._run, command, folder, variables, theirs, started)
+        in_thread(self._run, command, folder, variables, child_end, started)
         started.result()
         self.send_control(order)
 
@@ -129,7 +131,7 @@ class HemiolaNode:
                    for word in command]
         # Ray has made the driver's modules and those of the job's runtime_env importable here.
         paths = {"PYTHONPATH": os.pathsep.join(filter(None, sys.path))}
-        return (command, folder if os.path.isdir(folder) else self.rays_folder,
+        return (command, folder if os.path.isdir(folder) else self.ray_working_dir,
                 variables | (paths if command[0] == sys.executable else {}))
 
     def _run(self, command, folder, variables, control, started):
@@ -147,17 +149,17 @@ class HemiolaNode:
         started.set_result(None)
         files = {"out": process.stdout, "err": process.stderr, "control": self.control,
                  "events": events}
-        pumps = [in_thread(self._pump, *pair) for pair in files.items()]
+        relays = [in_thread(self._relay_channel, *pair) for pair in files.items()]
         status = process.wait()
         with contextlib.suppress(OSError):  # its children would keep the files open
             os.killpg(process.pid, signal.SIGKILL)
         events_writer.close()
-        for thread in pumps:
+        for thread in relays:
             thread.join()
         self.messages.put(("ended", status))
 
-    def _pump(self, channel, file):
-        pump(file.fileno(), lambda data: self.messages.put((channel, data)))
+    def _relay_channel(self, channel, file):
+        read_until_eof(file.fileno(), lambda data: self.messages.put((channel, data)))
 
     def _serve_membership(self, listener, stores):
         connection, lock, newest = listener.accept()[0], threading.Lock(), b""
@@ -170,8 +172,8 @@ class HemiolaNode:
                 connection.sendall(frame_of(newest))
         in_thread(watch, stores, notify)
         with contextlib.suppress(OSError, RayActorError):
-            for proposal in proposals_on(connection):
-                if other := first_answer([store.propose.remote(*proposal) for store in stores]):
+            for proposal in read_proposals(connection):
+                if other := first_result([store.propose.remote(*proposal) for store in stores]):
                     notify(other)
 
     def send_control(self, data):
@@ -184,7 +186,7 @@ class HemiolaNode:
         return [self.messages.get() for _ in range(max(1, self.messages.qsize()))]
 
     def changed_files(self, patterns, known):
-        """Stamp and content of the run's files whose stamps are not the known ones."""
+        """Returns (stamp, content) by name for the run's files whose stamps differ from `known`."""
         found = {}
         for pattern in patterns:
             with contextlib.suppress(FileNotFoundError):
@@ -203,11 +205,11 @@ class HemiolaNode:
         for name in files:
             with contextlib.suppress(FileNotFoundError):
                 os.link(Path("run", folder, name), Path("held", name))
-        sums = dict.fromkeys(os.listdir("held"), 0)
-        for name in sums:
+        checksums = dict.fromkeys(os.listdir("held"), 0)
+        for name in checksums:
             for chunk in chunks_of(Path("held", name)):
-                sums[name] = zlib.crc32(chunk, sums[name])
-        return [name for name in sums if sums[name] == files[name]["crc32"]]
+                checksums[name] = zlib.crc32(chunk, checksums[name])
+        return [name for name in checksums if checksums[name] == files[name]["crc32"]]
 
     def content(self, name):
         """The bytes of a file in the private folder, or None if it is missing."""

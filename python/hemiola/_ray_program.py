@@ -20,7 +20,7 @@ class UserProgram:
 
     def __init__(self, command, files=None, actor_options=None):
         self.command, self.files = command, files or {}
-        # The same in all nodes, because the rounding of results depends on it.
+        # The thread count must be the same on all nodes, because rounding depends on it.
         self.threads = os.environ.get("OMP_NUM_THREADS", "1")
         cpus = int(self.threads) if self.threads.isdigit() else 1
         self.actor_options = {"num_cpus": cpus} | (actor_options or {})
@@ -41,7 +41,7 @@ class UserProgram:
         return self.command, os.getcwd(), variables
 
     def fetch_result(self, actor, order):
-        """Prefers the result of a node that was there from the start, and so has seen it all."""
+        """Prefers the result of a node that has taken part in the job from the start."""
         with self.lock:
             if RESULT in self.command and (self.result is None or not order.later):
                 self.result = ray.get(actor.content.remote(RESULT.name)) or self.result

@@ -10,7 +10,8 @@ import socket
 import sys
 
 if __name__ == "__main__":
-    signal.signal(signal.SIGINT, signal.SIG_DFL)  # a user program that has not joined yet gets it
+    # The supervisor forwards SIGINT to a user program that has not joined the job yet.
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
     broker = socket.socket(socket.AF_UNIX)
     broker.connect(sys.argv[1])
     socket.send_fds(broker, [b"."], [int(sys.argv[2]), 1, 2])

@@ -16,14 +16,14 @@ from ._core import Error, Memory, events_in_file, events_in_text, scores_of_pair
 from ._estimator import Estimator, copy_run, how_many, is_many, own_run
 from ._events import EventCallback
 from ._ids import Ids
-from ._tables import as_list, chosen, is_text_file, write_parts
+from ._tables import as_list, select_columns, is_text_file, write_parts
 from ._temp import scratch
 
 
 class ThirdColumn:
-    """Judges whether the numbers beside a table's users and items are ratings.
+    """Decides whether the third column of a table of users and items holds ratings.
 
-    It shows their name and first values to the code that judges a file for `hemiola train`.
+    It passes the column's name and first values to the format detection of `hemiola train`.
     """
 
     SAMPLE_SIZE = 2000
@@ -31,9 +31,9 @@ class ThirdColumn:
     def __init__(self):
         self.sample, self.other_value = [], None
 
-    def watch(self, parts):
+    def observe(self, parts):
         for part in parts:
-            yield part  # first, so that the reader refuses values that are not numbers
+            yield part  # yield first, so that the consumer rejects values that are not numbers
             values = np.asarray(part[2], float)
             self.sample += values[:self.SAMPLE_SIZE - len(self.sample)].tolist()
             if self.other_value is None and len(values) and (values != self.sample[0]).any():
@@ -41,7 +41,8 @@ class ThirdColumn:
 
     def holds_ratings(self, name):
         values = list(self.sample)
-        if self.other_value is not None and len(set(values)) == 1:  # sorted by its ratings
+        # The sample may hold only one value because the table is sorted by rating.
+        if self.other_value is not None and len(set(values)) == 1:
             values[0] = self.other_value
         heading = "".join(c if c.isascii() and c.isalnum() else "_" for c in str(name))
         heading = heading if isinstance(name, str) and name else "third"
@@ -55,23 +56,23 @@ def warn_of_ignored_column(name, stacklevel):
                   "leave it out, or give it as `weights`", stacklevel=stacklevel)
 
 
-def refuse_zero_weights(parts):
-    """Passes the parts of weighted clicks on, and fails at their end if no click counts."""
-    any_counts = False
+def reject_all_zero_weights(parts):
+    """Yields the batches of weighted clicks, and raises at the end if all weights were zero."""
+    has_nonzero_weight = False
     for part in parts:
-        yield part  # first, so that the reader refuses values that are not numbers
-        any_counts = any_counts or np.asarray(part[2], float).any()
-    if not any_counts:
+        yield part  # yield first, so that the consumer rejects values that are not numbers
+        has_nonzero_weight = has_nonzero_weight or np.asarray(part[2], float).any()
+    if not has_nonzero_weight:
         raise Error("all `weights` are zero, so there is nothing to learn; give some clicks a "
                     "positive weight")
 
 
 def weighted_clicks(events, ids, columns, weights):
-    """Returns what chosen() does, with the weights as the third column."""
+    """Like select_columns(), but with the weights as the third column."""
     if not is_many(weights):
-        return chosen(events, ("user", "item"), ids, columns, extra=weights)
+        return select_columns(events, ("user", "item"), ids, columns, extra=weights)
     weights = np.asarray(weights)
-    names, parts = chosen(events, ("user", "item", "rating"), ids, columns)
+    names, parts = select_columns(events, ("user", "item", "rating"), ids, columns)
 
     def with_weights():
         rows = 0
@@ -107,8 +108,8 @@ class Recommender(Estimator):
             weights: Any = None, on_event: EventCallback | None = None) -> Self:
         """Learns from `events`: a table, a file, or a sparse matrix of users by items.
 
-        `weights` makes the events clicks that count so many times. It is the name or number of a
-        column, or has a number for each row.
+        With `weights` the events are clicks, each of which counts as often as its weight says. It
+        is the name or number of a column, or an array with a number for each row.
         """
         if weights is not None and columns is not None and len(columns) != 2:
             raise Error("`weights` are for clicks, so `columns` must name only user and item")
@@ -117,13 +118,13 @@ class Recommender(Estimator):
                                {"columns": columns}, on_event)
         ids, third_column = [Ids(), Ids()], ThirdColumn()
         if weights is None:
-            names, parts = chosen(events, self._ROLES, ids, columns)
+            names, parts = select_columns(events, self._ROLES, ids, columns)
         else:
             names, parts = weighted_clicks(events, ids, columns, weights)
-            parts = refuse_zero_weights(parts)
+            parts = reject_all_zero_weights(parts)
         is_guessed = len(names) == 3 and columns is None and weights is None
         if is_guessed:
-            parts = third_column.watch(parts)
+            parts = third_column.observe(parts)
         with contextlib.ExitStack() as stack:
             if self._needs_file():
                 source = stack.enter_context(scratch("events.tsv"))
@@ -134,28 +135,28 @@ class Recommender(Estimator):
                     source.add_events(part, [ids[0].spell, ids[1].spell, None])
             if is_guessed and not third_column.holds_ratings(names[2]):
                 warn_of_ignored_column(names.pop(), stacklevel=3)
-            usual = {"data.kind": "ratings", "model.dim": 32}
+            defaults = {"data.kind": "ratings", "model.dim": 32}
             if weights is not None:
-                names, usual["model.weighted"] = names[:2], True
+                names, defaults["model.weighted"] = names[:2], True
             if self.loss and len(names) == 3:
                 raise Error("`loss` is for clicks; leave it out, or the column of ratings")
-            usual["model.kind"] = "mf" if len(names) == 3 else "ranking"
-            return self._train(source, usual, {"ids": [vars(i) for i in ids], "columns": names},
+            defaults["model.kind"] = "mf" if len(names) == 3 else "ranking"
+            return self._train(source, defaults, {"ids": [vars(i) for i in ids], "columns": names},
                                on_event)
 
     def _settings_for_file(self, path, columns, weights):
-        """What the user has not said about the file is decided as `hemiola train` decides it."""
+        """The settings for a file. Those not given are detected as in `hemiola train`."""
         if is_many(weights):
             raise Error("the weights of a file's clicks must be in one of its columns; name it")
-        named = self._columns_of_file(columns)
+        given = self._columns_of_file(columns)
         if weights is not None:
-            named["data.columns.rating"] = weights + 1 if isinstance(weights, int) else weights
-            return named | {"data.kind": "ratings", "model.kind": "ranking", "model.weighted": True}
+            given["data.columns.rating"] = weights + 1 if isinstance(weights, int) else weights
+            return given | {"data.kind": "ratings", "model.kind": "ranking", "model.weighted": True}
         if columns and len(columns) == 2:
-            return named | {"data.kind": "clicks", "model.kind": "ranking"}
+            return given | {"data.kind": "clicks", "model.kind": "ranking"}
         if columns or any(key.startswith(("data.columns", "data.kind", "model.kind"))
                           for key in self.settings or {}):
-            return named | {"data.kind": "ratings"}
+            return given | {"data.kind": "ratings"}
         kind, ignored = events_in_file(os.path.expanduser(path))
         if ignored:
             warn_of_ignored_column(ignored, stacklevel=4)
@@ -166,20 +167,20 @@ class Recommender(Estimator):
         return {"data.kind": "ratings"}
 
     def _repeats_with_threads(self, settings):
-        """Alternating least squares does, because no thread reads a row that another changes."""
+        """True for alternating least squares, where no thread reads a row that another changes."""
         return settings.get("model.kind") == "ranking" and settings.get("model.loss") != "bpr"
 
     def fold_in(self, events: Any) -> Self:
-        """Learns new users and items from their events, and old users from all their clicks.
+        """Learns new users and items from their events, and known users from all their clicks.
 
-        It writes the whole model anew, so give it many events at once.
+        It rewrites the whole model, so give it many events at once.
         """
         with vars(self).setdefault("_folding", threading.Lock()):
-            grown = own_run()
-            copy_run(self.run_, grown.path, model=False)
+            new_run = own_run()
+            copy_run(self.run_, new_run.path, model=False)
             with self._like_training(events, self._ids) as path:
-                self.run_._reader.fold_in(path, str(grown.path / "model"), self._called)
-            self._take(grown)
+                self.run_._reader.fold_in(path, str(new_run.path / "model"), self._called)
+            self._take(new_run)
         return self
 
     def recommend(self, users: Any, n: int = 10, *, candidates: Any = None,
@@ -193,7 +194,7 @@ class Recommender(Estimator):
             return self.recommend([users], n, candidates=candidates, exclude=exclude)[0]
         model, names = self._predictor("user"), [self._ids[0].spell(u) for u in as_list(users)]
         allowed, excluded = self._item_lists(candidates), self._item_lists(exclude)
-        # Ctrl-C and other threads get their turn between two parts.
+        # The users are processed in batches, so that Ctrl-C and other threads can run in between.
         step = 1 if isinstance(candidates, Mapping) or isinstance(exclude, Mapping) else 96
         return [self._items(best) for at in range(0, len(names), step)
                 for best in model.recommend(names[at:at + step], how_many(n), allowed(names[at]),
@@ -201,7 +202,7 @@ class Recommender(Estimator):
 
     def _item_lists(self, lists):
         """A function that gives the names of the items listed for a user's name, or None."""
-        def spelled(items):
+        def item_names(items):
             if isinstance(items, (str, bytes)) or not hasattr(items, "__iter__"):
                 raise Error(f"`candidates` and `exclude` take lists of items, not {items!r}")
             items = as_list(items)
@@ -210,12 +211,13 @@ class Recommender(Estimator):
                             "its score; pass [item for item, score in recommendations]")
             return [self._ids[1].spell(item) for item in items]
         if isinstance(lists, Mapping):
-            return {self._ids[0].spell(user): spelled(items) for user, items in lists.items()}.get
-        for_all = None if lists is None else spelled(lists)
+            return {self._ids[0].spell(user): item_names(items)
+                    for user, items in lists.items()}.get
+        for_all = None if lists is None else item_names(lists)
         return lambda _: for_all
 
     def _is_scored_item(self, entry):
-        """Whether it is an (item, score) as recommend() returns it, and not a tuple used as id."""
+        """Whether `entry` is an (item, score) pair from recommend(), not a tuple used as an id."""
         if not (isinstance(entry, tuple) and len(entry) == 2
                 and isinstance(entry[1], (float, np.floating))):
             return False
@@ -238,7 +240,8 @@ class Recommender(Estimator):
             return self._scored(pairs, self._ids)[0]
         model, spell = self._predictor("user"), [ids.spell for ids in self._ids]
         scores = array.array("d")
-        for part in chosen(pairs, self._ROLES, self._ids, None, self._about.get("columns"))[1]:
+        for part in select_columns(pairs, self._ROLES, self._ids, None,
+                                   self._about.get("columns"))[1]:
             scores.extend(scores_of_pairs(model, part[:2], spell, len(scores)))
         return np.asarray(scores)
 
@@ -251,8 +254,8 @@ class Recommender(Estimator):
         quality = self.evaluate(events)
         return -quality["rmse"] if "rmse" in quality else quality["ndcg10"]
 
-    def _items(self, answers):
-        return [(self._ids[1].value(name.removeprefix("item ")), score) for name, score in answers]
+    def _items(self, pairs):
+        return [(self._ids[1].value(name.removeprefix("item ")), score) for name, score in pairs]
 
     @cached_property
     def _names(self):

@@ -1,8 +1,8 @@
 """Keeps a job's checkpoints at a URL, so that the job survives the loss of all its disks.
 
-The engine writes checkpoints only into a folder. The leader's process hears of each one that is
-complete, and a thread uploads it while training continues. In the other direction, the engine asks
-for the newest checkpoint at the URL when it has none to resume from, and every node downloads it.
+The engine writes checkpoints only into a folder. The leader's process gets an event for each
+complete one, and a thread uploads it while training continues. When the engine has no checkpoint to
+resume from, it asks for the newest one at the URL, and every node downloads that.
 """
 
 from __future__ import annotations
@@ -39,12 +39,12 @@ class RemoteCheckpoints:
             raise _error(text, "invalid_input") from None
         self._downloads = _DOWNLOADS / hashlib.sha256(url.encode()).hexdigest()[:16]
         self._damaged: set[int] = set()
-        self._changed = threading.Condition()  # guards the next two
+        self._changed = threading.Condition()  # guards the next two fields
         self._waiting: LocalCheckpoint | None = None
         self._is_closing = False
         self._failure: str | None = None  # why the latest upload has failed
         self._unreadable: str | None = None  # why the latest checkpoint could not be opened
-        # It starts now, because an interpreter that is exiting cannot start threads.
+        # The thread starts now, because an interpreter that is exiting cannot start threads.
         self._thread = threading.Thread(target=self._work, name="hemiola-upload", daemon=True)
         self._thread.start()
 
@@ -70,7 +70,7 @@ class RemoteCheckpoints:
             self.upload(event["folder"])
 
     def upload(self, folder: str) -> None:
-        """Queues a complete checkpoint, in place of one that still waits. Returns at once."""
+        """Queues a complete checkpoint, replacing any that is still queued. Returns at once."""
         try:
             checkpoint = LocalCheckpoint(folder)
         except (OSError, DamagedCheckpoint) as error:
@@ -113,13 +113,13 @@ class RemoteCheckpoints:
                     self._damaged.add(number)
                     _warn(f"a checkpoint is not used: {self._shown_url}/{folder.name}: {error}")
                     continue
-                self._remove_downloads(but=folder)
+                self._remove_downloads(keep=folder)
                 return str(folder)
         return ""
 
-    def _remove_downloads(self, but: Path | None = None) -> None:
+    def _remove_downloads(self, keep: Path | None = None) -> None:
         for folder in self._downloads.glob("ckpt-*"):
-            if folder != but:
+            if folder != keep:
                 shutil.rmtree(folder, ignore_errors=True)
 
     def _work(self) -> None:

@@ -76,7 +76,7 @@ class Run:
     When the job ends early for this process, the next call raises JobEnded.
     """
 
-    _shards_evaluate = False  # a loop in NumPy may also train on shard()
+    _shards_evaluate = False  # shard() does not count as evaluation: NumPy code may train on it
 
     def __init__(self, name: str | None = None, scheme: str | None = None, seed: int = 1,
                  folder: str | os.PathLike | None = None,
@@ -97,9 +97,9 @@ class Run:
             events_file=os.fspath(_events_file), handles_signals=not _exit.is_interactive())
         self._id, self._workers = self._engine.call("id"), self._engine.call("workers")
         self._averages = self._engine.call("averages")
-        self._objects: dict[str, Any] = {}  # of state(), by name
+        self._objects: dict[str, Any] = {}  # the objects registered with state(), by name
         self._save_exact_state: Callable[[], Sequence[Any]] | None = None
-        self._block: slice | None = None  # the one that this worker has in hand
+        self._block: slice | None = None  # the block that this worker is processing
         self._block_loops_ended = 0
         self._is_in_mean = False
         self._has_tables = False
@@ -139,12 +139,12 @@ class Run:
                 `rows` also takes an array of the shape (rows, dim).
             optimizer: hemiola.SGD(), Adagrad(), RowwiseAdagrad() or Adam(), which the owner of a
                 row applies to pushed gradients. Without one, a push is added.
-            exact: makes every push count once although its block is repeated after a failure. A
+            exact: makes every push count once, even if its block is repeated after a failure. A
                 block must then push the same ids in the same order each time.
             partitions: the number of parts that move between nodes under the scheme "rotate".
-            admit_after: a sparse table stores a row only at the push with this number to its id,
-                counted over all workers, and drops the earlier ones. It may be up to 255.
-            expire_after: a sparse table removes the rows that no push has changed for at least so
+            admit_after: a sparse table stores a row only once its id has had this many pushes,
+                counted over all workers, and drops the earlier pushes. It may be up to 255.
+            expire_after: a sparse table removes the rows that no push has changed for at least this
                 many steps. It does so in collective operations, such as the end of blocks().
         """
         table = Table(self._engine, name, dim, rows, init, optimizer, exact, partitions,
@@ -296,8 +296,8 @@ class Run:
     def sum(self, value: Any) -> Any:
         """The sum of a number, an array or a dict of numbers over the workers, in float64.
 
-        Only the workers that are members at that time count, so use mean() over a shard for what
-        must not depend on failures.
+        Only the workers that are members at that time count, so use mean() over a shard for results
+        that must not depend on failures.
         """
         if isinstance(value, Mapping):
             keys = sorted(value)
@@ -316,14 +316,17 @@ class Run:
         return self._engine.call("count_rows", number_of(table, self._engine))
 
     def owned_keys(self, table: Table) -> np.ndarray:
-        """Gives the id of each row to one worker, as int64. One that is catching up gets none."""
+        """Returns this worker's share of the table's ids, as int64. Each id goes to one worker.
+
+        A worker that is catching up gets none.
+        """
         return self._engine.call("owned_keys", number_of(table, self._engine))
 
     def once(self, function: Callable[[], object]) -> None:
         """One worker calls `function` while the others wait. If its node fails, another does."""
         def call_and_flush() -> None:
             function()
-            _exit.flush_output()  # what it has printed must not be lost with this process
+            _exit.flush_output()  # the output must not be lost if this process fails
         self._engine.call("once", call_and_flush)
 
     def checkpoint(self) -> None:
@@ -372,8 +375,8 @@ class Run:
             try:
                 self._was_leader = self._engine.is_open and self._engine.call("leads_at_end")
                 result = Result(*self._engine.call("finish"))
-            except Error as mistake:  # such as a loop that is still open
-                self._engine.close(mistake)
+            except Error as error:  # such as a loop that is still open
+                self._engine.close(error)
                 raise
             self._engine.close()
             self._result = result
@@ -388,7 +391,7 @@ class Run:
         workers. It is part of every checkpoint, and a process that catches up gets it as it was at
         the start of the current epoch or step. Call this before the first loop.
         """
-        _state.encode(_state.of(value, name), name)  # so that a mistake shows here
+        _state.encode(_state.of(value, name), name)  # raises now if it cannot be encoded
         self._engine.call("state", name, lambda: _state.encode(_state.of(value), name),
                           lambda saved: _state.restore(value, _state.decode(saved)))
         self._objects[name] = value
@@ -432,7 +435,7 @@ class Run:
 
     @property
     def workers(self) -> int:
-        """The number of workers that the job was launched with, whichever fail or join later."""
+        """The number of workers that the job was launched with, even if some fail or join."""
         return self._workers
 
     # For the integrations with frameworks

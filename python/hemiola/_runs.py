@@ -75,7 +75,7 @@ class RunRecord:
 
     @property
     def result(self) -> dict[str, float]:
-        """Number, loss and metrics of the epoch whose model is kept, or else of the newest."""
+        """The number, loss and metrics of the epoch whose model is kept, or else of the latest."""
         epochs = self._epochs()[:self.summary.get("final", {}).get("epoch")]
         return {key: value for e in epochs[-1:] for key, value in
                 {"epoch": e["epoch"], "loss": e["loss"], **e.get("metrics", {})}.items()
@@ -104,7 +104,7 @@ class RunRecord:
 
     @property
     def settings(self) -> dict[str, str]:
-        """Under their current names, also if an earlier version has saved the model."""
+        """The settings under their current names, even if an earlier version saved the model."""
         return _core.current_settings(self._manifest["settings"])
 
     @property
@@ -112,11 +112,11 @@ class RunRecord:
         return [table["name"] for table in self._manifest["tables"]]
 
     def table(self, name: str | None = None) -> SavedTable:
-        """Opens a table for look-ups by id, without loading it; without its name, the first."""
+        """Opens a table (by default the first) for look-ups by id, without loading it."""
         return SavedTable(self._reader, name or self.tables[0])
 
     def vectors(self, table: str | None = None) -> tuple[list[str], np.ndarray]:
-        """Names and values of the rows of a table; without its name, of the first."""
+        """The names and values of the rows of a table, by default the first."""
         table = table or self.tables[0]
         if any(t["name"] == table and t.get("sparse") for t in self._manifest["tables"]):
             raise Error(f"table `{table}` is sparse, so its rows have ids and no names; use "
@@ -131,7 +131,7 @@ class RunRecord:
         parquet.write_table(arrow.table({"name": names, "vector": vectors}), path)
 
     def to_gensim(self, table: str | None = None) -> Any:
-        """gensim's KeyedVectors."""
+        """Returns a table as gensim's KeyedVectors."""
         return keyed_vectors(*self.vectors(table))
 
     @functools.cached_property
@@ -147,7 +147,7 @@ class RunRecord:
 
 
 def runs(name: str = "*", folder: str | os.PathLike = "runs") -> list[RunRecord]:
-    """All runs, or those of the job with this name; of each job the newest first."""
+    """All runs, or those of the job with this name. Each job's runs are listed newest first."""
     return [RunRecord(run) for job in sorted(Path(folder).glob(name)) if job.is_dir()
             for run in _core.runs_in(str(job))]
 

@@ -1,4 +1,4 @@
-"""Reads saved models and runs, which may come from anybody.
+"""Reads saved models and runs, which may come from an untrusted source.
 
 A saved folder is data: it must not make this process read a file outside it, wait on a pipe, or
 start a program. So only regular files that the manifest names are read, without following symbolic
@@ -17,7 +17,7 @@ from pathlib import Path
 from ._core import Error, current_key, is_learning_setting
 
 MANIFEST = "manifest.json"
-# They say where and how visibly a fit runs, which is for the caller to decide.
+# These control where a fit runs and what it prints, so they are never taken from a saved model.
 EXECUTION_PARAMETERS = ("nodes", "workers", "verbose")
 
 
@@ -31,8 +31,8 @@ def plain_name(name):
 
 def open_inside(folder, name):
     """Opens the regular file `name`, such as "model/known.txt", for reading bytes."""
-    refusal = Error(f"{Path(folder, name)} is no regular file, or is reached through a symbolic "
-                    "link; a saved model or run must hold its files itself")
+    rejection = Error(f"{Path(folder, name)} is no regular file, or is reached through a symbolic "
+                      "link; a saved model or run must hold its files itself")
     with contextlib.ExitStack() as stack:
         descriptor = os.open(folder, os.O_PATH)
         for part in name.split("/"):
@@ -42,16 +42,16 @@ def open_inside(folder, name):
                                      dir_fd=descriptor)
             except OSError as error:
                 if error.errno in (errno.ELOOP, errno.ENOTDIR, errno.ENXIO):
-                    raise refusal from None
+                    raise rejection from None
                 raise
     if not stat.S_ISREG(os.fstat(descriptor).st_mode):
         os.close(descriptor)
-        raise refusal
+        raise rejection
     return open(descriptor, "rb")
 
 
 def read_inside(folder, name):
-    """The bytes of a file as open_inside() finds it, or none if it is missing."""
+    """Reads a file through open_inside(). Returns empty bytes if it is missing."""
     with contextlib.suppress(FileNotFoundError), open_inside(folder, name) as file:
         return file.read()
     return b""
@@ -71,11 +71,11 @@ def files_in(manifest, what=MANIFEST):
     """The entries of the files that the text of a manifest names, by name."""
     files = {}
 
-    def note(entry):
+    def collect(entry):
         if "crc32" in entry and entry.get("file"):
             files[plain_name(entry["file"])] = entry
         return entry
-    json_object(manifest, what, note)
+    json_object(manifest, what, collect)
     return files
 
 
@@ -96,7 +96,7 @@ def model_files(folder):
 
 
 def write_manifest(folder, manifest):
-    """Writes it with a new checksum, in the form that hemiola/storage/manifest.cc requires."""
+    """Writes a manifest with a new checksum, as hemiola/storage/manifest.cc requires it."""
     entries = {key: value for key, value in manifest.items() if key != "checksum"}
     text = json.dumps(entries, indent=2, ensure_ascii=False).removesuffix("\n}").encode()
     Path(folder, MANIFEST).write_bytes(b'%s,\n  "checksum": %d\n}\n' % (text, zlib.crc32(text)))
@@ -107,7 +107,7 @@ def is_scalar(value):
 
 
 def is_pairs(value):
-    """Whether it is a stored dict. Dicts are stored as pairs, because keys may be numbers."""
+    """Whether `value` is a stored dict. Dicts are stored as pairs, because keys may be numbers."""
     return isinstance(value, list) and all(
         isinstance(pair, list) and len(pair) == 2 and is_scalar(pair[0]) for pair in value)
 

@@ -40,18 +40,18 @@ def _is_tensor(value: Any) -> bool:
     return "torch" in sys.modules and isinstance(value, sys.modules["torch"].Tensor)
 
 
-def _text(data: bytes) -> str:
+def _base64(data: bytes) -> str:
     return base64.b64encode(data).decode()
 
 
 def _to_json(value: Any, where: str) -> Any:
     if isinstance(value, np.ndarray | np.generic) and value.dtype.kind in "biufcSU":
         kind = "array" if isinstance(value, np.ndarray) else "scalar"
-        return {kind: [value.dtype.str, value.shape, _text(value.tobytes())]}
+        return {kind: [value.dtype.str, value.shape, _base64(value.tobytes())]}
     if value is None or isinstance(value, bool | int | float | str):
         return value
     if isinstance(value, bytes):
-        return {"bytes": _text(value)}
+        return {"bytes": _base64(value)}
     if isinstance(value, Mapping):
         kind = "counter" if isinstance(value, collections.Counter) else "dict"
         return {kind: [[_to_json(key, where), _to_json(entry, f"{where}.{key}")]
@@ -64,7 +64,7 @@ def _to_json(value: Any, where: str) -> Any:
     if _is_tensor(value):
         data = value.detach().cpu().contiguous().reshape(-1).view(sys.modules["torch"].uint8)
         return {"tensor": [str(value.dtype).removeprefix("torch."), list(value.shape),
-                           _text(data.numpy().tobytes())]}
+                           _base64(data.numpy().tobytes())]}
     raise Error(f"state `{where}` is a {type(value).__name__}, which cannot be saved; use numbers, "
                 "strings, arrays, tensors, and lists or dicts of them")
 

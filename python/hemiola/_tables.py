@@ -1,4 +1,4 @@
-"""Reads the tables of any library in batches of rows, so that none is copied as a whole."""
+"""Reads tables of any library in batches of rows ("parts"), so that none is copied as a whole."""
 
 import itertools
 import os
@@ -10,7 +10,7 @@ from . import _core
 from ._core import Error
 from ._parquet import is_parquet, read_batches
 
-ROWS = 1 << 13
+BATCH_ROWS = 1 << 13
 
 
 def is_path(data):
@@ -18,12 +18,12 @@ def is_path(data):
 
 
 def is_text_file(data):
-    """Whether it is the path of a file that `hemiola train` can read without Python."""
+    """Whether `data` is the path of a file that `hemiola train` can read without Python."""
     return is_path(data) and not is_parquet(os.fspath(data))
 
 
 def is_table(data):
-    """Whether it is a whole table or file, as opposed to one row of a table."""
+    """Whether `data` is a whole table or file, as opposed to one row of a table."""
     if hasattr(data, "ndim"):
         return data.ndim == 2 or (isinstance(data, np.ndarray) and data.ndim == 1
                                   and bool(data.dtype.names))
@@ -40,7 +40,7 @@ def as_list(column):
 
 
 def as_part(column):
-    """A list, or for whole numbers an array of int64, which is written faster."""
+    """Converts a column to a list, or integers to an array of int64, which is faster to write."""
     if not hasattr(column, "__array__"):
         return list(column)
     array = np.asarray(column)
@@ -51,31 +51,31 @@ def as_part(column):
     return list(array) if array.dtype.kind == "M" else array.tolist()
 
 
-def of_columns(names, columns):
+def open_columns(names, columns):
     if len({len(column) for column in columns}) > 1:
         raise Error(f"the columns have different lengths: {[len(c) for c in columns]}")
-    cut = [getattr(column, "iloc", column) for column in columns]
-    return names, lambda places: ([as_part(cut[p][at:at + ROWS]) for p in places]
-                                  for at in range(0, len(columns[0]), ROWS))
+    sliceable = [getattr(column, "iloc", column) for column in columns]
+    return names, lambda positions: ([as_part(sliceable[p][at:at + BATCH_ROWS]) for p in positions]
+                                     for at in range(0, len(columns[0]), BATCH_ROWS))
 
 
-def of_sparse(cells):
-    cuts = [slice(at, min(at + ROWS, cells.nnz)) for at in range(0, cells.nnz, ROWS)]
+def open_sparse(cells):
+    slices = [slice(at, min(at + BATCH_ROWS, cells.nnz)) for at in range(0, cells.nnz, BATCH_ROWS)]
 
-    def parts(places):
-        for cut in cuts:
+    def parts(positions):
+        for cut in slices:
             if cells.format == "csr":
                 at = np.arange(cut.start, cut.stop, dtype=cells.indptr.dtype)
                 ids = cells.indptr.searchsorted(at, "right") - 1, cells.indices[cut]
             else:
                 ids = cells.row[cut], cells.col[cut]
             columns = *ids, cells.data[cut]
-            yield [as_part(columns[p][columns[2] != 0]) for p in places]
-    clicks = all(((cells.data[cut] == 1) | (cells.data[cut] == 0)).all() for cut in cuts)
+            yield [as_part(columns[p][columns[2] != 0]) for p in positions]
+    clicks = all(((cells.data[cut] == 1) | (cells.data[cut] == 0)).all() for cut in slices)
     return list(range(2 if clicks else 3)), parts
 
 
-def of_rows(rows):
+def open_rows(rows):
     first = next(rows, None)
     if first is None:
         raise Error("the data have no rows")
@@ -83,100 +83,107 @@ def of_rows(rows):
         raise Error(f"a row must be a tuple or the like, not {first!r}")
     names = list(first if isinstance(first, Mapping) else range(len(first)))
 
-    def parts(places):
+    def parts(positions):
         rest = itertools.chain([first], rows)
-        while part := list(itertools.islice(rest, ROWS)):
+        while part := list(itertools.islice(rest, BATCH_ROWS)):
             for row in part:
                 if len(row) != len(names):
                     raise Error(f"the row {row!r} must have {len(names)} values, as the first has")
-            yield [[row[names[p]] for row in part] for p in places]
+            yield [[row[names[p]] for row in part] for p in positions]
     return names, parts
 
 
 def opened(data):
-    """Returns the column names, and a function that yields batches of the columns given to it."""
+    """Returns the column names, and a function from column positions to their batches."""
     if is_path(data):
         data = read_batches(data)
     if hasattr(data, "tocoo"):
-        return of_sparse(data if data.format == "csr" else data.tocoo(copy=False))
+        return open_sparse(data if data.format == "csr" else data.tocoo(copy=False))
     if isinstance(data, Mapping) or (hasattr(data, "iloc") and data.ndim == 2):
-        return of_columns(list(data), [column for _, column in data.items()])
+        return open_columns(list(data), [column for _, column in data.items()])
     if hasattr(data, "__arrow_c_stream__"):
         rows = _core.ArrowRows(data.__arrow_c_stream__())
-        return rows.names(), lambda places: iter(lambda: rows.next(places, ROWS), [])
+        return rows.names(), lambda positions: iter(lambda: rows.next(positions, BATCH_ROWS), [])
     if isinstance(data, np.ndarray) and data.dtype.names:
         return opened({name: data[name] for name in data.dtype.names})
     if isinstance(data, np.ndarray) and data.ndim == 2:
-        return of_columns(list(range(data.shape[1])), list(data.T))
+        return open_columns(list(range(data.shape[1])), list(data.T))
     if not isinstance(data, Iterable):
         raise Error(f"a {type(data).__name__} is no table; take a data frame, an array or a file")
-    return of_rows(iter(data))
+    return open_rows(iter(data))
 
 
-def layout(roles, called):
-    """For each column of a file, the index of its role or None. `called` holds data.columns.*."""
-    fixed = {int(called[role]) - 1: r for r, role in enumerate(roles)
-             if called.get(role, "").isdigit()}
+def file_layout(roles, column_settings):
+    """For each column of a file, the index of its role or None.
+
+    `column_settings` maps roles to their settings data.columns.*, which are names or numbers.
+    """
+    fixed = {int(column_settings[role]) - 1: r for r, role in enumerate(roles)
+             if column_settings.get(role, "").isdigit()}
     free = (r for r in range(len(roles)) if r not in fixed.values())
     # With fewer than three columns, commas in ids could be mistaken for separators.
     return [fixed[c] if c in fixed else next(free, None) for c in range(max([2, *fixed]) + 1)]
 
 
-def by_name(names, roles):
+def columns_by_name(names, roles):
     """The columns that have these roles according to their names, or None if that is unclear."""
     words = [str(name).encode("ascii", "replace").decode() for name in names]
-    places = _core.places_by_name(words, roles[0] == "head")[:len(roles)]
-    if roles[-1] == "rating" and places[-1] is None:  # any other column may be
-        places[-1:] = [p for p, word in enumerate(words)
-                       if p not in places and not _core.names_no_ratings(word)]
-    return None if None in places or len(set(places)) < len(places) else [names[p] for p in places]
+    positions = _core.places_by_name(words, roles[0] == "head")[:len(roles)]
+    if roles[-1] == "rating" and positions[-1] is None:  # another column may hold the ratings
+        positions[-1:] = [p for p, word in enumerate(words)
+                          if p not in positions and not _core.names_no_ratings(word)]
+    return None if None in positions or len(set(positions)) < len(positions) else [
+        names[p] for p in positions]
 
 
-def chosen(data, roles, ids, columns=None, usual=None, extra=None):
+def select_columns(data, roles, ids, columns=None, preferred=None, extra=None):
     """Returns the names and batches of the columns with these roles. Only the ids are required.
 
-    They are `columns`, else those of `usual` if the table has them, else those with names such
-    as user_id, else all in their order. The column `extra` has none of the roles, and comes last.
+    The first of these that applies is used: `columns`, the `preferred` columns if the table has
+    them, the columns with typical names such as user_id, or all columns in their order. The column
+    `extra` has none of the roles, and comes last.
     """
     names, parts = opened(data)
     if extra is not None:
         others = [name for name in names if name != extra]
-        columns = [*(columns or by_name(others, roles) or others), extra]
-    if columns is None and usual and all(name in names for name in usual[:len(ids)]):
-        columns = [name for name in usual if name in names]
+        columns = [*(columns or columns_by_name(others, roles) or others), extra]
+    if columns is None and preferred and all(name in names for name in preferred[:len(ids)]):
+        columns = [name for name in preferred if name in names]
     if columns is None:
-        columns = by_name(names, roles)
+        columns = columns_by_name(names, roles)
     for name in columns or []:
         if name not in names:
             raise Error(f"there is no column {name!r}; the columns are {names}")
-    places = [names.index(name) for name in columns] if columns else list(range(len(names)))
-    if not len(ids) <= len(places) - (extra is not None) <= len(roles):
+    positions = [names.index(name) for name in columns] if columns else list(range(len(names)))
+    if not len(ids) <= len(positions) - (extra is not None) <= len(roles):
         raise Error(f"the columns are {columns or names}; choose those of "
                     f"{', '.join(roles)}, in this order, as by columns=[...]")
 
-    def seen():
+    def checked_parts():
         rows = 0
-        for part in parts(places):
+        for part in parts(positions):
             for kind, values in zip(ids, part):
                 kind.see(values)
             rows += len(part[0])
             yield part
         if rows == 0:
             raise Error("the data have no rows")
-    return [names[p] for p in places], seen()
+    return [names[p] for p in positions], checked_parts()
 
 
-def write_table(data, path, roles, ids, columns=None, usual=None, called=None):
-    """Writes the chosen() columns, and returns their names."""
-    return write_parts(*chosen(data, roles, ids, columns, usual), path, roles, ids, called)
+def write_table(data, path, roles, ids, columns=None, preferred=None, column_settings=None):
+    """Writes the columns that select_columns() picks, and returns their names."""
+    return write_parts(*select_columns(data, roles, ids, columns, preferred), path, roles, ids,
+                       column_settings)
 
 
-def write_parts(names, parts, path, roles, ids, called=None):
-    rows, called = 0, called or {}
-    # A role that the table lacks keeps its column, empty, if the model knows it by its number.
-    order = [r if r is None or r < len(names) or called.get(roles[r], "").isdigit() else None
-             for r in layout(roles, called)]
-    heading = [role if called.get(role, "0").isdigit() else called[role] for role in roles]
+def write_parts(names, parts, path, roles, ids, column_settings=None):
+    rows, column_settings = 0, column_settings or {}
+    # If the table lacks a role that the settings give by column number, that column is left empty.
+    order = [r if r is None or r < len(names) or column_settings.get(roles[r], "").isdigit()
+             else None for r in file_layout(roles, column_settings)]
+    heading = [role if column_settings.get(role, "0").isdigit() else column_settings[role]
+               for role in roles]
     fillers = ["x" if r is None else "" if r >= len(names) else None for r in order]
     spell = [str.encode if filler is not None else ids[r].spell if r < len(ids) else None
              for r, filler in zip(order, fillers)]

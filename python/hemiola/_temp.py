@@ -1,4 +1,4 @@
-"""A temporary folder that is deleted when this process and its forks have ended in any way."""
+"""A temporary folder that is deleted after this process and its forks exit or are killed."""
 
 import contextlib
 import os
@@ -6,22 +6,22 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-_folders: dict = {}  # by the system's temporary folder, which may change
+_folders: dict = {}  # keyed by the system's temporary folder, which may change
 
 
 def own_folder():
-    place = tempfile.gettempdir()
-    if not os.path.isdir(_folders.get(place, "")):
+    parent = tempfile.gettempdir()
+    if not os.path.isdir(_folders.get(parent, "")):
         folder = tempfile.mkdtemp(prefix="hemiola_")
-        ended, _never_closed = os.pipe()
-        # A shell waits until all processes have closed the pipe. Its second `rm` removes whatever
-        # a terminating job has written in the meantime.
-        sweep = 'trap "" TERM HUP; exec 3<&0; (read _ <&3; rm -rf "$0"; sleep 1; rm -rf "$0") &'
-        subprocess.run(["/bin/sh", "-c", sweep, folder], stdin=ended, stdout=subprocess.DEVNULL,
+        read_end, _never_closed = os.pipe()
+        # A background shell deletes the folder when all processes have closed the pipe's write end.
+        # Its second `rm` removes whatever a terminating job has written in the meantime.
+        script = 'trap "" TERM HUP; exec 3<&0; (read _ <&3; rm -rf "$0"; sleep 1; rm -rf "$0") &'
+        subprocess.run(["/bin/sh", "-c", script, folder], stdin=read_end, stdout=subprocess.DEVNULL,
                        stderr=subprocess.DEVNULL, cwd="/", start_new_session=True, check=False)
-        os.close(ended)
-        _folders[place] = folder
-    return _folders[place]
+        os.close(read_end)
+        _folders[parent] = folder
+    return _folders[parent]
 
 
 @contextlib.contextmanager

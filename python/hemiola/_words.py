@@ -36,8 +36,9 @@ def lines_of(data, ids):
 
 
 def ranks(values):
-    _, places, counts = np.unique(values, return_inverse=True, return_counts=True)
-    return (np.cumsum(counts) - counts / 2)[places]
+    """Returns the ranks for Spearman's correlation. Equal values share their mean rank."""
+    _, inverse, counts = np.unique(values, return_inverse=True, return_counts=True)
+    return (np.cumsum(counts) - counts / 2)[inverse]
 
 
 @dataclasses.dataclass(kw_only=True, eq=False, repr=False)
@@ -57,36 +58,39 @@ class Word2Vec(Estimator):
 
     def fit(self, sentences: Any, *, on_event: EventCallback | None = None) -> Self:
         """Learns from a file, or from an iterable of word lists or strings, which is read once."""
-        usual = {"data.kind": "text", "model.kind": "word2vec", "data.words": "as_is",
-                 "data.hold_out": 0}
+        defaults = {"data.kind": "text", "model.kind": "word2vec", "data.words": "as_is",
+                    "data.hold_out": 0}
         if is_text_file(sentences):
-            return self._train(sentences, usual, {}, on_event)
+            return self._train(sentences, defaults, {}, on_event)
         ids = Ids(words=True)
         if not self._needs_file():
             memory = _core.Memory()
             for line in lines_of(sentences, ids):
                 memory.add_sentence(line)
-            return self._train(memory, usual, {"ids": [vars(ids)]}, on_event)
+            return self._train(memory, defaults, {"ids": [vars(ids)]}, on_event)
         with scratch("sentences.txt") as path:
             with open(path, "wb") as file:
                 file.writelines(lines_of(sentences, ids))
             (job := path.with_name("job.toml")).touch()
-            return self._train(job, usual | {"data.train": path}, {"ids": [vars(ids)]}, on_event)
+            return self._train(job, defaults | {"data.train": path}, {"ids": [vars(ids)]}, on_event)
 
     def most_similar(self, positive: Any, negative: Any = None,
                      topn: int = 10) -> list[tuple[Any, float]]:
-        """The nearest (word, cosine) pairs to a word, a vector, or some words minus others."""
-        given = getattr(positive, "dtype", "") in ("f4", "f8") and positive.ndim == 1
+        """Returns (word, cosine) pairs for the words that are nearest to `positive` - `negative`.
+
+        Each of the two is a word or a list of words. `positive` may also be a vector.
+        """
+        is_vector = getattr(positive, "dtype", "") in ("f4", "f8") and positive.ndim == 1
         plus, minus = ([self._row(word) for word in (words if is_many(words) else [words])]
-                       for words in ([] if given else positive,
+                       for words in ([] if is_vector else positive,
                                      [] if negative is None else negative))
-        wanted = (positive if given else self._units[plus].sum(0)) - self._units[minus].sum(0)
-        cosines = self._units @ (wanted / (np.linalg.norm(wanted) or 1))
+        query = (positive if is_vector else self._normed[plus].sum(0)) - self._normed[minus].sum(0)
+        cosines = self._normed @ (query / (np.linalg.norm(query) or 1))
         best = np.argsort(-cosines)[:topn + len(plus + minus)]
         return [(self.words_[r], float(cosines[r])) for r in best if r not in plus + minus][:topn]
 
     def similarity(self, one: Any, other: Any) -> float:
-        return float(self._units[self._row(one)] @ self._units[self._row(other)])
+        return float(self._normed[self._row(one)] @ self._normed[self._row(other)])
 
     def score(self, pairs: Any) -> float:
         """Spearman's correlation with human judgements, given as rows of word, word, similarity.
@@ -96,15 +100,15 @@ class Word2Vec(Estimator):
         if is_text_file(pairs):
             pairs = np.loadtxt(pairs, str, ndmin=2)
         names, parts = opened(pairs)
-        known = [(self.similarity(a, b), float(alike))
+        known = [(self.similarity(a, b), float(judgement))
                  for part in (parts([0, 1, 2]) if len(names) == 3 else [])
-                 for a, b, alike in zip(*part) if a in self and b in self]
+                 for a, b, judgement in zip(*part) if a in self and b in self]
         if len(known) < 2:
             raise Error("score() needs two rows or more, each of two known words and a number")
         return float(np.corrcoef([ranks(column) for column in zip(*known)])[0, 1])
 
     def to_gensim(self) -> Any:
-        """gensim's KeyedVectors."""
+        """Returns the vectors as gensim's KeyedVectors."""
         return keyed_vectors(self.words_, self.vectors_)
 
     def __contains__(self, word: Any) -> bool:
@@ -123,7 +127,7 @@ class Word2Vec(Estimator):
         return {name: row for row, name in enumerate(self._names[0])}
 
     @cached_property
-    def _units(self):
+    def _normed(self):
         return self.vectors_ / np.linalg.norm(self.vectors_, axis=1, keepdims=True).clip(1e-30)
 
     @cached_property

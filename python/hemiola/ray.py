@@ -58,18 +58,18 @@ def run(function: Callable[..., Value], /, *arguments: Any, nodes: int, name: st
     if not ray.is_initialized():
         ray.init()
     name = name or job_name_from(getattr(function, "__name__", ""))
-    words = [PROGRAM, "run", "-n", str(nodes), f"job.name={name}", *setting_texts(settings)]
-    words += ["--out", os.fspath(folder)] if folder else []
-    words += [f"--resume={os.fspath(resume)}"] if resume else []
+    command = [PROGRAM, "run", "-n", str(nodes), f"job.name={name}", *setting_texts(settings)]
+    command += ["--out", os.fspath(folder)] if folder else []
+    command += [f"--resume={os.fspath(resume)}"] if resume else []
     with scratch("call") as call, scratch("events.jsonl") as events:
         call.write_bytes(ray.cloudpickle.dumps((function, arguments)))
-        copy = PrivateFile("call")
-        program = UserProgram(["python", "-m", "hemiola._ray_function", copy, RESULT],
-                              {copy: call}, dict(actor_options or {}))
+        call_on_node = PrivateFile("call")
+        program = UserProgram(["python", "-m", "hemiola._ray_function", call_on_node, RESULT],
+                              {call_on_node: call}, dict(actor_options or {}))
         with (delivery_to(on_event) as delivery, open(events, "w+b", buffering=0) as file,
               Broker(program) as broker):
             reader = EventReader(file, ProgressBar(False), delivery)
-            status = _launch([*words, "--events", str(events), "--", *broker.words], reader)
+            status = _launch([*command, "--events", str(events), "--", *broker.words], reader)
     if status == 0 and program.result is not None:
         return ray.cloudpickle.loads(program.result)
     if reader.failures:
@@ -85,19 +85,19 @@ def _launch(command: list[str], events: EventReader) -> int:
     def show_output() -> None:
         for line in process.stdout or ():
             print(line, end="", file=sys.stdout, flush=True)
-        has_ended.set()
+        output_ended.set()
 
-    has_ended = threading.Event()
+    output_ended = threading.Event()
     with subprocess.Popen(tied(command), env=environment(), start_new_session=True, text=True,
                           errors="replace", stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT) as process:
         try:
             threading.Thread(target=show_output, daemon=True).start()
             if wait_or_stop(lambda: events.follow(lambda: process.poll() is not None
-                                                  or has_ended.wait(POLL_SECONDS)),
+                                                  or output_ended.wait(POLL_SECONDS)),
                             lambda: process.send_signal(signal.SIGINT)):
                 raise KeyboardInterrupt
-            has_ended.wait()
+            output_ended.wait()
             return process.wait()
         finally:
             process.kill()

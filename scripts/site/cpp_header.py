@@ -31,7 +31,7 @@ def is_complete(code):
 
 
 def groups(lines):
-    """Pairs of a comment's lines and the declarations that follow it, up to an empty line."""
+    """Yields each comment's lines with the declarations that follow it, up to an empty line."""
     comment, declarations, unfinished = [], [], ""
     for line in [*lines, ""]:
         if unfinished or (line and not line.startswith("//") and not NOT_SHOWN.match(line)):
@@ -58,7 +58,7 @@ def name_of(declaration):
 
 
 def prose(comment):
-    """A comment as Markdown. An indented part is an example or a list, and keeps its layout."""
+    """Yields a comment as Markdown. Indented examples and lists keep their layout."""
     for is_text, lines in itertools.groupby(comment, lambda line: not line.startswith("  ")):
         text = textwrap.dedent("\n".join(lines)).strip("\n")
         if not is_text:
@@ -82,7 +82,7 @@ def public_lines(body):
 def sections(lines, heading):
     for comment, declarations in groups(lines):
         if not declarations:
-            if heading != "##":  # it introduces a group of members
+            if heading != "##":  # inside a class, such a comment introduces a group of members
                 yield "---"
             yield from prose(comment)
             continue

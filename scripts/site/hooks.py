@@ -2,7 +2,7 @@
 
 The documents are written for reading in the repository, where a link may point to any file. On the
 site, the top-level documents, the public headers and the examples become pages too, and links to
-them follow. A link to any other file becomes plain text, because the site does not have that file.
+them are rewritten. A link to any other file becomes plain text, because the site does not have it.
 """
 
 import os
@@ -67,7 +67,7 @@ def on_files(files, config):
 
 
 def place_on_site(source):
-    """The page, possibly with an anchor, that shows this file of the repository; else None."""
+    """Returns the page, possibly with an anchor, that shows this repository file, or None."""
     if source in MOVED:
         return MOVED[source]
     if source.startswith("docs/"):
@@ -83,20 +83,20 @@ def on_page_markdown(markdown, page, **_):
         return markdown
     source = next((key for key, value in MOVED.items() if value == path), f"docs/{path}")
 
-    def adapted(found):
+    def rewrite_link(found):
         if not found["target"] or re.match(r"#|[a-z]+:", found["target"]):
             return found[0]
-        name, mark, anchor = found["target"].partition("#")
+        name, hash_sign, anchor = found["target"].partition("#")
         target = posixpath.normpath(posixpath.join(posixpath.dirname(source), name))
         if place := place_on_site(target):
             link = posixpath.relpath(place, posixpath.dirname(path) or ".")
-            return f"[{found['text']}]({link}{mark}{anchor})"
+            return f"[{found['text']}]({link}{hash_sign}{anchor})"
         if not (ROOT / target).exists():
             raise PluginError(f"{source} links to {target}, which does not exist")
-        is_its_name = target.endswith(found["text"].strip("`"))
-        return f"`{target}`" if is_its_name else f"{found['text']} (`{target}`)"
+        text_is_file_name = target.endswith(found["text"].strip("`"))
+        return f"`{target}`" if text_is_file_name else f"{found['text']} (`{target}`)"
 
-    return CODE_OR_LINK.sub(adapted, markdown)
+    return CODE_OR_LINK.sub(rewrite_link, markdown)
 
 
 def on_page_content(html, page, **_):

@@ -50,7 +50,7 @@ def python_pages(root):
 def api_headers(folder):
     """hemiola.h and the headers that it includes, directly or not."""
     found = ["hemiola.h"]
-    for name in found:  # the list grows meanwhile
+    for name in found:  # the list grows during the loop
         included = re.findall(r'#include "hemiola/(.+)"', (folder / name).read_text())
         found += [header for header in included if header not in found]
     return sorted(found[1:], key=lambda name: (name != "run.h", "/" in name, name))
@@ -87,14 +87,15 @@ def settings_page(program):
             name, default, meaning, conditions = found.groups()
             meaning = html.escape(meaning, quote=False).replace("|", "&#124;")
             if conditions:
-                meaning += "<br>*Only with* " + " *and* ".join(map(in_words, conditions.split()))
+                meaning += "<br>*Only with* " + " *and* ".join(
+                    map(format_condition, conditions.split()))
             lines.append(f"| `{section}.{name}` | `{default}` | {meaning} |")
         else:
             raise ValueError(f"cannot read this line of `hemiola options --all`: {line}")
     return Page("generated/settings.md", "Settings", "\n".join(lines), {})
 
 
-def in_words(condition):
+def format_condition(condition):
     setting, equals, values = condition.partition("=")
     if not equals:
         return condition

@@ -16,17 +16,17 @@ namespace hemiola {
 namespace {
 
 constexpr unsigned kPollUs = 50'000;
-constexpr int kReportAfter = 20;  // polls
+constexpr int kPollsBeforeReport = 20;
 // Waiting ends after this many polls in which the holder has used no CPU time: 10 s, or 2 s if it
 // has been stopped by a signal.
-constexpr int kIdle = 200, kStoppedCounts = 5;
+constexpr int kMaxIdlePolls = 200, kStoppedPollWeight = 5;
 
-struct Work {
-  std::string done;  // its CPU time so far; empty if it is not on this machine
+struct ProcessActivity {
+  std::string cpu_time;  // empty if the process is not on this machine
   bool stopped = false;
 };
 
-Work work_of(const std::string& process) {
+ProcessActivity activity_of(const std::string& process) {
   const std::string stat = text_in("/proc/" + process + "/stat");
   std::istringstream fields(stat.substr(std::min(stat.rfind(')'), stat.size())));
   std::string word, state, user, system;
@@ -42,9 +42,9 @@ CacheLock::CacheLock(const std::string& path, const std::string& does, const Say
     : file_(open_regular_file(path, O_RDWR | O_CREAT)) {
   held_ = file_ >= 0 && wait(does, say);
   if (!held_) return;
-  const std::string own = fmt::format("{}\n", ::getpid());
-  [[maybe_unused]] const bool told =
-      ::ftruncate(file_, 0) == 0 && ::pwrite(file_, own.data(), own.size(), 0) > 0;
+  const std::string pid_line = fmt::format("{}\n", ::getpid());
+  [[maybe_unused]] const bool written =
+      ::ftruncate(file_, 0) == 0 && ::pwrite(file_, pid_line.data(), pid_line.size(), 0) > 0;
 }
 
 CacheLock::~CacheLock() {
@@ -53,17 +53,17 @@ CacheLock::~CacheLock() {
 
 // Returns false if the file system has no locks, or if the holder makes no progress.
 bool CacheLock::wait(const std::string& does, const Say& say) const {
-  std::string before;
+  std::string previous_cpu_time;
   for (int polls = 0, idle = 0; ::flock(file_, LOCK_EX | LOCK_NB) != 0; ++polls) {
     if (errno != EWOULDBLOCK && errno != EINTR) return false;
-    const std::string process = holder(), who = "process " + process + ", which " + does;
-    const Work work = work_of(process);
-    const bool works = work.done.empty() || work.done != before;
-    idle = works ? 0 : idle + (work.stopped ? kStoppedCounts : 1);
-    before = work.done;
-    if (polls == kReportAfter && say) say("waiting for " + who);
-    if (idle >= kIdle) {
-      if (say) say("no longer waiting for " + who + ": it is stopped");
+    const std::string process = holder(), holder_text = "process " + process + ", which " + does;
+    const ProcessActivity activity = activity_of(process);
+    const bool is_active = activity.cpu_time.empty() || activity.cpu_time != previous_cpu_time;
+    idle = is_active ? 0 : idle + (activity.stopped ? kStoppedPollWeight : 1);
+    previous_cpu_time = activity.cpu_time;
+    if (polls == kPollsBeforeReport && say) say("waiting for " + holder_text);
+    if (idle >= kMaxIdlePolls) {
+      if (say) say("no longer waiting for " + holder_text + ": it is stopped");
       return false;
     }
     ::usleep(kPollUs);

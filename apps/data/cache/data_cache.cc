@@ -31,8 +31,8 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr uint64_t kFormat = 4;
-constexpr size_t kPart = size_t{16} << 20;  // a multiple of the page
+constexpr uint64_t kCacheFormatVersion = 4;
+constexpr size_t kBytesPerTask = size_t{16} << 20;  // a multiple of the page size
 constexpr uint64_t kVerifyLazilyFrom = uint64_t{256} << 20;
 
 std::string hex(uint64_t value) { return fmt::format("{:016x}", value); }
@@ -40,7 +40,7 @@ std::string hex(uint64_t value) { return fmt::format("{:016x}", value); }
 // Computes the digest of a data set from its scalar fields and the checksums of its pages.
 class Digest : public DataFields {
  public:
-  uint64_t value = kFormat;
+  uint64_t value = kCacheFormatVersion;
 
  protected:
   void add(const std::string& text) { value = mix(value, hash_bytes(text)); }
@@ -56,8 +56,8 @@ class Digest : public DataFields {
 
 // Calls use(begin, end) for parts of an array, in several threads.
 void for_parts(const Runner& run, size_t bytes, const std::function<void(size_t, size_t)>& use) {
-  run((bytes + kPart - 1) / kPart,
-      [&](size_t i) { use(i * kPart, std::min((i + 1) * kPart, bytes)); });
+  run((bytes + kBytesPerTask - 1) / kBytesPerTask,
+      [&](size_t i) { use(i * kBytesPerTask, std::min((i + 1) * kBytesPerTask, bytes)); });
 }
 
 // Computes the page checksums of all arrays.
@@ -71,13 +71,13 @@ class ChecksumComputer final : public Digest {
   void array(const std::string& name, BigBytes& bytes) override {
     const size_t before = sums.size();
     sums.resize(before + PageSums::pages(bytes.size()));
-    const std::span own = std::span(sums).subspan(before);
+    const std::span array_sums = std::span(sums).subspan(before);
     for_parts(run_, bytes.size(), [&](size_t begin, size_t end) {
       for (size_t page = begin / PageSums::kPage; page < PageSums::pages(end); ++page) {
-        own[page] = PageSums::of_page({bytes.data(), bytes.size()}, page);
+        array_sums[page] = PageSums::of_page({bytes.data(), bytes.size()}, page);
       }
     });
-    add(name, own);
+    add(name, array_sums);
   }
 
  private:
@@ -95,16 +95,16 @@ class ChecksumVerifier final : public Digest {
   void array(const std::string& name, BigBytes& bytes) override {
     const size_t pages = PageSums::pages(bytes.size());
     if (pages > sums_.size() - at_) throw Error(name + " has no checksums");
-    const std::span own = std::span(sums_).subspan(at_, pages);
+    const std::span array_sums = std::span(sums_).subspan(at_, pages);
     at_ += pages;
-    add(name, own);
-    bytes.expect({own.begin(), own.end()});
+    add(name, array_sums);
+    bytes.expect({array_sums.begin(), array_sums.end()});
     if (!verify_all_ && in_parts_ && bytes.size() > kVerifyLazilyFrom) return;
-    std::atomic<bool> fits = true;
+    std::atomic<bool> intact = true;
     for_parts(run_, bytes.size(), [&](size_t begin, size_t end) {
-      if (!bytes.verify(begin, end)) fits = false;
+      if (!bytes.verify(begin, end)) intact = false;
     });
-    if (!fits) throw Error(bytes.damaged_text());
+    if (!intact) throw Error(bytes.damaged_text());
   }
 
  private:
@@ -114,7 +114,7 @@ class ChecksumVerifier final : public Digest {
   size_t at_ = 0;
 };
 
-// Lets each array grow in a file of its own.
+// Backs each array with a file of its own, so that it grows on disk instead of in memory.
 class FileBacker final : public DataFields {
  public:
   explicit FileBacker(std::string folder) : folder_(std::move(folder)) {}
@@ -134,16 +134,16 @@ class CacheWriter final : public DataFields {
  public:
   explicit CacheWriter(std::string folder) : folder_(std::move(folder)) {}
 
-  Json::Object found;
+  Json::Object fields;
 
  protected:
   void array(const std::string& name, BigBytes& bytes) override {
     bytes.save(folder_ + "/" + name);
-    found.emplace_back(name, uint64_t{bytes.size()});
+    fields.emplace_back(name, uint64_t{bytes.size()});
   }
-  void number(const std::string& name, double& value) override { found.emplace_back(name, value); }
+  void number(const std::string& name, double& value) override { fields.emplace_back(name, value); }
   void text(const std::string& name, std::string& value) override {
-    found.emplace_back(name, value);
+    fields.emplace_back(name, value);
   }
 
  private:
@@ -199,13 +199,13 @@ class PageReleaser final : public DataFields {
   void text(const std::string&, std::string&) override {}
 };
 
-void write_whole(const std::string& path, std::span<const std::byte> bytes) {
+void write_cache_file(const std::string& path, std::span<const std::byte> bytes) {
   Publisher file(path);
   file.write(reinterpret_cast<const char*>(bytes.data()), bytes.size());
   file.commit();
 }
 
-std::vector<uint32_t> sums_in(const std::string& folder) {
+std::vector<uint32_t> read_page_sums(const std::string& folder) {
   const std::string text = text_in(folder + "/" + kCachePageSums);
   std::vector<uint32_t> sums(text.size() / sizeof(uint32_t));
   if (!sums.empty()) std::memcpy(sums.data(), text.data(), sums.size() * sizeof(uint32_t));
@@ -241,7 +241,7 @@ Runner with_progress(const Runner& run, const CacheOptions& options, const Cache
 }
 
 // The file name in the first line of `source`, so that people can recognise a cache's folder.
-std::string readable(const std::string& source) {
+std::string readable_name(const std::string& source) {
   fs::path path = source.substr(0, source.find('\n'));
   if (!path.has_filename()) path = path.parent_path();
   std::string name = path.filename();
@@ -268,7 +268,7 @@ CacheSource cache_source_of_files(const std::vector<std::string>& files, std::st
   if (files.empty()) return {};
   from.title = fs::path(files[0]).filename();
   if (source.empty()) source = paths;
-  from.name = readable(source) + "-" + hex(hash_bytes(source));
+  from.name = readable_name(source) + "-" + hex(hash_bytes(source));
   from.version = hex(hash_bytes(versions));
   return from;
 }
@@ -309,11 +309,11 @@ uint64_t map_cache(const std::string& folder, const Runner& run, const VisitFiel
   const Json* digest = manifest.find("digest");
   uint64_t value = 0;
   if (!fields || !digest || !digest->whole(value)) throw Error(path + " is damaged");
-  CacheMapper mapping(folder, *fields);
-  visit(mapping);
-  ChecksumVerifier comparing(run, sums_in(folder), verify_all);
-  visit(comparing);
-  if (comparing.value != value) throw Error(folder + " has wrong checksums");
+  CacheMapper mapper(folder, *fields);
+  visit(mapper);
+  ChecksumVerifier verifier(run, read_page_sums(folder), verify_all);
+  visit(verifier);
+  if (verifier.value != value) throw Error(folder + " has wrong checksums");
   return value;
 }
 
@@ -321,9 +321,9 @@ void publish_cache(const std::string& unfinished, const std::string& folder,
                    const std::string& prefix, bool holds_lock) {
   std::error_code error;
   const std::string parent = folder_of(prefix), name = fs::path(prefix).filename();
-  const std::string own = fs::path(unfinished).filename();
+  const std::string unfinished_name = fs::path(unfinished).filename();
   for (const std::string& other : names_in(parent)) {
-    if (!other.starts_with(name + "-") || other == own) continue;
+    if (!other.starts_with(name + "-") || other == unfinished_name) continue;
     if (holds_lock || other.find(".part") == std::string::npos) {
       fs::remove_all(parent + "/" + other, error);
     }
@@ -346,47 +346,48 @@ uint64_t read_cached(const CacheOptions& options, const CacheSource& from, const
   if (options.folder.empty() || from.version.empty() || from.bytes < options.from_bytes) {
     return in_memory();
   }
-  const std::string prefix =
-      options.folder + "/" + from.name + "-" + hex(mix(kFormat, hash_bytes(options.settings)));
+  const std::string prefix = options.folder + "/" + from.name + "-" +
+                             hex(mix(kCacheFormatVersion, hash_bytes(options.settings)));
   const std::string folder = prefix + "-" + from.version;
   std::error_code error;
   fs::create_directories(options.folder, error);
-  const auto made = [&](uint64_t digest) {
+  const auto offer_to_peers = [&](uint64_t digest) {
     if (peers) peers->offer(folder, digest);
     return from.is_derived ? 0 : digest;
   };
   const std::string title = from.title.empty() ? "the data" : from.title;
   const CacheLock lock(prefix + ".lock", "caches " + title, options.say);
-  if (const auto digest = try_map_cache(folder, run, options, visit)) return made(*digest);
+  if (const auto digest = try_map_cache(folder, run, options, visit))
+    return offer_to_peers(*digest);
   clear();
-  const std::string part = fmt::format("{}.part{}", folder, ::getpid());
-  fs::remove_all(part, error);
+  const std::string unfinished = fmt::format("{}.part{}", folder, ::getpid());
+  fs::remove_all(unfinished, error);
   try {
-    if (!fs::create_directory(part, error)) {
-      throw DiskError("cannot create " + part + ": " + error.message(), error.value());
+    if (!fs::create_directory(unfinished, error)) {
+      throw DiskError("cannot create " + unfinished + ": " + error.message(), error.value());
     }
-    FileBacker backing(part);
-    visit(backing);
+    FileBacker backer(unfinished);
+    visit(backer);
     read(from.title.empty() ? run : with_progress(run, options, from));
     ChecksumComputer digest(run);
     visit(digest);
-    CacheWriter saving(part);
-    visit(saving);
-    write_whole(part + "/" + kCachePageSums, std::as_bytes(std::span(digest.sums)));
+    CacheWriter writer(unfinished);
+    visit(writer);
+    write_cache_file(unfinished + "/" + kCachePageSums, std::as_bytes(std::span(digest.sums)));
     const std::string manifest = to_text(
-        Json::Object{{"digest", digest.value}, {"fields", std::move(saving.found)}}, 2, true);
-    write_whole(part + "/" + kCacheManifest, std::as_bytes(std::span(manifest)));
-    mark_as_made_here(part);
-    publish_cache(part, folder, prefix, lock.held());
-    return made(digest.value);
+        Json::Object{{"digest", digest.value}, {"fields", std::move(writer.fields)}}, 2, true);
+    write_cache_file(unfinished + "/" + kCacheManifest, std::as_bytes(std::span(manifest)));
+    mark_as_made_here(unfinished);
+    publish_cache(unfinished, folder, prefix, lock.held());
+    return offer_to_peers(digest.value);
   } catch (const DiskError& e) {
     clear();
-    fs::remove_all(part, error);
+    fs::remove_all(unfinished, error);
     if (options.say) options.say(std::string(e.what()) + "; the data stay in memory");
     return in_memory();
   } catch (...) {
     clear();
-    fs::remove_all(part, error);
+    fs::remove_all(unfinished, error);
     throw;
   }
 }
@@ -401,10 +402,10 @@ std::function<void(uint64_t)> memory_limit(const CacheOptions& options, VisitFie
   };
   const double share =
       static_cast<double>(options.memory) / static_cast<double>(release_pages() + 1);
-  const auto most = static_cast<uint64_t>(share * static_cast<double>(examples));
-  return [=, read = std::make_shared<std::atomic<uint64_t>>(0)](uint64_t more) {
-    if (read->fetch_add(more) + more < most) return;
-    *read = 0;
+  const auto max_examples = static_cast<uint64_t>(share * static_cast<double>(examples));
+  return [=, examples_read = std::make_shared<std::atomic<uint64_t>>(0)](uint64_t count) {
+    if (examples_read->fetch_add(count) + count < max_examples) return;
+    *examples_read = 0;
     release_pages();
   };
 }

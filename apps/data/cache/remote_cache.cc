@@ -95,7 +95,8 @@ RemoteCache::Offered RemoteCache::offered() {
 }
 
 std::string RemoteCache::locate(const std::string& name) {
-  // A node that downloads the data never asks a peer to wait, or two of them would wait forever.
+  // A node that downloads the data never asks a peer to wait, because two such nodes would then
+  // wait for each other forever.
   if (reads_files_) {
     if (!loaded_) return "";
     if (name == kCacheManifest && offered().folder.empty()) build_cache_();

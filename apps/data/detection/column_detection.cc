@@ -9,7 +9,7 @@
 namespace hemiola {
 namespace {
 
-constexpr size_t kManyLines = 50;
+constexpr size_t kMinLinesToJudge = 50;
 
 // Whether the text is a number with a currency sign, a percent sign or similar decoration.
 bool is_amount(std::string_view text) {
@@ -18,9 +18,9 @@ bool is_amount(std::string_view text) {
     if (c != '$' && c != '%' && c != ',' && c != ' ') plain += c;
   }
   for (const char* sign : {"€", "£", "¥"}) {
-    const std::string_view money = sign;
-    if (plain.starts_with(money)) plain.erase(0, money.size());
-    if (plain.ends_with(money)) plain.resize(plain.size() - money.size());
+    const std::string_view currency = sign;
+    if (plain.starts_with(currency)) plain.erase(0, currency.size());
+    if (plain.ends_with(currency)) plain.resize(plain.size() - currency.size());
   }
   float value = 0;
   return plain.size() < text.size() && number::is_float(plain, value);
@@ -29,13 +29,14 @@ bool is_amount(std::string_view text) {
 }  // namespace
 
 bool is_unix_time(double value) {
-  constexpr double kFirst = 315'532'800, kLast = 4'102'444'800;
-  return (value >= kFirst && value < kLast) || (value >= 1e3 * kFirst && value < 1e3 * kLast);
+  constexpr double kYear1980 = 315'532'800, kYear2100 = 4'102'444'800;
+  return (value >= kYear1980 && value < kYear2100) ||
+         (value >= 1e3 * kYear1980 && value < 1e3 * kYear2100);
 }
 
 DetectedColumn::DetectedColumn(const Records& records, size_t place) : lines_(records.size()) {
-  constexpr size_t kLongestId = 100, kFewestBlanks = 3;
-  constexpr float kEndOfScale = 100;
+  constexpr size_t kLongestId = 100, kMinBlanksInProse = 3;
+  constexpr float kMaxRating = 100;
   for (const std::vector<std::string>& record : records) {
     if (place >= record.size()) continue;
     const std::string_view text = record[place];
@@ -45,7 +46,7 @@ DetectedColumn::DetectedColumn(const Records& records, size_t place) : lines_(re
       ++numbers_;
       ids_ += text.size() <= kLongestId && text.find_first_of(".eE") == text.npos;
       unix_times_ += is_unix_time(value);
-      beyond_scale_ += std::abs(value) > kEndOfScale;
+      beyond_scale_ += std::abs(value) > kMaxRating;
       continue;
     }
     ids_ += text.size() <= kLongestId;
@@ -54,22 +55,22 @@ DetectedColumn::DetectedColumn(const Records& records, size_t place) : lines_(re
     dates_ += date;
     moments_ += date && text.find(':') != text.npos;
     const auto blanks = static_cast<size_t>(std::count(text.begin(), text.end(), ' '));
-    texts_ += text.size() > kLongestId || blanks >= kFewestBlanks;
+    texts_ += text.size() > kLongestId || blanks >= kMinBlanksInProse;
   }
 }
 
 bool DetectedColumn::are_classes() const {
-  constexpr size_t kMax = 20, kLinesOfEach = 5;
-  return lines_ >= kManyLines && counts_.size() > 1 && counts_.size() <= kMax &&
-         lines_ >= kLinesOfEach * counts_.size();
+  constexpr size_t kMaxDistinctClasses = 20, kMinLinesPerClass = 5;
+  return lines_ >= kMinLinesToJudge && counts_.size() > 1 &&
+         counts_.size() <= kMaxDistinctClasses && lines_ >= kMinLinesPerClass * counts_.size();
 }
 
 bool DetectedColumn::are_names() const {
-  return lines_ >= kManyLines && 10 * counts_.size() >= 9 * lines_;
+  return lines_ >= kMinLinesToJudge && 10 * counts_.size() >= 9 * lines_;
 }
 
 std::string_view DetectedColumn::always() const {
-  return lines_ >= kManyLines && counts_.size() == 1 ? counts_.begin()->first : "";
+  return lines_ >= kMinLinesToJudge && counts_.size() == 1 ? counts_.begin()->first : "";
 }
 
 bool DetectedColumn::shares_value_with(const DetectedColumn& other) const {

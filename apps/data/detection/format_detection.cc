@@ -23,13 +23,13 @@ namespace {
 
 using Holds = DetectedFormat::Holds;
 
-constexpr size_t kLookedAt = 2000;
+constexpr size_t kMaxSampledRecords = 2000;
 constexpr size_t kMaxLabels = 2;
 
 Records records_of(std::string_view head, const RecordForm& form) {
   Records records;
   RecordReader reader(head, form);
-  while (records.size() < kLookedAt && next_record(reader)) {
+  while (records.size() < kMaxSampledRecords && next_record(reader)) {
     records.emplace_back(reader.columns().begin(), reader.columns().end());
   }
   return records;
@@ -37,24 +37,25 @@ Records records_of(std::string_view head, const RecordForm& form) {
 
 // Whether nearly all records pass the test. A few lines may be malformed.
 template <class Test>
-bool most(const Records& records, Test&& test) {
+bool nearly_all(const Records& records, Test&& test) {
   const auto good = std::count_if(records.begin(), records.end(), test);
   return !records.empty() && 10 * static_cast<size_t>(good) >= 9 * records.size();
 }
 
-// `label index:value ...`
+// Whether the lines have LIBSVM's form, `label index:value ...`.
 bool is_libsvm(const Records& records) {
   bool has_entry = false;
-  return most(records,
-              [&](const std::vector<std::string>& r) {
-                const bool entries = std::all_of(r.begin() + 1, r.end(), [](const std::string& e) {
-                  const size_t colon = e.find(':');
-                  return colon != e.npos && is_number(e.substr(0, colon)) &&
-                         is_number(e.substr(colon + 1));
-                });
-                has_entry = has_entry || (entries && r.size() > 1);
-                return is_number(r[0]) && entries;
-              }) &&
+  return nearly_all(records,
+                    [&](const std::vector<std::string>& r) {
+                      const bool entries =
+                          std::all_of(r.begin() + 1, r.end(), [](const std::string& e) {
+                            const size_t colon = e.find(':');
+                            return colon != e.npos && is_number(e.substr(0, colon)) &&
+                                   is_number(e.substr(colon + 1));
+                          });
+                      has_entry = has_entry || (entries && r.size() > 1);
+                      return is_number(r[0]) && entries;
+                    }) &&
          has_entry;
 }
 
@@ -67,7 +68,7 @@ bool has_two_labels(const Records& records) {
          std::includes(classes.begin(), classes.end(), labels.begin(), labels.end());
 }
 
-bool is_words(std::string_view text) {
+bool is_mostly_letters(std::string_view text) {
   const auto letters = std::count_if(text.begin(), text.end(), [](char c) {
     const auto byte = static_cast<unsigned char>(c);
     return byte >= 0x80 || std::isalpha(byte) || byte == ' ' || byte == '\n';
@@ -77,7 +78,7 @@ bool is_words(std::string_view text) {
 
 // Whether most words consist of letters once surrounding punctuation is removed: `(see`, `**all**`.
 bool is_prose(std::string_view text) {
-  size_t words = 0, plain = 0, letters = 0, signs = 0;
+  size_t words = 0, alphabetic_words = 0, letters = 0, characters = 0;
   const auto is_letter = [](char c) {
     return static_cast<unsigned char>(c) >= 0x80 || std::isalpha(static_cast<unsigned char>(c));
   };
@@ -87,14 +88,14 @@ bool is_prose(std::string_view text) {
     at = end + 1;
     const auto first = std::find_if(word.begin(), word.end(), is_letter);
     const auto last = std::find_if(word.rbegin(), word.rend(), is_letter).base();
-    signs += word.size();
+    characters += word.size();
     words += std::any_of(word.begin(), word.end(),
                          [&](char c) { return is_letter(c) || number::is_digit(c); });
     if (first == word.end() || !std::all_of(first, last, is_letter)) continue;
-    ++plain;
+    ++alphabetic_words;
     letters += static_cast<size_t>(last - first);
   }
-  return words > 0 && 10 * plain >= 7 * words && 2 * letters >= signs;
+  return words > 0 && 10 * alphabetic_words >= 7 * words && 2 * letters >= characters;
 }
 
 // Picks a long and frequent word as an example, because its vector will be well trained.
@@ -105,13 +106,13 @@ std::string common_word(const Records& records) {
       if (word.size() > 4) ++counts[word];
     }
   }
-  const auto more = [](const auto& a, const auto& b) { return a.second < b.second; };
-  const auto found = std::max_element(counts.begin(), counts.end(), more);
+  const auto by_count = [](const auto& a, const auto& b) { return a.second < b.second; };
+  const auto found = std::max_element(counts.begin(), counts.end(), by_count);
   return found == counts.end() || found->second < 5 ? "" : found->first;
 }
 
-// Words for what is counted and not rated, as in ColumnRole::usual.
-constexpr std::string_view kCounts =
+// Names of columns that hold counts and not ratings, in the syntax of ColumnRole::usual.
+constexpr std::string_view kCountColumnNames =
     "*count *counts *plays *clicks *views *visits *listens *purchases *orders quantity qty";
 
 // Records the detected columns as settings, in case the reader's defaults would choose others.
@@ -123,7 +124,7 @@ void name_columns(DetectedFormat& format) {
   }
 }
 
-constexpr std::string_view kAlways = "is always ";
+constexpr std::string_view kAlwaysPrefix = "is always ";
 
 class FirstLines {
  public:
@@ -131,63 +132,68 @@ class FirstLines {
       : records_(std::move(records)), ratings_(ratings), triples_(triples), has_label_(has_label) {
     const bool heading = ratings.heading > 0 || triples.heading > 0;
     if (heading && !records_.empty()) records_.erase(records_.begin());
-    for (size_t c = 0; c < std::min(ratings.count, kMaxWithoutNames); ++c) {
+    for (size_t c = 0; c < std::min(ratings.count, kMaxUnnamedColumns); ++c) {
       columns_.emplace_back(records_, c);
     }
   }
 
-  DetectedFormat columns() const {
+  DetectedFormat detect() const {
     const size_t count = ratings_.count;
-    if (triples_.by_name) return found(Holds::triples, triples_);
-    if (ratings_.by_name) return rated();
+    if (triples_.by_name) return make_format(Holds::triples, triples_);
+    if (ratings_.by_name) return ratings_or_clicks();
     const bool ids = columns_[0].are_ids() && columns_[1].are_ids();
-    if (count == 2) return pairs(ids);
-    if (count > kMaxWithoutNames || !ids || has_label_) return found(Holds::table, ratings_);
-    if (begins_with_time()) return behind_time();
-    if (ends_in_class() || has_amounts()) return found(Holds::table, ratings_);
+    if (count == 2) return format_of_two_columns(ids);
+    if (count > kMaxUnnamedColumns || !ids || has_label_)
+      return make_format(Holds::table, ratings_);
+    if (begins_with_time()) return format_after_time_column();
+    if (ends_in_class() || has_amounts()) return make_format(Holds::table, ratings_);
     // A header that does not mention users, above numeric columns, indicates a table:
     // `age,town,price`.
-    const bool rates = is_called_rating();
-    const bool unusual =
-        ratings_.heading > 0 && !rates && has_numbers() && !columns_[2].are_unix_times();
+    const bool named_as_rating = has_rating_name();
+    const bool header_suggests_table =
+        ratings_.heading > 0 && !named_as_rating && has_numbers() && !columns_[2].are_unix_times();
     // A header that names a rating column outweighs missing values in that column.
-    if (!(rates && ratings_.heading > 0) && !columns_[2].are_numbers()) {
-      if (columns_[2].are_dates() && !unusual) return with_places({0, 1, Columns::kNone});
-      return found(count == 3 && !unusual ? Holds::triples : Holds::table, triples_);
+    if (!(named_as_rating && ratings_.heading > 0) && !columns_[2].are_numbers()) {
+      if (columns_[2].are_dates() && !header_suggests_table)
+        return with_places({0, 1, Columns::kNone});
+      return make_format(count == 3 && !header_suggests_table ? Holds::triples : Holds::table,
+                         triples_);
     }
-    if (unusual) {
-      DetectedFormat format = found(Holds::table, ratings_);
+    if (header_suggests_table) {
+      DetectedFormat format = make_format(Holds::table, ratings_);
       format.ambiguous = true;
       return format;
     }
-    DetectedFormat format = tails_stand_third() ? found(Holds::triples, triples_) : rated();
+    DetectedFormat format =
+        third_column_holds_tails() ? make_format(Holds::triples, triples_) : ratings_or_clicks();
     format.ambiguous = count == 3 && columns_[0].are_numbers() && columns_[1].are_numbers();
     return format;
   }
 
-  // Nearly all lines have the same number of columns.
+  // Whether there are several columns, and nearly all lines have the same number of them.
   bool is_regular() const {
-    return ratings_.count > 1 && most(records_, [&](const std::vector<std::string>& r) {
+    return ratings_.count > 1 && nearly_all(records_, [&](const std::vector<std::string>& r) {
              return r.size() == ratings_.count;
            });
   }
 
-  DetectedFormat found(Holds holds, const Columns& columns) const {
+  DetectedFormat make_format(Holds holds, const Columns& columns) const {
     DetectedFormat format;
     format.holds = holds;
     format.columns = columns;
     for (const size_t place : columns.places) {
-      const bool there = !records_.empty() && place < records_[0].size();
-      format.first.push_back(there ? records_[0][place] : "");
+      const bool present = !records_.empty() && place < records_[0].size();
+      format.first.push_back(present ? records_[0][place] : "");
     }
     return format;
   }
 
  private:
-  // A user, an item, a rating, a time, a fold.
-  static constexpr size_t kMaxWithoutNames = 5;
+  // Unless its header identifies the roles, a ratings file has at most a user, an item, a rating, a
+  // time and a cross-validation fold.
+  static constexpr size_t kMaxUnnamedColumns = 5;
 
-  bool is_called_rating() const {
+  bool has_rating_name() const {
     return ratings_.places[2] != Columns::kNone &&
            place_by_usual_name({ratings_.names[2]}, rating_roles()[2].usual) == 0;
   }
@@ -202,52 +208,52 @@ class FirstLines {
   }
 
   // The file has users and items. It holds ratings if a numeric column is plausible as such.
-  DetectedFormat rated() const {
+  DetectedFormat ratings_or_clicks() const {
     const size_t place = ratings_.places[2];
-    if (place == Columns::kNone) return found(Holds::clicks, ratings_);
+    if (place == Columns::kNone) return make_format(Holds::clicks, ratings_);
     const DetectedColumn values(records_, place);
     std::string why;
     if (values.are_numbers() && !values.always().empty()) {
-      why = std::string(kAlways) + std::string(values.always());
-    } else if (!(ratings_.heading > 0 && is_called_rating()) &&
+      why = std::string(kAlwaysPrefix) + std::string(values.always());
+    } else if (!(ratings_.heading > 0 && has_rating_name()) &&
                (values.exceeds_rating_scale() || names_no_ratings(ratings_.names[2]))) {
       why = "does not look like ratings";
     }
-    DetectedFormat format = found(why.empty() ? Holds::ratings : Holds::clicks, ratings_);
+    DetectedFormat format = make_format(why.empty() ? Holds::ratings : Holds::clicks, ratings_);
     format.no_ratings = why;
     return format;
   }
 
-  // Two columns: clicks, or a text and its class.
-  DetectedFormat pairs(bool ids) const {
+  // Two columns hold either clicks or a table, such as texts and their classes.
+  DetectedFormat format_of_two_columns(bool ids) const {
     const DetectedColumn &first = columns_[0], &last = columns_[1];
     const bool classes = last.are_classes() && (first.are_names() || first.is_prose());
     if (ids && !classes && !(first.are_classes() && last.is_prose())) {
-      return found(Holds::clicks, ratings_);
+      return make_format(Holds::clicks, ratings_);
     }
-    DetectedFormat format = found(Holds::table, ratings_);
+    DetectedFormat format = make_format(Holds::table, ratings_);
     format.ambiguous = ids;
     return format;
   }
 
-  // `1997-09-20 03:05:10,ann,dune`
+  // Whether a time precedes the user and the item, as in `1997-09-20 03:05:10,ann,dune`.
   bool begins_with_time() const {
     const DetectedColumn &time = columns_[0], &user = columns_[1], &item = columns_[2];
     if (ratings_.heading > 0 || !item.are_ids() || item.are_classes()) return false;
     const bool words = !user.are_numbers() && !item.are_numbers();
     return time.are_moments() || (words && (time.are_dates() || time.are_unix_times()));
   }
-  DetectedFormat behind_time() const {
-    const bool rated = columns_.size() > 3 && columns_[3].are_numbers() &&
-                       !columns_[3].exceeds_rating_scale() && columns_[3].always().empty();
-    return with_places({1, 2, rated ? 3 : Columns::kNone});
+  DetectedFormat format_after_time_column() const {
+    const bool has_rating = columns_.size() > 3 && columns_[3].are_numbers() &&
+                            !columns_[3].exceeds_rating_scale() && columns_[3].always().empty();
+    return with_places({1, 2, has_rating ? 3 : Columns::kNone});
   }
 
   DetectedFormat with_places(std::vector<size_t> places) const {
     Columns columns = ratings_;
     columns.places = std::move(places);
-    const bool rated = columns.places[2] != Columns::kNone;
-    DetectedFormat format = found(rated ? Holds::ratings : Holds::clicks, columns);
+    const bool has_rating = columns.places[2] != Columns::kNone;
+    DetectedFormat format = make_format(has_rating ? Holds::ratings : Holds::clicks, columns);
     name_columns(format);
     return format;
   }
@@ -270,33 +276,33 @@ class FirstLines {
 
   // Whether the numbers in the third column are the tails of triples and not ratings: one has a
   // leading zero, or there are far more distinct values than in the second column.
-  bool tails_stand_third() const {
-    constexpr size_t kMany = 100, kTimes = 16;
+  bool third_column_holds_tails() const {
+    constexpr size_t kMinDistinctTails = 100, kMinTailsPerRelation = 16;
     if (columns_[2].are_unix_times() && !columns_[0].are_unix_times()) return false;
     std::set<std::string> second, third;
     for (const std::vector<std::string>& r : records_) {
       if (r.size() < 3) continue;
-      const bool whole = r[2].find_first_not_of("0123456789") == std::string::npos;
-      if (!whole) return false;
+      const bool is_integer = r[2].find_first_not_of("0123456789") == std::string::npos;
+      if (!is_integer) return false;
       if (plain_id(r[2]) == Dictionary::kNone) return true;
       second.insert(r[1]);
       third.insert(r[2]);
     }
-    return third.size() > std::max(kMany, kTimes * second.size());
+    return third.size() > std::max(kMinDistinctTails, kMinTailsPerRelation * second.size());
   }
 
   Records records_;
-  std::vector<DetectedColumn> columns_;  // the first ones
+  std::vector<DetectedColumn> columns_;  // at most the first kMaxUnnamedColumns
   const Columns& ratings_;
   const Columns& triples_;
   const bool has_label_;  // a column is named like a label
 };
 
 // Whether all ratings in a large prefix of the files are equal.
-bool is_always_the_same(const std::vector<std::string>& files, const Columns& columns) {
+bool all_ratings_equal(const std::vector<std::string>& files, const Columns& columns) {
   constexpr size_t kMaxBytes = 256 << 20;
   const size_t place = columns.places[2];
-  std::optional<float> always;
+  std::optional<float> common_value;
   size_t bytes = 0;
   for (const std::string& path : files) {
     Chunks file(path);
@@ -310,8 +316,8 @@ bool is_always_the_same(const std::vector<std::string>& files, const Columns& co
         if (place >= reader.columns().size() || !number::is_float(reader.columns()[place], value)) {
           continue;
         }
-        if (value != always.value_or(value)) return false;
-        always = value;
+        if (value != common_value.value_or(value)) return false;
+        common_value = value;
       }
     }
   }
@@ -321,30 +327,31 @@ bool is_always_the_same(const std::vector<std::string>& files, const Columns& co
 }  // namespace
 
 bool names_no_ratings(const std::string& name) {
-  return is_time_name(name) || place_by_usual_name({name}, kCounts) == 0;
+  return is_time_name(name) || place_by_usual_name({name}, kCountColumnNames) == 0;
 }
 
 DetectedFormat detect_text_format(std::string_view head) {
   // Drop the incomplete last line.
   const size_t last = head.rfind('\n');
-  const std::string_view whole = last == head.npos ? head : head.substr(0, last + 1);
+  const std::string_view complete_lines = last == head.npos ? head : head.substr(0, last + 1);
   DetectedFormat format;
-  const Records words = records_of(whole, {});
+  const Records words = records_of(complete_lines, {});
   if (is_libsvm(words)) {
     format.holds = Holds::libsvm;
     format.two_classes = has_two_labels(words);
     return format;
   }
-  const Columns ratings = find_columns(whole, rating_roles(), {}, ""),
-                triples = find_columns(whole, triple_roles(), {}, "");
+  const Columns ratings = find_columns(complete_lines, rating_roles(), {}, ""),
+                triples = find_columns(complete_lines, triple_roles(), {}, "");
   const bool has_label = ratings.heading > 0 && ratings.count > 2 &&
-                         find_columns(whole, table_roles(), {}, "").by_name;
-  const FirstLines seen(records_of(whole, ratings.form), ratings, triples, has_label);
-  const bool text = is_words(whole);
-  if (seen.is_regular() && !(text && ratings.form.separator == ' ' && ratings.count > 3)) {
-    return seen.columns();
+                         find_columns(complete_lines, table_roles(), {}, "").by_name;
+  const FirstLines first_lines(records_of(complete_lines, ratings.form), ratings, triples,
+                               has_label);
+  const bool text = is_mostly_letters(complete_lines);
+  if (first_lines.is_regular() && !(text && ratings.form.separator == ' ' && ratings.count > 3)) {
+    return first_lines.detect();
   }
-  if (text || is_prose(whole)) {
+  if (text || is_prose(complete_lines)) {
     format.holds = Holds::text;
     format.first = {common_word(words)};
   }
@@ -364,8 +371,8 @@ DetectedFormat look_at(const std::string& path) {
     throw Error(path + " is JSON, but has no object on each line; `jq -c '.[]'` writes such lines");
   }
   DetectedFormat format = detect_text_format(head);
-  // A file may be sorted by its ratings.
-  if (format.no_ratings.starts_with(kAlways) && !is_always_the_same(files, format.columns)) {
+  // Equal ratings in the first lines prove nothing, because the file may be sorted by rating.
+  if (format.no_ratings.starts_with(kAlwaysPrefix) && !all_ratings_equal(files, format.columns)) {
     format.holds = Holds::ratings;
     format.no_ratings.clear();
   }
@@ -387,14 +394,15 @@ DetectedFormat detect_ratings_format(const std::string& path, const DetectedForm
                       path, columns.count));
     }
     format = FirstLines(records_of(head, columns.form), columns, columns, false)
-                 .found(Holds::ratings, columns);
+                 .make_format(Holds::ratings, columns);
   }
   format.ambiguous = false;
   std::vector<size_t>& places = format.columns.places;
   // Naming only the user and item columns does not mean that the file has no ratings.
   const size_t rating = seen.holds == Holds::ratings ? seen.columns.places[2] : Columns::kNone;
-  const bool free = rating != Columns::kNone && rating != places[0] && rating != places[1];
-  if (!clicks && places[2] == Columns::kNone && free) {
+  const bool rating_is_unassigned =
+      rating != Columns::kNone && rating != places[0] && rating != places[1];
+  if (!clicks && places[2] == Columns::kNone && rating_is_unassigned) {
     places[2] = rating;
     format.columns.names[2] = seen.columns.names[2];
     format.named["rating"] = {format.columns.called(2)};
@@ -403,8 +411,9 @@ DetectedFormat detect_ratings_format(const std::string& path, const DetectedForm
     places[2] = Columns::kNone;
     name_columns(format);
   }
-  const bool rated = !clicks && places[2] != Columns::kNone && places[2] < format.columns.count;
-  format.holds = rated ? Holds::ratings : Holds::clicks;
+  const bool has_rating =
+      !clicks && places[2] != Columns::kNone && places[2] < format.columns.count;
+  format.holds = has_rating ? Holds::ratings : Holds::clicks;
   format.no_ratings.clear();
   return format;
 }

@@ -15,8 +15,8 @@ namespace {
 constexpr std::string_view kBlanks = " \t";
 
 // Removes the first of these prefixes that matches, and any blanks after it.
-void drop_front(std::string_view& text, std::span<const std::string_view> any) {
-  for (const std::string_view sign : any) {
+void drop_any_prefix(std::string_view& text, std::span<const std::string_view> candidates) {
+  for (const std::string_view sign : candidates) {
     if (!text.starts_with(sign)) continue;
     text.remove_prefix(sign.size());
     break;
@@ -24,8 +24,8 @@ void drop_front(std::string_view& text, std::span<const std::string_view> any) {
   text.remove_prefix(std::min(text.find_first_not_of(kBlanks), text.size()));
 }
 
-void drop_back(std::string_view& text, std::span<const std::string_view> any) {
-  for (const std::string_view sign : any) {
+void drop_any_suffix(std::string_view& text, std::span<const std::string_view> candidates) {
+  for (const std::string_view sign : candidates) {
     if (!text.ends_with(sign)) continue;
     text.remove_suffix(sign.size());
     break;
@@ -35,14 +35,14 @@ void drop_back(std::string_view& text, std::span<const std::string_view> any) {
 
 // Removes the thousands separators of `1,234,567.8` or `1.234,5`. Returns false if they are
 // misplaced.
-bool without_thousands(std::string_view text, std::string& plain) {
+bool remove_thousands_separators(std::string_view text, std::string& plain) {
   const size_t last = text.find_last_of(",.");
   const bool mixed = last != text.npos && text.find(text[last] == ',' ? '.' : ',') != text.npos;
   const char group = mixed && text[last] == ',' ? '.' : ',';
-  const size_t whole = mixed ? last : std::min(text.find('.'), text.size());
+  const size_t integer_length = mixed ? last : std::min(text.find('.'), text.size());
   size_t digits = 0;
   bool grouped = false;
-  for (size_t i = 0; i < whole; ++i) {
+  for (size_t i = 0; i < integer_length; ++i) {
     if (text[i] != group) {
       plain += text[i];
       ++digits;
@@ -52,7 +52,7 @@ bool without_thousands(std::string_view text, std::string& plain) {
     grouped = true, digits = 0;
   }
   if (grouped && digits != 3) return false;
-  if (whole < text.size()) plain.append(".").append(text.substr(whole + 1));
+  if (integer_length < text.size()) plain.append(".").append(text.substr(integer_length + 1));
   return true;
 }
 
@@ -69,22 +69,22 @@ size_t read_digits(std::string_view text, int& value) {
 struct DateParts {
   int number[3] = {};
   size_t digits[3] = {};
-  std::string_view behind;
+  std::string_view rest;
 };
 
-bool read_parts(std::string_view text, DateParts& parts) {
-  char between = 0;
+bool read_date_parts(std::string_view text, DateParts& parts) {
+  char separator = 0;
   for (size_t i = 0; i < 3; ++i) {
     parts.digits[i] = read_digits(text, parts.number[i]);
     text.remove_prefix(parts.digits[i]);
     if (parts.digits[i] == 0) return false;
     if (i == 2) break;
     if (text.empty() || std::string_view("-/.").find(text[0]) == text.npos) return false;
-    if (i == 1 && text[0] != between) return false;
-    between = text[0];
+    if (i == 1 && text[0] != separator) return false;
+    separator = text[0];
     text.remove_prefix(1);
   }
-  parts.behind = text;
+  parts.rest = text;
   return true;
 }
 
@@ -105,10 +105,11 @@ bool read_amount(std::string_view text, float& value) {
   if (text.empty() || text.size() > kLongest) return false;
   const bool minus = text[0] == '-';
   if (minus) text.remove_prefix(1);
-  drop_front(text, kSigns);
-  drop_back(text, kSigns);
+  drop_any_prefix(text, kSigns);
+  drop_any_suffix(text, kSigns);
   std::string plain;
-  if (text.empty() || !number::is_digit(text[0]) || !without_thousands(text, plain)) return false;
+  if (text.empty() || !number::is_digit(text[0]) || !remove_thousands_separators(text, plain))
+    return false;
   if (!number::is_float(plain, value)) return false;
   value = minus ? -value : value;
   return true;
@@ -116,10 +117,10 @@ bool read_amount(std::string_view text, float& value) {
 
 bool is_date(std::string_view text) {
   DateParts parts;
-  if (!read_parts(text, parts)) return false;
+  if (!read_date_parts(text, parts)) return false;
   const auto& [first, second, third] = parts.digits;
   const bool has_year = (first == 4 && third <= 2) || (first <= 2 && (third == 4 || third == 2));
-  const std::string_view time = parts.behind;
+  const std::string_view time = parts.rest;
   return has_year && second <= 2 &&
          (time.empty() ||
           ((time[0] == ' ' || time[0] == 'T') && time.size() > 1 && number::is_digit(time[1])));
@@ -127,9 +128,9 @@ bool is_date(std::string_view text) {
 
 bool read_date(std::string_view text, DateOrder order, Date& date) {
   DateParts parts;
-  if (!read_parts(text, parts)) return false;
-  const auto& [part, digits, behind] = parts;
-  text = behind;
+  if (!read_date_parts(text, parts)) return false;
+  const auto& [part, digits, rest] = parts;
+  text = rest;
   const size_t year = order == DateOrder::year_first ? 0 : 2;
   const size_t month = order == DateOrder::month_first ? 0 : 1;
   const size_t day = 3 - year - month;

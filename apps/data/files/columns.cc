@@ -25,39 +25,40 @@ RecordForm form_with(char separator, std::string_view head) {
 }
 
 // Scores a separator by the records that it splits into enough columns. The first has extra weight.
-double fitting(std::string_view head, const RecordForm& form, size_t wanted, size_t& records) {
-  double fit = 0;
+double separator_score(std::string_view head, const RecordForm& form, size_t wanted,
+                       size_t& records) {
+  double score = 0;
   RecordReader reader(head, form);
   for (records = 0; records < kFirstRecords && reader.next(); ++records) {
     const bool in_use = form.separator != '\t' || reader.text().find('\t') != std::string::npos;
-    if (in_use && reader.columns().size() >= wanted) fit += records == 0 ? 1.5 : 1;
+    if (in_use && reader.columns().size() >= wanted) score += records == 0 ? 1.5 : 1;
   }
-  return fit;
+  return score;
 }
 
 // Whether all commas in the first lines are decimal commas, as in `3,5;7,25`.
 bool has_decimal_commas(std::string_view head) {
   const auto has_comma = [](std::string_view text) { return text.find(',') != text.npos; };
   RecordReader reader(head, form_with(';', head));
-  bool some = false;
+  bool any_comma = false;
   for (size_t i = 0; i < kFirstRecords && reader.next(); ++i) {
     const auto columns = reader.columns();
     if (columns.size() < 2 || std::any_of(columns.begin(), columns.end(), has_comma)) return false;
-    some = some || has_comma(reader.text());
+    any_comma = any_comma || has_comma(reader.text());
   }
-  return some;
+  return any_comma;
 }
 
 // Whether the first record looks like a header: none of its values recurs below it, although in
 // some column nearly all other values recur or are numbers.
-bool stands_apart(std::string_view head, const RecordForm& form) {
-  constexpr size_t kMin = 20, kMax = 1000;
+bool first_record_is_distinct(std::string_view head, const RecordForm& form) {
+  constexpr size_t kMinRecords = 20, kMaxRecords = 1000;
   std::vector<std::string> first;
   std::vector<std::map<std::string, size_t, std::less<>>> counts;
   std::vector<size_t> numbers;
   size_t below = 0;
   RecordReader reader(head, form);
-  while (below < kMax && next_record(reader)) {
+  while (below < kMaxRecords && next_record(reader)) {
     const auto columns = reader.columns();
     if (first.empty()) {
       first.assign(columns.begin(), columns.end());
@@ -70,25 +71,26 @@ bool stands_apart(std::string_view head, const RecordForm& form) {
       numbers[c] += is_number(columns[c]) ? 1 : 0;
     }
   }
-  if (below < kMin) return false;
-  bool unlike = false;
+  if (below < kMinRecords) return false;
+  bool differs = false;
   for (size_t c = 0; c < first.size(); ++c) {
     const bool word = first[c].find_first_of("0123456789") == std::string::npos;
     if (!word || first[c].empty() || counts[c].contains(first[c])) return false;
-    const auto once = static_cast<size_t>(std::count_if(
+    const auto singletons = static_cast<size_t>(std::count_if(
         counts[c].begin(), counts[c].end(), [](const auto& entry) { return entry.second == 1; }));
-    unlike = unlike || 20 * once <= below || 20 * numbers[c] >= 19 * below;
+    differs = differs || 20 * singletons <= below || 20 * numbers[c] >= 19 * below;
   }
-  return unlike;
+  return differs;
 }
 
 // The first two records, from which it is decided whether there is a header.
-struct Begin {
+struct LeadingRecords {
   std::vector<std::string> first, second;
-  uint64_t line = 0;  // of the first
-  bool apart = false;
+  uint64_t line = 0;  // the line number of the first record
+  bool first_is_distinct = false;
 
-  Begin(std::string_view head, const RecordForm& form) : apart(stands_apart(head, form)) {
+  LeadingRecords(std::string_view head, const RecordForm& form)
+      : first_is_distinct(first_record_is_distinct(head, form)) {
     RecordReader reader(head, form);
     for (std::vector<std::string>* record : {&first, &second}) {
       if (!next_record(reader)) return;
@@ -98,11 +100,11 @@ struct Begin {
   }
 };
 
-class Finder {
+class ColumnFinder {
  public:
-  Finder(const Begin& begin, std::span<const ColumnRole> roles, const ColumnNames& asked,
-         const std::string& path)
-      : begin_(begin), roles_(roles), asked_(asked), path_(path) {}
+  ColumnFinder(const LeadingRecords& leading, std::span<const ColumnRole> roles,
+               const ColumnNames& asked, const std::string& path)
+      : leading_(leading), roles_(roles), asked_(asked), path_(path) {}
 
   void find(Columns& columns) const {
     const bool heading = has_heading();
@@ -112,14 +114,14 @@ class Finder {
       const auto asked = asked_.find(std::string(roles_[r].name));
       if (asked != asked_.end()) {
         places[r] = place_asked(asked->first, asked->second.text,
-                                heading ? begin_.first : std::vector<std::string>(),
-                                begin_.first.size(), path_);
+                                heading ? leading_.first : std::vector<std::string>(),
+                                leading_.first.size(), path_);
       }
     }
     for (size_t r = 0; r < roles_.size() && heading; ++r) {
       if (places[r] != Columns::kNone) continue;
-      const size_t place = place_by_usual_name(begin_.first, roles_[r].usual);
-      if (!holds(places, place)) places[r] = place;
+      const size_t place = place_by_usual_name(leading_.first, roles_[r].usual);
+      if (!is_assigned(places, place)) places[r] = place;
     }
     columns.by_name = true;
     for (size_t r = 0; r < roles_.size(); ++r) {
@@ -129,15 +131,15 @@ class Finder {
       if (places[r] == Columns::kNone && wanted) {
         places[r] = next_free(places, roles_[r], heading);
       }
-      const bool named = heading && places[r] < begin_.first.size();
-      columns.names.emplace_back(named ? begin_.first[places[r]] : roles_[r].name);
+      const bool named = heading && places[r] < leading_.first.size();
+      columns.names.emplace_back(named ? leading_.first[places[r]] : roles_[r].name);
     }
-    columns.heading = heading ? begin_.line : 0;
-    columns.count = begin_.first.size();
+    columns.heading = heading ? leading_.line : 0;
+    columns.count = leading_.first.size();
   }
 
   bool has_heading() const {
-    const std::vector<std::string>&first = begin_.first, &second = begin_.second;
+    const std::vector<std::string>&first = leading_.first, &second = leading_.second;
     if (std::any_of(first.begin(), first.end(), is_number)) return false;
     for (const auto& [role, column] : asked_) {
       if (std::find(first.begin(), first.end(), column.text) != first.end()) return true;
@@ -145,7 +147,7 @@ class Finder {
     const bool usual = std::all_of(roles_.begin(), roles_.end(), [&](const ColumnRole& role) {
       return !role.needed || place_by_usual_name(first, role.usual) != Columns::kNone;
     });
-    if (usual || begin_.apart) return true;
+    if (usual || leading_.first_is_distinct) return true;
     // Column names are not dates, and are not repeated in the next line.
     if (std::any_of(first.begin(), first.end(), is_date)) return false;
     for (size_t c = 0; c < std::min(first.size(), second.size()); ++c) {
@@ -159,26 +161,26 @@ class Finder {
   }
 
  private:
-  static bool holds(const std::vector<size_t>& places, size_t place) {
+  static bool is_assigned(const std::vector<size_t>& places, size_t place) {
     return std::find(places.begin(), places.end(), place) != places.end();
   }
 
   // Returns the first unassigned column that suits the role. A required role gets a column even if
   // the first line is too short.
   size_t next_free(const std::vector<size_t>& places, const ColumnRole& role, bool heading) const {
-    for (size_t c = 0; c < begin_.first.size(); ++c) {
-      if (holds(places, c)) continue;
-      const bool no_number = c < begin_.second.size() && !is_number(begin_.second[c]);
-      if (heading && role.number && (is_time_name(begin_.first[c]) || no_number)) continue;
+    for (size_t c = 0; c < leading_.first.size(); ++c) {
+      if (is_assigned(places, c)) continue;
+      const bool is_not_number = c < leading_.second.size() && !is_number(leading_.second[c]);
+      if (heading && role.number && (is_time_name(leading_.first[c]) || is_not_number)) continue;
       return c;
     }
     if (!role.needed) return Columns::kNone;
-    size_t behind = begin_.first.size();
-    while (holds(places, behind)) ++behind;
-    return behind;
+    size_t beyond_end = leading_.first.size();
+    while (is_assigned(places, beyond_end)) ++beyond_end;
+    return beyond_end;
   }
 
-  const Begin& begin_;
+  const LeadingRecords& leading_;
   const std::span<const ColumnRole> roles_;
   const ColumnNames& asked_;
   const std::string& path_;
@@ -190,17 +192,17 @@ class Finder {
 RecordForm find_form(std::string_view head, size_t max_wanted, size_t least_wanted) {
   const bool no_comma = has_decimal_commas(head);
   RecordForm best;
-  double most = 0;
+  double best_score = 0;
   size_t records = 0;
   for (const std::string_view separators : {"\t:,;|", " "}) {
     for (size_t wanted = max_wanted; wanted >= least_wanted; --wanted) {
       for (const char separator : separators) {
         if (separator == ',' && no_comma) continue;
         const RecordForm form = form_with(separator, head);
-        const double fit = fitting(head, form, wanted, records);
-        if (fit > most) most = fit, best = form;
+        const double score = separator_score(head, form, wanted, records);
+        if (score > best_score) best_score = score, best = form;
       }
-      if (2 * most >= static_cast<double>(records) + 1) return best;
+      if (2 * best_score >= static_cast<double>(records) + 1) return best;
     }
   }
   return best;
@@ -279,16 +281,16 @@ std::string Columns::called(size_t role) const {
 }
 
 std::string Columns::expected() const {
-  const std::string between = form.separator == ':'    ? "::"
-                              : form.separator == '\t' ? " TAB "
-                                                       : std::string(1, form.separator);
+  const std::string separator_text = form.separator == ':'    ? "::"
+                                     : form.separator == '\t' ? " TAB "
+                                                              : std::string(1, form.separator);
   std::vector<std::pair<size_t, std::string>> in_order;
   for (size_t r = 0; r < places.size(); ++r) {
     if (places[r] != kNone && !names[r].empty()) in_order.emplace_back(places[r], names[r]);
   }
   std::sort(in_order.begin(), in_order.end());
   std::string text;
-  for (const auto& [place, name] : in_order) text += (text.empty() ? "" : between) + name;
+  for (const auto& [place, name] : in_order) text += (text.empty() ? "" : separator_text) + name;
   return text;
 }
 
@@ -307,9 +309,9 @@ Columns find_columns(std::string_view head, std::span<const ColumnRole> roles,
   }
   Columns columns;
   columns.form = find_form(head, roles.size(), needed);
-  const Begin begin(head, columns.form);
-  const Finder finder(begin, roles, asked, path);
-  if (like && like->heading > 0 && like->count == begin.first.size() && !finder.has_heading()) {
+  const LeadingRecords leading(head, columns.form);
+  const ColumnFinder finder(leading, roles, asked, path);
+  if (like && like->heading > 0 && like->count == leading.first.size() && !finder.has_heading()) {
     columns.count = like->count;
     columns.places = like->places;
     columns.names = like->names;

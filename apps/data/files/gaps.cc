@@ -7,9 +7,9 @@
 namespace hemiola {
 namespace {
 
-// Calls use(line) for each line, without its end.
+// Calls use(line) for each line, without its newline.
 template <class Use>
-void for_lines(std::string_view text, Use use) {
+void for_each_text_line(std::string_view text, Use use) {
   for (size_t at = 0; at < text.size();) {
     const size_t end = std::min(text.find('\n', at), text.size());
     use(text.substr(at, end - at));
@@ -36,15 +36,15 @@ void Gaps::add(const Gaps& next) {
 Gaps gaps_in(std::string_view text, const std::optional<RecordForm>& form, bool comments) {
   Gaps gaps;
   const bool quoted = form && form->quotes && text.find('"') != text.npos;
-  bool has_any = quoted;
+  bool may_have_gaps = quoted;
   uint64_t lines = 0;
-  for_lines(text, [&](std::string_view line) {
+  for_each_text_line(text, [&](std::string_view line) {
     ++lines;
-    has_any = has_any || may_be_gap(line);
+    may_have_gaps = may_have_gaps || may_be_gap(line);
   });
-  if (!has_any) return {{}, lines};
+  if (!may_have_gaps) return {{}, lines};
   if (!form) {
-    for_lines(text, [&](std::string_view line) {
+    for_each_text_line(text, [&](std::string_view line) {
       if (has_no_example(line)) {
         gaps.at.push_back(gaps.records);
       } else {

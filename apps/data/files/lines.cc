@@ -14,7 +14,8 @@ namespace {
 
 // Recognises two unsupported formats by their first bytes, in order to give a helpful error.
 void refuse_other_formats(const std::string& path, std::string_view head) {
-  // The byte behind the magic number begins Parquet's first header. Text may begin with PAR1 too.
+  // Text may also begin with the magic number PAR1, so the first byte of the Parquet header that
+  // follows it is checked too.
   if (head.starts_with("PAR1\x15")) {
     throw Error(path +
                 " is a Parquet file, which this program does not read; convert it to CSV, or "
@@ -110,7 +111,7 @@ size_t Chunks::read(char* to, size_t bytes) {
   return got;
 }
 
-// `tail`: the last bytes that were read.
+// `tail` must be the last bytes that were read.
 void Chunks::put_back(std::string_view tail) {
   if (at_ >= tail.size() && at_ < rest_.size()) {
     at_ -= tail.size();
@@ -124,16 +125,17 @@ void Chunks::put_back(std::string_view tail) {
 // contain no boundary.
 size_t Chunks::whole(std::string_view text, size_t searched) const {
   if (records_ && records_->quotes) return whole_records(text, *records_);
-  const std::string_view fresh = text.substr(searched);
-  const size_t last = cut_ == Cut::lines ? fresh.rfind('\n') : fresh.find_last_of(" \t\n\r");
-  return last == fresh.npos ? 0 : searched + last + 1;
+  const std::string_view unsearched = text.substr(searched);
+  const size_t last =
+      cut_ == Cut::lines ? unsearched.rfind('\n') : unsearched.find_last_of(" \t\n\r");
+  return last == unsearched.npos ? 0 : searched + last + 1;
 }
 
 bool Chunks::next(TextBuffer& chunk) {
   size_t wanted = chunk_bytes_;
   chunk.reserve(wanted);
   chunk.resize(0);
-  size_t searched = 0;  // no newline before this place
+  size_t searched = 0;  // there is no boundary before this offset
   for (;;) {
     while (chunk.size() < wanted) {
       const size_t got = read(chunk.end(), wanted - chunk.size());

@@ -18,8 +18,8 @@ constexpr size_t kNpyBufferBytes = 1 << 20;
 std::string npy_header(uint64_t rows, uint64_t columns) {
   std::string text =
       fmt::format("{{'descr': '<f4', 'fortran_order': False, 'shape': ({}, {}), }}", rows, columns);
-  constexpr size_t kBefore = 10;  // magic, version, length
-  while ((kBefore + text.size() + 1) % 64 != 0) text += ' ';
+  constexpr size_t kPreambleBytes = 10;  // magic, version, length
+  while ((kPreambleBytes + text.size() + 1) % 64 != 0) text += ' ';
   text += '\n';
   std::string header("\x93NUMPY\x01\x00", 8);
   header += static_cast<char>(text.size() & 0xFF);

@@ -19,7 +19,7 @@ size_t find(std::string_view text, char c, size_t from) {
   return found ? static_cast<size_t>(static_cast<const char*>(found) - text.data()) : text.npos;
 }
 
-// The end of line that begins at `from`, or of the text.
+// Returns the position of the next newline at or after `from`, or the end of the text.
 size_t line_end(std::string_view text, size_t from) {
   return std::min(find(text, '\n', from), text.size());
 }
@@ -34,22 +34,23 @@ std::string_view trimmed(std::string_view column) {
 
 // Calls use(position) for each occurrence of the character, in order. Fast if it is frequent.
 template <class Use>
-void for_each(std::string_view text, char c, Use use) {
-  constexpr uint64_t kLow = 0x7F7F7F7F7F7F7F7F;
-  const uint64_t all = 0x0101010101010101 * static_cast<unsigned char>(c);
+void for_each_occurrence(std::string_view text, char c, Use use) {
+  constexpr uint64_t kLowBits = 0x7F7F7F7F7F7F7F7F;
+  const uint64_t pattern = 0x0101010101010101 * static_cast<unsigned char>(c);
   size_t at = 0;
   for (; at + 8 <= text.size(); at += 8) {
-    const uint64_t other = number::load_8(text.data() + at) ^ all;
-    // The upper bit of each byte that is 0.
-    uint64_t same = ~(((other & kLow) + kLow) | other | kLow);
-    for (; same != 0; same &= same - 1) use(at + static_cast<size_t>(std::countr_zero(same)) / 8);
+    const uint64_t difference = number::load_8(text.data() + at) ^ pattern;
+    // Sets the top bit of each byte that is 0 in `difference`.
+    uint64_t matches = ~(((difference & kLowBits) + kLowBits) | difference | kLowBits);
+    for (; matches != 0; matches &= matches - 1)
+      use(at + static_cast<size_t>(std::countr_zero(matches)) / 8);
   }
   for (; at < text.size(); ++at) {
     if (text[at] == c) use(at);
   }
 }
 
-// The quote that closes the one at `open`.
+// Returns the position of the quote that closes the one at `open`, or npos.
 size_t closing_quote(std::string_view text, size_t open) {
   text = text.substr(0, std::min(text.size(), open + kLongestQuoted));
   size_t at = find(text, '"', open + 1);
@@ -60,7 +61,7 @@ size_t closing_quote(std::string_view text, size_t open) {
 }
 
 // Whether a column begins at the quote.
-bool opens(std::string_view text, size_t quote, char separator) {
+bool opens_column(std::string_view text, size_t quote, char separator) {
   while (quote > 0 && text[quote - 1] == ' ') --quote;
   return quote == 0 || text[quote - 1] == separator || text[quote - 1] == '\n';
 }
@@ -69,7 +70,7 @@ bool opens(std::string_view text, size_t quote, char separator) {
 size_t record_end(std::string_view text, size_t from, char separator) {
   size_t end = line_end(text, from);
   for (size_t at = find(text, '"', from); at < end; at = find(text, '"', at + 1)) {
-    if (!opens(text, at, separator)) continue;
+    if (!opens_column(text, at, separator)) continue;
     const size_t close = closing_quote(text, at);
     if (close == text.npos) continue;
     at = close;
@@ -88,7 +89,7 @@ size_t whole_records(std::string_view text, const RecordForm& form) {
     if (before != text.npos) whole = at + before + 1;
     if (quote == text.npos) return whole;
     at = quote + 1;
-    if (!opens(text, quote, form.separator)) continue;
+    if (!opens_column(text, quote, form.separator)) continue;
     const size_t close = closing_quote(text, quote);
     if (close == text.npos && text.size() - quote < kLongestQuoted) return whole;
     if (close != text.npos) at = close + 1;
@@ -140,7 +141,7 @@ void RecordReader::split(std::string_view line, char separator) {
   if (separator == ':') {
     for (size_t end; (end = line.find("::", begin)) != line.npos;) end_at(end, 2);
   } else {
-    for_each(line, separator, [&](size_t end) { end_at(end, 1); });
+    for_each_occurrence(line, separator, [&](size_t end) { end_at(end, 1); });
   }
   columns_.push_back(with_point(trimmed(line.substr(begin))));
 }
@@ -152,12 +153,12 @@ void RecordReader::split_quoted(std::string_view line) {
     const size_t open = std::min(line.find_first_not_of(' ', at), line.size());
     if (open < line.size() && line[open] == '"') {
       const size_t close = closing_quote(line, open);
-      const size_t behind = close == line.npos ? close : line.find_first_not_of(' ', close + 1);
-      const bool last = behind == line.npos;
-      if (close != line.npos && (last || line[behind] == form_.separator)) {
+      const size_t after = close == line.npos ? close : line.find_first_not_of(' ', close + 1);
+      const bool last = after == line.npos;
+      if (close != line.npos && (last || line[after] == form_.separator)) {
         columns_.push_back(with_point(unquoted(line.substr(open + 1, close - open - 1))));
         if (last) return;
-        at = behind + 1;
+        at = after + 1;
         continue;
       }
     }

@@ -21,16 +21,17 @@
 namespace hemiola {
 namespace {
 
-constexpr size_t kPackedBytes = 256 << 10;
+constexpr size_t kCompressedBufferBytes = 256 << 10;
 
-std::string why(int error) { return errno_text(error); }
+std::string reason_of(int error) { return errno_text(error); }
 
 class PlainFile : public Source {
  public:
   explicit PlainFile(const std::string& path) : path_(path) {
     fd_ = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-    if (fd_ < 0 && errno == ENOENT) throw MissingFile("cannot open " + path + ": " + why(ENOENT));
-    if (fd_ < 0) throw Error("cannot open " + path + ": " + why(errno));
+    if (fd_ < 0 && errno == ENOENT)
+      throw MissingFile("cannot open " + path + ": " + reason_of(ENOENT));
+    if (fd_ < 0) throw Error("cannot open " + path + ": " + reason_of(errno));
     struct stat info {};
     if (::fstat(fd_, &info) == 0 && S_ISDIR(info.st_mode)) {
       ::close(fd_);
@@ -50,7 +51,7 @@ class PlainFile : public Source {
     for (;;) {
       const ssize_t n = ::read(fd_, into, room);
       if (n >= 0) return static_cast<size_t>(n);
-      if (errno != EINTR) throw Error("cannot read " + path_ + ": " + why(errno));
+      if (errno != EINTR) throw Error("cannot read " + path_ + ": " + reason_of(errno));
     }
   }
 
@@ -83,15 +84,15 @@ class PlainFile : public Source {
 class CompressedFile : public Source {
  public:
   explicit CompressedFile(std::unique_ptr<PlainFile> file)
-      : file_(std::move(file)), packed_(kPackedBytes) {}
+      : file_(std::move(file)), compressed_(kCompressedBufferBytes) {}
 
   size_t read(char* into, size_t room) final {
     for (;;) {
       if (at_ == end_ && !refill()) {
-        if (inside_) throw Error(path() + " ends in the middle of the compressed data");
+        if (in_stream_) throw Error(path() + " ends in the middle of the compressed data");
         return 0;
       }
-      if (!inside_) begin();
+      if (!in_stream_) begin();
       const size_t written = decode(into, room);
       if (written > 0) return written;
     }
@@ -100,126 +101,126 @@ class CompressedFile : public Source {
  protected:
   // Starts a new stream; its first bytes are at at_.
   virtual void begin() = 0;
-  // Decodes [at_, end_), clears inside_ at a stream's end, and returns how much it wrote.
+  // Decodes [at_, end_), clears in_stream_ at a stream's end, and returns how much it wrote.
   virtual size_t decode(char* into, size_t room) = 0;
 
-  [[noreturn]] void damaged(const std::string& what) const {
+  [[noreturn]] void throw_damaged(const std::string& what) const {
     throw Error(path() + " is damaged: its compressed data cannot be decoded (" + what + ")");
   }
   const std::string& path() const { return file_->path(); }
 
-  bool inside_ = false;
+  bool in_stream_ = false;
   char* at_ = nullptr;
   char* end_ = nullptr;
 
  private:
   bool refill() {
-    at_ = packed_.data();
-    end_ = at_ + file_->read(at_, packed_.size());
+    at_ = compressed_.data();
+    end_ = at_ + file_->read(at_, compressed_.size());
     return at_ != end_;
   }
 
   std::unique_ptr<PlainFile> file_;
-  std::vector<char> packed_;
+  std::vector<char> compressed_;
 };
 
 class GzipFile : public CompressedFile {
  public:
   explicit GzipFile(std::unique_ptr<PlainFile> file) : CompressedFile(std::move(file)) {
-    HEMIOLA_CHECK(inflateInit2(&zip_, 15 + 16) == Z_OK);
+    HEMIOLA_CHECK(inflateInit2(&decoder_, 15 + 16) == Z_OK);
   }
-  ~GzipFile() override { inflateEnd(&zip_); }
+  ~GzipFile() override { inflateEnd(&decoder_); }
 
  protected:
   void begin() override {
-    inflateReset(&zip_);
-    inside_ = true;
+    inflateReset(&decoder_);
+    in_stream_ = true;
   }
 
   size_t decode(char* into, size_t room) override {
-    zip_.next_in = reinterpret_cast<Bytef*>(at_);
-    zip_.avail_in = static_cast<uInt>(end_ - at_);
-    zip_.next_out = reinterpret_cast<Bytef*>(into);
-    zip_.avail_out = static_cast<uInt>(std::min<size_t>(room, 1 << 30));
-    const uInt had = zip_.avail_out;
-    const int result = inflate(&zip_, Z_NO_FLUSH);
-    at_ = end_ - zip_.avail_in;
+    decoder_.next_in = reinterpret_cast<Bytef*>(at_);
+    decoder_.avail_in = static_cast<uInt>(end_ - at_);
+    decoder_.next_out = reinterpret_cast<Bytef*>(into);
+    decoder_.avail_out = static_cast<uInt>(std::min<size_t>(room, 1 << 30));
+    const uInt capacity = decoder_.avail_out;
+    const int result = inflate(&decoder_, Z_NO_FLUSH);
+    at_ = end_ - decoder_.avail_in;
     if (result == Z_STREAM_END) {
-      inside_ = false;
+      in_stream_ = false;
     } else if (result != Z_OK && result != Z_BUF_ERROR) {
-      damaged(zip_.msg ? zip_.msg : "gzip");
+      throw_damaged(decoder_.msg ? decoder_.msg : "gzip");
     }
-    return had - zip_.avail_out;
+    return capacity - decoder_.avail_out;
   }
 
  private:
-  z_stream zip_{};
+  z_stream decoder_{};
 };
 
 class ZstdFile : public CompressedFile {
  public:
   explicit ZstdFile(std::unique_ptr<PlainFile> file)
-      : CompressedFile(std::move(file)), zip_(ZSTD_createDStream(), ZSTD_freeDStream) {
-    HEMIOLA_CHECK(zip_ != nullptr);
+      : CompressedFile(std::move(file)), decoder_(ZSTD_createDStream(), ZSTD_freeDStream) {
+    HEMIOLA_CHECK(decoder_ != nullptr);
   }
 
  protected:
   void begin() override {
-    ZSTD_initDStream(zip_.get());
-    inside_ = true;
+    ZSTD_initDStream(decoder_.get());
+    in_stream_ = true;
   }
 
   size_t decode(char* into, size_t room) override {
     ZSTD_inBuffer in{at_, static_cast<size_t>(end_ - at_), 0};
     ZSTD_outBuffer out{into, room, 0};
-    const size_t result = ZSTD_decompressStream(zip_.get(), &out, &in);
-    if (ZSTD_isError(result)) damaged(ZSTD_getErrorName(result));
+    const size_t result = ZSTD_decompressStream(decoder_.get(), &out, &in);
+    if (ZSTD_isError(result)) throw_damaged(ZSTD_getErrorName(result));
     at_ += in.pos;
-    if (result == 0) inside_ = false;
+    if (result == 0) in_stream_ = false;
     return out.pos;
   }
 
  private:
-  std::unique_ptr<ZSTD_DStream, size_t (*)(ZSTD_DStream*)> zip_;
+  std::unique_ptr<ZSTD_DStream, size_t (*)(ZSTD_DStream*)> decoder_;
 };
 
 class Bzip2File : public CompressedFile {
  public:
   using CompressedFile::CompressedFile;
   ~Bzip2File() override {
-    if (open_) BZ2_bzDecompressEnd(&zip_);
+    if (open_) BZ2_bzDecompressEnd(&decoder_);
   }
 
  protected:
   void begin() override {
-    if (open_) BZ2_bzDecompressEnd(&zip_);
-    zip_ = {};
-    HEMIOLA_CHECK(BZ2_bzDecompressInit(&zip_, 0, 0) == BZ_OK);
-    open_ = inside_ = true;
+    if (open_) BZ2_bzDecompressEnd(&decoder_);
+    decoder_ = {};
+    HEMIOLA_CHECK(BZ2_bzDecompressInit(&decoder_, 0, 0) == BZ_OK);
+    open_ = in_stream_ = true;
   }
 
   size_t decode(char* into, size_t room) override {
-    zip_.next_in = at_;
-    zip_.avail_in = static_cast<unsigned>(end_ - at_);
-    zip_.next_out = into;
-    zip_.avail_out = static_cast<unsigned>(std::min<size_t>(room, 1 << 30));
-    const unsigned had = zip_.avail_out;
-    const int result = BZ2_bzDecompress(&zip_);
-    at_ = end_ - zip_.avail_in;
+    decoder_.next_in = at_;
+    decoder_.avail_in = static_cast<unsigned>(end_ - at_);
+    decoder_.next_out = into;
+    decoder_.avail_out = static_cast<unsigned>(std::min<size_t>(room, 1 << 30));
+    const unsigned capacity = decoder_.avail_out;
+    const int result = BZ2_bzDecompress(&decoder_);
+    at_ = end_ - decoder_.avail_in;
     if (result == BZ_STREAM_END) {
-      inside_ = false;
+      in_stream_ = false;
     } else if (result != BZ_OK) {
-      damaged(result == BZ_DATA_ERROR_MAGIC ? "no bzip2 header" : "bzip2 check failed");
+      throw_damaged(result == BZ_DATA_ERROR_MAGIC ? "no bzip2 header" : "bzip2 check failed");
     }
-    return had - zip_.avail_out;
+    return capacity - decoder_.avail_out;
   }
 
  private:
-  bz_stream zip_{};
+  bz_stream decoder_{};
   bool open_ = false;
 };
 
-void refuse_unknown_packing(const std::string& path, std::string_view head) {
+void reject_unsupported_compression(const std::string& path, std::string_view head) {
   const auto begins = [&](std::string_view magic) { return head.starts_with(magic); };
   const char* tool = nullptr;
   if (begins("\xFD"
@@ -254,7 +255,7 @@ Packing compression_of(std::string_view head) {
 std::unique_ptr<Source> open_source(const std::string& path) {
   auto file = std::make_unique<PlainFile>(path);
   const std::string_view head = file->peek(8);
-  refuse_unknown_packing(path, head);
+  reject_unsupported_compression(path, head);
   switch (compression_of(head)) {
     case Packing::gzip:
       return std::make_unique<GzipFile>(std::move(file));

@@ -13,13 +13,13 @@
 namespace hemiola {
 namespace {
 
-constexpr uint64_t kBlock = 8192;  // rows in one task
+constexpr uint64_t kRowsPerTask = 8192;
 
 // Independent streams of random numbers.
 enum Stream : uint64_t { kRows, kWeights, kUsers, kItems, kScatter };
 
-void require(bool holds, const std::string& sentence) {
-  if (!holds) throw Error(sentence);
+void require(bool condition, const std::string& message) {
+  if (!condition) throw Error(message);
 }
 
 uint64_t test_rows(uint64_t rows, double share) {
@@ -30,22 +30,22 @@ uint64_t test_rows(uint64_t rows, double share) {
 
 void for_blocks(uint64_t rows, const Runner& run,
                 const std::function<void(uint64_t first, uint64_t last)>& task) {
-  const uint64_t blocks = (rows + kBlock - 1) / kBlock;
-  run(blocks, [&](size_t b) { task(b * kBlock, std::min(rows, (b + 1) * kBlock)); });
+  const uint64_t blocks = (rows + kRowsPerTask - 1) / kRowsPerTask;
+  run(blocks, [&](size_t b) { task(b * kRowsPerTask, std::min(rows, (b + 1) * kRowsPerTask)); });
 }
 
-std::vector<float> normals(size_t count, double spread, uint64_t seed) {
+std::vector<float> normals(size_t count, double deviation, uint64_t seed) {
   Random random(seed);
   std::vector<float> out(count);
-  for (float& x : out) x = static_cast<float>(spread * random.normal());
+  for (float& x : out) x = static_cast<float>(deviation * random.normal());
   return out;
 }
 
-// Like the function above, but faster, for hundreds of millions; gives other values.
-std::vector<float> many_normals(size_t count, double spread, uint64_t seed, const Runner& run) {
+// Like normals(), but fast enough for hundreds of millions of values. It draws different values.
+std::vector<float> many_normals(size_t count, double deviation, uint64_t seed, const Runner& run) {
   std::vector<float> out(count);
   for_blocks(count, run, [&](uint64_t first, uint64_t last) {
-    fill().normal(&out[first], last - first, mix(seed, first), 0, static_cast<float>(spread));
+    fill().normal(&out[first], last - first, mix(seed, first), 0, static_cast<float>(deviation));
   });
   return out;
 }
@@ -59,7 +59,7 @@ struct RowResult {
   float label;
   double loss;  // of the planted model
 };
-// Fills a row: a pure function of the row's number.
+// Fills a row. The result depends only on the row's number.
 using RowMaker = std::function<RowResult(uint64_t row, RowSlot slot)>;
 
 void resize(SparseExamples& examples, uint64_t rows, uint32_t length, uint32_t features,
@@ -72,27 +72,27 @@ void resize(SparseExamples& examples, uint64_t rows, uint32_t length, uint32_t f
   examples.features = features;
 }
 
-void make_rows(GeneratedExamples& made, uint64_t rows, double test_share, uint32_t length,
+void make_rows(GeneratedExamples& generated, uint64_t rows, double test_share, uint32_t length,
                uint32_t features, bool values, const Runner& run, const RowMaker& make) {
   const uint64_t test = test_rows(rows, test_share);
   const uint64_t train = rows - test;
-  resize(made.train, train, length, features, values);
-  resize(made.test, test, length, features, values);
-  std::vector<double> losses((rows + kBlock - 1) / kBlock);
+  resize(generated.train, train, length, features, values);
+  resize(generated.test, test, length, features, values);
+  std::vector<double> losses((rows + kRowsPerTask - 1) / kRowsPerTask);
   for_blocks(rows, run, [&](uint64_t first, uint64_t last) {
     double loss = 0;
     for (uint64_t row = first; row < last; ++row) {
-      SparseExamples& to = row < train ? made.train : made.test;
+      SparseExamples& to = row < train ? generated.train : generated.test;
       const uint64_t r = row < train ? row : row - train;
       const RowResult result = make(
           row, {to.index.data() + r * length, values ? to.value.data() + r * length : nullptr});
       to.label[r] = result.label;
       if (row >= train) loss += result.loss;
     }
-    losses[first / kBlock] = loss;
+    losses[first / kRowsPerTask] = loss;
   });
-  for (const double loss : losses) made.floor += loss;
-  made.floor /= static_cast<double>(test);
+  for (const double loss : losses) generated.floor += loss;
+  generated.floor /= static_cast<double>(test);
 }
 
 // Draws the label for a logit, and inverts it with probability `noise`.
@@ -103,20 +103,20 @@ RowResult logistic_label(double logit, double noise, Random& random) {
   return {positive ? 1.0F : -1.0F, -std::log(positive ? p : 1 - p)};
 }
 
-// `count` different features, ascending. If the power law is too steep to draw enough different
-// ones, the most frequent missing ones complete the row.
+// Draws `count` distinct features and sorts them. If the power law is too steep to draw enough
+// distinct ones, the row is completed with the most frequent features that it lacks.
 void draw_features(const Zipf& zipf, const Scatter& scatter, Random& random, uint32_t count,
                    uint32_t* out) {
   constexpr int kTries = 32;
-  uint32_t have = 0;
-  for (int attempt = 0; have < count && attempt < kTries; ++attempt) {
-    while (have < count) out[have++] = static_cast<uint32_t>(scatter(zipf(random) - 1));
-    std::sort(out, out + have);
-    have = static_cast<uint32_t>(std::unique(out, out + have) - out);
+  uint32_t drawn = 0;
+  for (int attempt = 0; drawn < count && attempt < kTries; ++attempt) {
+    while (drawn < count) out[drawn++] = static_cast<uint32_t>(scatter(zipf(random) - 1));
+    std::sort(out, out + drawn);
+    drawn = static_cast<uint32_t>(std::unique(out, out + drawn) - out);
   }
-  for (uint64_t rank = 0; have < count; ++rank) {
+  for (uint64_t rank = 0; drawn < count; ++rank) {
     const auto feature = static_cast<uint32_t>(scatter(rank));
-    if (std::find(out, out + have, feature) == out + have) out[have++] = feature;
+    if (std::find(out, out + drawn, feature) == out + drawn) out[drawn++] = feature;
   }
   std::sort(out, out + count);
 }
@@ -143,59 +143,60 @@ GeneratedRatings make_ratings(const SyntheticRatings& s, const Runner& run) {
   const auto q = many_normals(s.items * rank, factor, mix(s.seed, kItems), run);
   const auto user_bias = many_normals(s.users, s.bias, mix(s.seed, kWeights, kUsers), run);
   const auto item_bias = many_normals(s.items, s.bias, mix(s.seed, kWeights, kItems), run);
-  const Zipf user_law(s.users, s.user_skew), item_law(s.items, s.item_skew);
+  const Zipf user_zipf(s.users, s.user_skew), item_zipf(s.items, s.item_skew);
   const Scatter user_ids(s.users, mix(s.seed, kScatter, kUsers));
   const Scatter item_ids(s.items, mix(s.seed, kScatter, kItems));
 
-  GeneratedRatings made;
+  GeneratedRatings generated;
   const uint64_t test = test_rows(s.ratings, s.test_share);
   const uint64_t train = s.ratings - test;
-  for (auto [part, size] : {std::pair(&made.split.train, train), {&made.split.test, test}}) {
+  for (auto [part, size] :
+       {std::pair(&generated.split.train, train), {&generated.split.test, test}}) {
     part->user.resize(size), part->item.resize(size), part->value.resize(size);
     part->users = s.users, part->items = s.items;
   }
-  std::vector<double> errors((s.ratings + kBlock - 1) / kBlock);
+  std::vector<double> errors((s.ratings + kRowsPerTask - 1) / kRowsPerTask);
   for_blocks(s.ratings, run, [&](uint64_t first, uint64_t last) {
     Random random(mix(s.seed, kRows, s.first + first));
     double error = 0;
     for (uint64_t row = first; row < last; ++row) {
-      const auto user = static_cast<uint32_t>(user_ids(user_law(random) - 1));
-      const auto item = static_cast<uint32_t>(item_ids(item_law(random) - 1));
+      const auto user = static_cast<uint32_t>(user_ids(user_zipf(random) - 1));
+      const auto item = static_cast<uint32_t>(item_ids(item_zipf(random) - 1));
       const float* pu = &p[user * rank];
       const float* qi = &q[item * rank];
       float value = 3.5F + user_bias[user] + item_bias[item];
       for (size_t f = 0; f < rank; ++f) value += pu[f] * qi[f];
       const auto noise = static_cast<float>(s.noise * random.normal());
-      Ratings& to = row < train ? made.split.train : made.split.test;
+      Ratings& to = row < train ? generated.split.train : generated.split.test;
       const uint64_t r = row < train ? row : row - train;
       to.user[r] = user, to.item[r] = item, to.value[r] = value + noise;
       if (row >= train) error += double{noise} * noise;
     }
-    errors[first / kBlock] = error;
+    errors[first / kRowsPerTask] = error;
   });
   double sum = 0;
   for (const double error : errors) sum += error;
-  made.floor = std::sqrt(sum / static_cast<double>(test));
-  return made;
+  generated.floor = std::sqrt(sum / static_cast<double>(test));
+  return generated;
 }
 
 GeneratedExamples make_logistic(const SyntheticLogistic& s, const Runner& run) {
   require_rows(s.rows, s.features, s.nonzeros);
   require_skew(s.skew);
   require(s.noise >= 0 && s.noise <= 0.5, "noise must lie between 0 and 0.5");
-  GeneratedExamples made;
-  made.weights = normals(s.features, s.signal, mix(s.seed, kWeights));
+  GeneratedExamples generated;
+  generated.weights = normals(s.features, s.signal, mix(s.seed, kWeights));
   const Zipf zipf(s.features, s.skew);
   const Scatter scatter(s.features, mix(s.seed, kScatter));
-  make_rows(made, s.rows, s.test_share, s.nonzeros, s.features, false, run,
+  make_rows(generated, s.rows, s.test_share, s.nonzeros, s.features, false, run,
             [&](uint64_t row, RowSlot slot) {
               Random random(mix(s.seed, kRows, row));
               draw_features(zipf, scatter, random, s.nonzeros, slot.index);
               double logit = s.bias;
-              for (uint32_t i = 0; i < s.nonzeros; ++i) logit += made.weights[slot.index[i]];
+              for (uint32_t i = 0; i < s.nonzeros; ++i) logit += generated.weights[slot.index[i]];
               return logistic_label(logit, s.noise, random);
             });
-  return made;
+  return generated;
 }
 
 std::vector<uint32_t> field_sizes(uint32_t fields, uint32_t features) {
@@ -208,11 +209,11 @@ std::vector<uint32_t> field_sizes(uint32_t fields, uint32_t features) {
     sizes[f] = static_cast<uint32_t>(std::max(2.0, size));
     sum += sizes[f];
   }
-  // The largest fields take the difference.
+  // Adjust the largest fields so that the sizes add up to `features`.
   for (uint32_t f = fields; sum > features;) {
     f = f == 0 ? fields - 1 : f - 1;
-    const auto give = static_cast<uint32_t>(std::min<uint64_t>(sum - features, sizes[f] - 2));
-    sizes[f] -= give, sum -= give;
+    const auto reduction = static_cast<uint32_t>(std::min<uint64_t>(sum - features, sizes[f] - 2));
+    sizes[f] -= reduction, sum -= reduction;
   }
   sizes.back() += static_cast<uint32_t>(features - sum);
   return sizes;
@@ -222,55 +223,55 @@ GeneratedExamples make_clicks(const SyntheticClicks& s, const Runner& run) {
   require_rows(s.rows, s.features, s.fields);
   require_skew(s.skew);
   const auto sizes = field_sizes(s.fields, s.features);
-  std::vector<Zipf> laws;
+  std::vector<Zipf> zipfs;
   std::vector<Scatter> scatters;
   for (uint32_t f = 0; f < s.fields; ++f) {
-    laws.emplace_back(sizes[f], s.skew);
+    zipfs.emplace_back(sizes[f], s.skew);
     scatters.emplace_back(sizes[f], mix(s.seed, kScatter, f));
   }
-  GeneratedExamples made;
-  made.weights = normals(s.features, s.signal, mix(s.seed, kWeights));
-  make_rows(made, s.rows, s.test_share, s.fields, s.features, false, run,
+  GeneratedExamples generated;
+  generated.weights = normals(s.features, s.signal, mix(s.seed, kWeights));
+  make_rows(generated, s.rows, s.test_share, s.fields, s.features, false, run,
             [&](uint64_t row, RowSlot slot) {
               Random random(mix(s.seed, kRows, s.first + row));
               double logit = s.bias;
               uint32_t base = 0;
               for (uint32_t f = 0; f < s.fields; base += sizes[f++]) {
-                const uint64_t in_field = scatters[f](laws[f](random) - 1);
+                const uint64_t in_field = scatters[f](zipfs[f](random) - 1);
                 slot.index[f] = base + static_cast<uint32_t>(in_field);
-                logit += made.weights[slot.index[f]];
+                logit += generated.weights[slot.index[f]];
               }
               return logistic_label(logit, 0, random);
             });
-  return made;
+  return generated;
 }
 
 GeneratedExamples make_regression(const SyntheticRegression& s, const Runner& run) {
   require_rows(s.rows, s.features, s.nonzeros);
   require(s.true_weights <= s.features, "true_weights must not exceed features");
   require(s.noise >= 0, "noise must be 0 or more");
-  GeneratedExamples made;
-  made.weights.resize(s.features);
+  GeneratedExamples generated;
+  generated.weights.resize(s.features);
   const Scatter chosen(s.features, mix(s.seed, kScatter));
   Random weights(mix(s.seed, kWeights));
   for (uint32_t i = 0; i < s.true_weights; ++i) {
     const double size = weights.uniform(0.5, 1.5);
-    made.weights[chosen(i)] = static_cast<float>(weights.chance(0.5) ? size : -size);
+    generated.weights[chosen(i)] = static_cast<float>(weights.chance(0.5) ? size : -size);
   }
-  const Zipf even(s.features, 0);
-  make_rows(made, s.rows, s.test_share, s.nonzeros, s.features, true, run,
+  const Zipf uniform_zipf(s.features, 0);
+  make_rows(generated, s.rows, s.test_share, s.nonzeros, s.features, true, run,
             [&](uint64_t row, RowSlot slot) {
               Random random(mix(s.seed, kRows, row));
-              draw_features(even, chosen, random, s.nonzeros, slot.index);
+              draw_features(uniform_zipf, chosen, random, s.nonzeros, slot.index);
               double sum = 0;
               for (uint32_t i = 0; i < s.nonzeros; ++i) {
                 slot.value[i] = static_cast<float>(random.normal());
-                sum += double{slot.value[i]} * made.weights[slot.index[i]];
+                sum += double{slot.value[i]} * generated.weights[slot.index[i]];
               }
               const double noise = s.noise * random.normal();
               return RowResult{static_cast<float>(sum + noise), noise * noise};
             });
-  return made;
+  return generated;
 }
 
 }  // namespace hemiola

@@ -6,8 +6,8 @@
 namespace hemiola {
 namespace {
 
-// The settings of one generator.
-struct Made {
+// Declares settings that apply only to the generator that the condition `only` selects.
+struct GeneratorSettings {
   Settings& s;
   const char* only;
 
@@ -29,7 +29,7 @@ struct Made {
     add("data.nonzeros", count, "features per example").from(1, 100'000);
   }
   template <class Number>
-  void law(double& skew, Number& signal) {
+  void skew_and_signal(double& skew, Number& signal) {
     add("data.skew", skew, "exponent of the power law by which features or items are drawn")
         .from(0, 4);
     add("data.signal", signal, "standard deviation of the planted weights").from(0, 1e6);
@@ -39,36 +39,37 @@ struct Made {
 }  // namespace
 
 void declare(Settings& s, SyntheticRatings& o) {
-  Made made{s, "data.kind=synthetic data.generator=ratings"};
-  made.sizes(o.ratings, o);
-  made.add("data.users", o.users, "number of users").from(1);
-  made.add("data.items", o.items, "number of items").from(1);
-  made.add("data.rank", o.rank, "rank of the planted model").from(1, 1024);
-  made.law(o.item_skew, o.signal);
-  made.add("data.noise", o.noise, "standard deviation of the noise").from(0, 1e6);
+  GeneratorSettings generator{s, "data.kind=synthetic data.generator=ratings"};
+  generator.sizes(o.ratings, o);
+  generator.add("data.users", o.users, "number of users").from(1);
+  generator.add("data.items", o.items, "number of items").from(1);
+  generator.add("data.rank", o.rank, "rank of the planted model").from(1, 1024);
+  generator.skew_and_signal(o.item_skew, o.signal);
+  generator.add("data.noise", o.noise, "standard deviation of the noise").from(0, 1e6);
 }
 
 void declare(Settings& s, SyntheticLogistic& o) {
-  Made made{s, "data.kind=synthetic data.generator=sparse"};
-  made.features(o);
-  made.nonzeros(o.nonzeros);
-  made.law(o.skew, o.signal);
-  made.add("data.noise", o.noise, "share of flipped labels").from(0, 1);
+  GeneratorSettings generator{s, "data.kind=synthetic data.generator=sparse"};
+  generator.features(o);
+  generator.nonzeros(o.nonzeros);
+  generator.skew_and_signal(o.skew, o.signal);
+  generator.add("data.noise", o.noise, "share of flipped labels").from(0, 1);
 }
 
 void declare(Settings& s, SyntheticClicks& o) {
-  Made made{s, "data.kind=synthetic data.generator=clicks"};
-  made.features(o);
-  made.add("data.fields", o.fields, "one-hot fields per example").from(1, 10'000);
-  made.law(o.skew, o.signal);
+  GeneratorSettings generator{s, "data.kind=synthetic data.generator=clicks"};
+  generator.features(o);
+  generator.add("data.fields", o.fields, "one-hot fields per example").from(1, 10'000);
+  generator.skew_and_signal(o.skew, o.signal);
 }
 
 void declare(Settings& s, SyntheticRegression& o) {
-  Made made{s, "data.kind=synthetic data.generator=lasso"};
-  made.features(o);
-  made.nonzeros(o.nonzeros);
-  made.add("data.true_weights", o.true_weights, "nonzero weights of the planted model").from(1);
-  made.add("data.noise", o.noise, "standard deviation of the noise").from(0, 1e6);
+  GeneratorSettings generator{s, "data.kind=synthetic data.generator=lasso"};
+  generator.features(o);
+  generator.nonzeros(o.nonzeros);
+  generator.add("data.true_weights", o.true_weights, "nonzero weights of the planted model")
+      .from(1);
+  generator.add("data.noise", o.noise, "standard deviation of the noise").from(0, 1e6);
 }
 
 std::string floor_text(const char* metric, double floor) {

@@ -36,12 +36,13 @@ constexpr std::array<Relation, 10> kRelations = {{{"@", "hypernym"},
                                                   {"$", "verb_group", true}}};
 
 struct Fact {
-  uint32_t head, relation, tail;  // indices of synsets, and in kRelations
+  uint32_t head, relation, tail;  // indices into the synsets and into kRelations
 
   auto operator<=>(const Fact&) const = default;
 };
 
-// The facts of the relations above, without satellites: each once, in the order of the files.
+// Returns the distinct facts of the relations above, sorted by head, relation and tail. Facts about
+// satellite adjectives are left out.
 std::vector<Fact> facts_of(const WordnetFiles& files) {
   std::vector<Fact> facts;
   for (const WordnetPointer& p : files.pointers) {
@@ -59,25 +60,25 @@ std::vector<Fact> facts_of(const WordnetFiles& files) {
 
 // How many facts each synset is in; both directions of a symmetric fact count as one.
 std::vector<uint32_t> connections(const std::vector<Fact>& facts, size_t synsets) {
-  std::vector<Fact> once = facts;
-  for (Fact& f : once) {
+  std::vector<Fact> distinct = facts;
+  for (Fact& f : distinct) {
     if (kRelations[f.relation].symmetric && f.head > f.tail) std::swap(f.head, f.tail);
   }
-  std::sort(once.begin(), once.end());
-  once.erase(std::unique(once.begin(), once.end()), once.end());
+  std::sort(distinct.begin(), distinct.end());
+  distinct.erase(std::unique(distinct.begin(), distinct.end()), distinct.end());
   std::vector<uint32_t> count(synsets);
-  for (const Fact& f : once) ++count[f.head], ++count[f.tail];
+  for (const Fact& f : distinct) ++count[f.head], ++count[f.tail];
   return count;
 }
 
-std::vector<bool> best_connected(const std::vector<uint32_t>& connections, uint32_t most,
+std::vector<bool> best_connected(const std::vector<uint32_t>& connections, uint32_t max_synsets,
                                  uint64_t seed) {
   std::vector<std::tuple<uint32_t, uint64_t, uint32_t>> order;  // better ones are larger
   for (uint32_t s = 0; s < connections.size(); ++s) {
     if (connections[s] > 0) order.emplace_back(connections[s], mix(seed, s), s);
   }
   std::sort(order.begin(), order.end(), std::greater<>());
-  order.resize(std::min<size_t>(order.size(), most));
+  order.resize(std::min<size_t>(order.size(), max_synsets));
   std::vector<bool> kept(connections.size());
   for (const auto& [count, tie, synset] : order) kept[synset] = true;
   return kept;
@@ -88,8 +89,9 @@ enum class Set : uint8_t { train, valid, test };
 // A fact may be held out only if its synsets and its relation have other facts in the training set.
 std::vector<Set> split(const std::vector<Fact>& facts, size_t synsets, uint32_t valid,
                        uint32_t test, uint64_t seed) {
-  std::vector<uint32_t> left(synsets), of_relation(kRelations.size());
-  for (const Fact& f : facts) ++left[f.head], ++left[f.tail], ++of_relation[f.relation];
+  std::vector<uint32_t> entity_uses(synsets), relation_uses(kRelations.size());
+  for (const Fact& f : facts)
+    ++entity_uses[f.head], ++entity_uses[f.tail], ++relation_uses[f.relation];
   std::vector<uint32_t> order(facts.size());
   for (uint32_t i = 0; i < order.size(); ++i) order[i] = i;
   Random random(mix(seed, 0x73706c69));
@@ -101,9 +103,11 @@ std::vector<Set> split(const std::vector<Fact>& facts, size_t synsets, uint32_t 
   for (const uint32_t i : order) {
     if (wanted_test + wanted_valid == 0) break;
     const Fact& f = facts[i];
-    const uint32_t own = f.head == f.tail ? 2 : 1;
-    if (left[f.head] <= own || left[f.tail] <= own || of_relation[f.relation] <= 1) continue;
-    --left[f.head], --left[f.tail], --of_relation[f.relation];
+    const uint32_t own_uses = f.head == f.tail ? 2 : 1;
+    if (entity_uses[f.head] <= own_uses || entity_uses[f.tail] <= own_uses ||
+        relation_uses[f.relation] <= 1)
+      continue;
+    --entity_uses[f.head], --entity_uses[f.tail], --relation_uses[f.relation];
     sets[i] = wanted_test > 0 ? Set::test : Set::valid;
     --(wanted_test > 0 ? wanted_test : wanted_valid);
   }
@@ -115,7 +119,7 @@ std::string synset_name(const WordnetSynset& s) {
   return fmt::format("{}.{}.{:08}", s.word, s.type, s.offset);
 }
 
-std::string about(const WordnetSynset& s) {
+std::string synset_description(const WordnetSynset& s) {
   return fmt::format("{:08}-{}\t{}\t{}", s.offset, s.file(), s.words, s.gloss);
 }
 
@@ -139,7 +143,7 @@ class Numbering {
     const std::string name = synset_name(s);
     id = into_.data.entities.add(name);
     if (id != into_.about.size()) throw Error("two synsets of WordNet are called " + name);
-    into_.about.push_back(about(s));
+    into_.about.push_back(synset_description(s));
     return id;
   }
 

@@ -12,19 +12,21 @@
 namespace hemiola {
 namespace {
 
-struct Part {
+struct PartOfSpeech {
   char letter;
   const char* name;
 };
-constexpr std::array<Part, 4> kParts = {{{'n', "noun"}, {'v', "verb"}, {'a', "adj"}, {'r', "adv"}}};
+constexpr std::array<PartOfSpeech, 4> kPartsOfSpeech = {
+    {{'n', "noun"}, {'v', "verb"}, {'a', "adj"}, {'r', "adv"}}};
 
 constexpr uint64_t kMaxOffset = 99'999'999;
 
-uint64_t place_key(char file, uint64_t offset) {
+uint64_t synset_key(char file, uint64_t offset) {
   return static_cast<uint64_t>(file) * (kMaxOffset + 1) + offset;
 }
 
-// The columns of a line, with single blanks between them. `bad` if one is missing or no number.
+// Reads the columns of a line, which are separated by single spaces. bad() becomes true if a column
+// is missing or malformed.
 class WordnetColumns {
  public:
   explicit WordnetColumns(std::string_view text) : rest_(text) {}
@@ -60,7 +62,7 @@ class WordnetColumns {
   bool bad_ = false;
 };
 
-std::string small_letters(std::string_view text) {
+std::string lower_cased(std::string_view text) {
   std::string out(text);
   std::transform(out.begin(), out.end(), out.begin(),
                  [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
@@ -78,9 +80,9 @@ std::string_view trim_gloss(std::string_view text) {
   return text;
 }
 
-// Calls take(line) for each line except the licence; take returns whether the line is valid.
-template <class Take>
-void each_line(const std::string& path, const char* expected, Take&& take) {
+// Calls parse(line) for each line except the licence. `parse` returns whether the line is valid.
+template <class Parse>
+void each_line(const std::string& path, const char* expected, Parse&& parse) {
   if (!std::filesystem::exists(path)) {
     throw Error("WordNet is not on this machine (" + path +
                 " is missing); `apt-get install wordnet-base` brings it");
@@ -94,7 +96,7 @@ void each_line(const std::string& path, const char* expected, Take&& take) {
       const std::string_view line = text.substr(0, text.find('\n'));
       text.remove_prefix(std::min(line.size() + 1, text.size()));
       ++lines;
-      if (line.starts_with("  ") || line.empty() || take(line)) continue;
+      if (line.starts_with("  ") || line.empty() || parse(line)) continue;
       throw_line_error(path, lines - 1,
                        {1, std::string("expected ") + expected + ", found " + shown(line)});
     }
@@ -106,37 +108,37 @@ class Reader {
   explicit Reader(const std::string& folder) : folder_(folder) {}
 
   WordnetFiles read() {
-    for (const Part& part : kParts) {
+    for (const PartOfSpeech& part : kPartsOfSpeech) {
       each_line(folder_ + "/data." + part.name, "a synset as in wndb(5)",
-                [&](std::string_view line) { return synset(part.letter, line); });
+                [&](std::string_view line) { return parse_synset(part.letter, line); });
     }
-    for (const Part& part : kParts) {
+    for (const PartOfSpeech& part : kPartsOfSpeech) {
       each_line(folder_ + "/index." + part.name, "a word's synsets as in wndb(5)",
-                [&](std::string_view line) { return meanings(part.letter, line); });
+                [&](std::string_view line) { return parse_meanings(part.letter, line); });
     }
-    join();
+    resolve_pointers();
     return std::move(files_);
   }
 
  private:
-  bool synset(char file, std::string_view line) {
+  bool parse_synset(char file, std::string_view line) {
     const size_t bar = std::min(line.find(" | "), line.size());
     WordnetColumns columns(line.substr(0, bar));
     WordnetSynset s;
     s.offset = static_cast<uint32_t>(columns.number());
-    columns.next();  // number of the lexicographers' file
+    columns.next();  // the number of the lexicographer file
     s.type = columns.letter();
     columns.require(s.file() == file);
     const uint64_t words = columns.number(16);
     columns.require(words > 0);
     for (uint64_t w = 0; w < words && !columns.bad(); ++w) {
       std::string word(without_marker(columns.next()));
-      columns.next();  // number among equal words of that file
-      if (w == 0) s.word = small_letters(word);
+      columns.next();  // lex_id, which distinguishes equal words in that file
+      if (w == 0) s.word = lower_cased(word);
       std::replace(word.begin(), word.end(), '_', ' ');
       s.words.append(w > 0 ? ", " : "").append(word);
     }
-    const auto here = static_cast<uint32_t>(files_.synsets.size());
+    const auto synset_index = static_cast<uint32_t>(files_.synsets.size());
     const uint64_t pointers = columns.number();
     for (uint64_t p = 0; p < pointers && !columns.bad(); ++p) {
       const std::string_view symbol = columns.next();
@@ -145,21 +147,22 @@ class Reader {
       const char target = columns.letter();
       columns.next();  // which words it connects
       if (columns.bad()) break;
-      WordnetPointer pointer{here, 0, {}};
+      WordnetPointer pointer{synset_index, 0, {}};
       std::copy(symbol.begin(), symbol.end(), pointer.symbol.begin());
       files_.pointers.push_back(pointer);
-      targets_.push_back(place_key(target, offset));
+      targets_.push_back(synset_key(target, offset));
     }
     if (columns.bad()) return false;
     if (bar < line.size()) s.gloss = trim_gloss(line.substr(bar + 3));
     std::replace(s.gloss.begin(), s.gloss.end(), '\t', ' ');
-    by_place_.emplace(place_key(file, s.offset), here);
+    index_by_key_.emplace(synset_key(file, s.offset), synset_index);
     files_.synsets.push_back(std::move(s));
     return true;
   }
 
-  // word kind how_many how_many [symbol...] how_many how_many_in_texts offset...
-  bool meanings(char file, std::string_view line) {
+  // Parses a line of an index file, whose columns wndb(5) names as follows:
+  // lemma pos synset_cnt p_cnt [ptr_symbol...] sense_cnt tagsense_cnt synset_offset...
+  bool parse_meanings(char file, std::string_view line) {
     WordnetColumns columns(line);
     const std::string_view word = columns.next();
     columns.next();
@@ -172,18 +175,18 @@ class Reader {
     for (uint32_t meaning = 1; meaning <= synsets; ++meaning) {
       const uint64_t offset = columns.number();
       if (columns.bad()) return false;
-      const auto found = by_place_.find(place_key(file, offset));
-      if (found == by_place_.end()) return false;
+      const auto found = index_by_key_.find(synset_key(file, offset));
+      if (found == index_by_key_.end()) return false;
       WordnetSynset& synset = files_.synsets[found->second];
       if (synset.word == word) synset.meaning = meaning;
     }
     return !columns.bad();
   }
 
-  void join() {
+  void resolve_pointers() {
     for (size_t p = 0; p < targets_.size(); ++p) {
-      const auto found = by_place_.find(targets_[p]);
-      if (found == by_place_.end()) {
+      const auto found = index_by_key_.find(targets_[p]);
+      if (found == index_by_key_.end()) {
         const WordnetSynset& from = files_.synsets[files_.pointers[p].from];
         throw Error("the synset of " + from.word + " in " + folder_ +
                     " points to one that is not there; are its files of one version?");
@@ -195,7 +198,7 @@ class Reader {
   const std::string& folder_;
   WordnetFiles files_;
   std::vector<uint64_t> targets_;  // by pointer: the key of the synset that it leads to
-  std::unordered_map<uint64_t, uint32_t> by_place_;
+  std::unordered_map<uint64_t, uint32_t> index_by_key_;
 };
 
 }  // namespace

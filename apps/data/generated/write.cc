@@ -5,8 +5,8 @@
 namespace hemiola {
 namespace {
 
-constexpr size_t kBytes = 1 << 20;
-constexpr size_t kLongest = 128;  // room for one number
+constexpr size_t kTextBufferBytes = 1 << 20;
+constexpr size_t kMaxNumberChars = 128;
 
 template <class Set>
 void write(const std::string& path, const Set& set) {
@@ -17,7 +17,8 @@ void write(const std::string& path, const Set& set) {
 
 }  // namespace
 
-TextFile::TextFile(const std::string& path) : file_(path), buffer_(kBytes + kLongest) {}
+TextFile::TextFile(const std::string& path)
+    : file_(path), buffer_(kTextBufferBytes + kMaxNumberChars) {}
 
 template <class Number>
 TextFile& TextFile::number(Number value) {
@@ -29,7 +30,7 @@ TextFile& TextFile::number(Number value) {
 
 TextFile& TextFile::character(char c) {
   buffer_[at_++] = c;
-  if (at_ >= kBytes) flush();
+  if (at_ >= kTextBufferBytes) flush();
   return *this;
 }
 

@@ -40,7 +40,7 @@ double Zipf::weight(double k) const { return std::exp(-skew_ * std::log(k)); }
 Scatter::Scatter(uint64_t n, uint64_t seed) : n_(n) {
   HEMIOLA_CHECK(n > 0 && n < (uint64_t{1} << 32));
   Random random(seed);
-  // Near the golden section of n: neighbours land far apart.
+  // A factor near n divided by the golden ratio maps consecutive numbers far apart.
   factor_ = std::max<uint64_t>(1, static_cast<uint64_t>(static_cast<double>(n) * 0.6180339887));
   while (std::gcd(factor_, n) != 1) ++factor_;
   shift_ = random.below(n);

@@ -22,7 +22,7 @@ struct TriplesForm {
   bool skip_bad = false;
 };
 
-// Numbers are those of the part's own dictionaries.
+// The triples of one chunk. Their ids refer to the part's own dictionaries.
 struct TriplesPart : PartLines {
   Triples triples;
   Dictionary entities, relations;
@@ -58,9 +58,9 @@ void parse_triples(std::string_view text, bool file_begin, const TriplesForm& fo
   RecordReader reader(text, form.columns.form, part.lines);
   while (reader.next()) {
     if (part.add(reader.columns(), form)) continue;
-    const std::string wrong =
+    const std::string message =
         "expected `" + form.columns.expected() + "`, found " + shown(reader.text());
-    if (!part.skip({reader.line(), wrong}, form.skip_bad)) return;
+    if (!part.skip({reader.line(), message}, form.skip_bad)) return;
   }
   part.lines = reader.lines();
 }
@@ -73,14 +73,15 @@ class TriplesReader {
 
   void read(const std::string& path, Triples& into) {
     Chunks file(path);
-    const Columns* before = form_.columns.count > 0 ? &form_.columns : nullptr;
-    form_.columns = find_columns(file.head(), kTripleRoles, options_.columns, path, before);
+    const Columns* previous_columns = form_.columns.count > 0 ? &form_.columns : nullptr;
+    form_.columns =
+        find_columns(file.head(), kTripleRoles, options_.columns, path, previous_columns);
     form_.skip_bad = options_.skip_bad;
     all_.heading = form_.columns.heading > 0;
     has_heading_ = has_heading_ || form_.columns.heading > 0;
     form_.exact = !has_heading_ && options_.columns.empty();
     file.cut_at_records(form_.columns.form);
-    const size_t before_file = into.size();
+    const size_t size_before = into.size();
     const uint64_t lines = parse_lines<TriplesPart>(
         file, run_,
         [&](std::string_view text, bool first, TriplesPart& part) {
@@ -88,7 +89,7 @@ class TriplesReader {
         },
         [&](const TriplesPart& part) { append(part, into); }, &all_.skipped);
     if (lines == 0) throw Error(path + " is empty");
-    if (into.size() == before_file) throw Error(path + " holds no triples");
+    if (into.size() == size_before) throw Error(path + " holds no triples");
   }
 
  private:
@@ -106,7 +107,7 @@ class TriplesReader {
   const Runner& run_;
   TriplesForm form_;  // of the last file
   bool has_heading_ = false;
-  std::vector<uint32_t> entity_of_, relation_of_;  // by the part's numbers
+  std::vector<uint32_t> entity_of_, relation_of_;  // map the part's ids to global ids
 };
 
 }  // namespace
@@ -133,9 +134,9 @@ void read_triples(const std::string& train, const std::string& valid, const std:
 void hold_out(TripleData& data, double share) {
   // Evaluation ranks each test triple against all entities, so their number is limited. As a graph
   // grows, the held-out fraction shrinks, and old triples in it were also held out before.
-  constexpr double kMax = 5000;
+  constexpr double kMaxTestTriples = 5000;
   Triples& all = data.train;
-  share = std::min(share, kMax / static_cast<double>(std::max<size_t>(1, all.size())));
+  share = std::min(share, kMaxTestTriples / static_cast<double>(std::max<size_t>(1, all.size())));
   const auto entities = hashes_of(data.entities), relations = hashes_of(data.relations);
   std::vector<uint32_t> entity_uses(data.entities.size()), relation_uses(data.relations.size());
   for (size_t i = 0; i < all.size(); ++i) {
@@ -144,9 +145,10 @@ void hold_out(TripleData& data, double share) {
   size_t kept = 0;
   for (size_t i = 0; i < all.size(); ++i) {
     const uint32_t h = all.head[i], r = all.relation[i], t = all.tail[i];
-    const uint32_t own = h == t ? 2 : 1;
-    const bool spare = entity_uses[h] > own && entity_uses[t] > own && relation_uses[r] > 1;
-    if (spare && is_held_out(i, mix(entities[h], relations[r], entities[t]), share)) {
+    const uint32_t own_uses = h == t ? 2 : 1;
+    const bool can_hold_out =
+        entity_uses[h] > own_uses && entity_uses[t] > own_uses && relation_uses[r] > 1;
+    if (can_hold_out && is_held_out(i, mix(entities[h], relations[r], entities[t]), share)) {
       --entity_uses[h], --entity_uses[t], --relation_uses[r];
       data.test.add(h, r, t);
     } else {

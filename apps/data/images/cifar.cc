@@ -9,11 +9,11 @@ namespace hemiola {
 namespace {
 
 constexpr uint32_t kSide = 32, kChannels = 3, kClasses = 10;
-constexpr size_t kPlane = kSide * kSide, kImage = kChannels * kPlane;
+constexpr size_t kPlaneBytes = kSide * kSide, kImageBytes = kChannels * kPlaneBytes;
 
 void read_batch(const std::string& path, Images& set) {
   const auto source = open_source(path);
-  std::vector<uint8_t> record(1 + kImage);
+  std::vector<uint8_t> record(1 + kImageBytes);
   for (size_t number = 0;; ++number) {
     const size_t got = read_up_to(*source, record.data(), record.size());
     if (got == 0 && number > 0) return;
@@ -33,10 +33,10 @@ void read_batch(const std::string& path, Images& set) {
     }
     set.labels.push_back(record[0]);
     const size_t at = set.pixels.size();
-    set.pixels.resize(at + kImage);
+    set.pixels.resize(at + kImageBytes);
     for (size_t c = 0; c < kChannels; ++c) {
-      const uint8_t* plane = record.data() + 1 + c * kPlane;
-      for (size_t p = 0; p < kPlane; ++p) set.pixels[at + p * kChannels + c] = plane[p];
+      const uint8_t* plane = record.data() + 1 + c * kPlaneBytes;
+      for (size_t p = 0; p < kPlaneBytes; ++p) set.pixels[at + p * kChannels + c] = plane[p];
     }
   }
 }

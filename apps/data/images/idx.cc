@@ -12,28 +12,29 @@
 namespace hemiola {
 namespace {
 
-constexpr uint32_t kImages = 0x803, kLabels = 0x801;  // bytes in three dimensions, and in one
+// These denote arrays of unsigned bytes with three dimensions and with one.
+constexpr uint32_t kImagesMagic = 0x803, kLabelsMagic = 0x801;
 constexpr uint32_t kMaxPixels = 1 << 24;
-constexpr size_t kPiece = 4 << 20;
+constexpr size_t kIdxReadBytes = 4 << 20;
 
 std::string magic_text(uint32_t magic) { return fmt::format("{:08x}", magic); }
 
-// Reads a file of one kind.
+// Reads an IDX file of either images or labels.
 class IdxFile {
  public:
   IdxFile(const std::string& path, uint32_t magic, const char* what)
       : path_(path), what_(what), source_(open_source(path)) {
-    const uint32_t found = number();
+    const uint32_t found = read_number();
     if (found == magic) return;
-    const bool other = found == kImages || found == kLabels;
+    const bool is_other_kind = found == kImagesMagic || found == kLabelsMagic;
     throw Error(path + " is no IDX file of " + what + ": it begins with " + magic_text(found) +
                 ", where " + magic_text(magic) + " is wanted" +
-                (other
-                     ? std::string(", so it is one of ") + (found == kImages ? "images" : "labels")
-                     : ""));
+                (is_other_kind ? std::string(", so it is one of ") +
+                                     (found == kImagesMagic ? "images" : "labels")
+                               : ""));
   }
 
-  uint32_t number() {
+  uint32_t read_number() {
     std::array<uint8_t, 4> b{};
     if (read_up_to(*source_, b.data(), b.size()) < b.size()) {
       throw Error(path_ + " ends in its header, so it is no IDX file of " + what_);
@@ -43,15 +44,16 @@ class IdxFile {
 
   // Reads `count` items of `size` bytes, and expects the end after them. Allocates only as bytes
   // arrive, because a damaged header may promise too many.
-  BigArray<uint8_t> rest(uint64_t count, uint64_t size) {
+  BigArray<uint8_t> read_items(uint64_t count, uint64_t size) {
     BigArray<uint8_t> bytes;
     for (const uint64_t wanted = count * size; bytes.size() < wanted;) {
-      const size_t had = bytes.size(), piece = std::min<uint64_t>(kPiece, wanted - had);
-      bytes.resize(had + piece);
-      const size_t got = read_up_to(*source_, bytes.data() + had, piece);
-      if (got < piece) {
+      const size_t old_size = bytes.size(),
+                   to_read = std::min<uint64_t>(kIdxReadBytes, wanted - old_size);
+      bytes.resize(old_size + to_read);
+      const size_t got = read_up_to(*source_, bytes.data() + old_size, to_read);
+      if (got < to_read) {
         throw Error(
-            fmt::format("{} ends after {} of {} {}", path_, (had + got) / size, count, what_));
+            fmt::format("{} ends after {} of {} {}", path_, (old_size + got) / size, count, what_));
       }
     }
     uint8_t more = 0;
@@ -81,10 +83,10 @@ void write_numbers(Publisher& file, std::initializer_list<uint32_t> numbers) {
 
 Images read_idx(const std::string& images, const std::string& labels) {
   Images set;
-  IdxFile image_file(images, kImages, "images");
-  const uint32_t count = image_file.number();
-  set.height = image_file.number();
-  set.width = image_file.number();
+  IdxFile image_file(images, kImagesMagic, "images");
+  const uint32_t count = image_file.read_number();
+  set.height = image_file.read_number();
+  set.width = image_file.read_number();
   set.channels = 1;
   const uint64_t pixels = uint64_t{set.height} * set.width;
   if (count == 0 || pixels == 0 || pixels > kMaxPixels) {
@@ -93,17 +95,17 @@ Images read_idx(const std::string& images, const std::string& labels) {
   }
   if (labels.empty()) {
     set.labels.resize(count);
-    set.pixels = image_file.rest(count, pixels);
+    set.pixels = image_file.read_items(count, pixels);
     return set;
   }
-  IdxFile label_file(labels, kLabels, "labels");
-  const uint32_t label_count = label_file.number();
+  IdxFile label_file(labels, kLabelsMagic, "labels");
+  const uint32_t label_count = label_file.read_number();
   if (label_count != count) {
     throw Error(
         fmt::format("{} has {} labels, but {} has {} images", labels, label_count, images, count));
   }
-  set.labels = label_file.rest(count, 1);
-  set.pixels = image_file.rest(count, pixels);
+  set.labels = label_file.read_items(count, 1);
+  set.pixels = image_file.read_items(count, pixels);
   set.classes = *std::max_element(set.labels.begin(), set.labels.end()) + 1U;
   return set;
 }
@@ -112,9 +114,9 @@ void write_idx(const Images& set, const std::string& images, const std::string& 
   HEMIOLA_CHECK(set.channels == 1);
   const auto count = static_cast<uint32_t>(set.size());
   Publisher image_file(images), label_file(labels);
-  write_numbers(image_file, {kImages, count, set.height, set.width});
+  write_numbers(image_file, {kImagesMagic, count, set.height, set.width});
   image_file.write(set.pixels.data(), set.pixels.size());
-  write_numbers(label_file, {kLabels, count});
+  write_numbers(label_file, {kLabelsMagic, count});
   label_file.write(set.labels.data(), set.labels.size());
   image_file.sync();
   label_file.sync();

@@ -25,7 +25,7 @@ bool looks_like_idx(const std::string& path) {
 }
 
 // Derives the path of the labels from that of the images. Empty if the name is not conventional.
-std::string labels_beside(const std::string& images) {
+std::string default_labels_path(const std::string& images) {
   const std::string wanted = "images-idx3";
   const size_t at = images.rfind(wanted);
   std::string labels = images;
@@ -61,20 +61,20 @@ Images read_images(const std::string& images, const std::string& labels) {
     throw Error("several files of images are named, but " + paths[0] +
                 " is an IDX file; only CIFAR batches come in several files");
   }
-  const std::string beside = labels.empty() ? labels_beside(paths[0]) : labels;
-  if (beside.empty()) {
+  const std::string labels_path = labels.empty() ? default_labels_path(paths[0]) : labels;
+  if (labels_path.empty()) {
     throw Error("the labels of " + paths[0] +
                 " are not named: its name has no `images-idx3` in it, so the file of labels "
                 "must be given");
   }
-  return read_idx(paths[0], beside);
+  return read_idx(paths[0], labels_path);
 }
 
 std::vector<std::string> files_of_images(const std::string& images, const std::string& labels) {
   try {
     std::vector<std::string> files = listed_files(images);
-    const std::string beside = labels.empty() ? labels_beside(files[0]) : labels;
-    if (!beside.empty()) files.push_back(beside);
+    const std::string labels_path = labels.empty() ? default_labels_path(files[0]) : labels;
+    if (!labels_path.empty()) files.push_back(labels_path);
     return files;
   } catch (const MissingFile&) {
     return {images};
@@ -83,7 +83,7 @@ std::vector<std::string> files_of_images(const std::string& images, const std::s
 
 Images read_images_to_score(const std::string& images) {
   const std::vector<std::string> paths = listed_files(images);
-  const std::string labels = labels_beside(paths[0]);
+  const std::string labels = default_labels_path(paths[0]);
   const bool labelled = paths.size() > 1 || !looks_like_idx(paths[0]) || is_there(labels);
   return labelled ? read_images(images, "") : read_idx(paths[0], "");
 }

@@ -28,20 +28,20 @@ void IdColumn::name_numbers() {
 }
 
 void IdColumn::name_numbers(BigArray<uint32_t>& set, size_t from) {
-  constexpr uint32_t kLarge = 1 << 26;
+  constexpr uint32_t kMaxCachedIds = 1 << 26;
   char text[16];
   for (size_t i = from; i < set.size(); ++i) {
     const uint32_t number = set[i];
-    if (number < kLarge && number >= row_of_.size()) {
+    if (number < kMaxCachedIds && number >= row_of_.size()) {
       row_of_.resize(std::max<size_t>(number + 1, 2 * row_of_.size()), Dictionary::kNone);
     }
-    if (number < kLarge && row_of_[number] != Dictionary::kNone) {
+    if (number < kMaxCachedIds && row_of_[number] != Dictionary::kNone) {
       set[i] = row_of_[number];
       continue;
     }
     const char* end = std::to_chars(text, text + sizeof text, number).ptr;
     set[i] = names_.add({text, static_cast<size_t>(end - text)});
-    if (number < kLarge) row_of_[number] = set[i];
+    if (number < kMaxCachedIds) row_of_[number] = set[i];
   }
 }
 

@@ -18,7 +18,7 @@ constexpr ColumnRole kRatingRoles[] = {
      "item i movie book isbn product sku asin article track song artist game business film title"},
     {"rating", "rating score stars overall value weight *rating *score *stars", true, false}};
 
-// Reads one file, or two that share their ids.
+// Reads the training files and the test files, which share their user and item ids.
 class RatingsReader {
  public:
   RatingsReader(const RatingsOptions& options, const Runner& run, RatingsSplit& into)
@@ -27,10 +27,10 @@ class RatingsReader {
   void read(const std::string& path, bool test) {
     Chunks file(path);
     if (options_.to_score) all_.skipped.gaps.emplace();
-    find_them(file.head(), path, columns_.count > 0 ? &columns_ : nullptr);
+    detect_columns(file.head(), path, columns_.count > 0 ? &columns_ : nullptr);
     all_.heading = columns_.heading > 0;
-    check_rating(path);
-    check_fold();
+    check_rating_column(path);
+    check_fold_column();
     file.cut_at_records(columns_.form);
     const RatingsForm form{columns_, options_, test};
     const size_t before = all_.train.size() + all_.test.size();
@@ -48,13 +48,14 @@ class RatingsReader {
   }
 
   void finish(const std::string& path) {
-    if (options_.fold_column > 0) require_both(path);
+    if (options_.fold_column > 0) require_train_and_test(path);
     all_.train.users = all_.test.users = users_.settle();
     all_.train.items = all_.test.items = items_.settle();
   }
 
  private:
-  void find_them(std::string_view head, const std::string& path, const Columns* like) {
+  // A file to score may lack the column of ratings, even if the options name one.
+  void detect_columns(std::string_view head, const std::string& path, const Columns* like) {
     try {
       columns_ = find_columns(head, kRatingRoles, options_.columns, path, like);
     } catch (const Error&) {
@@ -74,8 +75,8 @@ class RatingsReader {
     for (const int32_t fold : part.folds) add_fold(folds_, fold);
   }
 
-  // A file without a column of ratings holds clicks.
-  void check_rating(const std::string& path) {
+  // Handles a file in which no column of ratings was found, which is valid only for clicks.
+  void check_rating_column(const std::string& path) {
     if (columns_.places[2] != Columns::kNone) return;
     if (columns_.count > 2 && !options_.clicks) {
       throw Error("no column of " + path + " looks like ratings; name it with data.columns.rating");
@@ -84,7 +85,7 @@ class RatingsReader {
     if (options_.clicks) columns_.names[2].clear();
   }
 
-  void check_fold() const {
+  void check_fold_column() const {
     for (size_t r = 0; r < columns_.places.size() && options_.fold_column > 0; ++r) {
       if (columns_.places[r] + 1 != options_.fold_column) continue;
       throw Error(fmt::format(
@@ -93,7 +94,7 @@ class RatingsReader {
     }
   }
 
-  void require_both(const std::string& path) {
+  void require_train_and_test(const std::string& path) {
     if (all_.train.size() > 0 && all_.test.size() > 0) return;
     std::sort(folds_.begin(), folds_.end());
     std::string list;

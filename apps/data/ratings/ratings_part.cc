@@ -12,20 +12,21 @@
 namespace hemiola {
 namespace {
 
+// The rating of a line that has none.
 constexpr float kClick = std::numeric_limits<float>::infinity();
 
 // A fast path for the common case of purely numeric lines that start with user, item and rating. It
 // is several times as fast as RecordReader and gives the same values.
-class PlainLines {
+class NumericLineParser {
  public:
-  PlainLines(std::string_view text, const RatingsForm& form, RatingsPart& part)
+  NumericLineParser(std::string_view text, const RatingsForm& form, RatingsPart& part)
       : text_(text),
         end_(text.data() + text.size()),
         separator_(form.columns.form.separator),
         form_(form),
         part_(part) {}
 
-  static bool possible(std::string_view text, const RatingsForm& form) {
+  static bool applies_to(std::string_view text, const RatingsForm& form) {
     const std::vector<size_t>& places = form.columns.places;
     return places == std::vector<size_t>{0, 1, 2} &&
            !(form.columns.form.quotes && std::memchr(text.data(), '"', text.size()));
@@ -35,7 +36,7 @@ class PlainLines {
   std::string_view read() {
     const char* at = text_.data();
     while (at != end_) {
-      const char* next = line(at);
+      const char* next = parse_line(at);
       if (next == nullptr) break;
       at = next;
       ++part_.lines;
@@ -44,14 +45,15 @@ class PlainLines {
   }
 
  private:
-  const char* line(const char* at) {
+  // The parsing methods return the position after what they have read, or null if it is invalid.
+  const char* parse_line(const char* at) {
     uint32_t user = 0, item = 0;
     float value = kClick;
     if (*at == '\n') return at + 1;
-    if (!(at = id(at, user)) || !(at = behind_separator(at)) || !(at = id(at, item)))
+    if (!(at = parse_id(at, user)) || !(at = skip_separator(at)) || !(at = parse_id(at, item)))
       return nullptr;
     if (!form_.options.clicks || !at_line_end(at)) {
-      if (!(at = behind_separator(at))) return nullptr;
+      if (!(at = skip_separator(at))) return nullptr;
       if (!(at = number::parse_float(at, end_, value)) || !at_column_end(at)) return nullptr;
     }
     bool test = form_.test;
@@ -64,18 +66,18 @@ class PlainLines {
     to.user.push_back(user);
     to.item.push_back(item);
     to.value.push_back(value);
-    return to_next(at);
+    return next_line(at);
   }
 
-  const char* id(const char* at, uint32_t& out) {
+  const char* parse_id(const char* at, uint32_t& out) {
     uint64_t number = 0;
-    const char* behind = number::parse_uint(at, end_, number);
-    if (!behind || number >= UINT32_MAX || (*at == '0' && behind - at > 1)) return nullptr;
+    const char* after = number::parse_uint(at, end_, number);
+    if (!after || number >= UINT32_MAX || (*at == '0' && after - at > 1)) return nullptr;
     out = static_cast<uint32_t>(number);
-    return behind;
+    return after;
   }
 
-  const char* behind_separator(const char* at) const {
+  const char* skip_separator(const char* at) const {
     if (at == end_) return nullptr;
     if (separator_ == ' ') {
       if (!number::is_blank(*at)) return nullptr;
@@ -90,24 +92,24 @@ class PlainLines {
   // `at` points just after the third column.
   const char* read_fold(const char* at, int32_t& fold) {
     for (uint32_t c = 3; c < form_.options.fold_column; ++c) {
-      if (!(at = behind_separator(at))) return nullptr;
+      if (!(at = skip_separator(at))) return nullptr;
       if (c + 1 == form_.options.fold_column) break;
       while (!at_column_end(at)) ++at;
     }
     uint64_t value = 0;
-    const char* behind = number::parse_uint(at, end_, value);
-    if (!behind || !at_column_end(behind) || value > INT32_MAX) return nullptr;
+    const char* after = number::parse_uint(at, end_, value);
+    if (!after || !at_column_end(after) || value > INT32_MAX) return nullptr;
     fold = static_cast<int32_t>(value);
     add_fold(part_.folds, fold);
-    return behind;
+    return after;
   }
 
   bool at_line_end(const char* at) const {
     return at == end_ || *at == '\n' || (*at == '\r' && (at + 1 == end_ || at[1] == '\n'));
   }
-  bool at_column_end(const char* at) const { return at_line_end(at) || behind_separator(at); }
+  bool at_column_end(const char* at) const { return at_line_end(at) || skip_separator(at); }
 
-  const char* to_next(const char* at) const {
+  const char* next_line(const char* at) const {
     if (at != end_ && *at == '\n') return at + 1;
     const void* newline = std::memchr(at, '\n', static_cast<size_t>(end_ - at));
     return newline == nullptr ? end_ : static_cast<const char*>(newline) + 1;
@@ -121,9 +123,9 @@ class PlainLines {
 };
 
 // The general parser, for lines of any form.
-class RatingRecords {
+class RatingRecordParser {
  public:
-  RatingRecords(std::string_view text, const RatingsForm& form, RatingsPart& part)
+  RatingRecordParser(std::string_view text, const RatingsForm& form, RatingsPart& part)
       : form_(form),
         part_(part),
         reader_(text, form.columns.form, part.lines),
@@ -132,9 +134,9 @@ class RatingRecords {
 
   void read() {
     while (next_record(reader_)) {
-      const std::string wrong = add(reader_.columns());
-      if (wrong.empty() || reader_.text().find_first_of("#%") == 0) continue;
-      if (!part_.skip({reader_.line(), wrong}, form_.options.skip_bad)) return;
+      const std::string error = add(reader_.columns());
+      if (error.empty() || reader_.text().find_first_of("#%") == 0) continue;
+      if (!part_.skip({reader_.line(), error}, form_.options.skip_bad)) return;
     }
     part_.lines = reader_.lines();
   }
@@ -178,8 +180,8 @@ class RatingRecords {
   std::string bad_rating(std::string_view text) const {
     double value = 0;
     const char* end = text.data() + text.size();
-    const auto [behind, error] = std::from_chars(text.data(), end, value);
-    if (behind != end || error == std::errc::invalid_argument) return expected();
+    const auto [after, error] = std::from_chars(text.data(), end, value);
+    if (after != end || error == std::errc::invalid_argument) return expected();
     return "the rating " + shown(text) + " is not a finite number that fits a float";
   }
 
@@ -221,8 +223,8 @@ void parse_ratings(std::string_view text, bool file_begin, const RatingsForm& fo
                    RatingsPart& part) {
   clear(part);
   if (file_begin) text = skip_header(text, form.columns, part.lines);
-  if (PlainLines::possible(text, form)) text = PlainLines(text, form, part).read();
-  RatingRecords(text, form, part).read();
+  if (NumericLineParser::applies_to(text, form)) text = NumericLineParser(text, form, part).read();
+  RatingRecordParser(text, form, part).read();
 }
 
 }  // namespace hemiola

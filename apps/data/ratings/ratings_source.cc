@@ -18,7 +18,7 @@
 namespace hemiola {
 namespace {
 
-RatingsSplit settled(MemoryData& memory) {
+RatingsSplit take_memory_ratings(MemoryData& memory) {
   RatingsSplit& all = memory.ratings;
   all.train.users = all.test.users = memory.users.settle();
   all.train.items = all.test.items = memory.items.settle();
@@ -30,17 +30,17 @@ RatingsSplit settled(MemoryData& memory) {
 void require_plausible(const Ratings& ratings) {
   constexpr size_t kSampleSize = 10'000;
   constexpr float kMaxTimesTypical = 1000;
-  std::vector<float> sizes;  // of a sample of the ratings that are not 0
+  std::vector<float> magnitudes;  // of a sample of the ratings that are not 0
   for (size_t i = 0; i < ratings.size(); i += 1 + ratings.size() / kSampleSize) {
-    if (ratings.value[i] != 0) sizes.push_back(std::abs(ratings.value[i]));
+    if (ratings.value[i] != 0) magnitudes.push_back(std::abs(ratings.value[i]));
   }
-  if (sizes.empty()) return;
-  std::ranges::sort(sizes);
+  if (magnitudes.empty()) return;
+  std::ranges::sort(magnitudes);
   if (std::ranges::all_of(ratings.value, is_unix_time)) {
-    throw Error("the ratings look like timestamps, such as " + number_text(sizes[0]) +
+    throw Error("the ratings look like timestamps, such as " + number_text(magnitudes[0]) +
                 "; leave that column out to learn from clicks, or rescale it");
   }
-  const float typical = sizes[(sizes.size() - 1) * 99 / 100];
+  const float typical = magnitudes[(magnitudes.size() - 1) * 99 / 100];
   for (size_t i = 0; i < ratings.size(); ++i) {
     if (std::abs(ratings.value[i]) / kMaxTimesTypical <= typical) continue;
     throw Error(
@@ -80,7 +80,7 @@ SourcedRatings load_ratings(const RatingsSource& from, const DataOptions& data, 
                             const CacheOptions& cache_options, const Dictionary& before,
                             const Runner& run) {
   SourcedRatings loaded;
-  std::string more;
+  std::string extra_text;
   if (data.kind == DataOptions::Kind::ratings) {
     RatingsOptions options = from.file;
     options.columns = data.columns;
@@ -88,7 +88,7 @@ SourcedRatings load_ratings(const RatingsSource& from, const DataOptions& data, 
     loaded.digest = read_cached(cache_options, cache_source_of_job(data), run, loaded.split,
                                 [&](RatingsSplit& into, const Runner& r) {
                                   if (data.memory) {
-                                    into = settled(*data.memory);
+                                    into = take_memory_ratings(*data.memory);
                                   } else {
                                     read_ratings(data.train, data.test, options, r, into);
                                   }
@@ -101,19 +101,19 @@ SourcedRatings load_ratings(const RatingsSource& from, const DataOptions& data, 
     all.train.users = all.test.users = all.user_names.size();
     all.train.items = all.test.items = all.item_names.size();
     if (users + items > 0) loaded.facts = {{"kept_users", users}, {"kept_items", items}};
-    more = kept_text(users, "users", "rating") + kept_text(items, "items", "rating");
+    extra_text = kept_text(users, "users", "rating") + kept_text(items, "items", "rating");
   } else {
     SyntheticRatings settings = from.made;
     settings.seed = seed;
-    GeneratedRatings made = make_ratings(settings, run);
-    loaded.split = std::move(made.split);
-    more = floor_text("rmse", made.floor);
+    GeneratedRatings generated = make_ratings(settings, run);
+    loaded.split = std::move(generated.split);
+    extra_text = floor_text("rmse", generated.floor);
   }
   const Ratings& train = loaded.split.train;
   loaded.description = human_count(train.size()) + " ratings to train on, " +
                        human_count(loaded.split.test.size()) + " to test; " +
                        human_count(train.users) + " users, " + human_count(train.items) + " items" +
-                       more + loaded.split.skipped.text();
+                       extra_text + loaded.split.skipped.text();
   loaded.held_out = data.test.empty() && from.file.test_fold == 0 && loaded.split.test.size() > 0;
   loaded.evaluated_on = measured_text(loaded.split.test.size(), "ratings");
   return loaded;

@@ -72,18 +72,18 @@ void ExampleRows::count_dense() {
 
 void ExampleRows::check(const std::string& name) {
   for (size_t row = 0; row < rows(); ++row) {
-    bool rising = true, finite = std::isfinite(labels()[row]);
+    bool ascending = true, finite = std::isfinite(labels()[row]);
     uint64_t next = 0;
     for_entries(row, [&](uint64_t feature, float x) {
-      rising &= feature >= next, finite &= std::isfinite(x), next = feature + 1;
+      ascending &= feature >= next, finite &= std::isfinite(x), next = feature + 1;
     });
     const float weight = weights().empty() ? 1 : weights()[row];
-    const char* wrong = !rising            ? "its indices must rise"
+    const char* error = !ascending         ? "its indices must rise"
                         : next > INT32_MAX ? "its indices must be below 2^31 - 1"
                         : !finite          ? "its label and values must be finite numbers"
                         : !std::isfinite(weight) || weight < 0 ? "its weight must be 0 or more"
                                                                : nullptr;
-    if (wrong) throw Error(fmt::format("{}, example {}: {}", name, row, wrong));
+    if (error) throw Error(fmt::format("{}, example {}: {}", name, row, error));
     features_ = std::max(features_, static_cast<uint32_t>(next));
   }
 }
@@ -94,24 +94,24 @@ void ExampleRows::add_to(WeightedExamples& into, double tested) const {
   for (size_t row = 0; row < rows(); ++row, features.clear(), values.clear()) {
     for_entries(row, [&](uint32_t f, float x) { features.push_back(f), values.push_back(x); });
     if (arrays_.value.empty() && arrays_.wide_value.empty()) values.clear();
-    const bool held =
+    const bool held_out =
         tested >= 1 ||
         (tested > 0 &&
          is_held_out(row, mix(hash_of_array(features), hash_of_array(values)), tested));
-    SparseExamples& to = held ? into.test : into.train;
+    SparseExamples& to = held_out ? into.test : into.train;
     to.index.append(features), to.value.append(values);
     to.offset.push_back(to.index.size()), to.label.push_back(labels()[row]);
     if (!features.empty()) to.features = std::max(to.features, features.back() + 1);
-    if (!held && !weights().empty()) into.weight.push_back(weights()[row]);
+    if (!held_out && !weights().empty()) into.weight.push_back(weights()[row]);
   }
 }
 
 void read_example_arrays(const std::string& path, double tested, WeightedExamples& into) {
   const SafetensorsFile file(path);
-  const auto whole = [&](const char* name) { return array_in<uint32_t>(file, path, name); };
+  const auto integers = [&](const char* name) { return array_in<uint32_t>(file, path, name); };
   const auto floats = [&](const char* name) { return array_in<float>(file, path, name); };
-  const ExampleArrays arrays{whole("length"), whole("index"), floats("label"), floats("weight"),
-                             floats("value")};
+  const ExampleArrays arrays{integers("length"), integers("index"), floats("label"),
+                             floats("weight"), floats("value")};
   ExampleRows(arrays, path).add_to(into, tested);
 }
 

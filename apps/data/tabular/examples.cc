@@ -40,7 +40,7 @@ class NumberRanks {
   static uint64_t bit(uint32_t n) { return uint64_t{1} << (n % 64); }
 
   std::vector<uint64_t> words_;
-  std::vector<uint32_t> before_;  // numbers in the words before
+  std::vector<uint32_t> before_;  // by word: how many members the preceding words have
   uint32_t count_ = 0;
 };
 
@@ -64,7 +64,7 @@ void renumber(SparseExamples& set, const NumberRanks& ranks) {
 
 }  // namespace
 
-// A line for the label, one for each class, and one for each column.
+// The text has a line for the label, one for each class, and one for each column.
 std::string ExamplesForm::text() const {
   std::string text = label + "\n" + negative + "\n" + positive + "\n";
   for (const std::string& column : columns) text += column + "\n";
@@ -108,9 +108,9 @@ void keep_features(const std::vector<bool>& kept, NamedExamples& examples) {
 }
 
 void name_sparse_features(NamedExamples& examples, uint32_t first_index) {
-  constexpr uint32_t kFewRows = 1 << 20;  // they take 8 MB
+  constexpr uint32_t kMaxUnnamedFeatures = 1 << 20;  // their rows in the model take 8 MB
   const uint32_t features = examples.train.features;
-  if (features <= kFewRows) return;
+  if (features <= kMaxUnnamedFeatures) return;
   const NumberRanks ranks(examples.train.index, features);
   if (ranks.count() > features / 2) return;
   ranks.for_each([&](uint64_t f) { examples.names.add(std::to_string(f + first_index)); });

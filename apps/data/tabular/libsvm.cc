@@ -27,55 +27,55 @@ class LibsvmParser {
     const char* at = skip_byte_order_mark(text_).data();
     while (at != end_) {
       const size_t used = used_;
-      const uint64_t largest = largest_;
+      const uint64_t index_end = index_end_;
       const bool all_ones = part_.all_ones;
-      at = line(at);
+      at = parse_line(at);
       if (at == nullptr) {
-        if (!part_.skip({part_.lines + 1, std::move(wrong_)}, options_.skip_bad)) break;
-        used_ = used, largest_ = largest, part_.all_ones = all_ones;
-        at = to_next(line_);
+        if (!part_.skip({part_.lines + 1, std::move(error_)}, options_.skip_bad)) break;
+        used_ = used, index_end_ = index_end, part_.all_ones = all_ones;
+        at = next_line(line_);
       }
       ++part_.lines;
     }
     part_.nonzeros = used_;
     const uint64_t first = options_.first_index;
-    part_.features = static_cast<uint32_t>(largest_ > first ? largest_ - first : 0);
+    part_.features = static_cast<uint32_t>(index_end_ > first ? index_end_ - first : 0);
   }
 
  private:
-  const char* line(const char* at) {
+  const char* parse_line(const char* at) {
     line_ = at;
     at = skip_blanks(at);
-    if (line_over(at)) return to_next(at);
+    if (at_line_end(at)) return next_line(at);
     float label = 0;
-    const char* behind = number::parse_float(at, end_, label);
-    if (!behind || !column_over(behind)) return bad_label(at);
+    const char* after = number::parse_float(at, end_, label);
+    if (!after || !at_column_end(after)) return bad_label(at);
     const size_t begin = used_;
-    at = entries(behind);
+    at = parse_entries(after);
     if (at == nullptr) return nullptr;
-    if (!ascending_ && !sort(begin)) return nullptr;
-    see(label);
+    if (!ascending_ && !sort_entries(begin)) return nullptr;
+    record_label(label);
     part_.label.push_back(label);
     part_.lengths.push_back(static_cast<uint32_t>(used_ - begin));
-    return to_next(at);
+    return next_line(at);
   }
 
-  const char* entries(const char* at) {
+  const char* parse_entries(const char* at) {
     uint32_t* const index = part_.index.data();
     float* const value = part_.value.data();
     const uint64_t first = options_.first_index;
-    const uint64_t largest = options_.max_index;
+    const uint64_t max_index = options_.max_index;
     uint64_t bound = 0;  // the last index as in the file, plus one
     bool ones = true;
     ascending_ = true;
     size_t n = used_;
     for (;;) {
       at = skip_blanks(at);
-      if (line_over(at)) break;
+      if (at_line_end(at)) break;
       uint64_t i = 0;
       const char* p = number::parse_uint(at, end_, i);
       if (!p || p == end_ || *p != ':') return bad_entry(at);
-      if (i < first || i > largest) return bad_index(at, p);
+      if (i < first || i > max_index) return bad_index(at, p);
       ++p;
       float v = 1;
       if (end_ - p > 1 && *p == '1' && is_blank(p[1])) {
@@ -83,7 +83,7 @@ class LibsvmParser {
       } else {
         const char* number = p;
         p = number::parse_float(p, end_, v);
-        if (!p || !column_over(p)) return bad_value(at, number);
+        if (!p || !at_column_end(p)) return bad_value(at, number);
         ones &= v == 1;
       }
       index[n] = static_cast<uint32_t>(i - first);
@@ -92,7 +92,7 @@ class LibsvmParser {
       ascending_ &= i >= bound;
       bound = i + 1;
       at = p;
-      largest_ = std::max(largest_, bound);
+      index_end_ = std::max(index_end_, bound);
     }
     used_ = n;
     part_.all_ones &= ones;
@@ -100,7 +100,7 @@ class LibsvmParser {
   }
 
   // Sorts the entries from `begin` on.
-  bool sort(size_t begin) {
+  bool sort_entries(size_t begin) {
     std::vector<std::pair<uint32_t, float>> row;
     for (size_t i = begin; i < used_; ++i) row.emplace_back(part_.index[i], part_.value[i]);
     std::stable_sort(row.begin(), row.end(),
@@ -118,7 +118,7 @@ class LibsvmParser {
     return true;
   }
 
-  void see(float label) {
+  void record_label(float label) {
     auto& seen = part_.labels_seen;
     for (const auto& s : seen) {
       if (s.first == label) return;
@@ -148,8 +148,8 @@ class LibsvmParser {
     return fail("expected `index:value`, found " + shown(entry));
   }
 
-  const char* bad_index(const char* at, const char* behind) {
-    const std::string found(at, behind);
+  const char* bad_index(const char* at, const char* after) {
+    const std::string found(at, after);
     std::string text = fmt::format("index {} is out of range: indices go from {} to {}", found,
                                    options_.first_index, options_.max_index);
     if (found == "0") text += " (set first_index = 0 if the file counts from 0)";
@@ -184,38 +184,38 @@ class LibsvmParser {
   }
 
   // True at the end of the line, or where a comment starts.
-  bool line_over(const char* at) const {
+  bool at_line_end(const char* at) const {
     return at == end_ || *at == '\n' || *at == '#' ||
            (*at == '\r' && (at + 1 == end_ || at[1] == '\n'));
   }
 
-  bool column_over(const char* at) const { return line_over(at) || is_blank(*at); }
+  bool at_column_end(const char* at) const { return at_line_end(at) || is_blank(*at); }
 
   std::string_view column(const char* at) const {
     const char* p = at;
-    while (!column_over(p)) ++p;
+    while (!at_column_end(p)) ++p;
     return {at, static_cast<size_t>(p - at)};
   }
 
-  const char* to_next(const char* at) const {
+  const char* next_line(const char* at) const {
     if (at != end_ && *at == '\n') return at + 1;
     const void* newline = std::memchr(at, '\n', static_cast<size_t>(end_ - at));
     return newline == nullptr ? end_ : static_cast<const char*>(newline) + 1;
   }
 
   std::nullptr_t fail(std::string text) {
-    wrong_ = std::move(text);
+    error_ = std::move(text);
     return nullptr;
   }
 
   std::string_view text_;
   const char* end_;
   const char* line_ = nullptr;
-  std::string wrong_;  // what is wrong with the current line
+  std::string error_;  // what is wrong with the current line
   const LibsvmOptions& options_;
   LibsvmPart& part_;
-  size_t used_ = 0;
-  uint64_t largest_ = 0;
+  size_t used_ = 0;         // the number of entries written to `part_`
+  uint64_t index_end_ = 0;  // the largest index as in the file, plus one
   bool ascending_ = true;
 };
 
@@ -226,7 +226,7 @@ class LibsvmJoiner {
   LibsvmJoiner(const LibsvmOptions& options, SparseExamples& all, SparseExamples* held_out)
       : options_(options), all_(all), held_out_(held_out) {}
 
-  // The parts of this file come next.
+  // Call this before appending the parts of a file. `path` is named in error messages.
   void begin(const std::string& path) { path_ = path; }
 
   void append(const LibsvmPart& part) {
@@ -241,8 +241,9 @@ class LibsvmJoiner {
     if (held_out_) {
       size_t entry = 0;
       for (size_t r = 0; r < part.label.size(); entry += part.lengths[r++]) {
-        const bool held = is_held_out(rows_ + r, content(part, r, entry), options_.hold_out);
-        append(part, r, 1, entry, part.lengths[r], held ? *held_out_ : all_);
+        const bool is_held =
+            is_held_out(rows_ + r, content_hash(part, r, entry), options_.hold_out);
+        append(part, r, 1, entry, part.lengths[r], is_held ? *held_out_ : all_);
       }
     } else {
       append(part, 0, part.label.size(), 0, part.nonzeros, all_);
@@ -265,8 +266,8 @@ class LibsvmJoiner {
   }
 
  private:
-  // Dense examples differ only in their values.
-  static uint64_t content(const LibsvmPart& part, size_t row, size_t entry) {
+  // The hash includes the values, because dense examples all have the same indices.
+  static uint64_t content_hash(const LibsvmPart& part, size_t row, size_t entry) {
     const size_t bytes = part.lengths[row] * sizeof(float);
     const auto hash = [&](const auto& column) {
       return hash_of({reinterpret_cast<const char*>(column.data() + entry), bytes});
@@ -288,13 +289,13 @@ class LibsvmJoiner {
       const auto same = [l = label](const auto& s) { return s.first == l; };
       if (std::any_of(seen_.begin(), seen_.end(), same)) continue;
       seen_.emplace_back(label, part.before + line);
-      if (fits()) continue;
-      throw_line_error(path_, part.before, LineError{line, unfit_text(label)});
+      if (labels_fit()) continue;
+      throw_line_error(path_, part.before, LineError{line, bad_class_text(label)});
     }
   }
 
-  // True if one spelling of the classes fits all labels so far.
-  bool fits() const {
+  // Whether all labels seen so far belong to one permitted pair of classes.
+  bool labels_fit() const {
     if (options_.classes) return all_in(*options_.classes);
     return all_in({-1, 1}) || all_in({0, 1}) || all_in({1, 2});
   }
@@ -305,7 +306,7 @@ class LibsvmJoiner {
     });
   }
 
-  std::string unfit_text(float label) const {
+  std::string bad_class_text(float label) const {
     std::string text = "the label " + number_text(label) + " is not a class: ";
     if (options_.classes) {
       text += "the training data have " + number_text(options_.classes->negative) + " and " +
@@ -332,15 +333,15 @@ class LibsvmJoiner {
   const LibsvmOptions& options_;
   SparseExamples& all_;
   SparseExamples* const held_out_;
-  std::vector<std::pair<float, uint64_t>> seen_;
+  std::vector<std::pair<float, uint64_t>> seen_;  // each distinct label and its first line
   uint64_t rows_ = 0;
-  bool has_values_ = false;  // not all are 1
+  bool has_values_ = false;  // some value is not 1
 };
 
-// `list`: as listed_files() takes it.
-std::optional<Classes> read_one(const std::string& list, const LibsvmOptions& options,
-                                const Runner& run, SparseExamples& into, SparseExamples* held_out,
-                                SkippedLines& skipped) {
+// Reads all files that `list` names (see listed_files()) as one set of examples.
+std::optional<Classes> read_libsvm_files(const std::string& list, const LibsvmOptions& options,
+                                         const Runner& run, SparseExamples& into,
+                                         SparseExamples* held_out, SkippedLines& skipped) {
   if (options.max_index == UINT32_MAX) throw Error("max_index can be at most 4294967294");
   LibsvmJoiner joiner(options, into, held_out);
   for (const std::string& path : listed_files(list)) {
@@ -403,19 +404,19 @@ void parse_libsvm(std::string_view chunk, const LibsvmOptions& options, LibsvmPa
 LibsvmFile read_libsvm(const std::string& path, const LibsvmOptions& options, const Runner& run) {
   LibsvmFile file;
   if (options.to_score) file.skipped.gaps.emplace();
-  file.classes = read_one(path, options, run, file.examples, nullptr, file.skipped);
+  file.classes = read_libsvm_files(path, options, run, file.examples, nullptr, file.skipped);
   return file;
 }
 
 std::optional<Classes> read_libsvm(const std::string& train, const std::string& test,
                                    const LibsvmOptions& options, const Runner& run,
                                    SparseSplit& into) {
-  LibsvmOptions own = options;
+  LibsvmOptions file_options = options;
   const bool holds_out = test.empty() && options.hold_out > 0;
-  own.classes =
-      read_one(train, own, run, into.train, holds_out ? &into.test : nullptr, into.skipped);
-  if (!test.empty()) read_one(test, own, run, into.test, nullptr, into.skipped);
-  return own.classes;
+  file_options.classes = read_libsvm_files(train, file_options, run, into.train,
+                                           holds_out ? &into.test : nullptr, into.skipped);
+  if (!test.empty()) read_libsvm_files(test, file_options, run, into.test, nullptr, into.skipped);
+  return file_options.classes;
 }
 
 }  // namespace hemiola

@@ -28,9 +28,9 @@ class TableReader {
 
   void read(const std::string& path, bool test) {
     Chunks file(path);
-    const bool begins = plan_.columns.empty();
-    if (begins) plan(file);
-    const TableForm form = options_.to_score ? form_to_score(file) : form_of(file, begins);
+    const bool is_first_file = plan_.columns.empty();
+    if (is_first_file) make_plan(file);
+    const TableForm form = options_.to_score ? form_to_score(file) : form_of(file, is_first_file);
     has_heading_ = form.file.heading > 0;
     file.cut_at_records(form.file.form);
     parse_lines<TablePart>(
@@ -49,7 +49,7 @@ class TableReader {
     }
   }
 
-  // Reads a file to score.
+  // Reads a file to score, and returns whether it has a header.
   bool score(const std::string& path, const std::vector<std::string>& classes) {
     for (const std::string& name : classes) classes_.add(name);
     plan_ = planned_before(before_, all_.names, options_.use);
@@ -64,18 +64,20 @@ class TableReader {
     return has_heading_;
   }
 
-  // Returns the names of a net's classes.
+  // Completes the examples. For a neural network, returns the names of the classes.
   std::vector<std::string> finish() {
-    if (net()) keep_common_words();
+    if (for_net()) keep_common_words();
     all_.train.features = all_.test.features = all_.names.size();
     ExamplesForm form;
     for (const TableColumn& column : plan_.columns) form.columns.push_back(column.form());
     form.label = label_.name;
-    const std::vector<std::string> classes = net() ? order_classes() : std::vector<std::string>();
-    const std::string among = !options_.classify ? ""
-                              : net() ? fmt::format(", one of {} classes", classes.size())
-                                      : name_classes(form);
-    all_.about = "; the label is " + label_.name + among +
+    const std::vector<std::string> classes =
+        for_net() ? order_classes() : std::vector<std::string>();
+    const std::string classes_text = !options_.classify ? ""
+                                     : for_net()
+                                         ? fmt::format(", one of {} classes", classes.size())
+                                         : make_binary_labels(form);
+    all_.about = "; the label is " + label_.name + classes_text +
                  (plan_.left_out.empty() ? "" : "; without " + plan_.left_out);
     all_.form = form.text();
     for (SparseExamples* set : {&all_.train, &all_.test}) {
@@ -89,9 +91,9 @@ class TableReader {
   }
 
  private:
-  bool net() const { return options_.use == TableUse::net; }
+  bool for_net() const { return options_.use == TableUse::net; }
 
-  void plan(Chunks& file) {
+  void make_plan(Chunks& file) {
     plan_ = plan_table(file.head(kTableHead), options_.columns, file.path(), options_.use);
     label_ = plan_.columns[plan_.label];
     if (options_.before) reuse_encoding(*options_.before, plan_);
@@ -104,7 +106,7 @@ class TableReader {
     }
   }
 
-  // Another file may have its columns in another order, if it names them.
+  // A file after the first may have its columns in a different order if its header names them.
   TableForm form_of(Chunks& file, bool first) const {
     TableForm form{plan_, options_, plan_.file, {}, all_.names};
     for (size_t c = 0; c < plan_.columns.size(); ++c) form.columns.push_back(c);
@@ -125,7 +127,8 @@ class TableReader {
     return form;
   }
 
-  // Columns that the model does not know are left out.
+  // Matches the columns of a file to score with those of the model, by name if the file has a
+  // header and otherwise by position. Named columns that the model does not know are left out.
   TableForm form_to_score(Chunks& file) {
     std::vector<TableColumn>& known = plan_.columns;
     const size_t count = known.size();
@@ -167,14 +170,14 @@ class TableReader {
       const std::string_view name = part.classes.name(c);
       if (options_.to_score) {
         const uint32_t known = classes_.find(name);
-        class_of_.push_back(!net()                       ? before_.class_of(name)
+        class_of_.push_back(!for_net()                   ? before_.class_of(name)
                             : known == Dictionary::kNone ? kNoNumber
                                                          : static_cast<float>(known));
         continue;
       }
       class_of_.push_back(static_cast<float>(classes_.add(name)));
-      if (classes_.size() <= (net() ? kMaxClasses : 2)) continue;
-      if (net()) {
+      if (classes_.size() <= (for_net() ? kMaxClasses : 2)) continue;
+      if (for_net()) {
         throw Error(
             fmt::format("column `{}` of {} has more than {} different values, which are too many "
                         "classes; model.kind=linear learns numbers",
@@ -193,21 +196,21 @@ class TableReader {
     if (test) {
       for (const size_t place : part.new_at) {
         const auto name = part.words.name(part.index[place]);
-        if (counts_for_nothing(name) && unknown_++ == 0) first_unknown_ = name;
+        if (loses_column(name) && unknown_++ == 0) first_unknown_ = name;
         part.index[place] = Dictionary::kNone;
       }
     } else {
-      all_.names.add_all(part.words, words_);
-      for (const size_t place : part.new_at) part.index[place] = words_[part.index[place]];
+      all_.names.add_all(part.words, feature_of_);
+      for (const size_t place : part.new_at) part.index[place] = feature_of_[part.index[place]];
     }
     size_t begin = 0;
     for (size_t row = 0; row < part.label.size(); begin = part.end[row], ++row) {
       // If lines repeat, identical ones must not all be held out together.
-      const bool held =
+      const bool held_out =
           !test && options_.hold_out > 0 &&
           is_held_out(rows_, plan_.lines_repeat ? rows_ : part.content[row], options_.hold_out);
       ++rows_;
-      SparseExamples& to = test || held ? all_.test : all_.train;
+      SparseExamples& to = test || held_out ? all_.test : all_.train;
       append_features(part, begin, part.end[row], to);
       to.offset.push_back(to.index.size());
       const float label = part.label[row];
@@ -235,16 +238,17 @@ class TableReader {
 
   // Whether an unknown word leaves its column without any feature. That is not so for a code, which
   // is also a number, or for a text, which has other words.
-  bool counts_for_nothing(std::string_view name) const {
-    return !name.ends_with('=') && !is_of(Kind::code, name, '=') && !is_of(Kind::text, name, ':');
+  bool loses_column(std::string_view name) const {
+    return !name.ends_with('=') && !is_from_column(Kind::code, name, '=') &&
+           !is_from_column(Kind::text, name, ':');
   }
 
-  // Whether the feature comes from a column of this kind: "shop=17" from a code, "review:good" from
-  // a text.
-  bool is_of(Kind kind, std::string_view name, char sign) const {
+  // Whether the feature comes from a column of this kind. For example, "shop=17" comes from a code
+  // column, and "review:good" from a text column.
+  bool is_from_column(Kind kind, std::string_view name, char separator) const {
     return std::any_of(plan_.columns.begin(), plan_.columns.end(), [&](const TableColumn& c) {
       return c.kind == kind && name.starts_with(c.name) && name.size() > c.name.size() &&
-             name[c.name.size()] == sign;
+             name[c.name.size()] == separator;
     });
   }
 
@@ -254,7 +258,7 @@ class TableReader {
     std::vector<uint32_t> uses(all_.names.size()), words;
     for (const uint32_t feature : all_.train.index) ++uses[feature];
     for (uint32_t f = plan_.numbers; f < uses.size(); ++f) {
-      if (is_of(Kind::text, all_.names.name(f), ':')) words.push_back(f);
+      if (is_from_column(Kind::text, all_.names.name(f), ':')) words.push_back(f);
     }
     if (words.size() <= kMaxWords) return;
     std::stable_sort(words.begin(), words.end(),
@@ -264,7 +268,7 @@ class TableReader {
     keep_features(kept, all_);
   }
 
-  // Numbers the classes by value, or in the order of the alphabet.
+  // Numbers the classes by value, or alphabetically if they are not all numbers.
   std::vector<std::string> order_classes() {
     std::vector<uint32_t> order(classes_.size());
     std::iota(order.begin(), order.end(), 0);
@@ -276,20 +280,21 @@ class TableReader {
                      : name(a) < name(b);
     });
     std::vector<std::string> names;
-    std::vector<float> place(order.size());
+    std::vector<float> rank(order.size());
     for (const uint32_t c : order) {
-      place[c] = static_cast<float>(names.size());
+      rank[c] = static_cast<float>(names.size());
       names.push_back(name(c));
     }
     for (SparseExamples* set : {&all_.train, &all_.test}) {
-      for (float& label : set->label) label = place[static_cast<size_t>(label)];
+      for (float& label : set->label) label = rank[static_cast<size_t>(label)];
     }
     return names;
   }
 
-  // Makes -1 and +1 of the classes. +1 is the larger number or the later word: `1`, `yes`, `true`.
-  std::string name_classes(ExamplesForm& form) {
-    const auto before = [](const std::string& a, const std::string& b) {
+  // Converts the labels to -1 and +1, and returns a description of the two classes. The positive
+  // class is the larger number or the alphabetically later word, such as `1`, `yes` or `true`.
+  std::string make_binary_labels(ExamplesForm& form) {
+    const auto precedes = [](const std::string& a, const std::string& b) {
       if (is_number(a) && is_number(b))
         return leading_number<double>(a) < leading_number<double>(b);
       return a != "+" && (b == "+" || a < b);
@@ -297,8 +302,8 @@ class TableReader {
     std::string &negative = form.negative, &positive = form.positive;
     negative = classes_.name(0), positive = classes_.name(classes_.size() - 1);
     // If only one class occurs, it is negative if it is 0 or -1, and positive otherwise.
-    const bool alone = classes_.size() == 1 && negative != "0" && negative != "-1";
-    const bool swapped = alone || before(positive, negative);
+    const bool only_positive = classes_.size() == 1 && negative != "0" && negative != "-1";
+    const bool swapped = only_positive || precedes(positive, negative);
     for (SparseExamples* set : {&all_.train, &all_.test}) {
       for (float& label : set->label) label = (label == 1) != swapped ? 1.0F : -1.0F;
     }
@@ -314,12 +319,12 @@ class TableReader {
   const ExamplesForm before_{all_.form};  // for a file to score
   bool has_heading_ = false;              // of the last file
   uint64_t rows_ = 0;
-  uint64_t unknown_ = 0;  // words that training did not have
+  uint64_t unknown_ = 0;  // values in test files that the training data do not have
   std::string first_unknown_;
   Dictionary classes_;
-  std::vector<float> class_of_;    // by the part's numbers
-  std::vector<uint32_t> words_;    // by the part's numbers: their features
-  std::vector<uint64_t> entries_;  // of a row: a feature and the bits of its value
+  std::vector<float> class_of_;       // the label for each class id of the current part
+  std::vector<uint32_t> feature_of_;  // indexed by the word ids of the current part
+  std::vector<uint64_t> entries_;     // one row's entries: feature << 32 | bits of the value
 };
 
 }  // namespace
@@ -327,9 +332,9 @@ class TableReader {
 std::vector<std::string> read_table(const std::string& train, const std::string& test,
                                     const TableFileOptions& options, const Runner& run,
                                     NamedExamples& into) {
-  TableFileOptions own = options;
-  if (!test.empty()) own.hold_out = 0;
-  TableReader reader(own, run, into);
+  TableFileOptions file_options = options;
+  if (!test.empty()) file_options.hold_out = 0;
+  TableReader reader(file_options, run, into);
   for (const std::string& file : listed_files(train)) reader.read(file, false);
   if (!test.empty()) {
     for (const std::string& file : listed_files(test)) reader.read(file, true);

@@ -19,9 +19,9 @@ class TableParser {
 
   void parse() {
     while (next_record(reader_)) {
-      std::string wrong = add(reader_.columns());
-      if (wrong.empty()) continue;
-      if (!part_.skip({reader_.line(), std::move(wrong)}, form_.options.skip_bad)) return;
+      std::string error = add(reader_.columns());
+      if (error.empty()) continue;
+      if (!part_.skip({reader_.line(), std::move(error)}, form_.options.skip_bad)) return;
     }
     part_.lines = reader_.lines();
   }
@@ -36,7 +36,7 @@ class TableParser {
     }
     const size_t begin = part_.index.size();
     float label = kNoNumber;
-    words_.clear(), word_places_.clear();
+    words_.clear(), word_positions_.clear();
     for (size_t place = 0; place < record.size(); ++place) {
       const TableColumn& column = plan.columns[form_.columns[place]];
       add_numbers(record[place], column);
@@ -52,7 +52,7 @@ class TableParser {
                " in column `" + column.name + "`, found " + shown(record[place]);
       }
     }
-    find_words();
+    look_up_words();
     if (form_.options.hold_out > 0) part_.content.push_back(hash_of(reader_.text()));
     part_.end.push_back(part_.index.size());
     part_.label.push_back(label);
@@ -67,13 +67,13 @@ class TableParser {
   void add_numbers(std::string_view text, const TableColumn& column) {
     if (column.scales.empty()) return;
     float values[TableColumn::kMaxScales];
-    const bool there = column.read(text, values);
+    const bool is_present = column.read(text, values);
     for (size_t i = 0; i < column.scales.size(); ++i) {
       const Scale& scale = column.scales[i];
       if (scale.knots.empty()) {
-        add_feature(scale.first, there ? values[i] : kNoNumber);
-      } else if (there) {
-        add_shares(scale, values[i]);
+        add_feature(scale.first, is_present ? values[i] : kNoNumber);
+      } else if (is_present) {
+        add_knot_weights(scale, values[i]);
       } else {
         add_feature(scale.first + static_cast<uint32_t>(scale.knots.size()), 1);
       }
@@ -81,7 +81,7 @@ class TableParser {
   }
 
   // Adds the interpolation weights of the two knots around the value.
-  void add_shares(const Scale& scale, float value) {
+  void add_knot_weights(const Scale& scale, float value) {
     // Like std::upper_bound, but without unpredictable branches.
     const float* const knots = scale.knots.data();
     size_t at = 0, left = scale.knots.size();
@@ -94,24 +94,24 @@ class TableParser {
     const auto feature = scale.first + static_cast<uint32_t>(at);
     if (at == 0) return add_feature(feature, 1);
     const bool last = at == scale.knots.size();
-    const float share = last ? 0 : (value - knots[at - 1]) / (knots[at] - knots[at - 1]);
-    add_feature(feature - 1, 1 - share);
-    if (share > 0) add_feature(feature, share);
+    const float weight = last ? 0 : (value - knots[at - 1]) / (knots[at] - knots[at - 1]);
+    add_feature(feature - 1, 1 - weight);
+    if (weight > 0) add_feature(feature, weight);
   }
 
-  // "job=painter"
-  void add_word(std::string_view column, char sign, std::string_view text) {
+  // Adds an entry for a feature such as "job=painter". look_up_words() fills in its number later.
+  void add_word(std::string_view column, char separator, std::string_view text) {
     if (words_.size() == word_texts_.size()) word_texts_.emplace_back();
     std::string& name = word_texts_[words_.size()].assign(column);
-    name.append(1, sign).append(text);
+    name.append(1, separator).append(text);
     // Names are saved one per line, so they must not contain a line break.
     if (reader_.lines() != reader_.line()) std::replace(name.begin(), name.end(), '\n', ' ');
     words_.push_back(name);
-    word_places_.push_back(part_.index.size());
+    word_positions_.push_back(part_.index.size());
     add_feature(Dictionary::kNone, 1);
   }
 
-  // Each word of a text, in lower case: "review:good".
+  // Adds an entry for each word of a text, in lower case, such as "review:good".
   void add_words(std::string_view column, std::string_view text) {
     const auto in_word = [](char c) {
       const auto byte = static_cast<unsigned char>(c);
@@ -130,14 +130,14 @@ class TableParser {
     }
   }
 
-  void find_words() {
+  void look_up_words() {
     form_.names.find_all(words_, found_);
     for (size_t w = 0; w < words_.size(); ++w) {
-      uint32_t& feature = part_.index[word_places_[w]];
+      uint32_t& feature = part_.index[word_positions_[w]];
       feature = found_[w];
       if (feature != Dictionary::kNone) continue;
       feature = part_.words.add(words_[w]);
-      part_.new_at.push_back(word_places_[w]);
+      part_.new_at.push_back(word_positions_[w]);
     }
   }
 
@@ -153,10 +153,10 @@ class TableParser {
   const TableForm& form_;
   TablePart& part_;
   RecordReader reader_;
-  // Of this record:
+  // Scratch space for the current record.
   std::deque<std::string> word_texts_;
   std::vector<std::string_view> words_;
-  std::vector<size_t> word_places_;
+  std::vector<size_t> word_positions_;
   std::vector<uint32_t> found_;
   std::string lower_;
 };

@@ -33,7 +33,7 @@ constexpr DateOrder kOrders[] = {DateOrder::year_first, DateOrder::month_first,
 
 // What the sampled lines have in one column.
 struct ColumnSample {
-  size_t filled = 0, whole = 0, blanks = 0;
+  size_t filled = 0, integers = 0, blanks = 0;
   std::vector<float> numbers;
   std::vector<Date> dates[std::size(kOrders)];
   std::unordered_set<std::string_view> words;
@@ -48,7 +48,7 @@ struct ColumnSample {
       float value = 0;
       if (read_amount(text, value)) {
         numbers.push_back(value);
-        whole += value == std::floor(value);
+        integers += value == std::floor(value);
         continue;
       }
       Date date;
@@ -61,8 +61,8 @@ struct ColumnSample {
 
   bool are_nearly_all(size_t count) const { return filled > 0 && 100 * count >= 99 * filled; }
   bool is_number() const { return are_nearly_all(numbers.size()); }
-  bool is_whole() const { return is_number() && whole == numbers.size(); }
-  // The place in kOrders.
+  bool is_integer() const { return is_number() && integers == numbers.size(); }
+  // The index in kOrders of the first order in which nearly all values are valid dates.
   std::optional<size_t> order() const {
     for (size_t o = 0; o < std::size(kOrders); ++o) {
       if (are_nearly_all(dates[o].size())) return o;
@@ -76,7 +76,7 @@ struct ColumnSample {
            2 * words.size() <= filled;
   }
   // Whether nearly every line has a different value.
-  bool is_name() const { return filled >= 100 && 10 * words.size() >= 9 * filled; }
+  bool is_mostly_unique() const { return filled >= 100 && 10 * words.size() >= 9 * filled; }
   // Whether the values are free text: several words, in combinations that rarely recur.
   bool is_text() const {
     constexpr size_t kBlanksPerValue = 2;
@@ -84,16 +84,17 @@ struct ColumnSample {
   }
 };
 
-// `sorted` holds the values of the sampled lines, and `lines` counts all lines.
+// Chooses the knots of a column: its distinct values if they are few and frequent, and otherwise
+// quantiles. `sorted` holds the sampled values, and `lines` counts all lines of the head.
 std::vector<float> knots_for(const std::vector<float>& sorted, size_t lines) {
-  constexpr size_t kMaxIntervals = 64, kMinInInterval = 700, kOften = 20;
+  constexpr size_t kMaxIntervals = 64, kMinLinesPerInterval = 700, kMinLinesPerValue = 20;
   std::vector<float> values;
   for (const float v : sorted) {
     if (values.empty() || v > values.back()) values.push_back(v);
     if (values.size() > kMaxIntervals) break;
   }
-  if (values.size() <= kMaxIntervals && kOften * values.size() <= lines) return values;
-  const size_t intervals = std::clamp<size_t>(lines / kMinInInterval, 4, kMaxIntervals);
+  if (values.size() <= kMaxIntervals && kMinLinesPerValue * values.size() <= lines) return values;
+  const size_t intervals = std::clamp<size_t>(lines / kMinLinesPerInterval, 4, kMaxIntervals);
   std::vector<float> knots;
   for (size_t p = 0; p <= intervals; ++p) {
     const float knot = sorted[p * (sorted.size() - 1) / intervals];
@@ -102,25 +103,26 @@ std::vector<float> knots_for(const std::vector<float>& sorted, size_t lines) {
   return knots;
 }
 
-TableRows sampled(std::string_view head, const RecordForm& form) {
+TableRows sample_table_rows(std::string_view head, const RecordForm& form) {
   const auto lines = static_cast<size_t>(std::count(head.begin(), head.end(), '\n'));
   const size_t every = lines / kSampledLines + 1;
   TableRows rows;
   RecordReader reader(head, form);
   for (size_t i = 0; next_record(reader); ++i) {
-    // The first two say whether there is a heading.
+    // The first two records are always kept, because they show whether there is a header.
     if (i % every != 0 && i > 1) continue;
     rows.emplace_back(reader.columns().begin(), reader.columns().end());
   }
   return rows;
 }
 
-// Detects a header: the first line has no number, but there is one below it.
-bool has_names(const TableRows& rows) {
+// A header is typically a first line without numbers that is followed by a line with a number.
+bool table_has_header(const TableRows& rows) {
   const auto number = [](const std::string& text) { return is_number(text); };
   if (rows.size() < 2 || std::any_of(rows[0].begin(), rows[0].end(), number)) return false;
   if (std::any_of(rows[1].begin(), rows[1].end(), number)) return true;
-  // In a table of words the names do not occur again.
+  // If neither line has a number, the first is a header unless one of its values recurs in the
+  // same column.
   for (size_t c = 0; c < rows[0].size(); ++c) {
     for (size_t r = 1; r < rows.size(); ++r) {
       if (c < rows[r].size() && rows[r][c] == rows[0][c]) return false;
@@ -144,24 +146,25 @@ size_t find_label(const std::vector<ColumnSample>& samples, const std::vector<st
     for (const size_t c : {size_t{0}, last}) {
       if (samples[c].words.size() == 2) return c;
     }
-    // Whole numbers beside fractions, such as a year.
-    const auto whole = std::count_if(samples.begin(), samples.end(),
-                                     [](const ColumnSample& s) { return s.is_whole(); });
-    if (samples[0].is_whole() && whole == 1) return 0;
+    // The first column is the label if it is the only one with integers, such as a year.
+    const auto integers = std::count_if(samples.begin(), samples.end(),
+                                        [](const ColumnSample& s) { return s.is_integer(); });
+    if (samples[0].is_integer() && integers == 1) return 0;
   }
   if (samples[last].can_be_label(use)) return last;
   throw Error("no column of " + path + " looks like a label; " + label_text(use) +
               "; name it with data.columns.label");
 }
 
-// `id`, `customer_id`, `PassengerId`, or the nameless first column that some programs write.
+// Whether the name suggests an id column, like `id`, `customer_id` and `PassengerId`, or is empty,
+// like that of the index column that some programs write.
 bool is_id(std::string_view name) {
   if (plain_word(name).empty()) return true;
   return name.ends_with("_id") || name.ends_with("_ID") || name.ends_with(" id") ||
          name.ends_with("Id") || name.ends_with("ID");
 }
 
-// data.columns.ignore = "name, ticket"
+// Marks the columns that the user has excluded, as in data.columns.ignore = "name, ticket".
 std::vector<bool> columns_ignored(const ColumnNames& asked, const std::vector<std::string>& names,
                                   bool heading, const std::string& path) {
   std::vector<bool> ignored(names.size());
@@ -176,7 +179,7 @@ std::vector<bool> columns_ignored(const ColumnNames& asked, const std::vector<st
   return ignored;
 }
 
-// The last row of a linear model is called "bias".
+// Renames a feature "bias", because the last row of a linear model has that name.
 std::string scale_name(const std::string& name, TableUse use) {
   return use == TableUse::plain && name == "bias" ? "bias (column)" : name;
 }
@@ -192,17 +195,18 @@ void add_scale(TableColumn& column, const char* part, std::vector<float> numbers
 
 constexpr const char* kDateParts[TableColumn::kMaxScales] = {"", " month", " weekday", " hour"};
 
-void take_date(const Date& date, float* values) {
+void store_date_parts(const Date& date, float* values) {
   values[0] = static_cast<float>(date.day), values[1] = static_cast<float>(date.month);
   values[2] = static_cast<float>(date.weekday), values[3] = static_cast<float>(date.hour);
 }
 
-void set_dates(TableColumn& column, const std::vector<Date>& dates, size_t lines, TableUse use) {
+void add_date_scales(TableColumn& column, const std::vector<Date>& dates, size_t lines,
+                     TableUse use) {
   std::vector<float> numbers[TableColumn::kMaxScales];
   bool has_time = false;
   for (const Date& date : dates) {
     float values[TableColumn::kMaxScales];
-    take_date(date, values);
+    store_date_parts(date, values);
     for (size_t i = 0; i < std::size(values); ++i) numbers[i].push_back(values[i]);
     has_time = has_time || date.has_time;
   }
@@ -211,28 +215,28 @@ void set_dates(TableColumn& column, const std::vector<Date>& dates, size_t lines
   }
 }
 
-// `lines`: of the whole head.
+// Infers the column's kind and scales. `lines` counts all lines of the head, sampled or not.
 void set_kind(TableColumn& column, const ColumnSample& sample, size_t lines, TableUse use) {
   if (sample.is_number()) {
     // An id column that merely numbers the lines carries no information.
-    const bool counts = is_id(column.name) && sample.is_whole() && sample.is_name();
-    column.kind = counts ? TableColumn::Kind::left_out : TableColumn::Kind::number;
-    if (counts) return;
+    const bool is_line_id = is_id(column.name) && sample.is_integer() && sample.is_mostly_unique();
+    column.kind = is_line_id ? TableColumn::Kind::left_out : TableColumn::Kind::number;
+    if (is_line_id) return;
     add_scale(column, "", sample.numbers, lines, use);
     // A column of many distinct integers that all recur often holds codes.
     const size_t knots = knots_for(sample.numbers, lines).size();
-    const bool codes = sample.is_whole() && sample.words.size() > knots &&
+    const bool codes = sample.is_integer() && sample.words.size() > knots &&
                        20 * sample.words.size() <= sample.filled;
     if (codes && use != TableUse::plain) column.kind = TableColumn::Kind::code;
   } else if (const auto order = sample.order()) {
     column.kind = TableColumn::Kind::date;
     column.order = kOrders[*order];
-    set_dates(column, sample.dates[*order], lines, use);
+    add_date_scales(column, sample.dates[*order], lines, use);
   } else if (sample.is_text()) {
     column.kind = TableColumn::Kind::text;
   } else {
-    column.kind = sample.is_name() || sample.filled == 0 ? TableColumn::Kind::left_out
-                                                         : TableColumn::Kind::word;
+    column.kind = sample.is_mostly_unique() || sample.filled == 0 ? TableColumn::Kind::left_out
+                                                                  : TableColumn::Kind::word;
   }
 }
 
@@ -240,7 +244,8 @@ void set_kind(TableColumn& column, const ColumnSample& sample, size_t lines, Tab
 constexpr const char* kKinds[] = {"label", "left out", "number", "code", "date", "word", "text"};
 constexpr const char* kOrderNames[] = {"", " m/d", " d/m"};
 
-// Finds the knots by the names of their features.
+// Recovers the knots of a scale from the names of their features, which directly precede the
+// feature `missing`.
 void read_knots(const Dictionary& features, uint32_t missing, Scale& scale) {
   scale.knots.clear();
   for (uint32_t f = missing; f-- > 0;) {
@@ -285,7 +290,7 @@ bool TableColumn::read(std::string_view text, float* values) const {
   if (kind != Kind::date) return read_amount(text, values[0]);
   Date date;
   if (!read_date(text, order, date)) return false;
-  take_date(date, values);
+  store_date_parts(date, values);
   return true;
 }
 
@@ -305,9 +310,9 @@ TablePlan plan_table(std::string_view head, const ColumnNames& asked, const std:
   head = skip_byte_order_mark(head);
   TablePlan plan;
   plan.file.form = find_form(head, 3, 2);
-  TableRows rows = sampled(head, plan.file.form);
+  TableRows rows = sample_table_rows(head, plan.file.form);
   if (rows.empty()) throw Error(path + " is empty");
-  const bool heading = has_names(rows);
+  const bool heading = table_has_header(rows);
   std::vector<std::string> names = rows[0];
   plan.file.count = names.size();
   plan.lines = static_cast<size_t>(std::count(head.begin(), head.end(), '\n'));
@@ -397,20 +402,20 @@ TablePlan planned_before(const ExamplesForm& form, const Dictionary& features, T
 }
 
 void reuse_encoding(const Dictionary& features, TablePlan& plan) {
-  std::unordered_set<std::string_view> words;  // columns that had some
+  std::unordered_set<std::string_view> prefixes;  // includes the names of the categorical columns
   for (uint32_t f = 0; f < features.size(); ++f) {
     const std::string_view name = features.name(f);
-    words.insert(name.substr(0, name.find('=')));
+    prefixes.insert(name.substr(0, name.find('=')));
   }
   for (TableColumn& column : plan.columns) {
     for (Scale& scale : column.scales) {
       const uint32_t missing = features.find(scale.name + " missing");
       if (missing != Dictionary::kNone) read_knots(features, missing, scale);
     }
-    const bool had_words = words.contains(column.name);
-    if (column.kind == TableColumn::Kind::code && !had_words) {
+    const bool was_categorical = prefixes.contains(column.name);
+    if (column.kind == TableColumn::Kind::code && !was_categorical) {
       column.kind = TableColumn::Kind::number;
-    } else if (column.kind == TableColumn::Kind::number && had_words) {
+    } else if (column.kind == TableColumn::Kind::number && was_categorical) {
       column.kind = TableColumn::Kind::code;
     }
   }

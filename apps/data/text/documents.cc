@@ -34,7 +34,7 @@ std::string_view cut_word(std::string_view& line) {
   return {begin, end};
 }
 
-bool parse_wholes(std::string_view line, std::span<uint64_t> numbers) {
+bool parse_integers(std::string_view line, std::span<uint64_t> numbers) {
   for (uint64_t& number : numbers) {
     if (!parse_all(cut_word(line), number)) return false;
   }
@@ -64,7 +64,7 @@ BagForm bag_form_of(std::string_view head) {
   std::string_view rest = head;
   const auto is_number = [&] {
     uint64_t number = 0;
-    return parse_wholes(cut_line(rest), {&number, 1});
+    return parse_integers(cut_line(rest), {&number, 1});
   };
   if (is_number() && is_number() && is_number() && head.find(':') == head.npos) {
     return BagForm::docword;
@@ -72,7 +72,7 @@ BagForm bag_form_of(std::string_view head) {
   while (!head.empty()) {
     size_t pairs = 0;
     const bool fits = each_word_count(cut_line(head), [&](uint64_t, double) { ++pairs; });
-    // The head may end within a pair.
+    // A malformed line still counts if it has several pairs, since the head may end within a pair.
     if (pairs > (fits ? 0 : 2)) return BagForm::libsvm;
     if (!fits) break;
   }
@@ -110,29 +110,29 @@ class BagFiles {
  public:
   std::optional<BagForm> form;
   Documents documents;
-  Dictionary spelt;  // of text
-  uint32_t end = 0;  // all numbers of words are below it
+  Dictionary spellings;   // by word number; only for the text format
+  uint32_t word_end = 0;  // larger than any word number
 
   void read(const std::string& path, const Runner& run) {
     Chunks file(path);
-    const BagForm own = bag_form_of(file.head());
-    if (form.value_or(own) != own) {
+    const BagForm detected = bag_form_of(file.head());
+    if (form.value_or(detected) != detected) {
       throw Error(path +
                   " has another form than the files before it; all must be docword, "
                   "libsvm or text");
     }
-    form = own;
-    if (own == BagForm::docword) read_docword(file);
-    if (own == BagForm::libsvm) read_pairs(file);
-    if (own == BagForm::text) read_words(file, run);
+    form = detected;
+    if (detected == BagForm::docword) read_docword(file);
+    if (detected == BagForm::libsvm) read_pairs(file);
+    if (detected == BagForm::text) read_words(file, run);
   }
 
-  // Without words that the vocabulary lacks.
-  Documents in(const Vocabulary& vocabulary) const {
-    std::vector<uint32_t> words(end);
+  // Returns the documents with the vocabulary's word ids, and without the words that it lacks.
+  Documents in_vocabulary(const Vocabulary& vocabulary) const {
+    std::vector<uint32_t> words(word_end);
     const uint32_t first = form == BagForm::libsvm ? vocabulary.first : 1;
-    for (uint32_t w = 0; w < end; ++w) {
-      words[w] = form == BagForm::text ? vocabulary.words.find(spelt.name(w)) : w - first;
+    for (uint32_t w = 0; w < word_end; ++w) {
+      words[w] = form == BagForm::text ? vocabulary.words.find(spellings.name(w)) : w - first;
     }
     Documents known;
     for (size_t d = 0; d < documents.size(); ++d) {
@@ -145,53 +145,54 @@ class BagFiles {
   }
 
  private:
-  static std::string longest() {
+  static std::string limit_text() {
     return fmt::format("a document of at most {} words", Documents::kLongest);
   }
   uint64_t length() const { return documents.tokens.size() - documents.begin.back(); }
 
-  void admit(uint64_t word, const CountedLines& lines) {
+  void register_word(uint64_t word, const CountedLines& lines) {
     if (word > kMaxBagWords) lines.expected(fmt::format("at most {} words", kMaxBagWords));
-    end = std::max(end, static_cast<uint32_t>(word + 1));
+    word_end = std::max(word_end, static_cast<uint32_t>(word + 1));
   }
 
   void add(uint64_t word, double count, const CountedLines& lines) {
-    admit(word, lines);
+    register_word(word, lines);
     if (!(count >= 0) || count != std::floor(count)) lines.expected("counts: 0, 1, 2 and so on");
-    if (count + static_cast<double>(length()) > Documents::kLongest) lines.expected(longest());
+    if (count + static_cast<double>(length()) > Documents::kLongest) lines.expected(limit_text());
     for (; count > 0; --count) documents.tokens.push_back(static_cast<uint32_t>(word));
   }
 
   void read_docword(Chunks& file) {
     CountedLines lines(file);
-    const auto heading = [&] {
+    const auto read_header_number = [&] {
       uint64_t number = 0;
-      if (!lines.next() || !parse_wholes(lines.line(), {&number, 1})) lines.expected("a number");
+      if (!lines.next() || !parse_integers(lines.line(), {&number, 1})) lines.expected("a number");
       return number;
     };
-    const uint64_t all = heading();
-    if (all > 1'000'000'000) lines.expected("at most a billion documents");
-    const uint64_t words = heading();
-    admit(words, lines);
-    const uint64_t announced = heading();
-    uint64_t present = 1, found = 0;
+    const uint64_t document_count = read_header_number();
+    if (document_count > 1'000'000'000) lines.expected("at most a billion documents");
+    const uint64_t words = read_header_number();
+    register_word(words, lines);
+    const uint64_t expected_lines = read_header_number();
+    uint64_t current = 1, found_lines = 0;
     for (std::array<uint64_t, 3> numbers; lines.next();) {
       if (lines.line().empty()) continue;
-      if (!parse_wholes(lines.line(), numbers)) lines.expected("`document word count`");
+      if (!parse_integers(lines.line(), numbers)) lines.expected("`document word count`");
       const auto [document, word, count] = numbers;
-      if (document < present || document > all) {
-        lines.expected(fmt::format("documents in order, here from {} to {}", present, all));
+      if (document < current || document > document_count) {
+        lines.expected(
+            fmt::format("documents in order, here from {} to {}", current, document_count));
       }
       if (word < 1 || word > words) lines.expected(fmt::format("a word from 1 to {}", words));
-      for (; present < document; ++present) documents.end_document();
+      for (; current < document; ++current) documents.end_document();
       add(word, static_cast<double>(count), lines);
-      ++found;
+      ++found_lines;
     }
-    if (found != announced) {
+    if (found_lines != expected_lines) {
       throw Error(fmt::format("{} has {} lines of counts, but its third line says {}", file.path(),
-                              found, announced));
+                              found_lines, expected_lines));
     }
-    for (; present <= all; ++present) documents.end_document();
+    for (; current <= document_count; ++current) documents.end_document();
   }
 
   void read_pairs(Chunks& file) {
@@ -211,18 +212,18 @@ class BagFiles {
     };
     std::vector<uint32_t> numbers;
     parse_lines<TextPart>(file, run, parse, [&](const TextPart& part) {
-      spelt.add_all(part.words, numbers);
+      spellings.add_all(part.words, numbers);
       for (size_t line = 0, at = 0; line < part.sentence_ends.size(); ++line) {
         while (at < part.sentence_ends[line])
           documents.tokens.push_back(numbers[part.tokens[at++]]);
         if (length() > Documents::kLongest) {
           throw_line_error(file.path(), part.before,
-                           {line + 1, "expected " + longest() + " on a line"});
+                           {line + 1, "expected " + limit_text() + " on a line"});
         }
         documents.end_document();
       }
     });
-    end = spelt.size();
+    word_end = spellings.size();
   }
 };
 
@@ -238,17 +239,17 @@ Dictionary listed_words(const std::string& path) {
   return words;
 }
 
-// The commonest first.
+// Returns the words that are neither too rare nor too common, with the most frequent first.
 Dictionary words_worth_keeping(const BagFiles& text, const DocumentOptions& options) {
-  std::vector<uint64_t> counts(text.end);
+  std::vector<uint64_t> counts(text.word_end);
   for (const uint32_t w : text.documents.tokens) ++counts[w];
-  std::vector<uint32_t> order(text.end);
+  std::vector<uint32_t> order(text.word_end);
   std::iota(order.begin(), order.end(), 0U);
   std::stable_sort(order.begin(), order.end(),
                    [&](auto a, auto b) { return counts[a] > counts[b]; });
   Dictionary words;
   for (size_t i = options.drop_common; i < order.size(); ++i) {
-    if (counts[order[i]] >= options.min_count) words.add(text.spelt.name(order[i]));
+    if (counts[order[i]] >= options.min_count) words.add(text.spellings.name(order[i]));
   }
   return words;
 }
@@ -263,12 +264,12 @@ Vocabulary vocabulary_of(const BagFiles& files, const std::string& name, const D
   Vocabulary vocabulary{o.vocab.empty() ? Dictionary() : listed_words(o.vocab), true};
   if (text) return vocabulary;
   if (std::ranges::count(files.documents.tokens, 0U) > 0) vocabulary.first = 0;
-  for (uint32_t w = vocabulary.first; o.vocab.empty() && w < files.end; ++w) {
+  for (uint32_t w = vocabulary.first; o.vocab.empty() && w < files.word_end; ++w) {
     vocabulary.words.add(std::to_string(w));
   }
-  if (vocabulary.first + vocabulary.words.size() >= files.end) return vocabulary;
+  if (vocabulary.first + vocabulary.words.size() >= files.word_end) return vocabulary;
   throw Error(fmt::format("{} names {} words, but {} has {}", o.vocab, vocabulary.words.size(),
-                          name, files.end - vocabulary.first));
+                          name, files.word_end - vocabulary.first));
 }
 
 void keep_document(std::span<const uint32_t> document, Documents& into) {
@@ -285,15 +286,15 @@ void read_documents(const DataOptions& data, const DocumentOptions& options, con
   for (const std::string& path : listed_files(data.train)) files.read(path, run);
   if (files.documents.tokens.empty()) throw Error("there are no words in " + data.train);
   set.vocabulary = vocabulary_of(files, data.train, options);
-  const Documents all = std::exchange(files, {}).in(set.vocabulary);
+  const Documents all = std::exchange(files, {}).in_vocabulary(set.vocabulary);
   const std::vector<uint64_t> hashes = hashes_of(set.vocabulary.words);
   for (size_t d = 0; d < all.size(); ++d) {
     uint64_t content = 0;
     for (const uint32_t w : all[d]) content += hashes[w];
     // Evaluation splits a held-out document in two, so it needs at least two words.
-    const bool held = data.test.empty() && all[d].size() > 1 &&
-                      is_held_out(set.train.size(), content, data.hold_out);
-    keep_document(all[d], held ? set.test : set.train);
+    const bool held_out = data.test.empty() && all[d].size() > 1 &&
+                          is_held_out(set.train.size(), content, data.hold_out);
+    keep_document(all[d], held_out ? set.test : set.train);
   }
   if (set.train.size() == 0) {
     throw Error("no word of " + data.train +
@@ -314,7 +315,7 @@ void read_documents(const DataOptions& data, const DocumentOptions& options, con
 Documents read_documents(const std::string& path, const Vocabulary& vocabulary, const Runner& run) {
   BagFiles file;
   file.read(path, run);
-  if (file.form == BagForm::text || vocabulary.numbered) return file.in(vocabulary);
+  if (file.form == BagForm::text || vocabulary.numbered) return file.in_vocabulary(vocabulary);
   throw Error(path +
               " has numbers for words, but the training data are text; give text, a "
               "document on each line");

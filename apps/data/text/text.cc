@@ -34,12 +34,13 @@ std::string in_lower_case(std::string_view text) {
   return lower;
 }
 
-bool is_mark(char c) {
+// REQUIRES: `c` is not an upper-case letter.
+bool is_ascii_punctuation(char c) {
   return c > ' ' && c < 127 && !(c >= 'a' && c <= 'z') && !(c >= '0' && c <= '9');
 }
 
 // Returns the length in bytes of a leading non-ASCII punctuation mark, or 0 if there is none.
-size_t wide_mark(std::string_view at) {
+size_t utf8_punctuation_bytes(std::string_view at) {
   if (at.starts_with("\xE2\x80") && at.size() > 2) return 3;                   // U+2000 .. U+203F
   for (const char* mark : {"\xC2\xAB", "\xC2\xBB", "\xC2\xA1", "\xC2\xBF"}) {  // « » ¡ ¿
     if (at.starts_with(mark)) return 2;
@@ -47,18 +48,20 @@ size_t wide_mark(std::string_view at) {
   return 0;
 }
 
-// A word in lower case without the punctuation before and behind it.
-std::string_view without_marks(std::string_view word) {
-  const auto is_wide = [](char c) { return static_cast<unsigned char>(c) >= 128; };
+// Removes the punctuation from both ends of a word. REQUIRES: the word is in lower case.
+std::string_view strip_punctuation(std::string_view word) {
+  const auto is_non_ascii = [](char c) { return static_cast<unsigned char>(c) >= 128; };
   while (!word.empty()) {
-    const size_t bytes = is_mark(word[0]) ? 1 : is_wide(word[0]) ? wide_mark(word) : 0;
+    const size_t bytes = is_ascii_punctuation(word[0]) ? 1
+                         : is_non_ascii(word[0])       ? utf8_punctuation_bytes(word)
+                                                       : 0;
     if (bytes == 0) break;
     word.remove_prefix(bytes);
   }
   while (!word.empty()) {
-    size_t bytes = is_mark(word.back()) ? 1 : 0;
-    for (size_t last = 2; last <= 3 && is_wide(word.back()) && last <= word.size(); ++last) {
-      if (wide_mark(word.substr(word.size() - last)) == last) bytes = last;
+    size_t bytes = is_ascii_punctuation(word.back()) ? 1 : 0;
+    for (size_t last = 2; last <= 3 && is_non_ascii(word.back()) && last <= word.size(); ++last) {
+      if (utf8_punctuation_bytes(word.substr(word.size() - last)) == last) bytes = last;
     }
     if (bytes == 0) break;
     word.remove_suffix(bytes);
@@ -67,20 +70,20 @@ std::string_view without_marks(std::string_view word) {
 }
 
 // Words are numbered by first appearance until finish() sorts them.
-class Collector {
+class CorpusBuilder {
  public:
-  explicit Collector(Corpus& corpus) : corpus_(corpus) {}
+  explicit CorpusBuilder(Corpus& corpus) : corpus_(corpus) {}
 
   void add(const TextPart& part) {
-    own_.resize(part.words.size());
+    corpus_id_.resize(part.words.size());
     for (uint32_t w = 0; w < part.words.size(); ++w) {
-      own_[w] = corpus_.words.add(part.words.name(w));
+      corpus_id_[w] = corpus_.words.add(part.words.name(w));
     }
     corpus_.counts.resize(corpus_.words.size());
     const uint64_t before = corpus_.tokens.size();
     for (const uint32_t token : part.tokens) {
-      corpus_.tokens.push_back(own_[token]);
-      ++corpus_.counts[own_[token]];
+      corpus_.tokens.push_back(corpus_id_[token]);
+      ++corpus_.counts[corpus_id_[token]];
     }
     for (const uint32_t end : part.sentence_ends) end_sentence(before + end);
   }
@@ -90,7 +93,7 @@ class Collector {
   void finish(const TextOptions& options) {
     corpus_.words_read = corpus_.tokens.size();
     const auto hashes = options.hold_out > 0 ? hashes_of(corpus_.words) : std::vector<uint64_t>();
-    drop(number_by_count(options.min_count), hashes, options.hold_out);
+    filter_tokens(number_by_count(options.min_count), hashes, options.hold_out);
   }
 
  private:
@@ -99,7 +102,8 @@ class Collector {
     if (at > (ends.empty() ? 0 : ends.back())) ends.push_back(at);
   }
 
-  // Gives the words their final numbers. Returns these by old number; kNone for rare words.
+  // Renumbers the words by frequency. Returns the new number for each old one, which is kNone for
+  // words that are too rare.
   std::vector<uint32_t> number_by_count(uint64_t min_count) {
     const auto& counts = corpus_.counts;
     std::vector<uint32_t> order(counts.size());
@@ -119,9 +123,10 @@ class Collector {
     return number;
   }
 
-  // `hashes`: of the words, by old number.
-  void drop(const std::vector<uint32_t>& number, const std::vector<uint64_t>& hashes,
-            double hold_out) {
+  // Renumbers the tokens, drops those of rare words, and moves the held-out sentences to their own
+  // arrays. `number` and `hashes` are indexed by the old word numbers.
+  void filter_tokens(const std::vector<uint32_t>& number, const std::vector<uint64_t>& hashes,
+                     double hold_out) {
     auto& tokens = corpus_.tokens;
     const auto ends = std::move(corpus_.sentence_ends);
     corpus_.sentence_ends.clear();
@@ -131,24 +136,24 @@ class Collector {
       for (uint64_t i = from; i < end && hold_out > 0; ++i) {
         content = mix(content, hashes[tokens[i]]);
       }
-      const bool held = is_held_out(sentence++, content, hold_out);
+      const bool held_out = is_held_out(sentence++, content, hold_out);
       for (; from < end; ++from) {
         const uint32_t id = number[tokens[from]];
         if (id == Dictionary::kNone) continue;
-        if (held) {
+        if (held_out) {
           corpus_.held_tokens.push_back(id);
         } else {
           tokens[kept++] = id;
         }
       }
-      if (held) corpus_.held_ends.push_back(corpus_.held_tokens.size());
+      if (held_out) corpus_.held_ends.push_back(corpus_.held_tokens.size());
       end_sentence(kept);
     }
     tokens.resize(kept);
   }
 
   Corpus& corpus_;
-  std::vector<uint32_t> own_;  // by number in the part: number in the corpus
+  std::vector<uint32_t> corpus_id_;  // indexed by the word ids of the current part
 };
 
 }  // namespace
@@ -157,7 +162,7 @@ std::string plain_words(std::string_view text) {
   const std::string lower = in_lower_case(text);
   std::string plain;
   const auto add = [&](std::string_view word) {
-    const std::string_view kept = without_marks(word);
+    const std::string_view kept = strip_punctuation(word);
     if (!kept.empty()) plain.append(plain.empty() ? "" : " ").append(kept);
   };
   for_words(lower, add, [] {});
@@ -177,7 +182,7 @@ void parse_text(std::string_view chunk, TextPart& part, Spelling spelling) {
   if (spelling == Spelling::as_is) return for_words(chunk, add, end_line);
   part.lower = in_lower_case(chunk);
   const auto add_plain = [&](std::string_view word) {
-    const std::string_view kept = without_marks(word);
+    const std::string_view kept = strip_punctuation(word);
     if (!kept.empty()) add(kept);
   };
   for_words(part.lower, add_plain, end_line);
@@ -190,12 +195,12 @@ void add_sentence(std::string_view words, Corpus& corpus) {
     corpus.tokens.push_back(id), ++corpus.counts[id];
   };
   for_words(words, add, [] {});
-  Collector(corpus).end_file();
+  CorpusBuilder(corpus).end_file();
 }
 
 void read_text(std::span<const std::string> paths, const TextOptions& options, const Runner& run,
                Corpus& corpus) {
-  Collector collector(corpus);
+  CorpusBuilder builder(corpus);
   for (const std::string& path : paths) {
     Chunks file(path, Chunks::kChunkBytes, Chunks::Cut::words);
     parse_lines<TextPart>(
@@ -203,10 +208,10 @@ void read_text(std::span<const std::string> paths, const TextOptions& options, c
         [&](std::string_view text, bool, TextPart& part) {
           parse_text(text, part, options.spelling);
         },
-        [&](const TextPart& part) { collector.add(part); });
-    collector.end_file();
+        [&](const TextPart& part) { builder.add(part); });
+    builder.end_file();
   }
-  collector.finish(options);
+  builder.finish(options);
   if (!corpus.tokens.empty()) return;
   const std::string files = paths.empty() ? "the text" : paths[0];
   if (corpus.words_read == 0) throw Error("there are no words in " + files);

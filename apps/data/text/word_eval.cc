@@ -9,13 +9,13 @@
 namespace hemiola {
 namespace {
 
-char small(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; }
+char ascii_to_lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; }
 
 uint32_t find(const Dictionary& words, std::string_view word) {
   const uint32_t id = words.find(word);
   if (id != Dictionary::kNone) return id;
   std::string lower(word);
-  for (char& c : lower) c = small(c);
+  for (char& c : lower) c = ascii_to_lower(c);
   return words.find(lower);
 }
 
@@ -68,7 +68,7 @@ std::optional<std::array<uint32_t, N>> ids(const Dictionary& words,
 std::string name_of(const std::string& path) {
   std::string name;
   for (const char c : std::filesystem::path(path).stem().string()) {
-    const char s = small(c);
+    const char s = ascii_to_lower(c);
     if ((s >= 'a' && s <= 'z') || number::is_digit(s)) name += s;
   }
   if (name.starts_with("en")) name.erase(0, 2);
@@ -83,15 +83,16 @@ Analogies read_analogies(const std::string& path, const Dictionary& words) {
   bool syntactic = false;
   for_lines(path, [&](const auto& fields, uint64_t number, std::string_view line) {
     if (fields[0].starts_with(':')) {
-      const std::string_view own = fields[0].substr(1);
-      const std::string_view name = own.empty() && fields.size() > 1 ? fields[1] : own;
+      const std::string_view after_colon = fields[0].substr(1);
+      const std::string_view name =
+          after_colon.empty() && fields.size() > 1 ? fields[1] : after_colon;
       syntactic = name.starts_with("gram");
       return;
     }
     if (fields.size() != 4) refuse(path, number, "four words, or `: section`", line);
-    const auto four = ids<4>(words, fields);
-    if (four) {
-      (syntactic ? out.syntactic : out.semantic).push_back(*four);
+    const auto question = ids<4>(words, fields);
+    if (question) {
+      (syntactic ? out.syntactic : out.semantic).push_back(*question);
     } else {
       ++out.unknown;
     }

@@ -10,13 +10,13 @@
 namespace hemiola {
 
 CountTask::CountTask(const CountOptions& options) : options_(options) {
-  constexpr double kExact = 1 << 24;
-  const double most = expected(kShared, Key{0});
-  if (most >= kExact) {
+  constexpr double kMaxExactCount = 1 << 24;
+  const double largest_count = expected(kShared, Key{0});
+  if (largest_count >= kMaxExactCount) {
     throw Error(
         fmt::format("model.kind = \"count\" would count to {} in one row, and counts exactly only "
                     "to 16777216; lower train.epochs or data.examples",
-                    static_cast<uint64_t>(most)));
+                    static_cast<uint64_t>(largest_count)));
   }
 }
 
@@ -69,13 +69,13 @@ void CountTask::compare(TableId table, std::span<const Key> keys, Parameters& pa
   std::vector<float*> rows(keys.size());
   params.rows(table, keys, Access::read, rows);
   for (size_t i = 0; i < keys.size(); ++i) {
-    const double more = *rows[i] - expected(table, keys[i]);
-    sums[more < 0 ? 0 : 1] += std::abs(more);
+    const double excess = *rows[i] - expected(table, keys[i]);
+    sums[excess < 0 ? 0 : 1] += std::abs(excess);
   }
 }
 
 void CountTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {
-  constexpr uint32_t kAtOnce = 4096;
+  constexpr uint32_t kKeysPerRead = 4096;
   std::vector<Key> keys;
   const auto flush = [&](TableId table) {
     if (!keys.empty()) compare(table, keys, params, sums);
@@ -83,7 +83,7 @@ void CountTask::evaluate(uint32_t part, Parameters& params, std::span<double> su
   };
   for (uint32_t k = part; k < options_.examples; k += kParts) {
     keys.push_back(Key{k});
-    if (keys.size() == kAtOnce) flush(kOwn);
+    if (keys.size() == kKeysPerRead) flush(kOwn);
   }
   flush(kOwn);
   for (uint32_t k = part; k < kHot; k += kParts) keys.push_back(Key{k});

@@ -1,4 +1,4 @@
-// model.kind = "count": its settings.
+// Declares the settings of model.kind = "count" and creates its task.
 #include "hemiola/core/text/human.h"
 #include "models/count/count.h"
 #include "models/descent.h"
@@ -11,7 +11,7 @@ class CountModel final : public Model {
  public:
   DataForm form() const override { return DataForm::numbers; }
   uint32_t usual_epochs() const override { return 10; }
-  // Counts are sums: their mean would be wrong.
+  // The counts of the nodes must be added, so averaging them would give wrong results.
   bool can_average() const override { return false; }
 
   void declare(Settings& s, const DataOptions&) override {

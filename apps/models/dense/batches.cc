@@ -12,31 +12,33 @@ namespace hemiola {
 
 DenseScale DenseScale::of(std::span<const uint8_t> pixels, uint32_t channels) {
   HEMIOLA_CHECK(channels > 0 && pixels.size() % channels == 0);
-  // Sums for each place in a line of pixels, which the compiler adds up side by side.
-  constexpr size_t kWide = 64, kLines = 4096;  // so many squares fit into 32 bits
-  const size_t line = kWide * channels, whole = pixels.size() / line * line;
-  std::vector<uint64_t> firsts(channels), seconds(channels);
+  // The bytes are divided into lines of kLinePixels pixels. Each position in a line has its own
+  // sums, so that the compiler can vectorise the inner loop.
+  constexpr size_t kLinePixels = 64, kLines = 4096;  // the sum of kLines squares fits into 32 bits
+  const size_t line = kLinePixels * channels, whole = pixels.size() / line * line;
+  std::vector<uint64_t> sums(channels), square_sums(channels);
   for (size_t begin = 0; begin < whole; begin += kLines * line) {
-    for (size_t part = 0; part < line; part += kWide) {
-      uint32_t first[kWide] = {}, second[kWide] = {};
+    for (size_t part = 0; part < line; part += kLinePixels) {
+      uint32_t lane_sums[kLinePixels] = {}, lane_squares[kLinePixels] = {};
       for (size_t at = begin + part; at < std::min(whole, begin + kLines * line); at += line) {
-        for (size_t i = 0; i < kWide; ++i) {
+        for (size_t i = 0; i < kLinePixels; ++i) {
           const uint16_t x = pixels[at + i];
-          first[i] += x, second[i] += static_cast<uint16_t>(x * x);
+          lane_sums[i] += x, lane_squares[i] += static_cast<uint16_t>(x * x);
         }
       }
-      for (size_t i = 0; i < kWide; ++i) {
-        firsts[(part + i) % channels] += first[i], seconds[(part + i) % channels] += second[i];
+      for (size_t i = 0; i < kLinePixels; ++i) {
+        sums[(part + i) % channels] += lane_sums[i],
+            square_sums[(part + i) % channels] += lane_squares[i];
       }
     }
   }
   DenseScale scale;
   for (uint32_t c = 0; c < channels; ++c) {
-    uint64_t first = firsts[c], second = seconds[c];
+    uint64_t exact_sum = sums[c], exact_squares = square_sums[c];
     for (size_t i = whole + c; i < pixels.size(); i += channels) {
-      first += pixels[i], second += uint64_t{pixels[i]} * pixels[i];
+      exact_sum += pixels[i], exact_squares += uint64_t{pixels[i]} * pixels[i];
     }
-    const auto sum = static_cast<double>(first), squares = static_cast<double>(second);
+    const auto sum = static_cast<double>(exact_sum), squares = static_cast<double>(exact_squares);
     const double n = std::max(1.0, static_cast<double>(pixels.size() / channels));
     const double deviation = std::sqrt(std::max(0.0, squares / n - sum / n * (sum / n)));
     scale.mean.push_back(static_cast<float>(sum / n));
@@ -62,9 +64,9 @@ DenseBatches::DenseBatches(const DenseImages& images, const DenseImageShape& sha
 DenseBatches::Moved DenseBatches::moved_by(uint64_t seed) const {
   if (change_.shift == 0 && !change_.flip) return {};
   Random random(seed);
-  const auto most = static_cast<int32_t>(change_.shift);
+  const auto max_shift = static_cast<int32_t>(change_.shift);
   const auto draw = [&] {
-    return static_cast<int32_t>(random.below(2 * change_.shift + 1)) - most;
+    return static_cast<int32_t>(random.below(2 * change_.shift + 1)) - max_shift;
   };
   Moved moved;
   moved.right = draw();
@@ -83,7 +85,7 @@ void DenseBatches::put(size_t image, std::optional<uint64_t> seed, size_t i,
   const auto last = static_cast<size_t>(std::clamp(width + moved.right, 0, width));
   const uint8_t* pixels = images_.pixels.data() + image * shape_.values();
   for (size_t at = 0; at < shape_.values(); at += 64) __builtin_prefetch(pixels + at);
-  std::vector<uint8_t> turned(moved.flip ? values : 0);
+  std::vector<uint8_t> mirrored(moved.flip ? values : 0);
   for (int32_t y = 0; y < height; ++y) {
     float* row = to.row(i, static_cast<size_t>(y));
     const int32_t source = y - moved.down;
@@ -94,9 +96,9 @@ void DenseBatches::put(size_t image, std::optional<uint64_t> seed, size_t i,
     const uint8_t* from = pixels + static_cast<size_t>(source) * values;
     if (moved.flip) {
       for (size_t x = 0; x < shape_.width; ++x) {
-        std::copy_n(from + (shape_.width - 1 - x) * channels, channels, &turned[x * channels]);
+        std::copy_n(from + (shape_.width - 1 - x) * channels, channels, &mirrored[x * channels]);
       }
-      from = turned.data();
+      from = mirrored.data();
     }
     std::fill(row, row + first * channels, 0.f);
     std::fill(row + last * channels, row + values, 0.f);

@@ -12,7 +12,7 @@ RowPlaces from_row(const RowPlaces& rows, size_t first) {
   return {nullptr, rows.base + first * rows.stride, rows.stride};
 }
 
-// Where each pixel's patch begins, in an image surrounded by zeros.
+// Returns the offset of each pixel's patch in a zero-padded image.
 std::vector<uint32_t> patches(const DenseImageShape& image, size_t pitch) {
   std::vector<uint32_t> at;
   for (uint32_t y = 0; y < image.height; ++y) {
@@ -23,7 +23,7 @@ std::vector<uint32_t> patches(const DenseImageShape& image, size_t pitch) {
   return at;
 }
 
-// Where the values of a patch are, from its beginning.
+// Returns the offset of each value of a patch from the beginning of the patch.
 std::vector<uint32_t> patch_values(const DenseImageShape& image, size_t pitch) {
   std::vector<uint32_t> at;
   for (uint32_t y = 0; y < kSide; ++y) {

@@ -79,15 +79,16 @@ DenseStep::Kind kind_of(const DenseOptions& o) {
 
 // Between two merges a node trains alone, and the net diverges if its steps are too large. So steps
 // are scaled for a limited number of nodes: 16 at the default learning rate with momentum, and 4 at
-// twice that rate. The rate itself stays at or below 0.2 for 16 examples.
+// twice that rate. A second bound keeps workers * rate / batch at or below 0.2 / 16.
 Parallelism parallelism_for_steps(const DenseOptions& o) {
-  constexpr float kUsual = 0.2F / 64;  // the learning rate per example
+  constexpr float kDefaultRate = 0.2F / 64;  // per example, including the effect of momentum
   Parallelism parallelism = o.parallelism;
   if (!parallelism.merges || o.optimizer != Optimizer::sgd) return parallelism;
-  const float room = kUsual * (1 - o.momentum) * static_cast<float>(o.batch) / o.rate;
-  const float most = std::round(std::min(16 * room * room, 4 * room / (1 - o.momentum)));
+  const float headroom = kDefaultRate * (1 - o.momentum) * static_cast<float>(o.batch) / o.rate;
+  const float max_workers =
+      std::round(std::min(16 * headroom * headroom, 4 * headroom / (1 - o.momentum)));
   parallelism.workers =
-      static_cast<uint32_t>(std::clamp(most, 1.0F, static_cast<float>(parallelism.workers)));
+      static_cast<uint32_t>(std::clamp(max_workers, 1.0F, static_cast<float>(parallelism.workers)));
   return parallelism;
 }
 
@@ -117,14 +118,14 @@ DenseTask::DenseTask(DenseInput input, const DenseOptions& options)
 
 std::vector<TableSpec> DenseTask::tables() const {
   std::vector<TableSpec> specs;
-  uint32_t convs = 0, fulls = 0;
+  uint32_t conv_layers = 0, full_layers = 0;
   for (const DenseLayer& layer : layers_) {
     TableSpec spec;
     const bool last = specs.size() + 1 == layers_.size();
     if (layer.kind == DenseLayer::Kind::conv) {
-      spec.name = fmt::format("conv{}", ++convs);
+      spec.name = fmt::format("conv{}", ++conv_layers);
     } else {
-      spec.name = last ? "output" : fmt::format("full{}", ++fulls);
+      spec.name = last ? "output" : fmt::format("full{}", ++full_layers);
     }
     spec.rows = layer.rows();
     spec.value_columns = layer.outputs;
@@ -183,8 +184,8 @@ LossSum DenseTask::train(const Work& work, Parameters& params) const {
   for (size_t at = begin; at < end; at += options_.batch) {
     const size_t n = std::min<size_t>(options_.batch, end - at);
     const auto labels = std::span(batch).first(n);
-    const double done = static_cast<double>(at + n) / static_cast<double>(input_.train->size());
-    step.rate = options_.rate * options_.schedule.at(work.epoch, done);
+    const double progress = static_cast<double>(at + n) / static_cast<double>(input_.train->size());
+    step.rate = options_.rate * options_.schedule.at(work.epoch, progress);
     input_.train->fill_shuffled(options_.seed, work.epoch, at, labels, net.input());
     const auto weights = rows.fetch(Access::write);
     net.forward(weights, n, {options_.dropout, mix(options_.seed, work.epoch), at});

@@ -9,7 +9,7 @@ namespace hemiola {
 namespace {
 
 // For at most this many examples, packing the weights costs more than it saves.
-constexpr size_t kFew = 32;
+constexpr size_t kMaxUnpackedBatch = 32;
 
 std::vector<uint32_t> multiples(size_t n, size_t of) {
   std::vector<uint32_t> all(n);
@@ -35,7 +35,7 @@ DenseFull::DenseFull(const DenseLayer& layer, const DenseKernels& kernels, size_
 void DenseFull::forward(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
                         size_t n) {
   const DenseCells x{in.begin(0), by_in_.data(), each_.data()};
-  if (n <= kFew && !weights.at && outputs_ % kDenseWidest == 0) {
+  if (n <= kMaxUnpackedBatch && !weights.at && outputs_ % kDenseWidest == 0) {
     kernels_.multiply_unpacked(x, n, inputs_, weights.base, weights.stride, outputs_, out.begin(0),
                                outputs_);
   } else {

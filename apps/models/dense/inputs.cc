@@ -9,9 +9,9 @@ namespace hemiola {
 
 std::vector<NetInput> net_inputs(const ModelReader& model) {
   if (model.manifest().model != "dense") return {};
-  const std::string about = model.known();
-  if (about.empty()) return {};
-  const DenseColumns columns(about);
+  const std::string columns_text = model.known();
+  if (columns_text.empty()) return {};
+  const DenseColumns columns(columns_text);
   const RowLabels labels(model, model.manifest().tables[0]);
   std::vector<NetInput> inputs;
   for (uint32_t i = 0; i < std::min<size_t>(columns.mean.size(), labels.rows()); ++i) {

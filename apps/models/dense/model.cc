@@ -1,4 +1,4 @@
-// model.kind = "dense": its settings and its data.
+// Declares the settings of model.kind = "dense" and loads its data.
 #include <fmt/core.h>
 
 #include "data/generated/fashion_mnist.h"
@@ -89,7 +89,7 @@ class DenseModel final : public Model {
     }
   }
 
-  // The default data: images from a Debian package.
+  // The default data set is Fashion-MNIST, which comes from a Debian package.
   void complete(DataOptions& data) override {
     if (data.kind != Kind::images || !data.train.empty() || !data.test.empty()) return;
     data.train = fashion_mnist_train();
@@ -128,13 +128,14 @@ class DenseModel final : public Model {
   LoadedTask load_images(const DataOptions& data, const DenseOptions& options,
                          const RunShape& shape, const Runner& run) const {
     auto sets = std::make_shared<ImageSets>();
-    const uint64_t digest = read_cached(shape.cache, from(data), run, *sets,
-                                        [&](ImageSets& into, const Runner&) { read(data, into); });
-    const Images& like = sets->train;
-    const DenseData images{spans(like),
-                           spans(sets->test.size() > 0 ? sets->test : like),
-                           {like.height, like.width, like.channels},
-                           like.classes};
+    const uint64_t digest =
+        read_cached(shape.cache, image_cache_source(data), run, *sets,
+                    [&](ImageSets& into, const Runner&) { read_image_sets(data, into); });
+    const Images& train = sets->train;
+    const DenseData images{spans(train),
+                           spans(sets->test.size() > 0 ? sets->test : train),
+                           {train.height, train.width, train.channels},
+                           train.classes};
     return {sets, std::make_unique<DenseTask>(images, options), sets->description(),
             {},   measured_text(sets->test.size(), "images"),   digest};
   }
@@ -157,7 +158,7 @@ class DenseModel final : public Model {
     return loaded;
   }
 
-  CacheSource from(const DataOptions& data) const {
+  CacheSource image_cache_source(const DataOptions& data) const {
     std::vector<std::string> files = files_of_images(data.train, train_labels_);
     if (!data.test.empty()) {
       for (const std::string& file : files_of_images(data.test, test_labels_))
@@ -166,7 +167,7 @@ class DenseModel final : public Model {
     return cache_source_of_files(files);
   }
 
-  void read(const DataOptions& data, ImageSets& into) const {
+  void read_image_sets(const DataOptions& data, ImageSets& into) const {
     if (data.train == fashion_mnist_train()) require_fashion_mnist(data.train);
     into.train = read_images(data.train, train_labels_);
     if (data.test.empty()) {

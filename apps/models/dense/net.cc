@@ -11,22 +11,23 @@
 namespace hemiola {
 namespace {
 
-// log(sum of exp(score)). `shares` receives the softmax, unless it is null.
-double log_sum(std::span<const float> scores, float* shares) {
-  const float most = *std::max_element(scores.begin(), scores.end());
+// Returns the log of the sum of exp(score). Unless `softmax` is null, it receives the softmax.
+double log_sum_exp(std::span<const float> scores, float* softmax) {
+  const float max_score = *std::max_element(scores.begin(), scores.end());
   float sum = 0;
   for (size_t c = 0; c < scores.size(); ++c) {
-    const float e = std::exp(scores[c] - most);
+    const float e = std::exp(scores[c] - max_score);
     sum += e;
-    if (shares) shares[c] = e;
+    if (softmax) softmax[c] = e;
   }
-  if (shares) {
-    for (size_t c = 0; c < scores.size(); ++c) shares[c] /= sum;
+  if (softmax) {
+    for (size_t c = 0; c < scores.size(); ++c) softmax[c] /= sum;
   }
-  return most + static_cast<double>(std::log(sum));
+  return max_score + static_cast<double>(std::log(sum));
 }
 
-void count(std::span<const float> scores, uint8_t label, double log_sum, DenseNet::Outcome& out) {
+void add_to_outcome(std::span<const float> scores, uint8_t label, double log_sum,
+                    DenseNet::Outcome& out) {
   HEMIOLA_CHECK(label < scores.size());
   out.loss += log_sum - static_cast<double>(scores[label]);
   const auto best = std::max_element(scores.begin(), scores.end()) - scores.begin();
@@ -73,7 +74,7 @@ float DenseNet::gradient_length() const {
 DenseNet::Outcome DenseNet::outcome(std::span<const uint8_t> labels) const {
   Outcome out;
   for (size_t i = 0; i < labels.size(); ++i) {
-    count(scores(i), labels[i], log_sum(scores(i), nullptr), out);
+    add_to_outcome(scores(i), labels[i], log_sum_exp(scores(i), nullptr), out);
   }
   return out;
 }
@@ -88,7 +89,7 @@ DenseNet::Outcome DenseNet::begin_backward(std::span<const uint8_t> labels) {
   Outcome out;
   for (size_t i = 0; i < labels.size(); ++i) {
     float* d = d_.back().data() + i * scores(i).size();
-    count(scores(i), labels[i], log_sum(scores(i), d), out);
+    add_to_outcome(scores(i), labels[i], log_sum_exp(scores(i), d), out);
     d[labels[i]] -= 1;
   }
   return out;

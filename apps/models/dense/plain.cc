@@ -74,10 +74,10 @@ void pool(const float* top, const float* bottom, size_t pixels, size_t n, const 
   for (size_t p = 0; p < pixels; ++p) {
     for (size_t j = 0; j < n; ++j) {
       const size_t left = 2 * p * n + j, right = left + n, at = p * n + j;
-      const float found[] = {top[left], top[right], bottom[left], bottom[right]};
+      const float candidates[] = {top[left], top[right], bottom[left], bottom[right]};
       uint8_t best = 0;
-      for (uint8_t i = 1; i < 4; ++i) best = found[i] > found[best] ? i : best;
-      const float value = found[best] + bias[j];
+      for (uint8_t i = 1; i < 4; ++i) best = candidates[i] > candidates[best] ? i : best;
+      const float value = candidates[best] + bias[j];
       to[at] = value > 0 ? value : 0;
       which[at] = value > 0 ? best : 4;
     }
@@ -96,15 +96,16 @@ void unpool(const float* d, const uint8_t* which, size_t pixels, size_t n, float
 }
 
 void adam(float* values, float* state, const float* gradient, size_t n, const DenseStep& step) {
-  float *mean = state, *squares = state + n, *seen = state + 2 * n;
-  seen[0] = kAdamMean * seen[0] + 1 - kAdamMean;
-  seen[1] = kAdamSquares * seen[1] + 1 - kAdamSquares;
+  float *mean = state, *squares = state + n, *correction = state + 2 * n;
+  correction[0] = kAdamMean * correction[0] + 1 - kAdamMean;
+  correction[1] = kAdamSquares * correction[1] + 1 - kAdamSquares;
   for (size_t i = 0; i < n; ++i) {
     const float g = step.shrink * gradient[i];
     mean[i] = kAdamMean * mean[i] + (1 - kAdamMean) * g;
     squares[i] = kAdamSquares * squares[i] + (1 - kAdamSquares) * g * g;
-    values[i] -= step.rate * (mean[i] / seen[0] / (std::sqrt(squares[i] / seen[1]) + 1e-8f) +
-                              step.l2 * values[i]);
+    values[i] -=
+        step.rate * (mean[i] / correction[0] / (std::sqrt(squares[i] / correction[1]) + 1e-8f) +
+                     step.l2 * values[i]);
   }
 }
 

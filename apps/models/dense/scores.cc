@@ -16,7 +16,7 @@
 namespace hemiola {
 namespace {
 
-constexpr size_t kAtOnce = 100, kInPart = 1000;
+constexpr size_t kScoringBatch = 100, kExamplesPerScoringPart = 1000;
 
 // The net as it was saved.
 class SavedNet {
@@ -50,45 +50,46 @@ class SavedNet {
   std::vector<Matrix> values_;
 };
 
-struct Best {
+struct BestClass {
   size_t label = 0;
   float probability = 0;
 };
 
-Best best_of(std::span<const float> scores) {
+BestClass best_of(std::span<const float> scores) {
   const auto best = std::max_element(scores.begin(), scores.end());
   float sum = 0;
   for (const float score : scores) sum += std::exp(score - *best);
   return {static_cast<size_t>(best - scores.begin()), 1 / sum};
 }
 
-// `add(text, best)` writes an example's line. `measured`: the examples have labels.
+// Classifies all examples, and computes the metrics if they have labels. `add(text, best)` appends
+// the line of output for one example.
 template <class Add>
-ScoredFile score_all(const SavedNet& saved, const DenseExamples& examples, bool measured,
+ScoredFile score_all(const SavedNet& saved, const DenseExamples& examples, bool has_labels,
                      const ScoreRequest& wanted, const Add& add) {
   const auto score = [&](size_t at, size_t end, std::string& text, std::span<double> sums) {
-    DenseNet net(saved.layers, kernels_for<DenseKernels>(), kAtOnce);
-    std::vector<uint8_t> batch(kAtOnce);
-    for (; at < end; at += kAtOnce) {
-      const auto labels = std::span(batch).first(std::min(kAtOnce, end - at));
+    DenseNet net(saved.layers, kernels_for<DenseKernels>(), kScoringBatch);
+    std::vector<uint8_t> batch(kScoringBatch);
+    for (; at < end; at += kScoringBatch) {
+      const auto labels = std::span(batch).first(std::min(kScoringBatch, end - at));
       examples.fill(at, labels, net.input());
       net.forward(saved.weights, labels.size());
       for (size_t i = 0; i < labels.size(); ++i) add(text, best_of(net.scores(i)));
-      if (!measured) continue;
+      if (!has_labels) continue;
       const DenseNet::Outcome found = net.outcome(labels);
       sums[0] += found.right;
       sums[1] += found.loss;
       sums[2] += static_cast<double>(labels.size());
     }
   };
-  const auto sums = write_scores(examples.size(), kInPart, 3, wanted, score);
+  const auto sums = write_scores(examples.size(), kExamplesPerScoringPart, 3, wanted, score);
   ScoredFile scored;
   scored.quality = dense_metrics(sums);
   scored.measured = static_cast<uint64_t>(sums[2]);
   return scored;
 }
 
-// Without the bias, which is the last row of the first table.
+// Returns the names of the features: those of the first table's rows, except the last (the bias).
 Dictionary features_of(const ModelReader& model) {
   const Dictionary rows = model.names(model.manifest().tables[0]);
   Dictionary features;
@@ -119,7 +120,7 @@ ScoredFile dense_scores(const DenseOptions& options, const ModelReader& model,
   ScoredFile scored =
       score_all(saved, DenseBatches({set.pixels, set.labels}, shape, scale),
                 set.classes > 0 && set.classes <= saved.classes, wanted,
-                [&](std::string& text, const Best& best) {
+                [&](std::string& text, const BestClass& best) {
                   lines.add(text, {static_cast<float>(best.label), best.probability});
                 });
   scored.examples = "images";
@@ -154,10 +155,11 @@ ScoredFile dense_table_scores(const DenseOptions& options, const LibsvmOptions* 
     unlabelled += std::isnan(label);
     file.test_class.push_back(std::isnan(label) ? 0 : static_cast<uint8_t>(label));
   }
-  ScoredFile scored = score_all(saved, DenseRecords(file.test, file.test_class, columns),
-                                unlabelled == 0, wanted, [&](std::string& text, const Best& best) {
-                                  lines.add(text, columns.classes[best.label], {best.probability});
-                                });
+  ScoredFile scored =
+      score_all(saved, DenseRecords(file.test, file.test_class, columns), unlabelled == 0, wanted,
+                [&](std::string& text, const BestClass& best) {
+                  lines.add(text, columns.classes[best.label], {best.probability});
+                });
   scored.examples = "examples";
   if (unlabelled < file.test.rows()) scored.unlabelled = unlabelled;
   scored.note = file.about;

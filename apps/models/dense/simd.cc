@@ -1,20 +1,22 @@
-// The dense kernels.
+// The SIMD versions of the neural network kernels in kernels.h.
 //
-// Matrix products in the manner of Goto, van de Geijn: Anatomy of High-Performance Matrix
-// Multiplication (2008): the right factor packed into panels, tiles of the result in registers.
-// The left factor is read value by value, so it needs no packing, wherever its values are.
+// Matrix products follow Goto, van de Geijn: Anatomy of High-Performance Matrix Multiplication
+// (2008). The right factor is packed into panels, and tiles of the result are kept in registers.
+// The left factor is read value by value, so it needs no packing even if its values are scattered.
 #include "hemiola/kernels/simd_product.h"
 #include "models/dense/kernels.h"
 
 namespace hemiola {
 namespace {
 
-// Registers across a tile, at most; the last panel is as narrow as it can be.
+// The first argument is the largest width of a tile, in registers. The last panel is only as wide
+// as necessary.
 using Matrix = Packed<kWidth == 16 ? 4 : 2, kDenseWidest>;
 
 struct Cells {
   static constexpr size_t kDepth = 256;  // rows of a panel that stay in the cache of a core
-  // Enough sums at a time to keep the units busy, few enough for the registers.
+  // The height of a tile. It gives enough independent sums to keep the arithmetic units busy, but
+  // few enough to fit into the registers.
   static constexpr size_t rows(size_t vectors) { return vectors > 2 || kWidth < 16 ? 6 : 8; }
 
   DenseCells cells;
@@ -49,12 +51,12 @@ void normalise(const uint8_t* bytes, const float* mean, const float* scale, size
 struct BiasPart {
   float* y;
   const float* bias;
-  float least;
+  float lower_bound;
 
   template <size_t W>
   HEMIOLA_INLINE void run(size_t i) {
     HEMIOLA_LOAD(W, b, bias + i);
-    store<W>(y + i, larger<W>(load<W>(y + i) + b, all<W>(least)));
+    store<W>(y + i, larger<W>(load<W>(y + i) + b, all<W>(lower_bound)));
   }
 };
 
@@ -105,7 +107,7 @@ void add_columns(const float* d, size_t m, size_t n, size_t ld, float scale, flo
   sweep<kWidth>(n, 0, part);
 }
 
-// Bytes from whole numbers in a register.
+// Stores each integer of a register as one byte.
 template <size_t W>
 HEMIOLA_INLINE void store_bytes(uint8_t* to, Ints<W> x) {
   if constexpr (W == 1) {
@@ -138,17 +140,17 @@ struct PoolPart {
   template <size_t W>
   HEMIOLA_INLINE void run(size_t j) {
     HEMIOLA_LOAD(W, b, bias + j);
-    Floats<W> most = load<W>(top + j);
+    Floats<W> largest = load<W>(top + j);
     Ints<W> best{};
-    const auto meet = [&](const float* at, int number) {
+    const auto consider = [&](const float* at, int number) {
       const Floats<W> x = load<W>(at + j);
-      best = x > most ? Ints<W>{} + number : best;
-      most = larger<W>(x, most);
+      best = x > largest ? Ints<W>{} + number : best;
+      largest = larger<W>(x, largest);
     };
-    meet(top + n, 1);
-    meet(bottom, 2);
-    meet(bottom + n, 3);
-    const Floats<W> value = most + b, zero{};
+    consider(top + n, 1);
+    consider(bottom, 2);
+    consider(bottom + n, 3);
+    const Floats<W> value = largest + b, zero{};
     store<W>(to + j, larger<W>(value, zero));
     store_bytes<W>(which + j, value > zero ? best : Ints<W>{} + 4);
   }
@@ -202,16 +204,17 @@ struct UpdatePart {
     if constexpr (kKind == DenseStep::Kind::sgd) {
       store<W>(values + i, value - step.rate * g);
     } else if constexpr (kKind == DenseStep::Kind::adagrad) {
-      HEMIOLA_LOAD(W, had, state + i);
-      const Floats<W> sum = had + g * g;
+      HEMIOLA_LOAD(W, old_state, state + i);
+      const Floats<W> sum = old_state + g * g;
       store<W>(state + i, sum);
       store<W>(values + i, value - step.rate * g / root<W>(sum + 1e-10f));
     } else {
-      HEMIOLA_LOAD(W, had, state + i);
-      const Floats<W> moved = step.momentum * had + g;
-      store<W>(state + i, moved);
-      const bool ahead = kKind == DenseStep::Kind::nesterov;
-      store<W>(values + i, value - step.rate * (ahead ? g + step.momentum * moved : moved));
+      HEMIOLA_LOAD(W, old_state, state + i);
+      const Floats<W> velocity = step.momentum * old_state + g;
+      store<W>(state + i, velocity);
+      const bool is_nesterov = kKind == DenseStep::Kind::nesterov;
+      store<W>(values + i,
+               value - step.rate * (is_nesterov ? g + step.momentum * velocity : velocity));
     }
   }
 };
@@ -221,8 +224,8 @@ struct AdamPart {
   float* mean;
   float* squares;
   const float* gradient;
-  float shrink, rate, kept;  // kept: of a value, after the weight decay
-  float unseen;              // Adam's bias correction for `squares`
+  float shrink, rate, decay;  // weight decay multiplies each value by `decay`
+  float squares_scale;        // Adam's bias correction for `squares`
 
   template <size_t W>
   HEMIOLA_INLINE void run(size_t i) {
@@ -234,23 +237,24 @@ struct AdamPart {
     const Floats<W> new_squares = s + (1 - kAdamSquares) * (g * g - s);
     store<W>(mean + i, new_mean);
     store<W>(squares + i, new_squares);
-    store<W>(values + i, kept * value - rate * new_mean / (root<W>(unseen * new_squares) + 1e-8f));
+    store<W>(values + i,
+             decay * value - rate * new_mean / (root<W>(squares_scale * new_squares) + 1e-8f));
   }
 };
 
 void adam(float* values, float* state, const float* gradient, size_t n, const DenseStep& step) {
-  float* seen = state + 2 * n;
-  const float of_mean = seen[0] + (1 - kAdamMean) * (1 - seen[0]);
-  const float of_squares = seen[1] + (1 - kAdamSquares) * (1 - seen[1]);
-  seen[0] = of_mean, seen[1] = of_squares;
+  float* correction = state + 2 * n;
+  const float mean_correction = correction[0] + (1 - kAdamMean) * (1 - correction[0]);
+  const float squares_correction = correction[1] + (1 - kAdamSquares) * (1 - correction[1]);
+  correction[0] = mean_correction, correction[1] = squares_correction;
   AdamPart part{values,
                 state,
                 state + n,
                 gradient,
                 step.shrink,
-                step.rate / of_mean,
+                step.rate / mean_correction,
                 1 - step.rate * step.l2,
-                1 / of_squares};
+                1 / squares_correction};
   sweep<kWidth>(n, 0, part);
 }
 

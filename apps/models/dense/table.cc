@@ -17,7 +17,8 @@ namespace {
 
 constexpr uint32_t kMaxInputs = 65'536;
 
-// The labels of sparse examples are numbers.
+// Makes a class of each distinct numeric label, and replaces the labels by the indices of their
+// classes.
 void name_classes(const std::string& path, DenseTable& into) {
   std::set<float> labels;
   for (const SparseExamples* set : {&into.train, &into.test}) {
@@ -84,33 +85,37 @@ void read_sparse_to_score(const std::string& path, LibsvmOptions libsvm, const R
 DenseColumns::DenseColumns(const DenseTable& table) : form(table.form) {
   for (uint32_t c = 0; c < table.classes.size(); ++c) classes.emplace_back(table.classes.name(c));
   struct Sums {
-    double values = 0, squares = 0, missing = 0, filled = 0;
+    double values = 0, squares = 0, missing = 0, nonzero = 0;
   };
   const SparseExamples& examples = table.train;
   std::vector<Sums> sums(examples.features);
   for (size_t i = 0; i < examples.index.size(); ++i) {
     const double value = examples.value.empty() ? 1 : examples.value[i];
-    Sums& of = sums[examples.index[i]];
+    Sums& feature_sums = sums[examples.index[i]];
     if (std::isnan(value)) {
-      ++of.missing;
+      ++feature_sums.missing;
       continue;
     }
-    of.values += value, of.squares += value * value;
-    of.filled += value != 0;
+    feature_sums.values += value, feature_sums.squares += value * value;
+    feature_sums.nonzero += value != 0;
   }
-  for (const Sums& of : sums) {
-    const double rows = std::max(1.0, static_cast<double>(examples.rows()) - of.missing);
-    const double middle = of.values / rows;
-    const double spread = std::sqrt(std::max(0.0, of.squares / rows - middle * middle));
+  for (const Sums& feature_sums : sums) {
+    const double rows = std::max(1.0, static_cast<double>(examples.rows()) - feature_sums.missing);
+    const double average = feature_sums.values / rows;
+    const double standard_deviation =
+        std::sqrt(std::max(0.0, feature_sums.squares / rows - average * average));
     // Bound the deviation from below, or a feature that is nearly always 0 would become huge where
     // it is not.
-    const double least = 0.1 * std::sqrt(of.squares / std::max(1.0, of.filled));
-    mean.push_back(static_cast<float>(middle));
-    deviation.push_back(static_cast<float>(of.squares > 0 ? std::max(spread, least) : 1));
+    const double min_deviation =
+        0.1 * std::sqrt(feature_sums.squares / std::max(1.0, feature_sums.nonzero));
+    mean.push_back(static_cast<float>(average));
+    deviation.push_back(static_cast<float>(
+        feature_sums.squares > 0 ? std::max(standard_deviation, min_deviation) : 1));
   }
 }
 
-// The numbers of classes and inputs, a line for each of them, and the form.
+// The text has a line with the numbers of classes and inputs, a line for each class, a line for
+// each input, and then `form`.
 std::string DenseColumns::text() const {
   std::string text = fmt::format("{} {}\n", classes.size(), mean.size());
   for (const std::string& name : classes) text += name + "\n";
@@ -162,13 +167,13 @@ DenseInput input_of(const DenseTable& table) {
     if (set->on_disk()) set->check(all);
   }
   const DenseColumns columns(table);
-  const bool measured = table.test.rows() > 0;
+  const bool has_test = table.test.rows() > 0;
   const uint32_t inputs = table.train.features;
   DenseInput input;
   input.train = std::make_unique<DenseRecords>(table.train, table.train_class, columns);
   input.test =
-      std::make_unique<DenseRecords>(measured ? table.test : table.train,
-                                     measured ? table.test_class : table.train_class, columns);
+      std::make_unique<DenseRecords>(has_test ? table.test : table.train,
+                                     has_test ? table.test_class : table.train_class, columns);
   input.shape = {1, 1, inputs};
   input.classes = table.classes.size();
   input.known = columns.text();

@@ -8,7 +8,7 @@
 namespace hemiola {
 namespace {
 
-// A setting that follows the graph, and its valid range.
+// A setting whose default depends on the graph, and its valid range.
 struct AutoSetting {
   const char* key;
   double least, most;
@@ -36,8 +36,8 @@ KgeDefaults::Explicit<Number> parse_explicit(std::string_view text) {
 
 float in_hundredths(double value) { return static_cast<float>(std::round(value * 100) / 100); }
 
-// The rule itself. Each formula is bounded, so that neither cost nor regularisation runs away on
-// graphs unlike those on which it was measured.
+// Computes the default settings for a graph. Each formula is bounded, so that neither cost nor
+// regularisation becomes extreme on graphs unlike those on which it was measured.
 KgeOptions options_for_graph(const GraphSize& graph, KgeOptions o) {
   const auto entities = static_cast<double>(std::max<uint64_t>(graph.entities, 1));
   const double density = std::max(1.0, static_cast<double>(graph.triples) / entities);
@@ -47,7 +47,7 @@ KgeOptions options_for_graph(const GraphSize& graph, KgeOptions o) {
   o.rate = o.usual_rate();
   // The scores of transe and rotate are distances, which a penalty would only shrink.
   if (o.scorer == KgeScorer::transe || o.scorer == KgeScorer::rotate) return o;
-  // The rule was measured with the softmax loss, and the others are on another scale.
+  // The formulas were measured with the softmax loss, and the other losses have a different scale.
   if (o.loss != KgeLoss::softmax) return o;
   o.n3 = in_hundredths(std::clamp(0.2 / std::sqrt(density), 0.01, 0.15));
   if (o.optimizer == Optimizer::adagrad) o.rate = 0.2F;

@@ -18,7 +18,7 @@
 namespace hemiola {
 namespace {
 
-constexpr uint32_t kTestPart = 256;  // triples
+constexpr uint32_t kTriplesPerEvaluationPart = 256;
 
 void check_ids(const char* set, const char* what, std::span<const uint32_t> ids, size_t triples,
                uint32_t count) {
@@ -45,9 +45,9 @@ void check_data(const KgeData& data) {
 }
 
 void check_options(const KgeOptions& o) {
-  const uint32_t most = o.scorer == KgeScorer::rescal ? 1024 : 8192;
-  if (o.dim == 0 || o.dim > most) {
-    throw Error(fmt::format("kge: model.dim must be between 1 and {}, not {}", most, o.dim));
+  const uint32_t max_dim = o.scorer == KgeScorer::rescal ? 1024 : 8192;
+  if (o.dim == 0 || o.dim > max_dim) {
+    throw Error(fmt::format("kge: model.dim must be between 1 and {}, not {}", max_dim, o.dim));
   }
   if (o.norm != 1 && o.norm != 2) throw Error("kge: model.norm must be 1 or 2");
   if (o.batch == 0) throw Error("kge: train.batch_size must be at least 1");
@@ -75,28 +75,29 @@ float init_scale(const KgeOptions& o) {
 }
 
 // With a smaller batch, scoring the negatives costs more than it gains.
-constexpr uint32_t kMinShare = 64;
+constexpr uint32_t kMinReplicaBatch = 64;
 
 KgeOptions with_defaults(KgeOptions o, size_t triples, std::string& scaling_text) {
   if (o.rate == 0) o.rate = o.usual_rate();
   if (o.init_scale == 0) o.init_scale = init_scale(o);
   if (o.batch > 0) {
     const bool adagrad = o.optimizer == Optimizer::adagrad;
-    StepScaling own = step_scaling_for_rows(o.parallelism, o.batch, adagrad, triples);
+    StepScaling scaling = step_scaling_for_rows(o.parallelism, o.batch, adagrad, triples);
     // The negatives of a step touch rows all over the table, so replicas divide the batch among
     // themselves, as for a dense model.
     if (o.parallelism.merges && adagrad) {
-      const uint32_t share = std::max(kMinShare, o.batch / o.parallelism.workers);
-      own.batch = o.parallelism.scales ? std::min(o.batch, share) : o.batch;
+      const uint32_t share = std::max(kMinReplicaBatch, o.batch / o.parallelism.workers);
+      scaling.batch = o.parallelism.scales ? std::min(o.batch, share) : o.batch;
     } else if (o.parallelism.averages) {
-      own = step_scaling_for_means(o.parallelism, o.batch, adagrad);
+      scaling = step_scaling_for_means(o.parallelism, o.batch, adagrad);
     }
-    scaling_text = apply_step_scaling(o, own);
+    scaling_text = apply_step_scaling(o, scaling);
   }
   return o;
 }
 
-// Tables add the steps of all workers. The schemes with replicas have their own rules instead.
+// The warm-up is for schemes that add the updates of all workers to the same tables. The schemes
+// with replicas have their own rules instead.
 bool warms_up_hot_rows(const KgeOptions& o) {
   const Parallelism& parallelism = o.parallelism;
   return o.optimizer == Optimizer::adagrad && parallelism.scales && parallelism.workers > 1 &&
@@ -105,7 +106,7 @@ bool warms_up_hot_rows(const KgeOptions& o) {
 
 // The number of batches in a block. Many blocks balance the load, but too many harm prefetching,
 // because a worker may learn late which block it gets next.
-uint32_t batches_for(const KgeData& data, const KgeOptions& o) {
+uint32_t batches_per_block(const KgeData& data, const KgeOptions& o) {
   if (o.block > 0) return o.block;
   const size_t batches = (data.train.size() + o.batch - 1) / o.batch;
   return static_cast<uint32_t>(std::clamp<size_t>(batches / 64, 4, 16));
@@ -134,13 +135,13 @@ KgeTask::KgeTask(const KgeData& data, const KgeOptions& options)
       kernels_(kernels_for<KgeKernels>()) {
   check_data(data);
   check_options(options_);
-  options_.block = batches_for(data, options_);
+  options_.block = batches_per_block(data, options_);
   options_.lookahead = std::min(options_.lookahead, options_.block);
   shape_ = std::make_unique<KgeShape>(options_, data.entities, data.relations);
-  std::vector<TripleSpans> asked;
-  if (options_.evaluate_test) asked.push_back(data.test);
-  if (options_.evaluate_valid) asked.push_back(data.valid);
-  filter_ = std::make_unique<KgeFilter>(data, asked);
+  std::vector<TripleSpans> evaluated_sets;
+  if (options_.evaluate_test) evaluated_sets.push_back(data.test);
+  if (options_.evaluate_valid) evaluated_sets.push_back(data.valid);
+  filter_ = std::make_unique<KgeFilter>(data, evaluated_sets);
   if (warms_up_hot_rows(options_)) {
     const uint64_t steps = (data.train.size() + options_.batch - 1) / options_.batch;
     for (const TableId table : {kKgeEntities, kKgeRelations}) {
@@ -182,21 +183,22 @@ MergePlan KgeTask::merge_plan() const {
   if (options_.optimizer != Optimizer::adagrad) return {};
   // More nodes drift apart sooner, so they merge more often.
   const uint32_t nodes = std::clamp(options_.parallelism.workers, 2U, 16U);
-  const float once = 1 / std::sqrt(static_cast<float>(nodes));
-  // Being drawn as a negative also counts as a use, but more than 8 merges for that reason gain
-  // little.
-  const float drawn = options_.negatives == 0 ? 1
-                                              : static_cast<float>(options_.negatives) /
-                                                    static_cast<float>(data_.entities);
-  const size_t draws =
+  const float uses_for_one_merge = 1 / std::sqrt(static_cast<float>(nodes));
+  // Being drawn as a negative also counts as a use of an entity, but only up to 64 times, because
+  // further merges for that reason gain little.
+  const float draws_per_set = options_.negatives == 0 ? 1
+                                                      : static_cast<float>(options_.negatives) /
+                                                            static_cast<float>(data_.entities);
+  const size_t negative_sets =
       data_.train.size() / (options_.sharing == KgeSharing::own ? 1 : options_.batch);
-  std::vector<float> entities =
-      uses_of_rows(kKgeEntities, std::min(64.0F, drawn * static_cast<float>(draws)));
+  std::vector<float> entities = uses_of_rows(
+      kKgeEntities, std::min(64.0F, draws_per_set * static_cast<float>(negative_sets)));
   std::vector<float> relations = uses_of_rows(kKgeRelations);
   return {.rule = MergePlan::Rule::adagrad,
           .rate = 0.4F * options_.rate,
           .examples = uint64_t{std::min(4U, 32 / nodes)} * options_.batch,
-          .times = {merges_for(std::move(entities), once), merges_for(std::move(relations), once)}};
+          .times = {merges_for(std::move(entities), uses_for_one_merge),
+                    merges_for(std::move(relations), uses_for_one_merge)}};
 }
 
 std::vector<float> KgeTask::uses_of_rows(TableId table, float initial) const {
@@ -241,14 +243,14 @@ LossSum KgeTask::train(const Work& work, Parameters& params) const {
     trainer = std::make_shared<KgeShared>(*shape_, options_, kernels_);
   }
   params.scratch = trainer;
-  KgeBatchCursor course(cut(), data_.train, *shape_, options_, work, params);
+  KgeBatchCursor cursor(cut(), data_.train, *shape_, options_, work, params);
   const float rate =
       options_.rate * options_.schedule.at(work.epoch, (work.block + 1.0) / cut().blocks());
   LossSum loss;
-  for (uint32_t i = 0; i < course.batches(); ++i) {
+  for (uint32_t i = 0; i < cursor.batches(); ++i) {
     KgeBatch batch;
-    batch.triples = course.batch(i);
-    batch.negatives = course.begin(i);
+    batch.triples = cursor.batch(i);
+    batch.negatives = cursor.begin(i);
     batch.rate = rate;
     batch.warmups = warmups_;
     batch.step = steps_until(work, i);
@@ -262,7 +264,8 @@ LossSum KgeTask::train(const Work& work, Parameters& params) const {
 }
 
 uint32_t KgeTask::parts_of(const TripleSpans& spans) const {
-  return static_cast<uint32_t>((spans.size() + kTestPart - 1) / kTestPart);
+  return static_cast<uint32_t>((spans.size() + kTriplesPerEvaluationPart - 1) /
+                               kTriplesPerEvaluationPart);
 }
 
 uint32_t KgeTask::evaluation_parts() const {
@@ -274,12 +277,12 @@ uint32_t KgeTask::evaluation_parts() const {
 size_t KgeTask::metric_sums() const { return 2 * KgeQuality::kSums; }
 
 void KgeTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {
-  const uint32_t tests = options_.evaluate_test ? parts_of(data_.test) : 0;
-  const bool valid = part >= tests;
+  const uint32_t test_parts = options_.evaluate_test ? parts_of(data_.test) : 0;
+  const bool valid = part >= test_parts;
   const TripleSpans& spans = valid ? data_.valid : data_.test;
-  const size_t begin = size_t{valid ? part - tests : part} * kTestPart;
+  const size_t begin = size_t{valid ? part - test_parts : part} * kTriplesPerEvaluationPart;
   std::vector<KgeTriple> triples;
-  for (size_t i = begin; i < std::min(begin + kTestPart, spans.size()); ++i) {
+  for (size_t i = begin; i < std::min(begin + kTriplesPerEvaluationPart, spans.size()); ++i) {
     triples.push_back({spans.head[i], spans.relation[i], spans.tail[i]});
   }
   if (valid) sums = sums.subspan(KgeQuality::kSums);

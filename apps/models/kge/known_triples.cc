@@ -19,13 +19,13 @@ void write_lines(const TripleSpans& triples, const std::function<void(std::strin
 KnownTriples parse(const ModelReader& model, const KgeShape& shape) {
   const std::string text = model.known();
   const char *at = text.data(), *const end = at + text.size();
-  const auto row = [&](uint32_t rows) {
+  const auto parse_row = [&](uint32_t rows) {
     uint32_t number = 0;
-    const auto [behind, error] = std::from_chars(at, end, number);
-    if (error != std::errc() || behind == end || number >= rows) {
+    const auto [after_number, error] = std::from_chars(at, end, number);
+    if (error != std::errc() || after_number == end || number >= rows) {
       manifest_contradicts(model, "a known triple is not made of rows of its tables");
     }
-    at = behind + 1;
+    at = after_number + 1;
     return number;
   };
   KnownTriples known;
@@ -35,9 +35,9 @@ KnownTriples parse(const ModelReader& model, const KgeShape& shape) {
       ++at;
       continue;
     }
-    const uint32_t head = row(shape.entities);
-    const uint32_t relation = row(shape.relations);
-    into->add(head, relation, row(shape.entities));
+    const uint32_t head = parse_row(shape.entities);
+    const uint32_t relation = parse_row(shape.relations);
+    into->add(head, relation, parse_row(shape.entities));
   }
   return known;
 }

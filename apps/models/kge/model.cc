@@ -125,21 +125,23 @@ class KgeModel final : public Model {
     options.parallelism = shape.parallelism;
     options.schedule.set_epochs(shape.epochs);
     auto triples = std::make_shared<TripleData>();
-    const TripleOptions how{.columns = data.columns, .skip_bad = data.skip_bad};
-    uint64_t digest = read_cached(shape.cache, cache_source_of_job(data), run, *triples,
-                                  [&](TripleData& into, const Runner& r) {
-                                    read_triples(data.train, data.valid, data.test, r, how, into);
-                                    if (data.test.empty()) hold_out(into, data.hold_out);
-                                  });
+    const TripleOptions read_options{.columns = data.columns, .skip_bad = data.skip_bad};
+    uint64_t digest =
+        read_cached(shape.cache, cache_source_of_job(data), run, *triples,
+                    [&](TripleData& into, const Runner& r) {
+                      read_triples(data.train, data.valid, data.test, r, read_options, into);
+                      if (data.test.empty()) hold_out(into, data.hold_out);
+                    });
     keep_names(shape.learnt.rows(0), "", triples->entities, digest);
     keep_names(shape.learnt.rows(1), "", triples->relations, digest);
-    // Holding a part out does not change the choice, so a final fit on all data makes the same one.
+    // The size includes the triples that were held out of the training file, so that a final fit on
+    // all data chooses the same settings.
     const GraphSize size{triples->train.size() + (data.test.empty() ? triples->test.size() : 0),
                          triples->trained_entities};
     auto chosen = defaults_.choose(size, shape.learnt.settings, options);
-    std::string said = description(*triples) + choice_text(chosen);
+    std::string summary = description(*triples) + choice_text(chosen);
     if (wants(EvaluatedSets::test) && !data.test.empty() && data.valid.empty()) {
-      said +=
+      summary +=
           "\nif there is a validation set, name it with data.valid: ranks count its facts as wrong "
           "answers otherwise";
     }
@@ -147,16 +149,16 @@ class KgeModel final : public Model {
     // Early stopping must not be decided by the test data, so it uses the validation set.
     options.evaluate_valid = wants(EvaluatedSets::valid) ||
                              (chooses_sets_ && shape.epochs == 0 && triples->valid.size() > 0);
-    const uint64_t measured = (options.evaluate_test ? triples->test.size() : 0) +
-                              (options.evaluate_valid ? triples->valid.size() : 0);
-    const KgeData facts{spans(triples->train),    spans(triples->valid),     spans(triples->test),
+    const uint64_t evaluated_triples = (options.evaluate_test ? triples->test.size() : 0) +
+                                       (options.evaluate_valid ? triples->valid.size() : 0);
+    const KgeData graph{spans(triples->train),    spans(triples->valid),     spans(triples->test),
                         triples->entities.size(), triples->relations.size(), data.test.empty()};
     LoadedTask loaded{
         triples,
-        std::make_unique<KgeTask>(facts, options),
-        std::move(said),
+        std::make_unique<KgeTask>(graph, options),
+        std::move(summary),
         {names_of(triples->entities), names_of(triples->relations)},
-        measured_text(measured, "triples"),
+        measured_text(evaluated_triples, "triples"),
         digest,
         memory_limit(
             shape.cache, [set = triples.get()](DataFields& f) { set->train.fields(f); },

@@ -102,14 +102,16 @@ double KgeOwn::train_side(KgeSide side, const Places& at, unsigned seed, Latches
   if (options_.dropout > 0) fill().drop(q_.data(), shape_.values, seed, options_.dropout);
 
   kernels_.match(shape_.match, q_.data(), {negatives}, n, shape_.values, scores_.data());
+  // The entity that the question gives (`from`) is one more negative, at index n. It is skipped
+  // below if it is the true answer or has also been drawn as a negative.
   kernels_.match(shape_.match, q_.data(), {&from}, 1, shape_.values, &scores_[n]);
   weights_ = scores_;
-  bool counted = from == answer;
+  bool skip_from = from == answer;
   for (size_t j = 0; j < n; ++j) {
     if (negatives[j] == answer) weights_[j] = kKgeNoScore;
-    counted = counted || negatives[j] == from;
+    skip_from = skip_from || negatives[j] == from;
   }
-  if (counted) weights_[n] = kKgeNoScore;
+  if (skip_from) weights_[n] = kKgeNoScore;
   float score = 0;
   kernels_.match(shape_.match, q_.data(), {&answer}, 1, shape_.values, &score);
   float weight = score;

@@ -11,22 +11,22 @@ namespace {
 constexpr size_t kPanel = 4;
 
 // The index of row r, column j in a packed matrix with k rows.
-size_t packed_place(size_t k, size_t r, size_t j) {
+size_t packed_index(size_t k, size_t r, size_t j) {
   return j / kPanel * k * kPanel + r * kPanel + j % kPanel;
 }
 
-size_t whole_panels(size_t n) { return (n + kPanel - 1) / kPanel * kPanel; }
+size_t round_up_to_panels(size_t n) { return (n + kPanel - 1) / kPanel * kPanel; }
 
 void pack_columns(const RowPlaces& rows, size_t n, size_t k, float* packed) {
-  for (size_t j = 0; j < whole_panels(n); ++j) {
-    for (size_t r = 0; r < k; ++r) packed[packed_place(k, r, j)] = j < n ? rows[j][r] : 0;
+  for (size_t j = 0; j < round_up_to_panels(n); ++j) {
+    for (size_t r = 0; r < k; ++r) packed[packed_index(k, r, j)] = j < n ? rows[j][r] : 0;
   }
 }
 
 void pack_rows(const RowPlaces& rows, size_t k, size_t n, float* packed) {
   for (size_t r = 0; r < k; ++r) {
-    for (size_t j = 0; j < whole_panels(n); ++j) {
-      packed[packed_place(k, r, j)] = j < n ? rows[r][j] : 0;
+    for (size_t j = 0; j < round_up_to_panels(n); ++j) {
+      packed[packed_index(k, r, j)] = j < n ? rows[r][j] : 0;
     }
   }
 }
@@ -34,10 +34,10 @@ void pack_rows(const RowPlaces& rows, size_t k, size_t n, float* packed) {
 void multiply(const float* a, size_t row_step, size_t k_step, size_t m, size_t k,
               const float* packed, size_t n, float* c, size_t ld, bool add) {
   for (size_t i = 0; i < m; ++i) {
-    for (size_t j = 0; j < whole_panels(n); ++j) {
+    for (size_t j = 0; j < round_up_to_panels(n); ++j) {
       float sum = 0;
       for (size_t r = 0; r < k; ++r) {
-        sum += a[i * row_step + r * k_step] * packed[packed_place(k, r, j)];
+        sum += a[i * row_step + r * k_step] * packed[packed_index(k, r, j)];
       }
       c[i * ld + j] = add ? c[i * ld + j] + sum : sum;
     }
@@ -51,10 +51,10 @@ float score_of(KgeMatch match, const float* q, const float* e, size_t k) {
     return -sum;
   }
   for (size_t c = 0; c < k; ++c) {
-    const float apart = q[c] - e[c];
+    const float difference = q[c] - e[c];
     if (match == KgeMatch::dot) sum += q[c] * e[c];
-    if (match == KgeMatch::l1) sum += std::abs(apart);
-    if (match == KgeMatch::l2) sum += apart * apart;
+    if (match == KgeMatch::l1) sum += std::abs(difference);
+    if (match == KgeMatch::l2) sum += difference * difference;
   }
   if (match == KgeMatch::l2) return -std::sqrt(sum);
   return match == KgeMatch::l1 ? -sum : sum;
@@ -63,8 +63,8 @@ float score_of(KgeMatch match, const float* q, const float* e, size_t k) {
 void distances(KgeMatch match, const float* q, size_t ld_q, size_t m, size_t k, const float* packed,
                size_t n, float* scores, size_t ld) {
   std::vector<float> e(k);
-  for (size_t j = 0; j < whole_panels(n); ++j) {
-    for (size_t r = 0; r < k; ++r) e[r] = packed[packed_place(k, r, j)];
+  for (size_t j = 0; j < round_up_to_panels(n); ++j) {
+    for (size_t r = 0; r < k; ++r) e[r] = packed[packed_index(k, r, j)];
     for (size_t i = 0; i < m; ++i) scores[i * ld + j] = score_of(match, q + i * ld_q, e.data(), k);
   }
 }
@@ -82,14 +82,14 @@ void match_gradient(KgeMatch match, const float* q, const float* e, size_t k, fl
       de[c] += w * q[c];
       continue;
     }
-    const float apart = q[c] - e[c];
+    const float difference = q[c] - e[c];
     float length = -score;
-    if (match == KgeMatch::l1) length = std::abs(apart);
+    if (match == KgeMatch::l1) length = std::abs(difference);
     if (match == KgeMatch::moduli) {
       const size_t other = c < k / 2 ? c + k / 2 : c - k / 2;
-      length = std::hypot(apart, q[other] - e[other]);
+      length = std::hypot(difference, q[other] - e[other]);
     }
-    const float direction = length > 0 ? apart / length : 0;
+    const float direction = length > 0 ? difference / length : 0;
     dq[c] -= w * direction;
     de[c] += w * direction;
   }
@@ -121,28 +121,29 @@ float by_distance(float* w, const float* scores, size_t n) {
 double sigmoid(double x) { return 1 / (1 + std::exp(-x)); }
 double softplus(double x) { return std::max(x, 0.0) + std::log1p(std::exp(-std::abs(x))); }
 
-// exp(heat * score - most) and their sum; `most` is the largest heat * score. A score that stands
-// for no negative gives 0.
-struct Powers {
-  double most;
+// The terms exp(temperature * score - shift) and their sum. `shift` is the largest value of
+// temperature * score, but at least `min_shift`. The term of a skipped negative (kKgeNoScore) is 0.
+struct SoftmaxTerms {
+  double shift;
   double sum = 0;
-  std::vector<double> of;
+  std::vector<double> term;
 
-  Powers(const float* scores, size_t n, double temperature, double least) : most(least), of(n) {
-    for (size_t j = 0; j < n; ++j) most = std::max(most, temperature * scores[j]);
+  SoftmaxTerms(const float* scores, size_t n, double temperature, double min_shift)
+      : shift(min_shift), term(n) {
+    for (size_t j = 0; j < n; ++j) shift = std::max(shift, temperature * scores[j]);
     for (size_t j = 0; j < n; ++j) {
-      of[j] = scores[j] == kKgeNoScore ? 0 : std::exp(temperature * scores[j] - most);
-      sum += of[j];
+      term[j] = scores[j] == kKgeNoScore ? 0 : std::exp(temperature * scores[j] - shift);
+      sum += term[j];
     }
   }
 };
 
 float softmax(float* scores, size_t n, float* positive, const KgeLossStep&) {
-  const Powers powers(scores, n, 1, *positive);
-  const double sum = powers.sum + std::exp(*positive - powers.most);
-  for (size_t j = 0; j < n; ++j) scores[j] = static_cast<float>(powers.of[j] / sum);
-  const double loss = std::log(sum) + powers.most - *positive;
-  *positive = static_cast<float>(-powers.sum / sum);
+  const SoftmaxTerms terms(scores, n, 1, *positive);
+  const double sum = terms.sum + std::exp(*positive - terms.shift);
+  for (size_t j = 0; j < n; ++j) scores[j] = static_cast<float>(terms.term[j] / sum);
+  const double loss = std::log(sum) + terms.shift - *positive;
+  *positive = static_cast<float>(-terms.sum / sum);
   return static_cast<float>(loss);
 }
 
@@ -157,13 +158,13 @@ float logistic(float* scores, size_t n, float* positive, const KgeLossStep&) {
 }
 
 float self_adversarial(float* scores, size_t n, float* positive, const KgeLossStep& step) {
-  const Powers powers(scores, n, step.temperature, -1e300);
+  const SoftmaxTerms terms(scores, n, step.temperature, -1e300);
   double loss = softplus(-(step.margin + *positive));
   *positive = static_cast<float>(-sigmoid(-(step.margin + *positive)));
   for (size_t j = 0; j < n; ++j) {
-    const double share = powers.sum > 0 ? powers.of[j] / powers.sum : 0;
-    loss += share * softplus(step.margin + scores[j]);
-    scores[j] = static_cast<float>(share * sigmoid(step.margin + scores[j]));
+    const double weight = terms.sum > 0 ? terms.term[j] / terms.sum : 0;
+    loss += weight * softplus(step.margin + scores[j]);
+    scores[j] = static_cast<float>(weight * sigmoid(step.margin + scores[j]));
   }
   return static_cast<float>(loss);
 }

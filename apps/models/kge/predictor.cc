@@ -13,7 +13,7 @@
 namespace hemiola {
 namespace {
 
-// Facts with the model's row numbers.
+// A set of facts (true triples), whose entities and relations are given as the model's row numbers.
 class KnownFacts {
  public:
   KnownFacts() = default;
@@ -44,10 +44,10 @@ Triples facts_to_leave_out(const PredictOptions& o, const DataOptions& data,
               " was saved without them; name a file with --facts");
 }
 
-class LinkAnswers : public Predictor {
+class LinkPredictor : public Predictor {
  public:
-  LinkAnswers(const KgeOptions& options, const ModelReader& model, KgeSide side,
-              const PredictOptions& question, const DataOptions& data)
+  LinkPredictor(const KgeOptions& options, const ModelReader& model, KgeSide side,
+                const PredictOptions& question, const DataOptions& data)
       : side_(side), graph_(options, model), questions_(graph_.shape, KgeKernels::baseline) {
     if (question.only_new) known_ = KnownFacts(facts_to_leave_out(question, data, model, graph_));
   }
@@ -94,8 +94,8 @@ std::unique_ptr<Predictor> link_predictor(const KgeOptions& options, const DataO
   if (o.head && o.tail) {
     throw Error("leave out one of --head and --tail: it is what is predicted");
   }
-  return std::make_unique<LinkAnswers>(options, model, o.head ? KgeSide::tail : KgeSide::head, o,
-                                       data);
+  return std::make_unique<LinkPredictor>(options, model, o.head ? KgeSide::tail : KgeSide::head, o,
+                                         data);
 }
 
 }  // namespace hemiola

@@ -11,7 +11,7 @@ namespace {
 constexpr size_t kEntitiesAtOnce = 2048;
 constexpr size_t kQuestionsAtOnce = 48;
 
-enum Sum : size_t { kRanks, kInverse, kFirst, kThree, kTen };
+enum Sum : size_t { kRankCount, kReciprocalRanks, kHitsAt1, kHitsAt3, kHitsAt10 };
 
 template <class Use>
 void for_questions(const TripleSpans& spans, Use use) {
@@ -33,7 +33,8 @@ KgeFilter::KgeFilter(const KgeData& data, std::span<const TripleSpans> asked)
   std::sort(questions_.begin(), questions_.end());
   questions_.erase(std::unique(questions_.begin(), questions_.end()), questions_.end());
 
-  std::vector<uint64_t> pairs;  // index of the question, answer
+  // Each pair has the index of a question in its upper 32 bits, and an answer in its lower ones.
+  std::vector<uint64_t> pairs;
   for (const TripleSpans* spans : {&data.train, &data.valid, &data.test}) {
     for_questions(*spans, [&](KgeSide side, uint32_t relation, uint32_t from, uint32_t answer) {
       const uint64_t wanted = key(side, relation, from);
@@ -67,20 +68,20 @@ std::span<const uint32_t> KgeFilter::answers(KgeSide side, const KgeTriple& trip
 }
 
 void KgeQuality::add(std::span<double> sums, double rank) {
-  sums[kRanks] += 1;
-  sums[kInverse] += 1 / rank;
-  sums[kFirst] += rank <= 1;
-  sums[kThree] += rank <= 3;
-  sums[kTen] += rank <= 10;
+  sums[kRankCount] += 1;
+  sums[kReciprocalRanks] += 1 / rank;
+  sums[kHitsAt1] += rank <= 1;
+  sums[kHitsAt3] += rank <= 3;
+  sums[kHitsAt10] += rank <= 10;
 }
 
 std::vector<Metric> KgeQuality::metrics(std::span<const double> sums, const std::string& before) {
-  const double n = sums[kRanks];
+  const double n = sums[kRankCount];
   if (n == 0) return {};
-  return {{before + "mrr", sums[kInverse] / n},
-          {before + "hits1", sums[kFirst] / n},
-          {before + "hits3", sums[kThree] / n},
-          {before + "hits10", sums[kTen] / n}};
+  return {{before + "mrr", sums[kReciprocalRanks] / n},
+          {before + "hits1", sums[kHitsAt1] / n},
+          {before + "hits3", sums[kHitsAt3] / n},
+          {before + "hits10", sums[kHitsAt10] / n}};
 }
 
 std::vector<double> KgeRanking::ranks(std::span<const KgeTriple> triples, Parameters& params) {
@@ -88,7 +89,7 @@ std::vector<double> KgeRanking::ranks(std::span<const KgeTriple> triples, Parame
   score_answers();
   std::vector<Key> keys;
   std::vector<float*> rows;
-  // The entities are copied piece by piece, because all of them may not fit into this node.
+  // The entities are copied in chunks, because the whole table may not fit into this node's memory.
   const bool in_place = params.direct(kKgeEntities).has_value();
   std::vector<float> copies(in_place ? 0 : kEntitiesAtOnce * shape_.values);
   for (uint32_t begin = 0; begin < shape_.entities; begin += kEntitiesAtOnce) {
@@ -116,7 +117,7 @@ std::vector<double> KgeRanking::ranks(std::span<const KgeTriple> triples, Parame
   }
   std::vector<double> ranks;
   for (const Count& count : counts_) {
-    // A score that is not finite compares with nothing: the answer gets the last rank.
+    // A score that is not finite cannot be compared with others, so its answer gets the last rank.
     ranks.push_back(std::isfinite(count.score) ? 1.0 + static_cast<double>(count.above) +
                                                      static_cast<double>(count.equal) / 2
                                                : static_cast<double>(shape_.entities));
@@ -157,7 +158,8 @@ void KgeRanking::ask(std::span<const KgeTriple> triples, Parameters& params) {
   }
 }
 
-// With the kernel that scores all entities; only the diagonal is used.
+// Uses the same kernel as for all other entities, so that equal rows get exactly equal scores. The
+// kernel scores each question against each answer, and only the diagonal of the result is used.
 void KgeRanking::score_answers() {
   for (size_t first = 0; first < counts_.size(); first += kQuestionsAtOnce) {
     const size_t n = std::min(kQuestionsAtOnce, counts_.size() - first);

@@ -14,8 +14,8 @@ KgeShape shape_of(const KgeOptions& options, const ModelReader& model) {
     if (found != model.manifest().settings.end() && found->second != "auto") continue;
     manifest_contradicts(model, "`" + std::string(key) + "` is missing");
   }
-  const uint32_t in_data = options.reciprocal ? relations.rows / 2 : relations.rows;
-  const KgeShape shape(options, entities.rows, in_data);
+  const uint32_t relations_in_data = options.reciprocal ? relations.rows / 2 : relations.rows;
+  const KgeShape shape(options, entities.rows, relations_in_data);
   if (shape.values != entities.columns || shape.relation_values != relations.columns ||
       shape.relation_rows() != relations.rows) {
     manifest_contradicts(model,

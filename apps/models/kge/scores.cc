@@ -14,20 +14,21 @@ namespace {
 
 constexpr size_t kTriplesInPart = 256;
 
-bool is_known(const Triples& t, size_t i) {
+// Whether the model has rows for the head, the relation and the tail of triple i.
+bool is_scorable(const Triples& t, size_t i) {
   return std::max({t.head[i], t.relation[i], t.tail[i]}) != Dictionary::kNone;
 }
 
-void add_known(Triples& to, const Triples& from) {
+void add_scorable(Triples& to, const Triples& from) {
   for (size_t i = 0; i < from.size(); ++i) {
-    if (is_known(from, i)) to.add(from.head[i], from.relation[i], from.tail[i]);
+    if (is_scorable(from, i)) to.add(from.head[i], from.relation[i], from.tail[i]);
   }
 }
 
 // Counts the triples of the file that have a name which the model lacks.
 void count_unscored(const TripleData& file, const Triples& rows, ScoredFile& scored) {
   for (size_t i = 0; i < rows.size(); ++i) {
-    if (is_known(rows, i) || scored.unscored++ > 0) continue;
+    if (is_scorable(rows, i) || scored.unscored++ > 0) continue;
     const Triples& t = file.train;
     const auto name = rows.head[i] == Dictionary::kNone       ? file.entities.name(t.head[i])
                       : rows.relation[i] == Dictionary::kNone ? file.relations.name(t.relation[i])
@@ -55,7 +56,7 @@ ScoredFile link_scores(const KgeOptions& options, const DataOptions& data, const
   const ScoreRequest wanted = with_gaps(request, gaps);
   const ScoreLines lines({"score", "tail_rank", "head_rank"}, wanted.json);
   ScoredFile scored{.examples = "triples"};
-  Triples triples, asked, known;
+  Triples triples, scorable, known;
   {
     TripleData file;
     file.skipped.gaps.emplace().comments = false;
@@ -65,11 +66,11 @@ ScoredFile link_scores(const KgeOptions& options, const DataOptions& data, const
     triples = graph.in_rows(file);
     count_unscored(file, triples, scored);
   }
-  add_known(asked, triples);
+  add_scorable(scorable, triples);
   {
     const KnownTriples saved = known_triples(model, data, graph);
-    add_known(known, saved.training);
-    add_known(known, saved.evaluation);
+    add_scorable(known, saved.training);
+    add_scorable(known, saved.evaluation);
     const std::string& missing =
         saved.missing_training.empty() ? saved.missing_evaluation : saved.missing_training;
     if (!missing.empty()) {
@@ -78,10 +79,10 @@ ScoredFile link_scores(const KgeOptions& options, const DataOptions& data, const
   }
   for (const std::string& path : wanted.known_facts) {
     const auto file = read_triples(path, "", "", wanted.run, {.columns = data.columns});
-    add_known(known, graph.in_rows(file));
+    add_scorable(known, graph.in_rows(file));
   }
   const KgeData facts{
-      triple_spans(known), {}, triple_spans(asked), graph.shape.entities, graph.shape.relations};
+      triple_spans(known), {}, triple_spans(scorable), graph.shape.entities, graph.shape.relations};
   const KgeFilter filter(facts, std::span(&facts.test, 1));
   const TableSpec specs[] = {spec_of("entities", graph.entities),
                              spec_of("relations", graph.relations)};
@@ -91,7 +92,7 @@ ScoredFile link_scores(const KgeOptions& options, const DataOptions& data, const
   const auto score = [&](size_t begin, size_t end, std::string& text, std::span<double> sums) {
     std::vector<KgeTriple> part;
     for (size_t i = begin; i < end; ++i) {
-      if (is_known(triples, i)) {
+      if (is_scorable(triples, i)) {
         part.push_back({triples.head[i], triples.relation[i], triples.tail[i]});
       }
     }
@@ -100,7 +101,7 @@ ScoredFile link_scores(const KgeOptions& options, const DataOptions& data, const
     const auto ranks = ranking.ranks(part, params);
     for (const double rank : ranks) KgeQuality::add(sums, rank);
     for (size_t i = begin, n = 0; i < end; ++i) {
-      if (is_known(triples, i)) {
+      if (is_scorable(triples, i)) {
         lines.add(text, {ranking.score(n), static_cast<float>(ranks[n]),
                          static_cast<float>(ranks[part.size() + n])});
         ++n;
@@ -112,7 +113,7 @@ ScoredFile link_scores(const KgeOptions& options, const DataOptions& data, const
   };
   const auto sums = write_scores(triples.size(), kTriplesInPart, KgeQuality::kSums, wanted, score);
   scored.quality = KgeQuality::metrics(sums);
-  scored.measured = asked.size();
+  scored.measured = scorable.size();
   return scored;
 }
 

@@ -11,11 +11,11 @@ namespace {
 
 // Each chunk makes a pass over all negatives, so one long last chunk is cheaper than a short
 // additional one.
-constexpr size_t kTriplesInChunk = 48, kInLastChunk = 80;
-constexpr size_t kQuestionsInChunk = 2 * kInLastChunk;
+constexpr size_t kTriplesInChunk = 48, kMaxTriplesInLastChunk = 80;
+constexpr size_t kQuestionsInChunk = 2 * kMaxTriplesInLastChunk;
 constexpr size_t kAhead = 4;  // rows are prefetched this many ahead
 
-void at_least(Arena<float>& arena, size_t floats) {
+void ensure_capacity(Arena<float>& arena, size_t floats) {
   if (arena.size() < floats) arena = Arena<float>(floats + floats / 8);
 }
 
@@ -30,7 +30,7 @@ double KgeShared::train(const KgeBatch& batch, Parameters& params) {
   pack_negatives();
   double sum = 0;
   for (size_t first = 0, left = batch.triples.size(); left > 0;) {
-    const size_t count = left <= kInLastChunk ? left : kTriplesInChunk;
+    const size_t count = left <= kMaxTriplesInLastChunk ? left : kTriplesInChunk;
     sum += train_chunk(batch, first, count);
     first += count, left -= count;
   }
@@ -41,7 +41,7 @@ double KgeShared::train(const KgeBatch& batch, Parameters& params) {
   return sum;
 }
 
-// A key that is drawn twice is one negative.
+// An entity that is drawn more than once counts as a single negative.
 void KgeShared::find_rows(const KgeBatch& batch) {
   entities_.clear();
   relations_.clear();
@@ -62,16 +62,18 @@ void KgeShared::allocate_buffers() {
   ld_ = KgeShape::ld(shape_.values);
   ld_scores_ = KgeShape::ld(negatives_ + 1);
   ld_relation_ = KgeShape::ld(std::max(shape_.spread, shape_.relation_values));
-  at_least(q_, kQuestionsInChunk * ld_);
-  at_least(dq_, kQuestionsInChunk * ld_);
-  at_least(scores_, kQuestionsInChunk * ld_scores_);
-  at_least(packed_q_, kQuestionsInChunk * KgeShape::panels(shape_.values));
-  at_least(columns_, KgeShape::panels(negatives_) * shape_.values);
-  at_least(rows_, negatives_ * ld_);
-  at_least(d_entities_, entities_.size() * ld_);
-  at_least(d_relations_, relations_.size() * ld_relation_);
-  const size_t set = uses_products() ? negatives_ : 0;  // by the first chunk
-  std::fill_n(d_entities_.data() + set * ld_, (entities_.size() - set) * ld_, 0.0f);
+  ensure_capacity(q_, kQuestionsInChunk * ld_);
+  ensure_capacity(dq_, kQuestionsInChunk * ld_);
+  ensure_capacity(scores_, kQuestionsInChunk * ld_scores_);
+  ensure_capacity(packed_q_, kQuestionsInChunk * KgeShape::panels(shape_.values));
+  ensure_capacity(columns_, KgeShape::panels(negatives_) * shape_.values);
+  ensure_capacity(rows_, negatives_ * ld_);
+  ensure_capacity(d_entities_, entities_.size() * ld_);
+  ensure_capacity(d_relations_, relations_.size() * ld_relation_);
+  // With matrix products the first chunk overwrites the negatives' gradients, so they need not be
+  // cleared.
+  const size_t overwritten = uses_products() ? negatives_ : 0;
+  std::fill_n(d_entities_.data() + overwritten * ld_, (entities_.size() - overwritten) * ld_, 0.0f);
   std::fill_n(d_relations_.data(), relations_.size() * ld_relation_, 0.0f);
   for (auto* by_question :
        {&positive_scores_, &positive_weights_, &start_scores_, &start_weights_}) {
@@ -155,8 +157,8 @@ double KgeShared::loss_gradients(const Question& question) {
   const auto& [slots, side, row, seed] = question;
   const uint32_t answer = slots.answer(side);
   float* scores = scores_.data() + row * ld_scores_;
-  float* const at = entities_[answer];
-  kernels_.match(shape_.match, q_.data() + row * ld_, {&at}, 1, shape_.values,
+  float* const answer_row = entities_[answer];
+  kernels_.match(shape_.match, q_.data() + row * ld_, {&answer_row}, 1, shape_.values,
                  &positive_scores_[row]);
   if (answer < negatives_) scores[answer] = kKgeNoScore;
   // The entity that the question starts from is one more negative, in the next column.
@@ -164,8 +166,8 @@ double KgeShared::loss_gradients(const Question& question) {
   float* const start = entities_[from];
   kernels_.match(shape_.match, q_.data() + row * ld_, {&start}, 1, shape_.values,
                  &start_scores_[row]);
-  const bool counted = from < negatives_ || from == answer;
-  scores[negatives_] = counted ? kKgeNoScore : start_scores_[row];
+  const bool skip_from = from < negatives_ || from == answer;
+  scores[negatives_] = skip_from ? kKgeNoScore : start_scores_[row];
   positive_weights_[row] = positive_scores_[row];
   const double sum = loss(scores, negatives_ + 1, &positive_weights_[row]);
   start_weights_[row] = scores[negatives_];
@@ -179,8 +181,9 @@ void KgeShared::backward_by_distances(size_t questions) {
                               d_entities_.data());
 }
 
-// Let v be the gradient of the loss by the score of negative e, for l2 divided by the distance.
-// Then the gradient of q is the sum of v e, for l2 of v (e - q). That of e is alike.
+// Let v be the derivative of the loss with respect to the score of negative e; for l2, v is also
+// divided by the distance. The gradient of q is then the sum of v * e over the negatives, or for l2
+// the sum of v * (e - q). The gradient of e is the same with the roles of q and e exchanged.
 void KgeShared::backward_by_products(size_t questions, bool first) {
   const size_t n = shape_.values;
   float* w = scores_.data();

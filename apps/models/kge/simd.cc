@@ -1,4 +1,5 @@
-// The losses of knowledge-graph embeddings; kge.h names their source.
+// The SIMD implementations of the losses of knowledge-graph embeddings, which kge.h defines
+// (KgeLoss). The other kernels are in simd_matrix.h and simd_rows.h.
 #include "models/kge/simd_rows.h"
 
 namespace hemiola {
@@ -6,39 +7,40 @@ namespace {
 
 struct LargestPart {
   const float* x;
-  float most;
-  Floats<kWidth> wide = all<kWidth>(kKgeNoScore);
+  float max_score;
+  Floats<kWidth> lane_max = all<kWidth>(kKgeNoScore);
 
   template <size_t W>
   HEMIOLA_INLINE void run(size_t i) {
     const Floats<W> value = load<W>(x + i);
     if constexpr (W == kWidth) {
-      wide = larger<W>(wide, value);
+      lane_max = larger<W>(lane_max, value);
     } else {
-      const float here = largest_of<W>(value);
-      most = here > most ? here : most;
+      const float part_max = largest_of<W>(value);
+      max_score = part_max > max_score ? part_max : max_score;
     }
   }
 };
 
-HEMIOLA_INLINE float largest(const float* x, size_t n, float most) {
-  LargestPart part{x, most};
+HEMIOLA_INLINE float largest(const float* x, size_t n, float max_score) {
+  LargestPart part{x, max_score};
   sweep<kWidth>(n, 0, part);
-  const float wide = largest_of<kWidth>(part.wide);
-  return wide > part.most ? wide : part.most;
+  const float lane_max = largest_of<kWidth>(part.lane_max);
+  return lane_max > part.max_score ? lane_max : part.max_score;
 }
 
-// x = exp(heat * x - most), but 0 for no score.
-struct PowerPart {
+// Replaces each x by exp(temperature * x - shift), or by 0 if it is kKgeNoScore, and sums the
+// results.
+struct ExpPart {
   float* x;
-  float temperature, most;
+  float temperature, shift;
   Total total;
 
   template <size_t W>
   HEMIOLA_INLINE void run(size_t i) {
-    const Floats<W> value = load<W>(x + i), none{};
+    const Floats<W> value = load<W>(x + i), zero{};
     const Floats<W> e =
-        value > 0.5f * kKgeNoScore ? exponential<W>(temperature * value - most) : none;
+        value > 0.5f * kKgeNoScore ? exponential<W>(temperature * value - shift) : zero;
     store<W>(x + i, e);
     total.add<W>(e);
   }
@@ -55,14 +57,14 @@ struct ScalePart {
 };
 
 float softmax(float* scores, size_t n, float* positive, const KgeLossStep&) {
-  const float most = largest(scores, n, *positive);
-  PowerPart part{scores, 1, most, {}};
+  const float shift = largest(scores, n, *positive);
+  ExpPart part{scores, 1, shift, {}};
   sweep<kWidth>(n, 0, part);
-  const float mine = __builtin_expf(*positive - most), others = part.total.sum();
-  ScalePart scale{scores, 1 / (mine + others)};
+  const float positive_term = __builtin_expf(*positive - shift), negative_terms = part.total.sum();
+  ScalePart scale{scores, 1 / (positive_term + negative_terms)};
   sweep<kWidth>(n, 0, scale);
-  const float loss = __builtin_logf(mine + others) + (most - *positive);
-  *positive = -others / (mine + others);
+  const float loss = __builtin_logf(positive_term + negative_terms) + (shift - *positive);
+  *positive = -negative_terms / (positive_term + negative_terms);
   return loss;
 }
 
@@ -74,14 +76,14 @@ HEMIOLA_INLINE float positive_loss(float* positive, float margin) {
 
 struct LogisticPart {
   float* scores;
-  float share;
+  float normaliser;
   Total total;
 
   template <size_t W>
   HEMIOLA_INLINE void run(size_t i) {
     const Softplus<W> loss(load<W>(scores + i));
-    store<W>(scores + i, share * loss.slope);
-    total.add<W>(share * loss.value);
+    store<W>(scores + i, normaliser * loss.slope);
+    total.add<W>(normaliser * loss.value);
   }
 };
 
@@ -92,29 +94,31 @@ float logistic(float* scores, size_t n, float* positive, const KgeLossStep&) {
   return loss + part.total.sum();
 }
 
-// Computes the weights of the negatives: the terms exp(heat * score) and their sum.
+// Sums exp(temperature * score - shift) over the negatives, which is needed to normalise their
+// weights.
 struct WeightPart {
   const float* scores;
-  float temperature, most;
+  float temperature, shift;
   Total total;
 
   template <size_t W>
   HEMIOLA_INLINE void run(size_t i) {
-    const Floats<W> value = load<W>(scores + i), none{};
-    total.add<W>(value > 0.5f * kKgeNoScore ? exponential<W>(temperature * value - most) : none);
+    const Floats<W> value = load<W>(scores + i), zero{};
+    total.add<W>(value > 0.5f * kKgeNoScore ? exponential<W>(temperature * value - shift) : zero);
   }
 };
 
 struct AdversarialPart {
   float* scores;
-  float temperature, most, share, margin;
+  float temperature, shift, normaliser, margin;
   Total total;
 
   template <size_t W>
   HEMIOLA_INLINE void run(size_t i) {
-    const Floats<W> value = load<W>(scores + i), none{};
-    const Floats<W> weight =
-        value > 0.5f * kKgeNoScore ? share * exponential<W>(temperature * value - most) : none;
+    const Floats<W> value = load<W>(scores + i), zero{};
+    const Floats<W> weight = value > 0.5f * kKgeNoScore
+                                 ? normaliser * exponential<W>(temperature * value - shift)
+                                 : zero;
     const Softplus<W> loss(value + margin);
     store<W>(scores + i, weight * loss.slope);
     total.add<W>(weight * loss.value);
@@ -122,12 +126,12 @@ struct AdversarialPart {
 };
 
 float self_adversarial(float* scores, size_t n, float* positive, const KgeLossStep& step) {
-  const float most = step.temperature * largest(scores, n, kKgeNoScore);
-  WeightPart weights{scores, step.temperature, most, {}};
+  const float shift = step.temperature * largest(scores, n, kKgeNoScore);
+  WeightPart weights{scores, step.temperature, shift, {}};
   sweep<kWidth>(n, 0, weights);
   const float sum = weights.total.sum();
   const float loss = positive_loss(positive, step.margin);
-  AdversarialPart part{scores, step.temperature, most, sum > 0 ? 1 / sum : 0, step.margin, {}};
+  AdversarialPart part{scores, step.temperature, shift, sum > 0 ? 1 / sum : 0, step.margin, {}};
   sweep<kWidth>(n, 0, part);
   return loss + part.total.sum();
 }

@@ -10,8 +10,9 @@ namespace hemiola {
 namespace {
 
 constexpr size_t kLanes = 8;  // independent partial sums
-// Features that are filled together, so that the places to write to stay in the cache.
-constexpr uint32_t kStrip = 256;
+// Features are processed in groups (strips), so that the positions that fill() writes to stay in
+// the CPU cache.
+constexpr uint32_t kFeaturesPerStrip = 256;
 
 }  // namespace
 
@@ -32,7 +33,7 @@ void FeatureColumns::fill(const SparseExamples& rows, const Runner& run) {
     n = 0;
   }
   value.resize(first_value.back()), example.resize(first_example.back());
-  const uint64_t strips = 1 + rows.nonzeros() / std::max(examples, 1u) / kStrip;
+  const uint64_t strips = 1 + rows.nonzeros() / std::max(examples, 1u) / kFeaturesPerStrip;
   run(strips, [&](size_t strip) {
     const uint64_t from = rows.features * strip / strips, to = rows.features * (strip + 1) / strips;
     const uint32_t* index = rows.index.data();
@@ -40,9 +41,9 @@ void FeatureColumns::fill(const SparseExamples& rows, const Runner& run) {
       const uint32_t* end = index + rows.offset[e + 1];
       for (auto* j = std::lower_bound(index + rows.offset[e], end, from); j < end && *j < to; ++j) {
         const bool dense = length(*j) == examples;
-        const uint32_t place = dense ? e : count[*j]++;
-        value[first_value[*j] + place] = rows.value.empty() ? 1 : rows.value[j - index];
-        if (!dense) example[first_example[*j] + place] = e;
+        const uint32_t position = dense ? e : count[*j]++;
+        value[first_value[*j] + position] = rows.value.empty() ? 1 : rows.value[j - index];
+        if (!dense) example[first_example[*j] + position] = e;
       }
     }
   });
@@ -50,13 +51,14 @@ void FeatureColumns::fill(const SparseExamples& rows, const Runner& run) {
 }
 
 void FeatureColumns::measure(const BigArray<float>& labels, const Runner& run) {
-  const size_t all = first_value.size() - 1;
-  mean.resize(all), variance.resize(all), with_label.resize(all);
+  const size_t feature_count = first_value.size() - 1;
+  mean.resize(feature_count), variance.resize(feature_count), with_label.resize(feature_count);
   const double n = examples, mean_label = std::accumulate(labels.begin(), labels.end(), 0.0) / n;
-  run((all + kStrip - 1) / kStrip, [&](size_t strip) {
-    for (auto j = static_cast<uint32_t>(strip * kStrip); j < std::min(all, (strip + 1) * kStrip);
-         ++j) {
-      // Subtracting one of its own values keeps a column far from 0 from losing precision.
+  run((feature_count + kFeaturesPerStrip - 1) / kFeaturesPerStrip, [&](size_t strip) {
+    for (auto j = static_cast<uint32_t>(strip * kFeaturesPerStrip);
+         j < std::min(feature_count, (strip + 1) * kFeaturesPerStrip); ++j) {
+      // A dense column is shifted by its first value, so that the sums lose no precision if its
+      // values are far from 0.
       const double origin = length(j) == examples ? value[first_value[j]] : 0;
       double sum = 0, squares = 0, products = 0;
       each(j, [&](size_t e, double x) {
@@ -77,20 +79,20 @@ double FeatureColumns::dot(uint32_t feature, std::span<const double> with) const
     return sum;
   }
   const float* x = &value[first_value[feature]];
-  const double from = centre(feature);
+  const double offset = centre(feature);
   double lanes[kLanes] = {};
   size_t e = 0;
   for (; e + kLanes <= examples; e += kLanes) {
 #pragma GCC unroll 8
-    for (size_t k = 0; k < kLanes; ++k) lanes[k] += (x[e + k] - from) * with[e + k];
+    for (size_t k = 0; k < kLanes; ++k) lanes[k] += (x[e + k] - offset) * with[e + k];
   }
-  for (; e < examples; ++e) sum += (x[e] - from) * with[e];
+  for (; e < examples; ++e) sum += (x[e] - offset) * with[e];
   return std::accumulate(lanes, lanes + kLanes, sum);
 }
 
 void FeatureColumns::add(uint32_t feature, double times, std::span<double> to) const {
-  const double from = centre(feature);
-  each(feature, [=](size_t e, double x) { to[e] += times * (x - from); });
+  const double offset = centre(feature);
+  each(feature, [=](size_t e, double x) { to[e] += times * (x - offset); });
 }
 
 }  // namespace hemiola

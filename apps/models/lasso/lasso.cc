@@ -11,36 +11,41 @@ namespace hemiola {
 namespace {
 
 constexpr TableId kWeights{0};
-constexpr uint32_t kMinBatch = 256, kBlocksOfWorker = 2;
-constexpr double kPathFactor = 3, kLongestPath = 12;
-// A step sweeps over its non-zero weights until a sweep gains only this share of what the first one
-// did.
-constexpr double kSettled = 1e-3;
+constexpr uint32_t kMinBatch = 256, kBlocksPerWorker = 2;
+// On the path of penalties, the L1 penalty falls by at most the factor kPathFactor per epoch,
+// unless the path would then take more than kMaxPathEpochs epochs or more than half of the run.
+constexpr double kPathFactor = 3, kMaxPathEpochs = 12;
+// A step sweeps once over all weights of its block, and then over the non-zero ones until the gain
+// of a sweep is at most this fraction of the gain of the first sweep.
+constexpr double kSweepTolerance = 1e-3;
 constexpr int kMaxSweeps = 50;
 
 enum Sum : size_t { kSquaredErrors, kNonzeros, kObjective, kGain, kSums };
 
 // Updates are sent as float differences, so a weight cannot be set more exactly than this.
-bool is_rounding(double from, double to) { return std::abs(to - from) <= 2e-7 * std::abs(from); }
+bool is_within_rounding(double from, double to) {
+  return std::abs(to - from) <= 2e-7 * std::abs(from);
+}
 
 }  // namespace
 
 // One worker's residuals and related state, derived from the weights and kept between blocks.
 struct LassoTask::Fit {
   struct Objective {
-    double smooth = INFINITY, absolutes = 0;
-    double at(double l1) const { return smooth + l1 * absolutes; }
+    // `smooth` is the squared loss plus the L2 penalty.
+    double smooth = INFINITY, l1_norm = 0;
+    double at(double l1) const { return smooth + l1 * l1_norm; }
   };
 
   std::vector<double> weights;
-  std::vector<double> residuals;  // label - features . weights - offset, always
+  std::vector<double> residuals;  // invariant: label - features . weights - offset
   double offset = 0;              // keeps the residuals near 0
   double mean = 0;                // of the residuals
-  float bias = 0;                 // in the table
+  float bias = 0;                 // the value that was last read from the table
   std::vector<float*> rows;
 
   std::optional<uint32_t> epoch;  // of this worker's last step
-  Objective at_first;             // before its first step in that epoch
+  Objective at_epoch_start;       // before its first step in that epoch
   // A worker assumes that the others move the scores in the same direction, all together this many
   // times as far as it does (CoCoA+, Ma et al. 2015). A factor equal to the number of blocks is
   // always safe.
@@ -49,11 +54,11 @@ struct LassoTask::Fit {
   double best_bias() const { return offset + mean; }
 
   void set(const FeatureColumns& columns, uint32_t feature, double weight) {
-    const double less = weights[feature] - weight;
-    if (less == 0) return;
-    columns.add(feature, less, residuals);
-    mean += less * columns.centred_mean(feature);
-    offset += less * columns.centre(feature);
+    const double decrease = weights[feature] - weight;
+    if (decrease == 0) return;
+    columns.add(feature, decrease, residuals);
+    mean += decrease * columns.centred_mean(feature);
+    offset += decrease * columns.centre(feature);
     weights[feature] = weight;
   }
 
@@ -61,7 +66,7 @@ struct LassoTask::Fit {
     Objective sum{0, 0};
     for (const double r : residuals) sum.smooth += (r - mean) * (r - mean);
     sum.smooth /= 2 * static_cast<double>(residuals.size());
-    for (const double w : weights) sum.smooth += l2 / 2 * w * w, sum.absolutes += std::abs(w);
+    for (const double w : weights) sum.smooth += l2 / 2 * w * w, sum.l1_norm += std::abs(w);
     return sum;
   }
 };
@@ -70,7 +75,7 @@ LassoTask::LassoTask(const NamedExamples& data, FeatureColumns columns, const La
     : data_(data), columns_(std::move(columns)), options_(options) {
   for (const double c : columns_.with_label) l1_for_none_ = std::max(l1_for_none_, std::abs(c));
   if (options_.l1 == 0) options_.l1 = l1_for_none_ / 100;
-  const uint32_t blocks = options.workers == 1 ? 1 : kBlocksOfWorker * options.workers;
+  const uint32_t blocks = options.workers == 1 ? 1 : kBlocksPerWorker * options.workers;
   if (options.batch == 0) options_.batch = std::max(kMinBatch, columns_.features() / blocks + 1);
   blocks_ = feature_blocks(columns_, options_.batch);
   for (uint32_t j = 0; j <= columns_.features(); ++j) keys_.push_back(Key{j});
@@ -89,9 +94,9 @@ BlockPlan LassoTask::plan(uint32_t) const {
 double LassoTask::l1_in(uint32_t epoch) const {
   if (l1() >= l1_for_none_) return l1();
   const double ratio = l1_for_none_ / l1();
-  double path = std::min(std::ceil(std::log(ratio) / std::log(kPathFactor)), kLongestPath);
-  if (options_.epochs > 0) path = std::min<double>(path, options_.epochs / 2);
-  return epoch + 1 >= path ? l1() : l1() * std::pow(ratio, 1 - (epoch + 1) / path);
+  double path_epochs = std::min(std::ceil(std::log(ratio) / std::log(kPathFactor)), kMaxPathEpochs);
+  if (options_.epochs > 0) path_epochs = std::min<double>(path_epochs, options_.epochs / 2);
+  return epoch + 1 >= path_epochs ? l1() : l1() * std::pow(ratio, 1 - (epoch + 1) / path_epochs);
 }
 
 // Updates the worker's residuals to match the table. They are recomputed in each epoch, so that
@@ -112,19 +117,22 @@ LassoTask::Fit& LassoTask::fit_of(Parameters& params, std::optional<uint32_t> ep
   return fit;
 }
 
-// Features count as centred, so the bias is at its best after each move.
+// Features are treated as centred, which is the same as setting the bias to its optimum after each
+// update.
 LassoTask::Move LassoTask::best_move(const Fit& fit, uint32_t feature, float from, double l1,
                                      double caution) const {
-  const double curve = caution * columns_.variance[feature] + options_.l2;
+  const double curvature = caution * columns_.variance[feature] + options_.l2;
   if (columns_.variance[feature] == 0) return {0, l1 * std::abs(from)};
-  const double pull = columns_.dot(feature, fit.residuals) / columns_.examples -
-                      columns_.centred_mean(feature) * fit.mean - options_.l2 * from;
-  const double free = curve * from + pull;
-  const double to = std::abs(free) <= l1 ? 0 : (free - std::copysign(l1, free)) / curve;
-  if (is_rounding(from, to)) return {from, 0};
-  const double by = to - from;
-  return {static_cast<float>(to),
-          by * (pull - curve * by / 2) - l1 * (std::abs(to) - std::abs(from))};
+  const double negative_gradient = columns_.dot(feature, fit.residuals) / columns_.examples -
+                                   columns_.centred_mean(feature) * fit.mean - options_.l2 * from;
+  const double unthresholded = curvature * from + negative_gradient;
+  const double to = std::abs(unthresholded) <= l1
+                        ? 0
+                        : (unthresholded - std::copysign(l1, unthresholded)) / curvature;
+  if (is_within_rounding(from, to)) return {from, 0};
+  const double change = to - from;
+  return {static_cast<float>(to), change * (negative_gradient - curvature * change / 2) -
+                                      l1 * (std::abs(to) - std::abs(from))};
 }
 
 void LassoTask::descend(Fit& fit, std::span<const Key> block, double l1,
@@ -142,7 +150,7 @@ void LassoTask::descend(Fit& fit, std::span<const Key> block, double l1,
       gain += move.gain;
     }
     if (sweep == 0) first_gain = gain;
-    if (!(gain > kSettled * first_gain)) break;
+    if (!(gain > kSweepTolerance * first_gain)) break;
   }
 }
 
@@ -157,10 +165,10 @@ LossSum LassoTask::train(const Work& work, Parameters& params) const {
   const double penalty = l1_in(work.epoch);
   const Fit::Objective before = fit.objective(options_.l2);
   if (std::exchange(fit.epoch, work.epoch) != work.epoch) {
-    const bool rose = before.at(penalty) > (1 + 1e-12) * fit.at_first.at(penalty);
+    const bool rose = before.at(penalty) > (1 + 1e-12) * fit.at_epoch_start.at(penalty);
     fit.caution =
         std::clamp(fit.caution * (rose ? 2 : 0.95), 1.0, static_cast<double>(blocks_.size()));
-    fit.at_first = before;
+    fit.at_epoch_start = before;
   }
   // Each block corrects the bias for its own updates. Block 0 also corrects any earlier error.
   double bias = work.block == 0 ? fit.best_bias() - fit.bias : 0;
@@ -200,8 +208,8 @@ void LassoTask::evaluate(uint32_t part, Parameters& params, std::span<double> su
     }
   }
   if (part == 0) {
-    const double of_bias = (fit.best_bias() - fit.bias) * (fit.best_bias() - fit.bias) / 2;
-    sums[kObjective] += fit.objective(options_.l2).at(l1()) + of_bias;
+    const double bias_gain = (fit.best_bias() - fit.bias) * (fit.best_bias() - fit.bias) / 2;
+    sums[kObjective] += fit.objective(options_.l2).at(l1()) + bias_gain;
     if (!std::isfinite(sums[kObjective])) {
       throw Error(
           "training diverged: the weights are no longer finite; leave train.learning_rate out, or "
@@ -209,19 +217,19 @@ void LassoTask::evaluate(uint32_t part, Parameters& params, std::span<double> su
           "fewer workers",
           ErrorCode::diverged);
     }
-    if (!is_rounding(fit.bias, fit.best_bias())) sums[kGain] += of_bias;
+    if (!is_within_rounding(fit.bias, fit.best_bias())) sums[kGain] += bias_gain;
   }
   const SparseExamples& test = data_.test;
-  const size_t all = measured().rows();
-  const SparseExamples::Rows rows{all * part / parts, all * (part + 1) / parts};
+  const size_t example_count = measured().rows();
+  const SparseExamples::Rows rows{example_count * part / parts, example_count * (part + 1) / parts};
   if (test.rows() > 0 && test.on_disk()) test.check({&rows, 1});
   const auto residual_of = [&](size_t e) {
     if (test.rows() == 0) return fit.residuals[e] + fit.offset;
-    double rest = test.label[e] + data_.mean;
+    double residual = test.label[e] + data_.mean;
     for (uint64_t i = test.offset[e]; i < test.offset[e + 1]; ++i) {
-      rest -= fit.weights[test.index[i]] * (test.value.empty() ? 1 : test.value[i]);
+      residual -= fit.weights[test.index[i]] * (test.value.empty() ? 1 : test.value[i]);
     }
-    return rest;
+    return residual;
   };
   for (size_t e = rows.begin; e < rows.end; ++e) {
     sums[kSquaredErrors] += std::pow(residual_of(e) - fit.bias, 2);

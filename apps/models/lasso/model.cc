@@ -39,23 +39,23 @@ class LassoModel final : public Model {
 
   LoadedTask load(const DataOptions& data, const RunShape& shape,
                   const Runner& run) const override {
-    const LoadedExamples from = source_.load(data, LinearLoss::squared, shape, run);
-    const SparseExamples& train = from.set->train;
+    const LoadedExamples examples = source_.load(data, LinearLoss::squared, shape, run);
+    const SparseExamples& train = examples.set->train;
     train.label.check(0, train.rows());
     FeatureColumns columns;
-    read_cached(shape.cache, from.derived_source("columns"), run, columns,
+    read_cached(shape.cache, examples.derived_source("columns"), run, columns,
                 [&](FeatureColumns& into, const Runner& r) { into.fill(train, r); });
-    auto facts = from.facts;
-    facts.erase("mean");  // it is in the bias
-    for (uint32_t j = 0; j < from.plain_numbers; ++j) facts[mean_fact(j)] = columns.mean[j];
+    auto facts = examples.facts;
+    facts.erase("mean");  // the bias already includes the mean label
+    for (uint32_t j = 0; j < examples.plain_numbers; ++j) facts[mean_fact(j)] = columns.mean[j];
     LassoOptions options = options_;
     options.workers = shape.workers;
     options.epochs = shape.epochs;
-    auto task = std::make_unique<LassoTask>(*from.set, std::move(columns), options);
+    auto task = std::make_unique<LassoTask>(*examples.set, std::move(columns), options);
     const std::string penalty =
         fmt::format("; model.l1 is {:.3g}, and from {:.3g} on no weight is left", task->l1(),
                     task->l1_for_none());
-    LoadedTask loaded = from.with(std::move(task));
+    LoadedTask loaded = examples.with(std::move(task));
     loaded.description += penalty;
     loaded.facts = std::move(facts);
     loaded.solves = true;

@@ -7,10 +7,11 @@ namespace {
 
 // Each block fetches the rows of all its words, so blocks should be large, but the topic counts of
 // its documents should fit into the CPU caches.
-constexpr uint64_t kBlockTokens = 1 << 21, kBlockCounts = 1 << 21;
-static_assert(LdaLayout::kTotalled + 2 * kBlockTokens + Documents::kLongest < 1 << 24);
-// A worker asks for two blocks at once if they are short, so there must be two for each.
-constexpr uint64_t kShortTokens = 1 << 19;
+constexpr uint64_t kTargetBlockTokens = 1 << 21, kTargetBlockCounts = 1 << 21;
+static_assert(LdaLayout::kTotalled + 2 * kTargetBlockTokens + Documents::kLongest < 1 << 24);
+// A worker requests two blocks at once if they are short, so there must then be at least two blocks
+// for each worker.
+constexpr uint64_t kShortBlockTokens = 1 << 19;
 
 // `earlier` counts the tokens of each word in earlier blocks, and this block's are added to it.
 void sort_by_word(LdaBlock& block, const Documents& documents, std::span<const uint32_t> order,
@@ -38,20 +39,21 @@ void sort_by_word(LdaBlock& block, const Documents& documents, std::span<const u
 
 std::vector<LdaBlock> cut_documents(const Documents& documents, const LdaLayout& layout,
                                     uint32_t workers, uint32_t batch) {
-  const uint64_t least =
-      std::max(layout.tokens() / kBlockTokens, documents.size() * layout.topics() / kBlockCounts);
-  const uint64_t for_each = layout.tokens() / workers < kShortTokens ? 2 : 1;
-  const uint64_t wanted = std::max(for_each, least / workers + 1) * workers;
-  const uint64_t each = (layout.tokens() + wanted - 1) / wanted;
+  const uint64_t min_blocks = std::max(layout.tokens() / kTargetBlockTokens,
+                                       documents.size() * layout.topics() / kTargetBlockCounts);
+  const uint64_t min_per_worker = layout.tokens() / workers < kShortBlockTokens ? 2 : 1;
+  const uint64_t block_count = std::max(min_per_worker, min_blocks / workers + 1) * workers;
+  const uint64_t tokens_per_block = (layout.tokens() + block_count - 1) / block_count;
   std::vector<LdaBlock> blocks;
   std::vector<uint32_t> earlier(layout.words());
   for (size_t from = 0, to = 1; to <= documents.size(); ++to) {
-    const uint64_t part = documents.begin[from] / each;
-    const bool crowded = (to - from) * layout.topics() > 8 * kBlockCounts;
-    if (to < documents.size() && documents.begin[to] / each == part && !crowded) continue;
+    const uint64_t part = documents.begin[from] / tokens_per_block;
+    const bool too_many_counts = (to - from) * layout.topics() > 8 * kTargetBlockCounts;
+    if (to < documents.size() && documents.begin[to] / tokens_per_block == part && !too_many_counts)
+      continue;
     LdaBlock& block = blocks.emplace_back();
     block.begin = {&documents.begin[from], to - from + 1};
-    sort_by_word(block, documents, layout.order(), part * layout.words() / wanted, earlier);
+    sort_by_word(block, documents, layout.order(), part * layout.words() / block_count, earlier);
     for (uint32_t i = 1; i <= block.words.size(); ++i) {
       const bool full = block.first[i] / batch > block.first[i - 1] / batch;
       if (full || i == block.words.size()) block.steps.push_back(i);

@@ -134,13 +134,13 @@ std::vector<float*> LdaCounts::rows_of(std::span<const uint32_t> words, Access a
   const std::vector<float*> found[] = {rows(LdaLayout::kWords, keys[0], access),
                                        rows(LdaLayout::kRare, keys[1], access)};
   size_t at[] = {0, 0};
-  std::vector<float*> all;
+  std::vector<float*> word_rows;
   for (const uint32_t w : words) {
     const bool rare = layout_.is_rare(w);
     at[rare] += keys[rare][at[rare]] != layout_.word(w).row;
-    all.push_back(found[rare][at[rare]]);
+    word_rows.push_back(found[rare][at[rare]]);
   }
-  return all;
+  return word_rows;
 }
 
 std::span<const float> LdaCounts::counts(uint32_t word, const float* row) {
@@ -154,10 +154,10 @@ std::span<const float> LdaCounts::counts(uint32_t word, const float* row) {
 }
 
 std::span<const uint16_t> LdaCounts::list(uint32_t word, const float* row) {
-  const LdaLayout::Word& at = layout_.word(word);
-  const std::span topics(list_.data(), at.tokens);
+  const LdaLayout::Word& entry = layout_.word(word);
+  const std::span topics(list_.data(), entry.tokens);
   LatchGuard guard(params_.latches(LdaLayout::kRare), row);
-  layout_.digits().read(row + at.column, topics);
+  layout_.digits().read(row + entry.column, topics);
   for (const uint16_t k : topics) HEMIOLA_CHECK(k < layout_.topics());
   return topics;
 }

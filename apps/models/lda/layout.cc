@@ -13,32 +13,33 @@
 namespace hemiola {
 namespace {
 
-// Two bits fewer than a float has, so that a value plus updates in flight is still exact.
+// The bits that all digits of a float share. They are two fewer than a float's 24 bits of
+// precision, so that a value plus the updates in flight is still exact.
 constexpr uint32_t kDigitBits = 22;
 
-template <uint32_t kIn>
+template <uint32_t kDigitsPerFloat>
 void read_digits(const float* from, std::span<uint16_t> topics) {
-  constexpr uint32_t kBits = kDigitBits / kIn;
-  for (size_t i = 0; i < topics.size(); i += kIn) {
-    const auto all = static_cast<uint32_t>(static_cast<int64_t>(*from++));
+  constexpr uint32_t kBits = kDigitBits / kDigitsPerFloat;
+  for (size_t i = 0; i < topics.size(); i += kDigitsPerFloat) {
+    const auto packed = static_cast<uint32_t>(static_cast<int64_t>(*from++));
 #pragma GCC unroll 3
-    for (uint32_t d = 0; d < kIn; ++d) {
+    for (uint32_t d = 0; d < kDigitsPerFloat; ++d) {
       if (i + d < topics.size())
-        topics[i + d] = static_cast<uint16_t>((all >> d * kBits) % (1U << kBits) - 1);
+        topics[i + d] = static_cast<uint16_t>((packed >> d * kBits) % (1U << kBits) - 1);
     }
   }
 }
 
-template <uint32_t kIn>
+template <uint32_t kDigitsPerFloat>
 void add_digits(float* to, uint32_t first, std::span<const uint16_t> topics, float sign) {
-  for (size_t f = first / kIn; f * kIn < first + topics.size(); ++f) {
-    int32_t all = 0;
+  for (size_t f = first / kDigitsPerFloat; f * kDigitsPerFloat < first + topics.size(); ++f) {
+    int32_t packed = 0;
 #pragma GCC unroll 3
-    for (uint32_t d = 0; d < kIn; ++d) {
-      const size_t i = f * kIn + d - first;
-      if (i < topics.size()) all += (topics[i] + 1) << d * (kDigitBits / kIn);
+    for (uint32_t d = 0; d < kDigitsPerFloat; ++d) {
+      const size_t i = f * kDigitsPerFloat + d - first;
+      if (i < topics.size()) packed += (topics[i] + 1) << d * (kDigitBits / kDigitsPerFloat);
     }
-    to[f] += sign * static_cast<float>(all);
+    to[f] += sign * static_cast<float>(packed);
   }
 }
 
@@ -48,14 +49,14 @@ TopicDigits::TopicDigits(uint32_t topics)
     : in_float_(std::min(3U, kDigitBits / static_cast<uint32_t>(std::bit_width(topics)))) {}
 
 void TopicDigits::read(const float* from, std::span<uint16_t> topics) const {
-  constexpr std::array kWays = {read_digits<1>, read_digits<2>, read_digits<3>};
-  kWays[in_float_ - 1](from, topics);
+  constexpr std::array kByDigitCount = {read_digits<1>, read_digits<2>, read_digits<3>};
+  kByDigitCount[in_float_ - 1](from, topics);
 }
 
 void TopicDigits::add(float* to, uint32_t first, std::span<const uint16_t> topics,
                       float sign) const {
-  constexpr std::array kWays = {add_digits<1>, add_digits<2>, add_digits<3>};
-  kWays[in_float_ - 1](to, first, topics, sign);
+  constexpr std::array kByDigitCount = {add_digits<1>, add_digits<2>, add_digits<3>};
+  kByDigitCount[in_float_ - 1](to, first, topics, sign);
 }
 
 LdaLayout::LdaLayout(const Documents& documents, const Dictionary& words, uint32_t topics)

@@ -19,10 +19,10 @@ class LdaSweep {
         layout_(layout),
         counts_(counts),
         priors_(counts.priors()),
-        before_(counts.topics(block.begin.front(), block.begin.back())),
-        topics_(before_),
+        old_topics_(counts.topics(block.begin.front(), block.begin.back())),
+        topics_(old_topics_),
         sampler_(block.begin, topics_, priors_, layout.words(), seed, kernels_for<LdaKernels>()),
-        measured_(std::bit_floor(std::clamp<uint64_t>(layout.tokens() >> 14, 1, 1024))),
+        loss_interval_(std::bit_floor(std::clamp<uint64_t>(layout.tokens() >> 14, 1, 1024))),
         change_(layout.topics()) {
     if (learns_priors) evidence_.emplace(priors_);
   }
@@ -39,7 +39,8 @@ class LdaSweep {
         for (size_t t = 0; t < std::min(next.size(), LdaSampler::kAhead); ++t)
           sampler_.prefetch(next[t]);
       }
-      layout_.is_rare(block_.words[at]) ? rare_word(at, rows[i]) : common_word(at, rows[i]);
+      layout_.is_rare(block_.words[at]) ? sample_rare_word(at, rows[i])
+                                        : sample_common_word(at, rows[i]);
     }
     for (size_t k = 0; k < totals.size(); ++k)
       change_[k] = static_cast<float>(sampler_.totals()[k] - totals[k]);
@@ -48,7 +49,7 @@ class LdaSweep {
 
   void finish() {
     const auto begin = block_.begin;
-    counts_.change_topics(begin[0], before_, topics_);
+    counts_.change_topics(begin[0], old_topics_, topics_);
     if (!evidence_) return;
     for (size_t d = 0; d + 1 < begin.size(); ++d) {
       evidence_->add_document({&topics_[begin[d] - begin[0]], begin[d + 1] - begin[d]});
@@ -56,10 +57,10 @@ class LdaSweep {
     counts_.add_evidence(evidence_->sums());
   }
 
-  double loss() const { return loss_ * static_cast<double>(measured_); }
+  double loss() const { return loss_ * static_cast<double>(loss_interval_); }
 
  private:
-  void common_word(size_t at, float* row) {
+  void sample_common_word(size_t at, float* row) {
     const auto before = counts_.counts(block_.words[at], row);
     sampler_.set_word(before);
     sample(block_.tokens_of(at));
@@ -68,7 +69,7 @@ class LdaSweep {
     counts_.add(LdaLayout::kWords, row, change_);
   }
 
-  void rare_word(size_t at, float* row) {
+  void sample_rare_word(size_t at, float* row) {
     const auto before = counts_.list(block_.words[at], row);
     sampler_.set_word(before);
     sample(block_.tokens_of(at));
@@ -81,7 +82,7 @@ class LdaSweep {
   void sample(std::span<const LdaToken> tokens) {
     const uint64_t first = block_.begin.front();
     for (const LdaToken token : tokens) {
-      if (((first + token.place) & (measured_ - 1)) == 0)
+      if (((first + token.place) & (loss_interval_ - 1)) == 0)
         loss_ -= std::log(sampler_.likelihood(token));
     }
     sampler_.sample(tokens);
@@ -93,16 +94,17 @@ class LdaSweep {
   const LdaLayout& layout_;
   LdaCounts& counts_;
   const LdaPriors priors_;
-  const std::vector<uint16_t> before_;
+  const std::vector<uint16_t> old_topics_;
   std::vector<uint16_t> topics_, drawn_;
   LdaSampler sampler_;
   std::optional<LdaEvidence> evidence_;
-  const uint64_t measured_;  // the loss is computed for one token in this many
+  const uint64_t loss_interval_;  // the loss is computed for one token in this many
   double loss_ = 0;
   std::vector<float> change_;
 };
 
-std::vector<Key> keys_for(const Hook& hook, uint64_t rows) {
+// Returns this worker's share of the keys 0 .. rows - 1 in a hook.
+std::vector<Key> keys_of_worker(const Hook& hook, uint64_t rows) {
   std::vector<Key> keys;
   for (uint32_t k = hook.worker; k < rows; k += hook.workers) keys.push_back(Key{k});
   return keys;
@@ -161,7 +163,7 @@ void LdaTask::run_hook(const Hook& hook, Parameters& params) const {
     repair_topics(hook, counts);
     clear_counts(hook, counts);
   } else {
-    for (const Key block : keys_for(hook, blocks_.size()))
+    for (const Key block : keys_of_worker(hook, blocks_.size()))
       count_block(blocks_[block.value], counts);
   }
 }
@@ -177,7 +179,7 @@ void LdaTask::repair_priors(LdaCounts& counts) const {
 
 // Assigns a topic to each token that has none, because the run is new or its row was lost.
 void LdaTask::repair_topics(const Hook& hook, LdaCounts& counts) const {
-  const auto keys = keys_for(hook, tables()[LdaLayout::kTokens.value].rows);
+  const auto keys = keys_of_worker(hook, tables()[LdaLayout::kTokens.value].rows);
   const auto rows = counts.rows(LdaLayout::kTokens, keys, Access::write);
   std::vector<float> row(LdaLayout::kTokenRow);
   std::vector<uint16_t> topics(row.size() * layout_.digits().in_float());
@@ -197,7 +199,7 @@ void LdaTask::repair_topics(const Hook& hook, LdaCounts& counts) const {
 void LdaTask::clear_counts(const Hook& hook, LdaCounts& counts) const {
   for (const TableId table : {LdaLayout::kWords, LdaLayout::kTotals, LdaLayout::kRare}) {
     const TableSpec spec = tables()[table.value];
-    std::vector<Key> keys = keys_for(hook, spec.rows);
+    std::vector<Key> keys = keys_of_worker(hook, spec.rows);
     if (table == LdaLayout::kWords)
       std::erase_if(keys, [&](Key w) { return layout_.is_rare(w.value); });
     const std::vector<float> zeros(spec.row_length);
@@ -206,22 +208,22 @@ void LdaTask::clear_counts(const Hook& hook, LdaCounts& counts) const {
 }
 
 void LdaTask::count_block(const LdaBlock& block, LdaCounts& counts) const {
-  const auto counted = [&](std::span<const uint16_t> topics) {
+  const auto count_by_topic = [&](std::span<const uint16_t> topics) {
     std::vector<float> in_topic(layout_.topics());
     for (const uint16_t k : topics) ++in_topic[k];
     return in_topic;
   };
   const auto topics = counts.topics(block.begin.front(), block.begin.back());
-  counts.add_totals(block.begin.front(), counted(topics));
+  counts.add_totals(block.begin.front(), count_by_topic(topics));
   const auto rows = counts.rows_of(block.words, Access::write);
-  std::vector<uint16_t> of_word;
+  std::vector<uint16_t> word_topics;
   for (size_t i = 0; i < rows.size(); ++i) {
-    of_word.clear();
-    for (const LdaToken token : block.tokens_of(i)) of_word.push_back(topics[token.place]);
+    word_topics.clear();
+    for (const LdaToken token : block.tokens_of(i)) word_topics.push_back(topics[token.place]);
     if (layout_.is_rare(block.words[i])) {
-      counts.change_list(block.words[i], rows[i], block.earlier[i], {}, of_word);
+      counts.change_list(block.words[i], rows[i], block.earlier[i], {}, word_topics);
     } else {
-      counts.add(LdaLayout::kWords, rows[i], counted(of_word));
+      counts.add(LdaLayout::kWords, rows[i], count_by_topic(word_topics));
     }
   }
 }
@@ -234,7 +236,7 @@ void LdaTask::learn_priors(LdaCounts& counts) const {
 }
 
 void LdaTask::count_rare_words(const Hook& hook, LdaCounts& counts) const {
-  std::vector<Key> keys = keys_for(hook, layout_.words());
+  std::vector<Key> keys = keys_of_worker(hook, layout_.words());
   std::erase_if(keys, [&](Key w) { return !layout_.is_rare(w.value); });
   std::vector<uint32_t> words;
   for (const Key w : keys) words.push_back(w.value);
@@ -247,40 +249,42 @@ void LdaTask::count_rare_words(const Hook& hook, LdaCounts& counts) const {
 double LdaTask::miscounted(LdaCounts& counts) const {
   const auto words = layout_.order();
   const auto rows = counts.rows_of(words, Access::read);
-  std::vector<double> left = counts.totals();
-  double off = 0;
+  std::vector<double> unexplained = counts.totals();
+  double discrepancy = 0;
   for (size_t i = 0; i < words.size(); ++i) {
     if (layout_.is_rare(words[i])) {
-      for (const uint16_t k : counts.list(words[i], rows[i])) --left[k];
+      for (const uint16_t k : counts.list(words[i], rows[i])) --unexplained[k];
       continue;
     }
     const auto word = counts.counts(words[i], rows[i]);
     double tokens = 0;
-    for (size_t k = 0; k < word.size(); ++k) tokens += std::abs(word[k]), left[k] -= word[k];
-    off += std::abs(tokens - layout_.word(words[i]).tokens);
+    for (size_t k = 0; k < word.size(); ++k) tokens += std::abs(word[k]), unexplained[k] -= word[k];
+    discrepancy += std::abs(tokens - layout_.word(words[i]).tokens);
   }
-  for (const double tokens : left) off += std::abs(tokens);
-  return off;
+  for (const double tokens : unexplained) discrepancy += std::abs(tokens);
+  return discrepancy;
 }
 
 void LdaTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {
   LdaCounts counts(layout_, params);
-  // This is done within one part, because a failure between two parts may change the topics.
+  // All counts are checked within a single part, because a failure between two parts may change the
+  // topics.
   if (part == 0) sums[2] += miscounted(counts);
   // Without held-out documents, a thousand training documents are enough.
-  const bool held = data_.test.size() > 0;
-  const Documents& documents = held ? data_.test : data_.train;
-  const size_t apart = held ? 1 : documents.size() / 1000 + 1;
-  std::vector<uint32_t> words, place(layout_.words());  // in `words`, from 1
-  for (size_t d = part * apart; d < documents.size(); d += kParts * apart) {
+  const bool has_test = data_.test.size() > 0;
+  const Documents& documents = has_test ? data_.test : data_.train;
+  const size_t stride = has_test ? 1 : documents.size() / 1000 + 1;
+  // position[w] is 1 + the index of word w in `words`, or 0 if it is not listed.
+  std::vector<uint32_t> words, position(layout_.words());
+  for (size_t d = part * stride; d < documents.size(); d += kParts * stride) {
     for (const uint32_t w : documents[d]) {
-      if (place[w] == 0) words.push_back(w), place[w] = static_cast<uint32_t>(words.size());
+      if (position[w] == 0) words.push_back(w), position[w] = static_cast<uint32_t>(words.size());
     }
   }
   const auto rows = counts.rows_of(words, Access::read);
   const TopicShares shares(counts.priors(), counts.totals(), layout_.words(),
-                           [&](uint32_t w) { return counts.counts(w, rows[place[w] - 1]); });
-  for (size_t d = part * apart; d < documents.size(); d += kParts * apart) {
+                           [&](uint32_t w) { return counts.counts(w, rows[position[w] - 1]); });
+  for (size_t d = part * stride; d < documents.size(); d += kParts * stride) {
     const LossSum loss = shares.complete(documents[d]);
     sums[0] += loss.sum, sums[1] += loss.examples;
   }

@@ -29,14 +29,14 @@ class LdaModel final : public Model {
 
   void declare(Settings& s, const DataOptions&) override {
     const char* const bow = "data.kind=bow";
-    s.add("data.vocab", reading_.vocab,
+    s.add("data.vocab", document_options_.vocab,
           "file with a word on each line: names the numbered words, or chooses those of a text")
         .only(bow)
         .path();
-    s.add("data.min_count", reading_.min_count, "rarer words of a text are dropped")
+    s.add("data.min_count", document_options_.min_count, "rarer words of a text are dropped")
         .from(1)
         .only(bow);
-    s.add("data.drop_common", reading_.drop_common,
+    s.add("data.drop_common", document_options_.drop_common,
           "so many of the commonest words of a text are dropped")
         .only(bow);
     s.add("model.topics", options_.topics, "number of topics").from(1, LdaLayout::kMaxTopics);
@@ -58,10 +58,12 @@ class LdaModel final : public Model {
                   const Runner& run) const override {
     auto set = std::make_shared<DocumentSet>();
     DataOptions files = data;
-    files.valid = reading_.vocab;  // so that the cache is also invalidated when this file changes
-    const uint64_t digest = read_cached(
-        shape.cache, cache_source_of_job(files), run, *set,
-        [&](DocumentSet& into, const Runner& r) { read_documents(data, reading_, r, into); });
+    // The vocabulary is listed as a data file, so that a change to it also invalidates the cache.
+    files.valid = document_options_.vocab;
+    const uint64_t digest = read_cached(shape.cache, cache_source_of_job(files), run, *set,
+                                        [&](DocumentSet& into, const Runner& r) {
+                                          read_documents(data, document_options_, r, into);
+                                        });
     if (set->train.tokens.size() == set->train.size()) {
       throw Error("no document of " + data.train +
                   " has two words, but topics are words that occur together; write a document "
@@ -70,9 +72,9 @@ class LdaModel final : public Model {
     const Vocabulary& vocabulary = set->vocabulary;
     uint64_t hash = vocabulary.words.size();
     for (const uint32_t w : set->train.tokens) hash = hash * 0x9e3779b97f4a7c15 + w + 1;
-    const auto corpus = static_cast<double>(mix(hash) >> 24);
-    const auto before = shape.learnt.facts.find("corpus");
-    if (before != shape.learnt.facts.end() && before->second != corpus) {
+    const auto corpus_hash = static_cast<double>(mix(hash) >> 24);
+    const auto saved_hash = shape.learnt.facts.find("corpus");
+    if (saved_hash != shape.learnt.facts.end() && saved_hash->second != corpus_hash) {
       throw Error("the checkpoint has the topics of other tokens than those of " + data.train +
                   "; resume with the same documents, or start without --resume");
     }
@@ -85,7 +87,7 @@ class LdaModel final : public Model {
             .names = {names_of(vocabulary.words)},
             .evaluated_on = measured_text(set->test.size(), "documents"),
             .digest = digest,
-            .facts = {{"corpus", corpus},
+            .facts = {{"corpus", corpus_hash},
                       {"numbered", vocabulary.numbered},
                       {"first_word", vocabulary.first}}};
   }
@@ -102,8 +104,8 @@ class LdaModel final : public Model {
 
  private:
   LdaOptions options_;
-  DocumentOptions reading_;
-  bool has_no_test_data_ = false;  // no held-out data can tell when to stop
+  DocumentOptions document_options_;
+  bool has_no_test_data_ = false;  // if so, early stopping is not possible
 };
 
 }  // namespace

@@ -4,7 +4,7 @@
 namespace hemiola {
 namespace {
 
-size_t draw_plainly(const LdaMasses& m, const float* document, float rest, float u) {
+size_t draw_reference(const LdaMasses& m, const float* document, float rest, float u) {
   float sum = 0;
   for (size_t i = 0; i < m.n; ++i) {
     sum += (document[m.topics ? m.topics[i] : i] + m.alpha[i]) * m.weight[i];
@@ -15,12 +15,13 @@ size_t draw_plainly(const LdaMasses& m, const float* document, float rest, float
   return i;
 }
 
-void weigh_plainly(float* weight, const float* word, float beta, const float* per_token, size_t n) {
+void weigh_reference(float* weight, const float* word, float beta, const float* per_token,
+                     size_t n) {
   for (size_t k = 0; k < n; ++k) weight[k] = (word[k] + beta) * per_token[k];
 }
 
 }  // namespace
 
-constinit const LdaKernels LdaKernels::plain = {draw_plainly, weigh_plainly};
+constinit const LdaKernels LdaKernels::plain = {draw_reference, weigh_reference};
 
 }  // namespace hemiola

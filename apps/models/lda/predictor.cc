@@ -30,9 +30,9 @@ struct SavedTopics {
   }
 };
 
-class TopicAnswers final : public Predictor {
+class TopicPredictor final : public Predictor {
  public:
-  explicit TopicAnswers(const ModelReader& model)
+  explicit TopicPredictor(const ModelReader& model)
       : saved_(model), labels_(model, model.table("words")) {}
 
   const char* score_name() const override { return "share"; }
@@ -82,7 +82,7 @@ void add_shares(std::string& lines, std::span<const float> shares, bool json) {
 }  // namespace
 
 std::unique_ptr<Predictor> topic_predictor(const ModelReader& model) {
-  return std::make_unique<TopicAnswers>(model);
+  return std::make_unique<TopicPredictor>(model);
 }
 
 ScoredFile score_documents(const ModelReader& model, const ScoreRequest& wanted) {
@@ -92,17 +92,17 @@ ScoredFile score_documents(const ModelReader& model, const ScoreRequest& wanted)
   const Documents documents = read_documents(wanted.path, vocabulary, wanted.run);
   const TopicShares shares(saved.priors, saved.totals, saved.words.rows,
                            [&](uint32_t w) { return saved.words.row(w); });
-  enum : size_t { kLoss, kTokens, kMeasured, kEmpty, kSums };
+  enum : size_t { kLoss, kTokens, kEvaluated, kEmpty, kSums };
   const auto score = [&](size_t begin, size_t end, std::string& lines, std::span<double> sums) {
     for (size_t d = begin; d < end; ++d) {
       add_shares(lines, shares.of(documents[d]), wanted.json);
       const LossSum loss = shares.complete(documents[d]);
       sums[kLoss] += loss.sum, sums[kTokens] += loss.examples;
-      sums[kMeasured] += loss.examples > 0, sums[kEmpty] += documents[d].empty();
+      sums[kEvaluated] += loss.examples > 0, sums[kEmpty] += documents[d].empty();
     }
   };
   const std::vector<double> sums = write_scores(documents.size(), 16, kSums, wanted, score);
-  ScoredFile scored{.examples = "documents", .measured = static_cast<uint64_t>(sums[kMeasured])};
+  ScoredFile scored{.examples = "documents", .measured = static_cast<uint64_t>(sums[kEvaluated])};
   if (scored.measured > 0) scored.quality = TopicShares::quality({sums[kLoss], sums[kTokens]});
   if (sums[kEmpty] > 0) {
     scored.note =

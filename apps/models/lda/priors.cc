@@ -12,8 +12,9 @@ double reciprocals(double x, double n) {
   double sum = 0;
   for (; n > 0 && x < 8; --n, ++x) sum += 1 / x;
   if (n <= 0) return sum;
-  const auto beside_log = [](double y) { return (0.5 + 1 / (12 * y)) / y; };
-  return sum + std::log1p(n / x) + beside_log(x) - beside_log(x + n);
+  // The first two terms of the asymptotic series of log(y) - digamma(y).
+  const auto log_minus_digamma = [](double y) { return (0.5 + 1 / (12 * y)) / y; };
+  return sum + std::log1p(n / x) + log_minus_digamma(x) - log_minus_digamma(x + n);
 }
 
 LdaEvidence::LdaEvidence(const LdaPriors& priors)
@@ -44,20 +45,20 @@ std::vector<float> LdaEvidence::sums() const {
 LdaPriors better_priors(LdaPriors priors, std::span<const float> evidence,
                         std::span<const double> totals, uint32_t words) {
   const size_t topics = priors.alpha.size();
-  const double of_documents = evidence[topics], of_words = evidence[topics + 1];
-  const double seen = evidence[topics + 2];
+  const double document_sum = evidence[topics], word_sum = evidence[topics + 1];
+  const double tokens_seen = evidence[topics + 2];
   const double tokens = std::accumulate(totals.begin(), totals.end(), 0.0);
   // Too small a sample would shrink the prior of every topic that it happens to lack.
-  if (seen < tokens / 2 || of_documents <= 0) return priors;
-  const auto scale = [](float& prior, double by) {
-    prior = std::clamp(static_cast<float>(prior * by), LdaPriors::kMin, LdaPriors::kMax);
+  if (tokens_seen < tokens / 2 || document_sum <= 0) return priors;
+  const auto scale = [](float& prior, double factor) {
+    prior = std::clamp(static_cast<float>(prior * factor), LdaPriors::kMin, LdaPriors::kMax);
   };
-  double of_topics = 0;
+  double topic_sum = 0;
   for (size_t k = 0; k < topics; ++k) {
-    scale(priors.alpha[k], evidence[k] / of_documents);
-    of_topics += words * reciprocals(double{priors.beta} * words, totals[k]);
+    scale(priors.alpha[k], evidence[k] / document_sum);
+    topic_sum += words * reciprocals(double{priors.beta} * words, totals[k]);
   }
-  scale(priors.beta, of_words * (tokens / seen) / of_topics);
+  scale(priors.beta, word_sum * (tokens / tokens_seen) / topic_sum);
   return priors;
 }
 

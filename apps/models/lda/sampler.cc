@@ -85,8 +85,9 @@ double LdaSampler::likelihood(LdaToken token) {
 void LdaSampler::sample(std::span<const LdaToken> tokens, Way way) {
   // The sparse sampler's cost for each token and for each listed topic, in units of the dense
   // sampler's cost for one topic.
-  constexpr size_t kSparse = 32, kEntry = 3;
-  if (way == Way::fastest) way = kSparse + kEntry * listed_ < count_ ? Way::sparse : Way::dense;
+  constexpr size_t kCostPerToken = 32, kCostPerEntry = 3;
+  if (way == Way::fastest)
+    way = kCostPerToken + kCostPerEntry * listed_ < count_ ? Way::sparse : Way::dense;
   way == Way::dense ? sample_dense(tokens) : sample_sparse(tokens);
 }
 
@@ -111,7 +112,7 @@ void LdaSampler::sample_dense(std::span<const LdaToken> tokens) {
 }
 
 // Proposes topic k in proportion to document[k] + alpha[k]: either the topic of another token of
-// the document, or one that is drawn by alpha.
+// the document, or one that is drawn in proportion to alpha.
 uint32_t LdaSampler::propose(LdaToken token) {
   const uint32_t others = others_in(token.document);
   const double point = random_.uniform() * (others + double{alpha_through_.back()});

@@ -9,7 +9,7 @@
 namespace hemiola {
 namespace {
 
-// Each word, and how often it occurs.
+// Returns each distinct word with the number of its occurrences.
 std::vector<std::pair<uint32_t, float>> bag_of(std::vector<uint32_t> tokens) {
   std::sort(tokens.begin(), tokens.end());
   std::vector<std::pair<uint32_t, float>> bag;
@@ -43,14 +43,14 @@ std::vector<float> TopicShares::of(std::span<const uint32_t> tokens) const {
   for (size_t i = 0; i < bag.size(); ++i) probabilities(bag[i].first, &words[i * n]);
   const auto per_token =
       static_cast<float>(1 / (static_cast<double>(tokens.size()) + priors_.alpha_sum()));
-  std::vector<float> pull(n);
+  std::vector<float> gradient(n);
   for (int step = 0; step < kSteps; ++step) {
     for (size_t i = 0; i < bag.size(); ++i) {
       const float* word = &words[i * n];
-      v.axpy(pull.data(), bag[i].second / v.dot(word, shares.data(), n), word, n);
+      v.axpy(gradient.data(), bag[i].second / v.dot(word, shares.data(), n), word, n);
     }
     for (size_t k = 0; k < n; ++k) {
-      shares[k] = (shares[k] * std::exchange(pull[k], 0) + priors_.alpha[k]) * per_token;
+      shares[k] = (shares[k] * std::exchange(gradient[k], 0) + priors_.alpha[k]) * per_token;
     }
   }
   return shares;

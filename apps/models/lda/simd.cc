@@ -1,5 +1,6 @@
-// A draw without a branch. Each lane of a register sums up its own entries; the random number
-// chooses a lane, and then an entry among the lane's running sums.
+// The SIMD implementations of the Gibbs sampling kernels. draw() needs no branch for each entry:
+// each lane of a register computes the running sums of its own entries' masses, and the random
+// number chooses first a lane and then an entry among that lane's running sums.
 #include "hemiola/kernels/vec_pack.h"
 #include "models/lda/kernels.h"
 
@@ -16,9 +17,9 @@ HEMIOLA_INLINE Floats<W> gathered(const float* x, const unsigned* at) {
   }
 }
 
-// Each lane plus those before it.
+// Returns for each lane the sum of that lane and all earlier ones.
 template <size_t W>
-HEMIOLA_INLINE Floats<W> running(Floats<W> v) {
+HEMIOLA_INLINE Floats<W> lane_prefix_sums(Floats<W> v) {
   const Floats<W> zero{};
   if constexpr (W == 8) {
     v += __builtin_shufflevector(v, zero, 11, 0, 1, 2, 15, 4, 5, 6);
@@ -30,9 +31,9 @@ HEMIOLA_INLINE Floats<W> running(Floats<W> v) {
   }
 }
 
-// How many lanes at the front have their bits set.
+// Returns the number of consecutive lanes, starting from the first, in which a comparison was true.
 template <size_t W>
-HEMIOLA_INLINE size_t leading(typename Pack<W>::Bits set) {
+HEMIOLA_INLINE size_t leading_true_lanes(typename Pack<W>::Bits set) {
 #if defined(__AVX2__)
   const int mask = __builtin_ia32_movmskps256(reinterpret_cast<Floats<W>>(set));
 #else
@@ -41,24 +42,25 @@ HEMIOLA_INLINE size_t leading(typename Pack<W>::Bits set) {
   return static_cast<size_t>(__builtin_ctz(~static_cast<unsigned>(mask)));
 }
 
-template <size_t W, bool kListed>
+template <size_t W, bool kHasTopicList>
 HEMIOLA_INLINE size_t draw_of(const LdaMasses m, const float* document, float rest, float u) {
   const auto load = [](const float* x) -> Floats<W> {
     return *reinterpret_cast<const typename Pack<W>::Place*>(x);
   };
   Floats<W> sums{};
   for (size_t i = 0; i < m.n; i += W) {
-    const Floats<W> counts = kListed ? gathered<W>(document, m.topics + i) : load(document + i);
+    const Floats<W> counts =
+        kHasTopicList ? gathered<W>(document, m.topics + i) : load(document + i);
     sums += (counts + load(m.alpha + i)) * load(m.weight + i);
     HEMIOLA_STORE(W, m.scratch + i, sums);
   }
-  const Floats<W> through = running<W>(sums);
-  const float point = u * (through[W - 1] + rest);
-  const size_t lane = leading<W>(through <= point);
+  const Floats<W> cumulative = lane_prefix_sums<W>(sums);
+  const float point = u * (cumulative[W - 1] + rest);
+  const size_t lane = leading_true_lanes<W>(cumulative <= point);
   if (lane == W) return m.n;
-  const Floats<W> within = point - (through - sums);
+  const Floats<W> point_in_lane = point - (cumulative - sums);
   typename Pack<W>::Bits passed{};
-  for (size_t i = 0; i < m.n; i += W) passed -= load(m.scratch + i) <= within;
+  for (size_t i = 0; i < m.n; i += W) passed -= load(m.scratch + i) <= point_in_lane;
   return static_cast<size_t>(passed[lane]) * W + lane;
 }
 

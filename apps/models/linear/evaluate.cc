@@ -1,4 +1,4 @@
-// The evaluation of linear models: the other half of LinearTask.
+// The evaluation methods of LinearTask. Its training methods are in linear.cc.
 #include <algorithm>
 #include <cmath>
 
@@ -9,7 +9,7 @@ namespace hemiola {
 namespace {
 
 constexpr size_t kExamplesInPart = 8192;
-constexpr size_t kAtOnce = 1024;  // examples or weights whose rows are fetched together
+constexpr size_t kFetchBatchSize = 1024;  // examples or weights whose rows are fetched together
 
 }  // namespace
 
@@ -17,8 +17,8 @@ constexpr size_t kAtOnce = 1024;  // examples or weights whose rows are fetched 
 template <class Use>
 void LinearTask::for_scores(const SparseSpans& data, size_t begin, size_t end, Parameters& params,
                             Use use) const {
-  LinearStep reading;  // as if without optimiser state, which is not needed here
-  LinearPass pass(kernels_, reading, data, {}, longest_);
+  LinearStep read_only_step;  // AdaGrad is off, because scoring does not need its state
+  LinearPass pass(kernels_, read_only_step, data, {}, longest_);
   const auto direct = params.direct(kLinearWeights);
   LinearFetch fetch(kLinearWeights, Key{data_.features});
   std::vector<uint32_t> batch;
@@ -29,7 +29,7 @@ void LinearTask::for_scores(const SparseSpans& data, size_t begin, size_t end, P
   }
   for (; begin < end; begin += batch.size()) {
     batch.clear();
-    for (size_t e = begin; e < std::min(end, begin + kAtOnce); ++e) {
+    for (size_t e = begin; e < std::min(end, begin + kFetchBatchSize); ++e) {
       batch.push_back(static_cast<uint32_t>(e));
     }
     LinearPass::Rows rows;
@@ -57,7 +57,7 @@ void LinearTask::for_weights(size_t begin, size_t end, Parameters& params, Use u
   std::vector<float*> rows;
   for (; begin < end; begin += keys.size()) {
     keys.clear();
-    for (size_t j = begin; j < std::min(end, begin + kAtOnce); ++j) {
+    for (size_t j = begin; j < std::min(end, begin + kFetchBatchSize); ++j) {
       keys.push_back(Key{j});
     }
     rows.resize(keys.size());
@@ -72,7 +72,7 @@ uint32_t LinearTask::evaluation_parts() const {
       std::max<size_t>(1, (data_.test.rows() + kExamplesInPart - 1) / kExamplesInPart));
 }
 
-// The last one counts the weights that are not 0.
+// The last sum counts the weights that are not 0.
 size_t LinearTask::metric_sums() const { return LinearQuality(options_.loss).sums() + 1; }
 
 void LinearTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {
@@ -83,9 +83,9 @@ void LinearTask::evaluate(uint32_t part, Parameters& params, std::span<double> s
     quality.add(sums, score, data_.test.label[example]);
   });
   if (options_.l1 > 0) {
-    const size_t share = data_.features / evaluation_parts() + 1;
-    for_weights(std::min<size_t>(part * share, data_.features),
-                std::min<size_t>((part + 1) * share, data_.features), params,
+    const size_t weights_per_part = data_.features / evaluation_parts() + 1;
+    for_weights(std::min<size_t>(part * weights_per_part, data_.features),
+                std::min<size_t>((part + 1) * weights_per_part, data_.features), params,
                 [&](float weight) { sums.back() += weight != 0; });
   }
 }

@@ -20,16 +20,17 @@ namespace {
 
 // AdaGrad's initial sum of squared gradients. It shortens the first steps, whose gradients are
 // large.
-constexpr float kFirstSquares = 1;
+constexpr float kInitialAdagradSum = 1;
 
 // The length of the runs of ExampleBlocks. Large data get longer runs, which a disk reads faster.
-size_t run_for(size_t rows, size_t block_examples) {
-  constexpr size_t kMany = 1 << 19;
-  return std::clamp<size_t>(std::min(rows, block_examples) / (rows < kMany ? 256 : 32), 16, 4096);
+size_t run_length_for(size_t rows, size_t block_examples) {
+  constexpr size_t kLargeDataRows = 1 << 19;
+  return std::clamp<size_t>(std::min(rows, block_examples) / (rows < kLargeDataRows ? 256 : 32), 16,
+                            4096);
 }
 
 void check_row(const char* which, const SparseSpans& data, size_t row, uint32_t features,
-               bool classes) {
+               bool is_classification) {
   const auto fail = [&](const std::string& what) {
     throw Error(fmt::format("linear: {} example {}{}", which, row, what));
   };
@@ -41,7 +42,7 @@ void check_row(const char* which, const SparseSpans& data, size_t row, uint32_t 
     }
     if (i > begin && data.index[i] <= data.index[i - 1]) fail(": its features must ascend");
   }
-  if (classes && data.label[row] != 1 && data.label[row] != -1) {
+  if (is_classification && data.label[row] != 1 && data.label[row] != -1) {
     fail(fmt::format(
         " has the label {:f}; the logistic loss needs -1 or 1 (model.loss = \"squared\" takes any)",
         data.label[row]));
@@ -67,23 +68,23 @@ LinearOptions with_defaults(LinearOptions o, size_t rows, std::string& scaling_t
 
 // Makes only one pass, because the data may be larger than the memory.
 void count(const LinearData& data, const LinearOptions& options, LinearCounts& counts) {
-  constexpr size_t kAtOnce = 8192;
-  const bool classes = options.loss == LinearLoss::logistic;
+  constexpr size_t kRowsPerCheck = 8192;
+  const bool is_classification = options.loss == LinearLoss::logistic;
   counts.uses.resize(data.features);
   for (const SparseSpans* d : {&data.train, &data.test}) {
     const size_t rows = d->rows();
-    const bool trains = d == &data.train;
+    const bool is_training_set = d == &data.train;
     HEMIOLA_CHECK(rows == 0 || d->offset.size() == rows + 1);
     HEMIOLA_CHECK(d->value.empty() || d->value.size() == d->index.size());
     for (size_t r = 0; r < rows; ++r) {
-      if (d->on_disk && r % kAtOnce == 0) {
-        const SparseExamples::Rows next[] = {{r, std::min(rows, r + kAtOnce)}};
+      if (d->on_disk && r % kRowsPerCheck == 0) {
+        const SparseExamples::Rows next[] = {{r, std::min(rows, r + kRowsPerCheck)}};
         d->on_disk->check(next);
       }
-      check_row(trains ? "training" : "test", *d, r, data.features, classes);
+      check_row(is_training_set ? "training" : "test", *d, r, data.features, is_classification);
       const uint64_t begin = d->offset[r], end = d->offset[r + 1];
       counts.longest = std::max(counts.longest, end - begin);
-      for (uint64_t i = begin; trains && i < end; ++i) ++counts.uses[d->index[i]];
+      for (uint64_t i = begin; is_training_set && i < end; ++i) ++counts.uses[d->index[i]];
     }
   }
 }
@@ -93,7 +94,7 @@ LinearTask::LinearTask(const LinearData& data, const LinearOptions& options,
     : WeightsTask(data.features),
       options_(with_defaults(options, data.train.rows(), step_scaling_note_)),
       data_(data),
-      blocks_(data.train.rows(), run_for(data.train.rows(), options_.block_examples),
+      blocks_(data.train.rows(), run_length_for(data.train.rows(), options_.block_examples),
               data.train.rows() / options_.block_examples),
       kernels_(kernels_for<LinearKernels>()),
       longest_(counts.longest) {
@@ -118,17 +119,17 @@ LinearTask::LinearTask(const LinearData& data, const LinearOptions& options)
       }()) {}
 
 std::vector<TableSpec> LinearTask::tables() const {
-  const float squares =
-      kFirstSquares * data_.unit * data_.unit * adagrad_initial_sum_factor(options_.parallelism);
+  const float squares = kInitialAdagradSum * data_.unit * data_.unit *
+                        adagrad_initial_sum_factor(options_.parallelism);
   return {weights_table(1, options_.optimizer == Optimizer::adagrad, squares)};
 }
 
 MergePlan LinearTask::merge_plan() const {
-  constexpr size_t kSample = 16384;  // examples
+  constexpr size_t kSampleSize = 16384;  // examples
   if (options_.optimizer != Optimizer::adagrad) return {};
   const SparseSpans& data = data_.train;
   std::vector<uint32_t> sample;
-  for (uint32_t block = 0; block < blocks_.count() && sample.size() < kSample; ++block) {
+  for (uint32_t block = 0; block < blocks_.count() && sample.size() < kSampleSize; ++block) {
     if (data.on_disk) {
       const auto runs = blocks_.runs_of(block);
       data.on_disk->fetch(runs);
@@ -137,10 +138,11 @@ MergePlan LinearTask::merge_plan() const {
     const std::vector<uint32_t> more = examples_of(block, 0);
     sample.insert(sample.end(), more.begin(), more.end());
   }
-  sample.resize(std::min(sample.size(), kSample));
+  sample.resize(std::min(sample.size(), kSampleSize));
   const auto examples = static_cast<float>(data.rows());
-  const float in_example = static_cast<float>(data.index.size()) / examples;
-  float alike = std::max(in_example / 6, 2 * features_alike(data, sample, data_.features));
+  const float entries_per_example = static_cast<float>(data.index.size()) / examples;
+  float redundancy =
+      std::max(entries_per_example / 6, 2 * features_alike(data, sample, data_.features));
   std::vector<float> uses(uses_.begin(), uses_.end());
   std::vector<float> mean = mean_example(data, sample, data_.features);
   uses.resize(data_.features + 1, examples), mean.push_back(1);  // the bias
@@ -151,10 +153,10 @@ MergePlan LinearTask::merge_plan() const {
     for (size_t k = 0; k < uses.size(); ++k) curvature[k] *= uses[k];
     // The gradients of the squared loss are unbounded, so many nodes oscillate unless they stay
     // closer to their mean.
-    alike *=
+    redundancy *=
         std::clamp(std::sqrt(static_cast<float>(options_.parallelism.workers) / 4), 1.0F, 2.5F);
   }
-  MergePlan plan = adagrad_merge_plan(options_.rate * data_.unit * alike, std::move(uses));
+  MergePlan plan = adagrad_merge_plan(options_.rate * data_.unit * redundancy, std::move(uses));
   plan.mean_example = std::move(mean);
   plan.curvature = std::move(curvature);
   return plan;
@@ -166,8 +168,9 @@ double LinearTask::baseline_loss() const {
   for (const float label : labels) sum += label, squares += double{label} * label;
   const auto n = static_cast<double>(labels.size());
   if (options_.loss == LinearLoss::squared) return (squares - sum * sum / n) / n / 2;
-  const double share = std::clamp((1 + sum / n) / 2, 1e-9, 1 - 1e-9);
-  return -share * std::log(share) - (1 - share) * std::log(1 - share);
+  const double positive_fraction = std::clamp((1 + sum / n) / 2, 1e-9, 1 - 1e-9);
+  return -positive_fraction * std::log(positive_fraction) -
+         (1 - positive_fraction) * std::log(1 - positive_fraction);
 }
 
 BlockPlan LinearTask::plan(uint32_t) const {
@@ -242,9 +245,9 @@ double LinearTask::train_batches(std::span<const uint32_t> left, const LinearSte
     return batch;
   };
   double sum = 0;
-  if (const auto all = params.direct(kLinearWeights)) {
-    const LinearPass::Rows rows{{nullptr, all->base, all->stride},
-                                all->base + data_.features * all->stride};
+  if (const auto direct = params.direct(kLinearWeights)) {
+    const LinearPass::Rows rows{{nullptr, direct->base, direct->stride},
+                                direct->base + data_.features * direct->stride};
     while (!left.empty()) {
       const auto rest = left, batch = next_batch();
       const auto numbers = [&](size_t i) { return data.index.data() + data.offset[rest[i]]; };
@@ -258,15 +261,15 @@ double LinearTask::train_batches(std::span<const uint32_t> left, const LinearSte
   fetch.find(data, batch);
   while (!batch.empty()) {
     fetch.fetch(params, Access::write);
-    const auto later = next_batch();
-    if (!later.empty()) {
-      fetch.find(data, later);
+    const auto upcoming = next_batch();
+    if (!upcoming.empty()) {
+      fetch.find(data, upcoming);
       params.prefetch(kLinearWeights, fetch.keys(), 1, 2);
     }
     const auto numbers = [&](size_t i) { return fetch.places(i); };
     sum += train_batch(batch, batch.size(), {{fetch.at()}, fetch.bias()}, numbers, latches, pass);
     params.step(batch.size());
-    batch = later;
+    batch = upcoming;
   }
   return sum;
 }

@@ -75,10 +75,10 @@ class LinearModel final : public Model {
     const bool squared = options_.loss == LinearLoss::squared;
     const bool lasso = data.generator == Generator::lasso;
     if (data.kind != DataOptions::Kind::synthetic || lasso == squared) return;
-    const std::string made = lasso                                 ? "lasso"
-                             : data.generator == Generator::clicks ? "clicks"
-                                                                   : "sparse";
-    throw Error("data.generator = \"" + made + "\" needs model.loss = \"" +
+    const std::string generator_name = lasso                                 ? "lasso"
+                                       : data.generator == Generator::clicks ? "clicks"
+                                                                             : "sparse";
+    throw Error("data.generator = \"" + generator_name + "\" needs model.loss = \"" +
                 (squared ? "logistic" : "squared") + "\"");
   }
 

@@ -7,13 +7,18 @@ namespace hemiola {
 LinearPass::LinearPass(const LinearKernels& kernels, const LinearStep& step,
                        const SparseSpans& data, std::span<const float> penalty, size_t longest)
     : kernels_(kernels), step_(step), data_(data), penalty_(penalty) {
-  constexpr size_t kRowsUnderWay = 64;
-  const size_t mean = data.index.size() / std::max<size_t>(1, data.rows()) + 1;
-  ahead_ = std::max<size_t>(1, kRowsUnderWay / mean);
-  const size_t room = (longest + kLinearPadding) / kLinearPadding * kLinearPadding;
-  buffer_.resize(6 * room);
+  constexpr size_t kRowsInFlight = 64;
+  const size_t mean_entries = data.index.size() / std::max<size_t>(1, data.rows()) + 1;
+  ahead_ = std::max<size_t>(1, kRowsInFlight / mean_entries);
+  const size_t padded_length = (longest + kLinearPadding) / kLinearPadding * kLinearPadding;
+  buffer_.resize(6 * padded_length);
   float* b = buffer_.data();
-  at_ = {b, b + room, b + 2 * room, b + 3 * room, b + 4 * room, b + 5 * room};
+  at_ = {b,
+         b + padded_length,
+         b + 2 * padded_length,
+         b + 3 * padded_length,
+         b + 4 * padded_length,
+         b + 5 * padded_length};
   if (!penalty_.empty()) example_penalty_.resize(longest);
 }
 

@@ -29,8 +29,8 @@ void change(size_t n, float slope, const LinearStep& step, const LinearEntries& 
     e.new_squares[i] = e.squares[i] + g * g;
     const float rate = step.adagrad ? step.rate / std::sqrt(e.new_squares[i]) : step.rate;
     const float w = e.weight[i] - rate * g;
-    const float least = rate * e.penalty[i] * step.l1;
-    const float shrunk = std::abs(w) <= least ? 0 : w > 0 ? w - least : w + least;
+    const float threshold = rate * e.penalty[i] * step.l1;
+    const float shrunk = std::abs(w) <= threshold ? 0 : w > 0 ? w - threshold : w + threshold;
     e.new_weight[i] = shrunk / (1 + rate * e.penalty[i] * step.l2);
   }
 }

@@ -5,7 +5,7 @@
 namespace hemiola {
 namespace {
 
-enum Sum : size_t { kExamples, kLossSum, kRight, kHistogram };
+enum Sum : size_t { kExamples, kLossSum, kCorrectCount, kHistogram };
 
 }  // namespace
 
@@ -17,7 +17,7 @@ void LinearQuality::add(std::span<double> sums, float score, float label) const 
   sums[kExamples] += 1;
   sums[kLossSum] += loss_of(loss_, score, label).value();
   if (loss_ != LinearLoss::logistic) return;
-  sums[kRight] += (score > 0) == (label > 0);
+  sums[kCorrectCount] += (score > 0) == (label > 0);
   ScoreHistogram::add(sums.subspan(kHistogram), score, label > 0);
 }
 
@@ -28,7 +28,7 @@ std::vector<Metric> LinearQuality::metrics(std::span<const double> sums) const {
   std::vector<Metric> metrics = {{"log_loss", sums[kLossSum] / n}};
   const double auc = ScoreHistogram::auc(sums.subspan(kHistogram, ScoreHistogram::kSums));
   if (auc >= 0) metrics.push_back({"auc", auc});
-  metrics.push_back({"accuracy", sums[kRight] / n});
+  metrics.push_back({"accuracy", sums[kCorrectCount] / n});
   return metrics;
 }
 

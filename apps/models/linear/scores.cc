@@ -23,38 +23,42 @@ class LinearScorer {
   LinearScorer(LinearLoss loss, const ModelReader& model, bool json)
       : quality(loss),
         lines({loss == LinearLoss::logistic ? "probability" : "score"}, json),
-        classes_(loss == LinearLoss::logistic),
+        is_classifier_(loss == LinearLoss::logistic),
         weights_(model.values(model.table("weights"))),
         mean_(fact_or(model, "mean", 0)) {}
 
   uint32_t features() const { return weights_.rows - 1; }
   float weight(uint32_t feature) const { return weights_.data[feature]; }
 
-  // `sum`: of the weights times values. `label`: NaN if there is none, else -1 or +1 for a class.
-  void add(double sum, float label, std::string& text, std::span<double> measured) const {
+  // Appends one example's prediction to `text`, and adds it to the metrics' `sums` if it has a
+  // label. `sum` is the dot product of the weights and the example's values. `label` is NaN if
+  // there is no label; for a classifier it is otherwise -1 or +1.
+  void add(double sum, float label, std::string& text, std::span<double> sums) const {
     sum += weight(features()) + mean_;
     const auto score = static_cast<float>(sum);
-    lines.add(text, {classes_ ? static_cast<float>(1 / (1 + std::exp(-sum))) : score});
-    if (!std::isnan(label)) quality.add(measured, score, label);
+    lines.add(text, {is_classifier_ ? static_cast<float>(1 / (1 + std::exp(-sum))) : score});
+    if (!std::isnan(label)) quality.add(sums, score, label);
   }
 
-  ScoredFile scored(std::span<const double> measured) const {
+  ScoredFile scored(std::span<const double> sums) const {
     return {.examples = "examples",
-            .quality = quality.metrics(measured),
-            .measured = static_cast<uint64_t>(measured[0])};
+            .quality = quality.metrics(sums),
+            .measured = static_cast<uint64_t>(sums[0])};
   }
 
   const LinearQuality quality;
   const ScoreLines lines;
 
  private:
-  const bool classes_;
+  const bool is_classifier_;
   const Matrix weights_;
   const double mean_;  // the mean label, which training has subtracted
 };
 
-// The rows of features that have names: their numbers in the file, ascending.
-std::vector<uint32_t> named_features(const Dictionary& names, uint32_t first_index) {
+// Training may renumber very sparse features, and then keeps their original indices as the rows'
+// names (name_sparse_features()). Returns these indices by row, counted from 0 and in ascending
+// order. The result is empty if the rows have no names.
+std::vector<uint32_t> original_feature_indices(const Dictionary& names, uint32_t first_index) {
   std::vector<uint32_t> numbers;
   for (uint32_t row = 0; row + 1 < names.size(); ++row) {
     const std::string_view name = names.name(row);
@@ -75,12 +79,13 @@ std::vector<double> write_classes(const SparseExamples& set, const ModelReader& 
   const auto add = [&](std::span<float> scores, float x, uint32_t row) {
     vec().axpy(scores.last(weights.columns).data(), x, weights.row(row).data(), weights.columns);
   };
-  std::vector<float> at_zero(form.classes.size());
-  for (uint32_t f = 0; f <= features; ++f) add(at_zero, f < features ? -form.centre[f] : 1, f);
+  // The scores of an example whose features are all 0.
+  std::vector<float> base_scores(form.classes.size());
+  for (uint32_t f = 0; f <= features; ++f) add(base_scores, f < features ? -form.centre[f] : 1, f);
   const ScoreLines lines({"class", "probability"}, wanted.json);
   const auto score = [&](size_t e, size_t end, std::string& text, std::span<double> sums) {
     for (std::vector<float> scores; e < end; ++e) {
-      scores = at_zero;
+      scores = base_scores;
       for (uint64_t i = set.offset[e]; i < set.offset[e + 1] && set.index[i] < features; ++i) {
         add(scores, set.value.empty() ? 1 : set.value[i], set.index[i]);
       }
@@ -113,9 +118,9 @@ ScoredFile sparse_scores(LinearLoss loss, LibsvmOptions options, const ModelRead
   if (loss == LinearLoss::softmax) return class_scores(options, model, request);
   struct Part : LibsvmPart {
     std::string text;
-    std::vector<double> measured;
+    std::vector<double> metric_sums;
     uint64_t unlabelled = 0;
-    float label_unknown = 0;  // the first unknown label
+    float first_unknown_label = 0;
   };
   SkippedLines skipped;
   skipped.gaps.emplace();
@@ -124,7 +129,8 @@ ScoredFile sparse_scores(LinearLoss loss, LibsvmOptions options, const ModelRead
   const ExamplesForm form(model.known());
   const float negative = leading_number<float>(form.negative),
               positive = leading_number<float>(form.positive);
-  const auto numbers = named_features(model.names(model.table("weights")), options.first_index);
+  const auto numbers =
+      original_feature_indices(model.names(model.table("weights")), options.first_index);
   const auto weight = [&](uint32_t feature) {
     if (!numbers.empty()) {
       const auto at = std::lower_bound(numbers.begin(), numbers.end(), feature);
@@ -137,7 +143,7 @@ ScoredFile sparse_scores(LinearLoss loss, LibsvmOptions options, const ModelRead
     if (loss == LinearLoss::squared) return label;
     return label == positive ? 1 : label == negative ? -1 : std::numeric_limits<float>::quiet_NaN();
   };
-  std::vector<double> measured(scorer.quality.sums());
+  std::vector<double> metric_sums(scorer.quality.sums());
   uint64_t unlabelled = 0;
   float first_label = 0;
   Chunks file(wanted.path);
@@ -146,7 +152,7 @@ ScoredFile sparse_scores(LinearLoss loss, LibsvmOptions options, const ModelRead
       [&](std::string_view text, bool, Part& part) {
         parse_libsvm(text, options, part);
         part.text.clear();
-        part.measured.assign(measured.size(), 0);
+        part.metric_sums.assign(metric_sums.size(), 0);
         part.unlabelled = 0;
         size_t at = 0;
         for (size_t example = 0; example < part.label.size(); ++example) {
@@ -155,21 +161,21 @@ ScoredFile sparse_scores(LinearLoss loss, LibsvmOptions options, const ModelRead
             sum += static_cast<double>(part.value[at]) * weight(part.index[at]);
           }
           const float label = label_of(part.label[example]);
-          scorer.add(sum, label, part.text, part.measured);
+          scorer.add(sum, label, part.text, part.metric_sums);
           // Files without real labels often have 0 in their place, so that is not reported.
           if (std::isnan(label) && part.label[example] != 0 && part.unlabelled++ == 0) {
-            part.label_unknown = part.label[example];
+            part.first_unknown_label = part.label[example];
           }
         }
       },
       [&](const Part& part) {
         wanted.write(part.text);
-        for (size_t i = 0; i < measured.size(); ++i) measured[i] += part.measured[i];
-        if (unlabelled == 0) first_label = part.label_unknown;
+        for (size_t i = 0; i < metric_sums.size(); ++i) metric_sums[i] += part.metric_sums[i];
+        if (unlabelled == 0) first_label = part.first_unknown_label;
         unlabelled += part.unlabelled;
       },
       &skipped);
-  ScoredFile scored = scorer.scored(measured);
+  ScoredFile scored = scorer.scored(metric_sums);
   scored.unlabelled = unlabelled;
   if (unlabelled > 0) scored.label = number_text(first_label);
   return scored;
@@ -197,14 +203,14 @@ ScoredFile table_scores(LinearLoss loss, const ModelReader& model, const ScoreRe
   const SparseExamples& rows = file.test;
   ScoredFile scored = scorer.scored(
       write_scores(rows.rows(), kRowsInPart, scorer.quality.sums(), wanted,
-                   [&](size_t row, size_t end, std::string& text, std::span<double> measured) {
+                   [&](size_t row, size_t end, std::string& text, std::span<double> sums) {
                      for (; row < end; ++row) {
                        double sum = 0;
                        for (uint64_t i = rows.offset[row]; i < rows.offset[row + 1]; ++i) {
                          const double value = rows.value.empty() ? 1 : rows.value[i];
                          sum += scorer.weight(rows.index[i]) * value;
                        }
-                       scorer.add(sum, rows.label[row], text, measured);
+                       scorer.add(sum, rows.label[row], text, sums);
                      }
                    }));
   if (scored.measured > 0) scored.unlabelled = rows.rows() - scored.measured;

@@ -1,9 +1,13 @@
-// The linear models' kernels.
+// The SIMD implementations of the linear models' kernels.
 //
-// A step minimises the loss' tangent plus penalties plus the distance from the old weight, over
-// the rate (composite mirror descent; Duchi, Hazan, Singer: Adaptive Subgradient Methods, JMLR
-// 2011): w = shrink(w - r g, r l1) / (1 + r l2), with AdaGrad r = rate / sqrt(sum of g^2).
-// So L1 gives weights that are 0, and no L2, however large, makes a weight overshoot.
+// A step is one of composite mirror descent (Duchi, Hazan, Singer: Adaptive Subgradient Methods,
+// JMLR 2011). It minimises the sum of the linearised loss, the penalties, and the squared distance
+// from the old weight divided by 2 r, where r is the learning rate. For the gradient g this gives
+//
+//   w = soft_threshold(w - r g, r l1) / (1 + r l2),
+//
+// and with AdaGrad r = rate / sqrt(sum of g^2). So the L1 penalty makes weights exactly 0, and no
+// L2 penalty, however large, makes a weight overshoot.
 #include "hemiola/kernels/vec_pack.h"
 #include "models/linear/kernels.h"
 
@@ -36,10 +40,10 @@ void fetch(const unsigned* index, size_t n, const RowPlaces& rows) {
   for (size_t i = 0; i < n; ++i) __builtin_prefetch(rows[index[i]], 1);
 }
 
-// Two halves of W floats as one; W is 8 or 16.
+// Concatenates two vectors of W / 2 floats. W is 8 or 16.
 template <size_t W>
-HEMIOLA_INLINE typename Pack<W>::Value joined(typename Pack<W / 2>::Value a,
-                                              typename Pack<W / 2>::Value b) {
+HEMIOLA_INLINE typename Pack<W>::Value concatenate_halves(typename Pack<W / 2>::Value a,
+                                                          typename Pack<W / 2>::Value b) {
   if constexpr (W == 8) {
     return __builtin_shufflevector(a, b, 0, 1, 2, 3, 4, 5, 6, 7);
   } else {
@@ -47,8 +51,9 @@ HEMIOLA_INLINE typename Pack<W>::Value joined(typename Pack<W / 2>::Value a,
   }
 }
 
-// Weights and squares of W rows. Assembled in registers: a wide load of what narrow stores have
-// just written would have to wait for them.
+// The weights and AdaGrad's sums of squares of W rows. gather() assembles them in registers rather
+// than in memory, because a wide load would have to wait for the narrow stores that have just
+// written its data.
 template <size_t W>
 struct Rows {
   typename Pack<W>::Value weight, squares;
@@ -69,8 +74,8 @@ HEMIOLA_INLINE Rows<W> gather(At at, size_t i) {
     rows.weight = Pack<4>::Value{*at(i), *at(i + 1), *at(i + 2), *at(i + 3)};
   } else {
     const auto a = gather<W / 2, kAdagrad>(at, i), b = gather<W / 2, kAdagrad>(at, i + W / 2);
-    rows.weight = joined<W>(a.weight, b.weight);
-    rows.squares = joined<W>(a.squares, b.squares);
+    rows.weight = concatenate_halves<W>(a.weight, b.weight);
+    rows.squares = concatenate_halves<W>(a.squares, b.squares);
   }
   return rows;
 }
@@ -83,15 +88,16 @@ HEMIOLA_INLINE Value take_part(const LinearEntries& e, size_t i, const Rows<kW>&
   return x * rows.weight;
 }
 
-// The last entries, then the bias, then padding that changes nothing.
+// Reads the entries from i on, which do not fill a register. The bias follows them, and the
+// remaining lanes get padding that has no effect.
 template <bool kAdagrad>
 HEMIOLA_INLINE Value take_rest(const LinearExample& example, const RowPlaces& rows, size_t i,
                                const LinearEntries& e) {
-  constexpr float kNoRow[2] = {0, 1};
+  constexpr float kPaddingRow[2] = {0, 1};
   const size_t n = example.n;
   const size_t left = n - i;  // below kW
   const float* row[kW];
-  for (size_t j = 0; j < kW; ++j) row[j] = kNoRow;
+  for (size_t j = 0; j < kW; ++j) row[j] = kPaddingRow;
   for (size_t j = 0; j < left; ++j) row[j] = rows[example.index[i + j]];
   row[left] = example.bias;
   Value x{}, penalty{};
@@ -128,10 +134,10 @@ float take(const LinearExample& example, const RowPlaces& rows, const LinearStep
   return step.adagrad ? take_all<true>(example, rows, e) : take_all<false>(example, rows, e);
 }
 
-HEMIOLA_INLINE Value shrunk(Value w, Value by) {
-  const Value smaller = w > 0 ? w - by : w + by;
-  const Bits stays = w > 0 ? smaller > 0 : smaller < 0;
-  return stays ? smaller : Value{};
+HEMIOLA_INLINE Value soft_threshold(Value w, Value threshold) {
+  const Value smaller = w > 0 ? w - threshold : w + threshold;
+  const Bits keeps_sign = w > 0 ? smaller > 0 : smaller < 0;
+  return keeps_sign ? smaller : Value{};
 }
 
 void change(size_t n, float slope, const LinearStep& step, const LinearEntries& e) {
@@ -147,7 +153,7 @@ void change(size_t n, float slope, const LinearStep& step, const LinearEntries& 
     Value w = load(e.weight + i) - rate * g;
     if (penalised) {
       const Value scale = rate * load(e.penalty + i);
-      w = shrunk(w, scale * step.l1) / (scale * step.l2 + 1);
+      w = soft_threshold(w, scale * step.l1) / (scale * step.l2 + 1);
     }
     store(e.new_weight + i, w);
   }

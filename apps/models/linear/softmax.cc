@@ -12,13 +12,13 @@ namespace hemiola {
 namespace {
 
 constexpr size_t kMaxSoftmaxClasses = 4096;
-constexpr size_t kInPart = 2048;  // examples that are evaluated together
-constexpr size_t kRun = 8;        // the length of the runs of ExampleBlocks
+constexpr size_t kSoftmaxExamplesPerPart = 2048;  // examples that are evaluated together
+constexpr size_t kSoftmaxRunLength = 8;           // the length of the runs of ExampleBlocks
 
 float log_loss(float probability) { return -std::log(std::max(probability, 1e-30F)); }
 
 // row = keep * row + by * slopes.
-inline void move_row(float* row, float keep, float by, std::span<const float> slopes) {
+inline void scale_and_add_row(float* row, float keep, float by, std::span<const float> slopes) {
   using Four = float __attribute__((vector_size(16), aligned(4), may_alias));
   size_t c = 0;
   for (; c + 4 <= slopes.size(); c += 4) {
@@ -57,10 +57,10 @@ size_t SoftmaxForm::class_of(float label) const {
 }
 
 void to_probabilities(std::span<float> scores) {
-  const float most = std::ranges::max(scores);
+  const float max_score = std::ranges::max(scores);
   float sum = 0;
   // The lower bound avoids denormal numbers, which are slow.
-  for (float& score : scores) sum += score = std::exp(std::max(score - most, -30.0F));
+  for (float& score : scores) sum += score = std::exp(std::max(score - max_score, -30.0F));
   for (float& score : scores) score /= sum;
 }
 
@@ -82,7 +82,7 @@ SoftmaxTask::SoftmaxTask(ExampleRows train, ExampleRows test, const LinearOption
       train_(std::move(train)),
       test_(std::move(test)),
       options_(options),
-      blocks_(train_.rows(), kRun, std::min<size_t>(train_.rows() / 1024, 1024)),
+      blocks_(train_.rows(), kSoftmaxRunLength, std::min<size_t>(train_.rows() / 1024, 1024)),
       in_example_(1 + static_cast<float>(train_.entries()) /
                           static_cast<float>(std::max<size_t>(1, train_.rows()))) {
   HEMIOLA_CHECK(options.schedule.epochs > 0);
@@ -118,24 +118,24 @@ void SoftmaxTask::compute_feature_statistics() {
   struct Sums {
     double uses = 0, values = 0, squares = 0;
   };
-  std::vector<Sums> all(features_);
+  std::vector<Sums> by_feature(features_);
   for (size_t e = 0; e < set.rows(); ++e) {
     set.for_entries(e, [&](uint32_t f, double x) {
-      all[f].uses += 1, all[f].values += x, all[f].squares += x * x;
+      by_feature[f].uses += 1, by_feature[f].values += x, by_feature[f].squares += x * x;
     });
   }
   form_.centre.resize(features_), about_.resize(features_ + size_t{1});
   about_.back().uses = static_cast<float>(set.rows());
   for (uint32_t f = 0; f < features_; ++f) {
-    const auto [uses, values, squares] = all[f];
+    const auto [uses, values, squares] = by_feature[f];
     if (uses == 0) continue;
     const double centre = uses == static_cast<double>(set.rows()) ? values / uses : 0;
     const double variance = squares / uses - centre * centre;
-    const double size2 = std::max({variance, 1e-12 * centre * centre, 1e-16});
+    const double squared_scale = std::max({variance, 1e-12 * centre * centre, 1e-16});
     form_.centre[f] = static_cast<float>(centre);
     if (form_.centre[f] != 0) centred_.push_back(Key{f});
-    about_[f] = {static_cast<float>(1 / std::sqrt(size2)),
-                 static_cast<float>(1 / (uses * size2 * options_.c * mean_weight_)),
+    about_[f] = {static_cast<float>(1 / std::sqrt(squared_scale)),
+                 static_cast<float>(1 / (uses * squared_scale * options_.c * mean_weight_)),
                  static_cast<float>(uses)};
   }
 }
@@ -159,16 +159,19 @@ BlockPlan SoftmaxTask::plan(uint32_t) const {
   return plan;
 }
 
-// Calls use(example, its entries and the bias, probabilities by class).
+// Calls use(example, entries, probabilities). The entries are the example's features followed by
+// the bias, and there is a probability for each class.
 template <class Use>
 void SoftmaxTask::for_probabilities(const ExampleRows& set, std::span<const uint32_t> examples,
                                     Access access, Parameters& params, Use use) const {
   const auto direct = params.direct(kLinearWeights);
-  const bool may_lack = &set != &train_;  // test examples may lack a centred feature
+  // All training examples have every centred feature, but a test example may lack one. So for test
+  // examples, each centre is subtracted in an additional entry.
+  const bool is_test_set = &set != &train_;
   const auto each_entry = [&](uint32_t e, auto&& take) {
-    const float* const centre = may_lack || centred_.empty() ? nullptr : form_.centre.data();
+    const float* const centre = is_test_set || centred_.empty() ? nullptr : form_.centre.data();
     set.for_entries(e, [&](uint32_t f, float x) { take(f, centre ? x - centre[f] : x); });
-    if (may_lack) {
+    if (is_test_set) {
       for (const Key f : centred_) take(f.value, -form_.centre[f.value]);
     }
     take(features_, 1.0F);
@@ -182,23 +185,24 @@ void SoftmaxTask::for_probabilities(const ExampleRows& set, std::span<const uint
     params.rows(kLinearWeights, keys, access, rows);
   }
   auto fetched = rows.begin();
-  std::vector<Entry> room;
+  std::vector<Entry> entry_buffer;
   std::vector<float> scores(form_.classes.size());
   for (const uint32_t e : examples) {
-    room.resize(std::max(room.size(), set.max_entries(e) + centred_.size() + 1));
-    Entry* end = room.data();
-    float first = 0;  // the score in the first column
+    entry_buffer.resize(std::max(entry_buffer.size(), set.max_entries(e) + centred_.size() + 1));
+    Entry* end = entry_buffer.data();
+    float first_score = 0;  // the score in the first column
     each_entry(e, [&](uint32_t f, float x) {
       float* const row = direct ? direct->base + f * direct->stride : *fetched++;
-      first += x * row[0];
+      first_score += x * row[0];
       *end++ = {row, x, f};
     });
-    const std::span<const Entry> entries(room.data(), end);
+    const std::span<const Entry> entries(entry_buffer.data(), end);
     if (scores.size() == 2) {
-      scores[0] = 0, scores[1] = first;
+      scores[0] = 0, scores[1] = first_score;
     } else {
       std::ranges::fill(scores, 0.0F);
-      for (const Entry& at : entries) move_row(scores.data(), 1, at.value, {at.row, scores.size()});
+      for (const Entry& entry : entries)
+        scale_and_add_row(scores.data(), 1, entry.value, {entry.row, scores.size()});
     }
     to_probabilities(scores);
     use(e, entries, std::span(scores));
@@ -207,22 +211,25 @@ void SoftmaxTask::for_probabilities(const ExampleRows& set, std::span<const uint
 
 void SoftmaxTask::learn(std::span<const Entry> entries, std::span<const float> slopes, float rate,
                         Latches& latches) const {
-  const float length2 = std::inner_product(slopes.begin(), slopes.end(), slopes.begin(), 0.0F);
-  const auto move = [&](const Entry& at, std::span<const float> by) __attribute__((always_inline)) {
-    const Feature about = about_[at.feature];
-    const float x = at.value * about.per_size;
-    const float root = std::sqrt(at.row[by.size()] += x * x * length2);
-    const float per = 1 / (root + rate * about.penalty);
-    move_row(at.row, 1 - rate * about.penalty * per, -rate * x * about.per_size * per, by);
+  const float slopes_squared_norm =
+      std::inner_product(slopes.begin(), slopes.end(), slopes.begin(), 0.0F);
+  const auto update_row = [&](const Entry& entry, std::span<const float> derivatives)
+      __attribute__((always_inline)) {
+    const Feature statistics = about_[entry.feature];
+    const float x = entry.value * statistics.per_size;
+    const float root = std::sqrt(entry.row[derivatives.size()] += x * x * slopes_squared_norm);
+    const float inverse_denominator = 1 / (root + rate * statistics.penalty);
+    scale_and_add_row(entry.row, 1 - rate * statistics.penalty * inverse_denominator,
+                      -rate * x * statistics.per_size * inverse_denominator, derivatives);
   };
   // Two classes have one column. When the compiler knows that, the loop takes half the time.
   if (const float slope = slopes[0]; slopes.size() == 1 && !latches.needed()) {
-    for (const Entry& at : entries) move(at, {&slope, 1});
+    for (const Entry& entry : entries) update_row(entry, {&slope, 1});
     return;
   }
-  for (const Entry& at : entries) {
-    LatchGuard guard(latches, at.row);
-    move(at, slopes);
+  for (const Entry& entry : entries) {
+    LatchGuard guard(latches, entry.row);
+    update_row(entry, slopes);
   }
 }
 
@@ -230,17 +237,17 @@ LossSum SoftmaxTask::train(const Work& work, Parameters& params) const {
   std::vector<uint32_t> examples = blocks_.examples_in(blocks_.runs_of(work.block));
   Random random(mix(options_.seed, work.epoch, work.block));
   shuffle(examples, random);
-  const double done =
+  const double progress =
       (work.epoch + (work.block + 0.5) / blocks_.count()) / options_.schedule.epochs;
-  const auto rate = static_cast<float>(options_.rate * std::max(1e-4, 1 - done));
+  const auto rate = static_cast<float>(options_.rate * std::max(1e-4, 1 - progress));
   Latches& latches = params.latches(kLinearWeights);
   LossSum loss{0, static_cast<double>(examples.size())};
   const auto step = [&](uint32_t e, std::span<const Entry> entries,
                         std::span<float> probabilities) {
-    const size_t right = form_.class_of(train_.labels()[e]);
+    const size_t true_class = form_.class_of(train_.labels()[e]);
     const float weight = train_.weights().empty() ? 1 : train_.weights()[e] / mean_weight_;
-    loss.sum += weight * log_loss(probabilities[right]);
-    probabilities[right] -= 1;
+    loss.sum += weight * log_loss(probabilities[true_class]);
+    probabilities[true_class] -= 1;
     for (float& slope : probabilities) slope *= weight;
     learn(entries, probabilities.last(form_.columns()), rate, latches);
   };
@@ -254,12 +261,14 @@ LossSum SoftmaxTask::train(const Work& work, Parameters& params) const {
 }
 
 uint32_t SoftmaxTask::evaluation_parts() const {
-  return static_cast<uint32_t>((tested().rows() + kInPart - 1) / kInPart);
+  return static_cast<uint32_t>((tested().rows() + kSoftmaxExamplesPerPart - 1) /
+                               kSoftmaxExamplesPerPart);
 }
 
 void SoftmaxTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {
-  std::vector<uint32_t> examples(std::min(kInPart, tested().rows() - part * kInPart));
-  std::iota(examples.begin(), examples.end(), part * kInPart);
+  std::vector<uint32_t> examples(
+      std::min(kSoftmaxExamplesPerPart, tested().rows() - part * kSoftmaxExamplesPerPart));
+  std::iota(examples.begin(), examples.end(), part * kSoftmaxExamplesPerPart);
   for_probabilities(
       tested(), examples, Access::read, params, [&](uint32_t e, auto, auto probabilities) {
         SoftmaxQuality::add(sums, probabilities, form_.class_of(tested().labels()[e]));

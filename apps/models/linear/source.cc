@@ -19,7 +19,7 @@ RowNames row_names(const Dictionary& names) {
   return [&names](uint32_t row) { return row < names.size() ? names.name(row) : "bias"; };
 }
 
-std::string form_with(const Classes& classes) {
+std::string form_text_for_classes(const Classes& classes) {
   ExamplesForm form;
   form.negative = std::to_string(static_cast<int>(classes.negative));
   form.positive = std::to_string(static_cast<int>(classes.positive));
@@ -28,7 +28,7 @@ std::string form_with(const Classes& classes) {
 
 // A run that is resumed on more data must encode numeric columns as it did before, so it gets a
 // cache entry of its own.
-CacheSource packed_like(const DataOptions& data, const Dictionary& before, TableUse use) {
+CacheSource examples_cache_source(const DataOptions& data, const Dictionary& before, TableUse use) {
   CacheSource from = cache_source_of_job(data);
   if (data.kind != DataOptions::Kind::table) return from;
   if (use == TableUse::plain) from.name += "-plain";
@@ -39,7 +39,7 @@ CacheSource packed_like(const DataOptions& data, const Dictionary& before, Table
   return from;
 }
 
-// A missing number becomes the mean of those in the training set.
+// Replaces each missing value by the mean of its feature in the training set.
 void fill_missing(NamedExamples& all) {
   std::vector<double> sum(all.train.features), count(sum.size());
   for (size_t i = 0; i < all.train.value.size(); ++i) {
@@ -94,14 +94,15 @@ LoadedExamples ExampleSource::load(const DataOptions& data, LinearLoss loss, con
   if (from_file) {
     const Dictionary& before = shape.learnt.rows(0);
     digest = read_cached(
-        shape.cache, packed_like(data, before, use_), run, *loaded,
+        shape.cache, examples_cache_source(data, before, use_), run, *loaded,
         [&](NamedExamples& into, const Runner& r) { read(data, loss, before, r, into); });
   } else {
-    GeneratedExamples made = make(data.generator, shape.seed, run);
-    loaded->about = data.generator == Generator::lasso ? floor_text("rmse", std::sqrt(made.floor))
-                                                       : floor_text("log_loss", made.floor);
-    static_cast<SparseSplit&>(*loaded) = std::move(made);
-    loaded->form = form_with({-1, 1});
+    GeneratedExamples generated = make(data.generator, shape.seed, run);
+    loaded->about = data.generator == Generator::lasso
+                        ? floor_text("rmse", std::sqrt(generated.floor))
+                        : floor_text("log_loss", generated.floor);
+    static_cast<SparseSplit&>(*loaded) = std::move(generated);
+    loaded->form = form_text_for_classes({-1, 1});
   }
   SparseExamples &train = loaded->train, &test = loaded->test;
   train.features = test.features = std::max(train.features, test.features);
@@ -153,7 +154,7 @@ void ExampleSource::read(const DataOptions& data, LinearLoss loss, const Diction
   } else {
     const LibsvmOptions options = file_options(data, classify);
     const auto classes = read_libsvm(data.train, data.test, options, run, into);
-    if (classes) into.form = form_with(*classes);
+    if (classes) into.form = form_text_for_classes(*classes);
     name_sparse_features(into, options.first_index);
   }
   if (!classify) centre_labels(into);

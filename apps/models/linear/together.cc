@@ -16,8 +16,9 @@ void each_feature(const SparseSpans& data, uint32_t example, F&& f) {
   }
 }
 
-// Rarer features are correlated by chance.
-constexpr uint32_t kFrequent = 16;
+// A feature counts as frequent if it occurs in at least this many of the sampled examples. Rarer
+// features would appear correlated by chance.
+constexpr uint32_t kMinFrequentUses = 16;
 
 std::vector<uint32_t> uses_in(const SparseSpans& data, std::span<const uint32_t> examples,
                               uint32_t features) {
@@ -26,29 +27,30 @@ std::vector<uint32_t> uses_in(const SparseSpans& data, std::span<const uint32_t>
   return uses;
 }
 
-// The largest eigenvalue of the frequent features' correlation matrix, by power iteration. Each
-// feature is scaled by the root of its sum of squares, as in AdaGrad. `number` has the uses of each
-// feature.
-float frequent_alike(const SparseSpans& data, std::span<const uint32_t> examples,
-                     std::vector<uint32_t> number) {
+// Returns the largest eigenvalue of the frequent features' correlation matrix, found by power
+// iteration. Each feature is scaled by the root of its sum of squares, as in AdaGrad. The caller
+// passes the number of uses of each feature in `slot_of`. It is overwritten with the feature's
+// index in `slots`, where all rare features share slot 0, which is ignored.
+float frequent_feature_redundancy(const SparseSpans& data, std::span<const uint32_t> examples,
+                                  std::vector<uint32_t> slot_of) {
   constexpr int kIterations = 6;
   struct Feature {
     double sum = 0, squares = 0, weight = 0, next = 0;
   };
   uint32_t count = 0;
-  for (uint32_t& n : number) n = n >= kFrequent ? ++count : 0;
-  std::vector<Feature> all(count + 1);
+  for (uint32_t& n : slot_of) n = n >= kMinFrequentUses ? ++count : 0;
+  std::vector<Feature> slots(count + 1);
   const auto each = [&](uint32_t example, auto&& f) {
-    each_feature(data, example, [&](uint32_t k, double x) { f(all[number[k]], x); });
+    each_feature(data, example, [&](uint32_t k, double x) { f(slots[slot_of[k]], x); });
   };
   for (const uint32_t e : examples)
     each(e, [](Feature& f, double x) { f.sum += x, f.squares += x * x; });
-  all[0].squares = 0;
+  slots[0].squares = 0;
   Random random(1);
-  for (Feature& f : all) f.next = (random.uniform() - 0.5) * std::sqrt(f.squares);
+  for (Feature& f : slots) f.next = (random.uniform() - 0.5) * std::sqrt(f.squares);
   for (int i = 0;; ++i) {
     double length = 0, mean = 0;
-    for (Feature& f : all) {
+    for (Feature& f : slots) {
       f.weight = f.squares > 0 ? f.next / f.squares : 0;
       length += f.weight * f.next;
       mean += f.weight * f.sum / static_cast<double>(examples.size());
@@ -65,16 +67,18 @@ float frequent_alike(const SparseSpans& data, std::span<const uint32_t> examples
   }
 }
 
-// How many rare features two examples have in common, if they have one. 0 if hardly any do.
-float rare_alike(const SparseSpans& data, std::span<const uint32_t> examples,
-                 const std::vector<uint32_t>& uses) {
+// Estimates how many rare features two examples have in common, given that they share at least one.
+// Returns 0 if hardly any examples share a rare feature.
+float rare_feature_redundancy(const SparseSpans& data, std::span<const uint32_t> examples,
+                              const std::vector<uint32_t>& uses) {
   constexpr uint32_t kNone = UINT32_MAX;
-  std::vector<uint32_t> last(uses.size(), kNone), earlier;  // by feature: the example that had it
+  // last[k] is the latest example that had feature k.
+  std::vector<uint32_t> last(uses.size(), kNone), earlier;
   double pairs = 0, common = 0;
   for (const uint32_t e : examples) {
     earlier.clear();
     each_feature(data, e, [&](uint32_t k, float) {
-      if (uses[k] < kFrequent && last[k] != kNone) earlier.push_back(last[k]);
+      if (uses[k] < kMinFrequentUses && last[k] != kNone) earlier.push_back(last[k]);
       last[k] = e;
     });
     std::sort(earlier.begin(), earlier.end());
@@ -103,13 +107,14 @@ std::vector<float> mean_squares(const SparseSpans& data, std::span<const uint32_
                                 uint32_t features) {
   const std::vector<uint32_t> uses = uses_in(data, examples, features);
   std::vector<float> squares(features);
-  double all = 1, count = 1;
+  double all_squares = 1, count = 1;
   for (const uint32_t e : examples) {
-    each_feature(data, e, [&](uint32_t k, float x) { squares[k] += x * x, all += x * x, ++count; });
+    each_feature(data, e,
+                 [&](uint32_t k, float x) { squares[k] += x * x, all_squares += x * x, ++count; });
   }
   for (uint32_t k = 0; k < features; ++k) {
-    squares[k] =
-        uses[k] > 0 ? squares[k] / static_cast<float>(uses[k]) : static_cast<float>(all / count);
+    squares[k] = uses[k] > 0 ? squares[k] / static_cast<float>(uses[k])
+                             : static_cast<float>(all_squares / count);
   }
   return squares;
 }
@@ -117,7 +122,8 @@ std::vector<float> mean_squares(const SparseSpans& data, std::span<const uint32_
 float features_alike(const SparseSpans& data, std::span<const uint32_t> examples,
                      uint32_t features) {
   const std::vector<uint32_t> uses = uses_in(data, examples, features);
-  return std::max({1.0F, frequent_alike(data, examples, uses), rare_alike(data, examples, uses)});
+  return std::max({1.0F, frequent_feature_redundancy(data, examples, uses),
+                   rare_feature_redundancy(data, examples, uses)});
 }
 
 }  // namespace hemiola

@@ -20,13 +20,14 @@ void MfCut::cut(const RatingSpans& ratings, uint32_t user_groups, uint32_t item_
   for (size_t i = 0; i < ratings.size(); ++i) ++offset_[block_of(i) + 1];
   for (size_t b = 1; b < offset_.size(); ++b) offset_[b] += offset_[b - 1];
 
-  double sum = 0, squares = 0;  // squares: of the distance to the first rating
+  // The sums of the ratings' differences from the first rating, and of their squares.
+  double sum = 0, squares = 0;
   std::vector<uint64_t> next(offset_.begin(), offset_.end() - 1);
   for (size_t i = 0; i < ratings.size(); ++i) {
     ratings_[next[block_of(i)]++] = {ratings.users[i] / user_groups, ratings.items[i] / item_groups,
                                      ratings.values[i]};
-    const double more = double{ratings.values[i]} - ratings.values[0];
-    sum += more, squares += more * more;
+    const double difference = double{ratings.values[i]} - ratings.values[0];
+    sum += difference, squares += difference * difference;
   }
   const auto count = static_cast<double>(std::max<size_t>(1, ratings.size()));
   const double mean = sum / count;

@@ -19,7 +19,8 @@ namespace {
 constexpr TableId kFactors{0};
 constexpr TableId kStaying{0}, kMoving{1};  // under the scheme `rotate`
 constexpr size_t kTestRatingsInPart = 8192;
-constexpr double kBlockRatings = 20'000;  // enough to make the cost of assigning a block negligible
+// With this many ratings in a block, the cost of assigning it is negligible.
+constexpr double kMinBlockRatings = 20'000;
 constexpr double kCacheBytes = 512 << 10;
 
 void check_ids(const char* what, std::span<const uint32_t> ids, uint32_t count) {
@@ -38,43 +39,49 @@ void check(const MfOptions& o) {
     throw Error("mf: train.learning_rate must not be negative");
 }
 
-// With few groups, a block has enough work. With many, each worker finds a free block, progress is
-// visible, and the rows of two groups fit into a core's cache.
+// Chooses the number of groups of users and of items as a compromise. With few groups, each block
+// has enough work. With many, each worker finds a free block, progress is visible, and the rows of
+// two groups fit into a core's cache.
 uint32_t max_groups(const MfData& data, const MfOptions& o) {
   if (o.groups > 0) return o.groups;
   const double row_bytes = 4.0 * (o.factors + 2);
   const double rows = static_cast<double>(data.users) + data.items;
   const double wanted = std::max(2.0 * o.workers + 1, std::ceil(rows * row_bytes / kCacheBytes));
-  const double most = std::sqrt(static_cast<double>(data.train.size()) / kBlockRatings);
-  const double least = o.workers > 1 ? 2.0 * o.workers + 1 : 1;
+  const double upper_limit = std::sqrt(static_cast<double>(data.train.size()) / kMinBlockRatings);
+  const double lower_limit = o.workers > 1 ? 2.0 * o.workers + 1 : 1;
   // An odd number spreads the rows of a group over all sets of a cache.
-  return static_cast<uint32_t>(std::clamp(wanted, least, std::max(least, most))) | 1U;
+  return static_cast<uint32_t>(
+             std::clamp(wanted, lower_limit, std::max(lower_limit, upper_limit))) |
+         1U;
 }
 
 // The numbers of partitions under the scheme `rotate`, for the side that stays and the side that
 // moves. A node passes over all its own rows for each partition that arrives, so few partitions
 // should move: enough that a worker can use one while it waits for the next.
 std::pair<uint32_t, uint32_t> partitions_for(const MfData& data, const MfOptions& o) {
-  const double blocks = static_cast<double>(data.train.size()) / kBlockRatings;
+  const double blocks = static_cast<double>(data.train.size()) / kMinBlockRatings;
   const uint32_t rotating_nodes = o.parallelism.rotating_nodes;
   const double row_bytes = 4.0 * (o.factors + 2);
   // A partition is sent as one message. A node holds about a dozen of them, which should take
   // little memory compared with its own rows.
-  const double largest =
+  const double max_partition_bytes =
       std::clamp((0.0 + data.users + data.items) * row_bytes / rotating_nodes / 128, 2e6, 16e6);
-  const auto count = [&](double rows, double least, double most) {
-    const double cached = std::ceil(rows * row_bytes / (kCacheBytes / 2));
-    const double needed = std::max({least, std::min(cached, most), rows * row_bytes / largest});
+  const auto partition_count = [&](double rows, double lower_limit, double upper_limit) {
+    const double to_fit_cache = std::ceil(rows * row_bytes / (kCacheBytes / 2));
+    const double needed = std::max(
+        {lower_limit, std::min(to_fit_cache, upper_limit), rows * row_bytes / max_partition_bytes});
     return o.groups > 0 ? o.groups : static_cast<uint32_t>(needed);
   };
   const uint32_t moving =
-      count(std::min(data.users, data.items), 3 * o.workers + 1, std::sqrt(blocks));
-  const uint32_t stay = count(std::max(data.users, data.items),
-                              std::max(8U, 3 * o.workers - rotating_nodes), blocks / moving);
-  return {(stay + rotating_nodes - 1) / rotating_nodes * rotating_nodes, moving};
+      partition_count(std::min(data.users, data.items), 3 * o.workers + 1, std::sqrt(blocks));
+  const uint32_t staying =
+      partition_count(std::max(data.users, data.items),
+                      std::max(8U, 3 * o.workers - rotating_nodes), blocks / moving);
+  return {(staying + rotating_nodes - 1) / rotating_nodes * rotating_nodes, moving};
 }
 
-// Takes the next `batch` ratings off `left`; 0: all of them.
+// Removes the next `batch` ratings from `left` and returns them. If `batch` is 0, it takes them
+// all.
 std::span<const MfRating> next_batch(std::span<const MfRating>& left, size_t batch) {
   const auto part = left.first(batch > 0 ? std::min(batch, left.size()) : left.size());
   left = left.subspan(part.size());
@@ -140,10 +147,10 @@ void cut_for(const MfData& data, const MfOptions& options, MfCut& cut) {
 }
 
 void cut_test_for(const MfData& data, const MfOptions& options, MfCut& cut) {
-  const bool other = data.test.users.data() != data.train.users.data();
+  const bool has_test_set = data.test.users.data() != data.train.users.data();
   auto [users, items] = groups_for(data, options);
   if (options.parallelism.rotating_nodes == 1) items = 1;
-  if (other) cut.cut(data.test, users, items, options.seed);
+  if (has_test_set) cut.cut(data.test, users, items, options.seed);
 }
 
 MfTask::MfTask(const MfData& data, const MfOptions& options, MfCut cut, MfCut test)
@@ -201,8 +208,10 @@ std::map<std::string, double> MfTask::facts() const {
 
 void MfTask::known(const std::function<void(std::string_view)>& write) const {
   std::vector<UserItem> rated;
-  std::vector<std::vector<UserItem>> others(cut_.user_groups());  // by group of users
-  const auto add = [&](UserItem pair) { others[pair.user % cut_.user_groups()].push_back(pair); };
+  std::vector<std::vector<UserItem>> extra_pairs(cut_.user_groups());  // by group of users
+  const auto add = [&](UserItem pair) {
+    extra_pairs[pair.user % cut_.user_groups()].push_back(pair);
+  };
   for (size_t i = 0; knows_test_ && i < test_.size(); ++i) add({test_.users[i], test_.items[i]});
   for (const UserItem& pair : known_) add(pair);
   for (uint32_t b = 0; b < cut_.blocks(); ++b) {
@@ -213,16 +222,16 @@ void MfTask::known(const std::function<void(std::string_view)>& write) const {
     }
     // The blocks of one group of users are consecutive, so wait for the last of them.
     if (cut_.item_group(b) + 1 < cut_.item_groups()) continue;
-    const auto& more = others[cut_.user_group(b)];
+    const auto& more = extra_pairs[cut_.user_group(b)];
     rated.insert(rated.end(), more.begin(), more.end());
     sort_pairs(rated);
     rated.erase(std::unique(rated.begin(), rated.end()), rated.end());
-    std::vector<uint32_t> of_user;
+    std::vector<uint32_t> user_items;
     for (size_t i = 0; i < rated.size(); ++i) {
-      of_user.push_back(rated[i].item);
+      user_items.push_back(rated[i].item);
       if (i + 1 < rated.size() && rated[i + 1].user == rated[i].user) continue;
-      write(KnownItems::line(rated[i].user, of_user));
-      of_user.clear();
+      write(KnownItems::line(rated[i].user, user_items));
+      user_items.clear();
     }
     rated.clear();
   }
@@ -286,8 +295,8 @@ std::pair<RowPlaces, RowPlaces> MfTask::partition_rows(uint32_t block, Access ac
 }
 
 double MfTask::train_rotating(const Work& work, const MfStep& step, Parameters& params) const {
-  // Ratings after which the latches are released for other workers.
-  constexpr size_t kLatched = 1024;
+  // The latches are released after this many ratings, so that other workers can take them.
+  constexpr size_t kRatingsPerLatch = 1024;
   const auto now = partitions_of(work.block),
              later = partitions_of(work.last_known.value_or(work.block));
   for (const uint32_t t : {0, 1}) params.prefetch(TableId{t}, std::array{now[t], later[t]}, 0, 1);
@@ -296,7 +305,7 @@ double MfTask::train_rotating(const Work& work, const MfStep& step, Parameters& 
     const auto batch = next_batch(left, options_.batch);
     const auto [users, items] = partition_rows(work.block, Access::write, params);
     for (auto rest = batch; !rest.empty();) {
-      const auto part = next_batch(rest, kLatched);
+      const auto part = next_batch(rest, kRatingsPerLatch);
       const LatchGuard stays(params.latches(kStaying), (items_stay_ ? items : users).base);
       const LatchGuard moves(params.latches(kMoving), (items_stay_ ? users : items).base);
       sum += kernels_.train(part.data(), part.size(), users, items, step);
@@ -378,14 +387,14 @@ double MfTask::baseline_loss() const {
 
 void MfTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {
   const MfCut& cut = test_cut_.blocks() > 0 ? test_cut_ : cut_;
-  const uint32_t group = part / parts_of_group_, at = part % parts_of_group_;
-  const uint32_t others = cut.blocks() / staying_groups();
-  if (rotates()) fetch_all(kMoving, others, params);
-  for (uint32_t other = 0; other < others && test_.size() > 0; ++other) {
+  const uint32_t group = part / parts_of_group_, slice = part % parts_of_group_;
+  const uint32_t other_groups = cut.blocks() / staying_groups();
+  if (rotates()) fetch_all(kMoving, other_groups, params);
+  for (uint32_t other = 0; other < other_groups && test_.size() > 0; ++other) {
     const uint32_t u = items_stay_ ? other : group, i = items_stay_ ? group : other;
     const auto all = cut.block(u * cut.item_groups() + i);
-    const size_t begin = all.size() * at / parts_of_group_;
-    const auto ratings = all.subspan(begin, all.size() * (at + 1) / parts_of_group_ - begin);
+    const size_t begin = all.size() * slice / parts_of_group_;
+    const auto ratings = all.subspan(begin, all.size() * (slice + 1) / parts_of_group_ - begin);
     if (rotates()) {
       const auto [users, items] = partition_rows(u * cut.item_groups() + i, Access::read, params);
       sums[0] += squared_units(

@@ -62,25 +62,26 @@ class MfModel final : public Model {
         load_ratings(source_, data, shape.seed, shape.cache, shape.learnt.rows(0), run);
     auto ratings = std::make_shared<RatingsSplit>(std::move(loaded.split));
     const Ratings& train = ratings->train;
-    const bool measured = ratings->test.size() > 0;
-    const MfData spans_of{spans(train),    spans(measured ? ratings->test : train),
-                          train.users,     train.items,
-                          loaded.held_out, known_to(shape.learnt.model, *ratings)};
-    const auto [users, items] = groups_for(spans_of, options);
+    const bool has_test = ratings->test.size() > 0;
+    const MfData mf_data{spans(train),    spans(has_test ? ratings->test : train),
+                         train.users,     train.items,
+                         loaded.held_out, known_to(shape.learnt.model, *ratings)};
+    const auto [users, items] = groups_for(mf_data, options);
     const std::string cut_name = fmt::format("cut-{}x{}-{}", users, items, options.seed);
     const uint64_t bytes = loaded.digest != 0 ? train.size() * sizeof(MfRating) : 0;
     MfCut cut;
     read_cached(shape.cache, cache_source_of_set(cut_name, loaded.digest, bytes), run, cut,
-                [&](MfCut& into, const Runner&) { cut_for(spans_of, options, into); });
+                [&](MfCut& into, const Runner&) { cut_for(mf_data, options, into); });
     add_rating_range(cut, shape.learnt, loaded.facts);
     MfCut test;
-    if (measured) {
+    if (has_test) {
       const uint64_t test_bytes = loaded.digest != 0 ? ratings->test.size() * sizeof(MfRating) : 0;
-      const char* by = options.parallelism.rotating_nodes > 1 ? "test-in-pieces-" : "test-";
-      read_cached(shape.cache, cache_source_of_set(by + cut_name, loaded.digest, test_bytes), run,
-                  test, [&](MfCut& into, const Runner&) { cut_test_for(spans_of, options, into); });
+      const char* prefix = options.parallelism.rotating_nodes > 1 ? "test-in-pieces-" : "test-";
+      read_cached(shape.cache, cache_source_of_set(prefix + cut_name, loaded.digest, test_bytes),
+                  run, test,
+                  [&](MfCut& into, const Runner&) { cut_test_for(mf_data, options, into); });
     }
-    auto task = std::make_unique<MfTask>(spans_of, options, std::move(cut), std::move(test));
+    auto task = std::make_unique<MfTask>(mf_data, options, std::move(cut), std::move(test));
     const auto was_read = memory_limit(
         shape.cache, [cut = &task->cut()](DataFields& f) { cut->fields(f); }, train.size());
     // The task has its own reordered copy of the ratings, so these can be freed. An evaluation on

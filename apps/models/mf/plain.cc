@@ -1,6 +1,8 @@
 // Scalar reference versions of the matrix factorisation kernels, against which the tests check
-// simd.cc. They follow the gradients of ((value - mean) * per_unit - p.q - bp - bq)^2 / 2 + l2 / 2
-// (p.p + q.q) + ...
+// simd.cc. For the factors p and q of a user and an item, and their biases bp and bq, the loss is
+//
+//   ((value - mean) * per_unit - p.q - bp - bq)^2 / 2
+//     + l2 / 2 * (p.p + q.q) + bias_l2 / 2 * (bp^2 + bq^2)
 #include <cmath>
 
 #include "models/mf/kernels.h"
@@ -37,9 +39,9 @@ void train_one(float e, float* p, float* q, const MfStep& step) {
     q[k] -= q_rate * (-e + step.bias_l2 * q[k]);
   }
   if (step.adagrad) {
-    const size_t state = k + (step.biases ? 1 : 0);
-    p[state] += p_squares / static_cast<float>(k);
-    q[state] += q_squares / static_cast<float>(k);
+    const size_t adagrad_column = k + (step.biases ? 1 : 0);
+    p[adagrad_column] += p_squares / static_cast<float>(k);
+    q[adagrad_column] += q_squares / static_cast<float>(k);
   }
 }
 

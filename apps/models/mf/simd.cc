@@ -3,15 +3,16 @@
 // The learning rate of a row is AdaGrad's with one sum for the whole row: Chin, Zhuang, Juan, Lin:
 // A Learning-rate Schedule for Stochastic Gradient Methods to Matrix Factorization (PAKDD 2015),
 // section 3.1. With p, q the rows, e the error and l the weight of the penalty, the squared
-// gradient is |e q - l p|^2 = e^2 q.q - 2 e l p.q + l^2 p.p, so one sweep over both rows gives all
-// that a step must know, and a second one changes them.
+// gradient is |e q - l p|^2 = e^2 q.q - 2 e l p.q + l^2 p.p, so one sweep over both rows computes
+// the three dot products that a step needs, and a second sweep updates the rows.
 #include "hemiola/kernels/vec_pack.h"
 #include "models/mf/kernels.h"
 
 namespace hemiola {
 namespace {
 
-// Far enough ahead to hide a miss to memory, near enough that the lines are still there.
+// Rows are prefetched this many ratings ahead. That is early enough to hide a cache miss, and late
+// enough that they are not evicted before they are used.
 constexpr size_t kAhead = 8;
 
 struct Direct {
@@ -29,7 +30,7 @@ struct Pointers {
   HEMIOLA_INLINE float* operator[](size_t i) const { return at[i]; }
 };
 
-// p.q, p.p and q.q, with a sum for each width of register.
+// Computes p.q, p.p and q.q, with separate accumulators for each register width.
 struct Products {
   const float* p;
   const float* q;
@@ -63,7 +64,7 @@ struct Products {
 };
 
 // p = p * p_keep + q * p_gain, and q likewise with the old p.
-struct Change {
+struct UpdateRows {
   float* p;
   float* q;
   float p_keep, p_gain, q_keep, q_gain;
@@ -89,24 +90,24 @@ HEMIOLA_INLINE float train_one(float value, float* p, float* q, size_t k, const 
   products.fold<kWidth>();
   const auto& s = products.sums.one;
 
-  const size_t state = k + (step.biases ? 1 : 0);
-  const float p_rate = rate_of(step, step.adagrad ? p[state] : 0);
-  const float q_rate = rate_of(step, step.adagrad ? q[state] : 0);
+  const size_t adagrad_column = k + (step.biases ? 1 : 0);
+  const float p_rate = rate_of(step, step.adagrad ? p[adagrad_column] : 0);
+  const float q_rate = rate_of(step, step.adagrad ? q[adagrad_column] : 0);
   float e = (value - step.mean) * step.per_unit - s.pq;
   if (step.biases) e -= p[k] + q[k];
 
   const float l2 = step.l2;
-  Change change{p, q, 1 - p_rate * l2, p_rate * e, 1 - q_rate * l2, q_rate * e};
-  sweep<kWidth>(k, 0, change);
+  UpdateRows update{p, q, 1 - p_rate * l2, p_rate * e, 1 - q_rate * l2, q_rate * e};
+  sweep<kWidth>(k, 0, update);
   if (step.biases) {
     p[k] += p_rate * (e - step.bias_l2 * p[k]);
     q[k] += q_rate * (e - step.bias_l2 * q[k]);
   }
   if (step.adagrad) {
-    const float share = 1.0f / static_cast<float>(k);
-    const float both = 2 * e * l2 * s.pq;
-    p[state] += share * not_negative(e * e * s.qq - both + l2 * l2 * s.pp);
-    q[state] += share * not_negative(e * e * s.pp - both + l2 * l2 * s.qq);
+    const float per_factor = 1.0f / static_cast<float>(k);
+    const float cross_term = 2 * e * l2 * s.pq;
+    p[adagrad_column] += per_factor * not_negative(e * e * s.qq - cross_term + l2 * l2 * s.pp);
+    q[adagrad_column] += per_factor * not_negative(e * e * s.pp - cross_term + l2 * l2 * s.qq);
   }
   return e;
 }

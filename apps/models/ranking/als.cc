@@ -9,10 +9,10 @@ namespace {
 
 constexpr size_t kConjugateSteps = 3;
 
-double root_of_mean(const Clicks& clicks) {
-  double active = 0;
-  for (uint32_t user = 0; user < clicks.users(); ++user) active += !clicks.of(user).empty();
-  return std::sqrt(static_cast<double>(clicks.size()) / active);
+double sqrt_of_mean_clicks(const Clicks& clicks) {
+  double active_rows = 0;
+  for (uint32_t user = 0; user < clicks.users(); ++user) active_rows += !clicks.of(user).empty();
+  return std::sqrt(static_cast<double>(clicks.size()) / active_rows);
 }
 
 }  // namespace
@@ -25,7 +25,8 @@ AlsTask::AlsTask(Clicks clicks, std::optional<Clicks> tested, const RankingOptio
     old.user.push_back(user), old.item.push_back(item), old.value.push_back(0);
   }
   if (old.size() > 0) earlier_ = Clicks(old, 0), earlier_by_item_ = earlier_.transposed();
-  penalty_ = options.l2 * static_cast<float>(root_of_mean(clicks_) + root_of_mean(by_item_)) / 2;
+  penalty_ = options.l2 *
+             static_cast<float>(sqrt_of_mean_clicks(clicks_) + sqrt_of_mean_clicks(by_item_)) / 2;
 }
 
 std::map<std::string, double> AlsTask::facts() const {
@@ -40,32 +41,32 @@ BlockPlan AlsTask::plan(uint32_t) const {
   return plan;
 }
 
-// Returns the solver for this epoch, to which all fixed rows that have clicks were added.
+// Returns the solver for this epoch. Its Gram matrix covers all fixed rows that have clicks.
 LeastSquares& AlsTask::squares_for(uint32_t epoch, Parameters& params) const {
-  struct OfEpoch : LeastSquares {
+  struct EpochSolver : LeastSquares {
     using LeastSquares::LeastSquares;
     uint32_t epoch = 0;
   };
-  const auto kept = static_cast<OfEpoch*>(params.scratch.get());
-  if (kept && kept->epoch == epoch) return *kept;
-  const auto squares = std::make_shared<OfEpoch>(options_.factors, options_.unclicked, penalty_);
+  const auto cached = static_cast<EpochSolver*>(params.scratch.get());
+  if (cached && cached->epoch == epoch) return *cached;
+  const auto solver = std::make_shared<EpochSolver>(options_.factors, options_.unclicked, penalty_);
   const bool fits_users = epoch % 2 == 0;
-  const Clicks& still = fits_users ? by_item_ : clicks_;
+  const Clicks& fixed = fits_users ? by_item_ : clicks_;
   const Clicks& earlier = fits_users ? earlier_by_item_ : earlier_;
   std::vector<Key> keys;
   std::vector<float*> rows;
-  for (uint32_t r = 0; r < still.users(); keys.clear()) {
-    for (; r < still.users() && keys.size() < 4096; ++r) {
-      if (still.of(r).empty() && earlier.of(r).empty()) continue;
+  for (uint32_t r = 0; r < fixed.users(); keys.clear()) {
+    for (; r < fixed.users() && keys.size() < 4096; ++r) {
+      if (fixed.of(r).empty() && earlier.of(r).empty()) continue;
       keys.push_back(fits_users ? item_key(r) : Key{r});
     }
     find_rows(keys, Access::read, params, rows);
-    squares->add_others(rows);
+    solver->add_others(rows);
     params.release_rows();
   }
-  squares->epoch = epoch;
-  params.scratch = squares;
-  return *squares;
+  solver->epoch = epoch;
+  params.scratch = solver;
+  return *solver;
 }
 
 LossSum AlsTask::train(const Work& work, Parameters& params) const {
@@ -77,7 +78,7 @@ LossSum AlsTask::train(const Work& work, Parameters& params) const {
   LossSum loss{0, static_cast<double>(end - begin)};
   std::vector<Key> own, others;
   std::vector<float*> rows, clicked;
-  LeastSquares& squares = squares_for(work.epoch, params);
+  LeastSquares& solver = squares_for(work.epoch, params);
   for (size_t at = begin; at < end; at += options_.batch) {
     const size_t batch = std::min<size_t>(options_.batch, end - at);
     own.clear(), others.clear();
@@ -95,11 +96,11 @@ LossSum AlsTask::train(const Work& work, Parameters& params) const {
     for (size_t i = 0, used = 0; i < own.size(); ++i) {
       const uint32_t r = own[i].value - first_own;
       const size_t n = clicks.of(r).size() + earlier.of(r).size();
-      const auto way =
-          squares.solve(rows[i], {&clicked[used], n}, kConjugateSteps, clicks.weights_of(r));
-      used += n, loss.sum += way.loss;
+      const auto solution =
+          solver.solve(rows[i], {&clicked[used], n}, kConjugateSteps, clicks.weights_of(r));
+      used += n, loss.sum += solution.loss;
       LatchGuard guard(params.latches(kFactors), rows[i]);
-      vec().axpy(rows[i], options_.rate, way.change.data(), options_.factors);
+      vec().axpy(rows[i], options_.rate, solution.change.data(), options_.factors);
     }
     params.step(batch);
   }

@@ -10,14 +10,14 @@
 namespace hemiola {
 namespace {
 
-// Steps down the gradient of -log sigmoid(user . clicked - user . wrong) plus l2 / 2 times the
-// squares of the three rows. `room`: scratch memory.
-void step_down(const RankingKernels& kernels, const std::array<float*, 3>& rows, float pull,
-               const RankingStep& step, Latches& latches, std::vector<float>& room) {
+// Takes a gradient step on -log sigmoid(user . clicked - user . negative) plus l2 / 2 times the
+// squared norms of the three rows. `buffer` is scratch memory.
+void apply_bpr_step(const RankingKernels& kernels, const std::array<float*, 3>& rows, float pull,
+                    const RankingStep& step, Latches& latches, std::vector<float>& buffer) {
   if (!latches.needed()) return kernels.step(rows.data(), pull, step, rows.data());
   const size_t length = step.factors + 1;
-  room.assign(3 * length, 0);
-  float* const change[] = {&room[0], &room[length], &room[2 * length]};
+  buffer.assign(3 * length, 0);
+  float* const change[] = {&buffer[0], &buffer[length], &buffer[2 * length]};
   kernels.step(rows.data(), pull, step, change);
   for (size_t r = 0; r < 3; ++r) {
     LatchGuard guard(latches, rows[r]);
@@ -27,15 +27,15 @@ void step_down(const RankingKernels& kernels, const std::array<float*, 3>& rows,
 
 // The index of the highest score that is allowed, or scores.size() if there is none.
 template <class Allowed>
-size_t best_of(std::span<float> scores, Allowed allowed) {
+size_t best_allowed_index(std::span<float> scores, Allowed allowed) {
   for (;;) {
     size_t best = 0;
-    float most = scores[0];
+    float highest = scores[0];
     for (size_t j = 1; j < scores.size(); ++j) {
-      best += (j - best) * (scores[j] > most);
-      most = std::max(most, scores[j]);
+      best += (j - best) * (scores[j] > highest);
+      highest = std::max(highest, scores[j]);
     }
-    if (most == kLeftOut) return scores.size();
+    if (highest == kLeftOut) return scores.size();
     if (allowed(best)) return best;
     scores[best] = kLeftOut;
   }
@@ -69,8 +69,8 @@ LossSum BprTask::train(const Work& work, Parameters& params) const {
   }
   Random random(mix(options_.seed, work.epoch, work.block));
   shuffle(clicks, random);
-  std::vector<Key> keys;  // of a step's clicks, then of the draws for each
-  const auto take = [&](size_t step) {
+  std::vector<Key> keys;  // of a step's clicks, followed by those of their negative samples
+  const auto list_batch_keys = [&](size_t step) {
     keys.clear();
     const size_t begin = step * options_.batch, end = begin + options_.batch;
     for (size_t i = begin; i < std::min(end, clicks.size()); ++i) {
@@ -79,37 +79,37 @@ LossSum BprTask::train(const Work& work, Parameters& params) const {
     return keys.size() / 2;
   };
   const size_t n = options_.negatives;
-  std::vector<Parameters::Samples> draws;  // by step
-  for (uint32_t s = 0; const size_t batch = take(s); ++s) {
+  std::vector<Parameters::Samples> samples;  // by step
+  for (uint32_t s = 0; const size_t batch = list_batch_keys(s); ++s) {
     params.prefetch(kFactors, keys, s, s + 1);
-    draws.push_back(params.prepare_sample(0, static_cast<uint32_t>(batch * n), s, s + 1));
+    samples.push_back(params.prepare_sample(0, static_cast<uint32_t>(batch * n), s, s + 1));
   }
   LossSum loss{0, static_cast<double>(clicks.size())};
   std::vector<float*> rows;
-  std::vector<float> room, scores(n);
+  std::vector<float> buffer, scores(n);
   const RankingKernels& kernels = kernels_for<RankingKernels>();
   const RankingStep step{options_.factors, options_.rate, options_.l2,
                          adagrad_initial_sum_factor(options_.parallelism)};
   Latches& latches = params.latches(kFactors);
-  for (size_t s = 0; s < draws.size(); ++s) {
-    const size_t batch = take(s);
+  for (size_t s = 0; s < samples.size(); ++s) {
+    const size_t batch = list_batch_keys(s);
     keys.resize(batch * (2 + n));
-    params.sample(draws[s], std::span(keys).subspan(2 * batch));
+    params.sample(samples[s], std::span(keys).subspan(2 * batch));
     find_rows(keys, Access::write, params, rows);
     for (size_t i = 0; i < batch; ++i) {
-      float *const user = rows[2 * i], *const clicked = rows[2 * i + 1], own = 0;
-      const size_t drawn = 2 * batch + i * n;
-      kernels.score(user, &rows[drawn], n, step.factors, scores.data());
-      kernels.score(user, &clicked, 1, step.factors, &own);
-      const size_t wrong = best_of(scores, [&](size_t j) {
-        return !clicks_.has(keys[2 * i].value, keys[drawn + j].value - users_);
+      float *const user = rows[2 * i], *const clicked = rows[2 * i + 1], clicked_score = 0;
+      const size_t first_sample = 2 * batch + i * n;
+      kernels.score(user, &rows[first_sample], n, step.factors, scores.data());
+      kernels.score(user, &clicked, 1, step.factors, &clicked_score);
+      const size_t negative = best_allowed_index(scores, [&](size_t j) {
+        return !clicks_.has(keys[2 * i].value, keys[first_sample + j].value - users_);
       });
-      if (wrong == n) continue;  // the user clicked all that were drawn
-      const float odds = std::exp(scores[wrong] - own);
+      if (negative == n) continue;  // the user has clicked all sampled items
+      const float odds = std::exp(scores[negative] - clicked_score);
       const float weight = clicks_.weight(keys[2 * i].value, keys[2 * i + 1].value - users_);
       loss.sum += weight * std::log(1 + odds);
-      step_down(kernels, {user, clicked, rows[drawn + wrong]}, weight * odds / (1 + odds), step,
-                latches, room);
+      apply_bpr_step(kernels, {user, clicked, rows[first_sample + negative]},
+                     weight * odds / (1 + odds), step, latches, buffer);
     }
     params.step(batch);
   }

@@ -22,9 +22,9 @@ void Clicks::fill(uint32_t users, uint32_t items, const EachClick& each_click) {
 
 Clicks Clicks::transposed() const {
   Clicks other;
-  other.fill(items(), users(), [&](auto&& use) {
+  other.fill(items(), users(), [&](auto&& emit) {
     for (uint32_t user = 0; user < users(); ++user) {
-      for (const uint32_t item : of(user)) use(item, user);
+      for (const uint32_t item : of(user)) emit(item, user);
     }
   });
   other.weights_.resize(weights_.size());
@@ -52,10 +52,10 @@ Clicks Clicks::with_weights(const Ratings& ratings, float least) {
 }
 
 Clicks::Clicks(const Ratings& ratings, float least, const Clicks& others) {
-  fill(ratings.users, ratings.items, [&](auto&& use) {
+  fill(ratings.users, ratings.items, [&](auto&& emit) {
     for (size_t i = 0; i < ratings.size(); ++i) {
       const uint32_t user = ratings.user[i], item = ratings.item[i];
-      if (ratings.value[i] >= least && !others.has(user, item)) use(user, item);
+      if (ratings.value[i] >= least && !others.has(user, item)) emit(user, item);
     }
   });
   size_t kept = 0;

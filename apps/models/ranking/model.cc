@@ -18,7 +18,7 @@ namespace {
 
 enum class RankingLoss : uint8_t { squared, bpr };
 
-// model.l2, whose default depends on the loss. 0 is a value like others.
+// model.l2, whose default depends on the loss. 0 is a valid weight and does not mean "auto".
 struct L2Weight {
   float value = 0;
 
@@ -30,8 +30,9 @@ struct L2Weight {
   }
 };
 
-// Earlier versions had only bpr, and their job files have values of another scale.
-std::string advice_on(const RankingOptions& options) {
+// Warns of settings that look as if they were meant for bpr. Earlier versions had only that loss,
+// and the values in their job files are too low for least squares.
+std::string low_settings_warning(const RankingOptions& options) {
   if (options.l2 >= 0.1F && options.rate >= 0.5F) return "";
   return "; model.l2 or train.learning_rate is low for least squares: if they are from an earlier "
          "version, "
@@ -39,8 +40,8 @@ std::string advice_on(const RankingOptions& options) {
 }
 
 // Makes the task, and frees the ratings as early as possible.
-std::unique_ptr<RankingTask> task_of(RatingsSplit& ratings, bool bpr,
-                                     const RankingOptions& options) {
+std::unique_ptr<RankingTask> make_ranking_task(RatingsSplit& ratings, bool bpr,
+                                               const RankingOptions& options) {
   Clicks clicks = options.weighted ? Clicks::with_weights(ratings.train, options.min_rating)
                                    : Clicks(ratings.train, options.min_rating);
   std::optional<Clicks> test;
@@ -51,8 +52,8 @@ std::unique_ptr<RankingTask> task_of(RatingsSplit& ratings, bool bpr,
 }
 
 // The model's rows, extended so that products of rows also rank unknown users and items as
-// UserItems::recommend does. One more column multiplies an unknown user with the popularity of an
-// item, and another one multiplies each user with the score of an unknown item.
+// UserItems::recommend does. Two columns are added. The first gives an unknown user each item's
+// popularity as its score, and the second adds kUnknownItemScore to the scores of unknown items.
 Matrix rows_with_baselines(const UserItems& model, uint32_t users, uint32_t items) {
   const uint32_t factors = model.rows().columns, popularity = factors, unknown = factors + 1;
   Matrix rows(users + items, factors + 2);
@@ -74,8 +75,8 @@ Matrix rows_with_baselines(const UserItems& model, uint32_t users, uint32_t item
 }
 
 // Evaluates the model on a file's clicks, in the same way as on a test set in training.
-std::vector<Metric> quality_of(const Ratings& clicks, const UserItems& model,
-                               RankingOptions options, const Runner& run) {
+std::vector<Metric> evaluate_on_clicks(const Ratings& clicks, const UserItems& model,
+                                       RankingOptions options, const Runner& run) {
   if (!model.known().available()) return {};
   RatingsSplit ratings;
   const auto add = [](Ratings& to, uint32_t user, uint32_t item, float value) {
@@ -94,7 +95,7 @@ std::vector<Metric> quality_of(const Ratings& clicks, const UserItems& model,
   ratings.train.items = ratings.test.items = clicks.items;
   const Matrix extended = rows_with_baselines(model, clicks.users, clicks.items);
   options.factors = extended.columns;
-  const auto task = task_of(ratings, false, options);
+  const auto task = make_ranking_task(ratings, false, options);
   const auto tables = task->tables();
   const Parameters::Direct rows{extended.data.data(), extended.columns};
   LocalTables local(tables, std::span(&rows, 1));
@@ -137,11 +138,11 @@ class RankingModel final : public Model {
   }
   void complete(DataOptions& data) override {
     hemiola::check(source_, data);
-    const RankingOptions usual = bpr() ? BprTask::usual() : RankingOptions();
-    if (!l2_) l2_ = {usual.l2};
+    const RankingOptions defaults = bpr() ? BprTask::usual() : RankingOptions();
+    if (!l2_) l2_ = {defaults.l2};
     options_.l2 = l2_->value;
-    if (options_.rate == 0) options_.rate = usual.rate;
-    if (options_.batch == 0) options_.batch = usual.batch;
+    if (options_.rate == 0) options_.rate = defaults.rate;
+    if (options_.batch == 0) options_.batch = defaults.batch;
     if (bpr() || options_.rate <= 1.9F) return;
     throw Error("`train.learning_rate` must be at most 1.9, unless model.loss = \"bpr\"");
   }
@@ -162,25 +163,26 @@ class RankingModel final : public Model {
     const auto loaded = std::make_shared<RatingsSplit>(std::move(source.split));
     RatingsSplit& ratings = *loaded;
     options.known = known_to(shape.learnt.model, ratings);
-    const auto low =
+    const auto below_min_rating =
         static_cast<size_t>(std::count_if(ratings.train.value.begin(), ratings.train.value.end(),
                                           [&](float value) { return value < options.min_rating; }));
     const RowNames names = row_names(ratings);
     const bool has_test = ratings.test.size() > 0;
-    auto task = task_of(ratings, bpr(), options);
-    const size_t tested = has_test ? task->test().size() : 0;
+    auto task = make_ranking_task(ratings, bpr(), options);
+    const size_t test_clicks = has_test ? task->test().size() : 0;
     const std::string text =
-        human_count(task->clicks().size()) + " clicks to train on, " + human_count(tested) +
+        human_count(task->clicks().size()) + " clicks to train on, " + human_count(test_clicks) +
         " to test; " + human_count(task->clicks().users()) + " users, " +
         human_count(task->clicks().items()) + " items" +
-        (low == 0 ? ""
-                  : "; " + human_count(low) + " ratings are below model.min_rating: no clicks") +
-        ratings.skipped.text() + (bpr() ? "" : advice_on(options));
+        (below_min_rating == 0 ? ""
+                               : "; " + human_count(below_min_rating) +
+                                     " ratings are below model.min_rating: no clicks") +
+        ratings.skipped.text() + (bpr() ? "" : low_settings_warning(options));
     return {loaded,
             std::move(task),
             text,
             {names},
-            measured_text(tested, "clicks"),
+            measured_text(test_clicks, "clicks"),
             source.digest,
             {},
             std::move(source.facts)};
@@ -194,12 +196,13 @@ class RankingModel final : public Model {
 
   ScoredFile score(const DataOptions& data, const ModelReader& model,
                    const ScoreRequest& wanted) const override {
-    const UserItems answers(model);
+    const UserItems recommender(model);
     ScoredFile scored;
-    const Ratings clicks = answers.score(data.columns, wanted, scored);
+    const Ratings clicks = recommender.score(data.columns, wanted, scored);
     scored.examples = "clicks";
     scored.measured = clicks.size();
-    scored.quality = quality_of(clicks, answers, {.min_rating = options_.min_rating}, wanted.run);
+    scored.quality =
+        evaluate_on_clicks(clicks, recommender, {.min_rating = options_.min_rating}, wanted.run);
     return scored;
   }
 

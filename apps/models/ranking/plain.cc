@@ -31,11 +31,11 @@ void plain_step(float* const* rows, float pull, const RankingStep& step, float* 
   const size_t n = step.factors;
   float squares[3] = {};
   for (size_t c = 0; c < n; ++c) {
-    const float way[] = {rows[1][c] - rows[2][c], rows[0][c], -rows[0][c]};
+    const float direction[] = {rows[1][c] - rows[2][c], rows[0][c], -rows[0][c]};
     for (size_t r = 0; r < 3; ++r) {
-      const float down = pull * way[r] - step.l2 * rows[r][c];
-      squares[r] += down * down;
-      to[r][c] += down * step.rate / std::sqrt(step.first + rows[r][n]);
+      const float minus_gradient = pull * direction[r] - step.l2 * rows[r][c];
+      squares[r] += minus_gradient * minus_gradient;
+      to[r][c] += minus_gradient * step.rate / std::sqrt(step.first + rows[r][n]);
     }
   }
   for (size_t r = 0; r < 3; ++r) to[r][n] += squares[r] / static_cast<float>(n);

@@ -17,14 +17,15 @@ namespace hemiola {
 namespace {
 
 constexpr uint32_t kUsersInPart = 256;
-// An evaluation holds the rows of only so many items at a time, so the model may exceed a node.
+// An evaluation holds the rows of only this many items at a time, so that it also works for a
+// model that does not fit into one node's memory.
 constexpr uint32_t kItemsAtOnce = 64 * kRankedAtOnce;
 // The number of users to evaluate. Each is scored against all items, so with many items fewer users
 // are taken.
 uint32_t max_evaluated(uint32_t items) {
   return static_cast<uint32_t>(std::clamp(2e8 / (items + 1.0), 1000.0, 10'000.0));
 }
-constexpr uint32_t kFirstOnes = 10;
+constexpr uint32_t kTopK = 10;
 constexpr float kNoScore = -std::numeric_limits<float>::infinity();
 
 enum Sum : size_t { kUsers, kAuc, kHit, kNdcg, kSums };
@@ -32,37 +33,38 @@ enum Sum : size_t { kUsers, kAuc, kHit, kNdcg, kSums };
 // Computes the ranks of a user's test items. In a tie they rank below the other items.
 class Ranks {
  public:
-  explicit Ranks(std::vector<float> wanted) : wanted_(std::move(wanted)), better_(wanted_.size()) {
-    std::ranges::sort(wanted_, std::greater());
+  explicit Ranks(std::vector<float> test_scores)
+      : test_scores_(std::move(test_scores)), better_(test_scores_.size()) {
+    std::ranges::sort(test_scores_, std::greater());
   }
 
-  // Scores of other items; those that are kNoScore are left out.
-  void meet(std::span<const float> others, const RankingKernels& kernels) {
+  // Compares the test items with the scores of some other items, ignoring those that are kNoScore.
+  void compare_with(std::span<const float> others, const RankingKernels& kernels) {
     const auto count = [&](float least) {
       return kernels.count(others.data(), others.size(), least);
     };
     others_ += count(std::numeric_limits<float>::lowest());
-    for (size_t i = 0; i < wanted_.size(); ++i) better_[i] += count(wanted_[i]);
+    for (size_t i = 0; i < test_scores_.size(); ++i) better_[i] += count(test_scores_[i]);
   }
 
   void add_to(std::span<double> sums) const {
-    double wrong_pairs = 0, gain = 0, most = 0;
-    for (size_t i = 0; i < wanted_.size(); ++i) {
+    double wrong_pairs = 0, dcg = 0, ideal_dcg = 0;
+    for (size_t i = 0; i < test_scores_.size(); ++i) {
       wrong_pairs += static_cast<double>(better_[i]);
       const auto rank = static_cast<double>(better_[i] + i);
-      if (rank < kFirstOnes && wanted_[i] > kUnknownItemScore) gain += 1 / std::log2(rank + 2);
-      if (i < kFirstOnes) most += 1 / std::log2(static_cast<double>(i) + 2);
+      if (rank < kTopK && test_scores_[i] > kUnknownItemScore) dcg += 1 / std::log2(rank + 2);
+      if (i < kTopK) ideal_dcg += 1 / std::log2(static_cast<double>(i) + 2);
     }
     sums[kUsers] += 1;
     sums[kAuc] +=
-        others_ == 0 ? 1 : 1 - wrong_pairs / static_cast<double>(others_ * wanted_.size());
-    sums[kHit] += gain > 0;
-    sums[kNdcg] += gain / most;
+        others_ == 0 ? 1 : 1 - wrong_pairs / static_cast<double>(others_ * test_scores_.size());
+    sums[kHit] += dcg > 0;
+    sums[kNdcg] += dcg / ideal_dcg;
   }
 
  private:
-  std::vector<float> wanted_;   // their scores, the best first
-  std::vector<size_t> better_;  // for each: others that are at least as good
+  std::vector<float> test_scores_;  // in descending order
+  std::vector<size_t> better_;      // by test item: the other items that score at least as high
   size_t others_ = 0;
 };
 
@@ -93,9 +95,10 @@ RankingTask::RankingTask(Clicks clicks, std::optional<Clicks> tested, const Rank
   const size_t blocks = std::max<size_t>(64, clicks_.size() / (size_t{16} * options_.batch));
   blocks_ = static_cast<uint32_t>(std::min({size_t{users_}, clicks_.size(), blocks}));
   const ShuffledOrder order(users_, options.seed, 0);
-  // How training clicks rank only shows that something was learnt, so few users are enough.
-  const uint32_t most = test_ ? max_evaluated(items_) : kUsersInPart;
-  for (uint32_t i = 0; i < users_ && evaluated_users_.size() < most; ++i) {
+  // An evaluation on the training clicks shows only that something was learnt, so a few users are
+  // enough.
+  const uint32_t max_users = test_ ? max_evaluated(items_) : kUsersInPart;
+  for (uint32_t i = 0; i < users_ && evaluated_users_.size() < max_users; ++i) {
     const auto user = static_cast<uint32_t>(order[i]);
     if (!test().of(user).empty()) evaluated_users_.push_back(user);
   }
@@ -115,12 +118,13 @@ std::map<std::string, double> RankingTask::facts() const {
 }
 
 void RankingTask::known(const std::function<void(std::string_view)>& write) const {
-  auto more = options_.known.begin();
+  auto earlier = options_.known.begin();
   for (uint32_t user = 0; user < users_; ++user) {
     const auto clicked = clicks_.of(user), tested = test().of(user);
     std::vector<uint32_t> items(clicked.begin(), clicked.end());
     if (options_.knows_test) items.insert(items.end(), tested.begin(), tested.end());
-    for (; more != options_.known.end() && more->user == user; ++more) items.push_back(more->item);
+    for (; earlier != options_.known.end() && earlier->user == user; ++earlier)
+      items.push_back(earlier->item);
     if (items.size() > clicked.size()) std::sort(items.begin(), items.end());
     items.erase(std::unique(items.begin(), items.end()), items.end());
     if (!items.empty()) write(KnownItems::line(user, items));
@@ -156,9 +160,9 @@ uint32_t RankingTask::evaluation_parts() const {
 size_t RankingTask::metric_sums() const { return kSums; }
 
 void RankingTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {
-  std::vector<uint32_t> unoffered;
+  std::vector<uint32_t> unclicked_items;
   for (uint32_t item = 0; item < items_; ++item) {
-    if (!offered_[item]) unoffered.push_back(item);
+    if (!offered_[item]) unclicked_items.push_back(item);
   }
   const auto rest = std::span(evaluated_users_).subspan(size_t{part} * kUsersInPart);
   const auto users = rest.first(std::min<size_t>(rest.size(), kUsersInPart));
@@ -172,15 +176,16 @@ void RankingTask::evaluate(uint32_t part, Parameters& params, std::span<double> 
   }
   find_rows(keys, Access::read, params, rows);
   const RankingKernels& kernels = kernels_for<RankingKernels>();
-  const Arena<float> room(kRankedAtOnce * factors), scores(kRankedAtOnce * m);
+  const Arena<float> buffer(kRankedAtOnce * factors), scores(kRankedAtOnce * m);
   std::vector<Ranks> ranks;
   for (size_t u = 0, next = m; u < m; next += test().of(users[u++]).size()) {
-    std::vector<float> wanted(test().of(users[u]).size());
-    for (size_t i = 0; i < wanted.size(); i += kRankedAtOnce) {
-      kernels.score_all(&rows[u], 1, &rows[next + i], std::min(kRankedAtOnce, wanted.size() - i),
-                        factors, room.data(), &wanted[i]);
+    std::vector<float> test_scores(test().of(users[u]).size());
+    for (size_t i = 0; i < test_scores.size(); i += kRankedAtOnce) {
+      kernels.score_all(&rows[u], 1, &rows[next + i],
+                        std::min(kRankedAtOnce, test_scores.size() - i), factors, buffer.data(),
+                        &test_scores[i]);
     }
-    ranks.emplace_back(std::move(wanted));
+    ranks.emplace_back(std::move(test_scores));
   }
   for (uint32_t first = 0; first < items_; first += kRankedAtOnce) {
     if (first % kItemsAtOnce == 0) {
@@ -192,14 +197,14 @@ void RankingTask::evaluate(uint32_t part, Parameters& params, std::span<double> 
       find_rows(keys, Access::read, params, rows);
     }
     const size_t n = std::min<size_t>(kRankedAtOnce, items_ - first);
-    kernels.score_all(rows.data(), m, &rows[m + first % kItemsAtOnce], n, factors, room.data(),
+    kernels.score_all(rows.data(), m, &rows[m + first % kItemsAtOnce], n, factors, buffer.data(),
                       scores.data());
     for (size_t u = 0; u < m; ++u) {
-      const std::span own(&scores[u * kRankedAtOnce], n);
-      leave_out(unoffered, first, own);
-      leave_out(test().of(users[u]), first, own);
-      leave_out(clicks_.of(users[u]), first, own);
-      ranks[u].meet(own, kernels);
+      const std::span user_scores(&scores[u * kRankedAtOnce], n);
+      leave_out(unclicked_items, first, user_scores);
+      leave_out(test().of(users[u]), first, user_scores);
+      leave_out(clicks_.of(users[u]), first, user_scores);
+      ranks[u].compare_with(user_scores, kernels);
     }
   }
   for (const Ranks& of_user : ranks) of_user.add_to(sums);

@@ -5,7 +5,7 @@
 namespace hemiola {
 namespace {
 
-// Rows are short: narrow registers make their sums cheaper.
+// Rows are short, so at most 8 lanes are used, which makes the horizontal sums cheaper.
 constexpr size_t kW = kWidth < 8 ? kWidth : 8;
 
 template <size_t kRows>
@@ -29,6 +29,7 @@ void score(const float* one, float* const* rows, size_t n, size_t factors, float
   for (; i < n; ++i) score_some<1>(one, rows + i, factors, out + i);
 }
 
+// The users' rows as the left operand of Packed::multiply().
 struct Users {
   static constexpr size_t kDepth = 1024;
   static constexpr size_t rows(size_t) { return 6; }
@@ -46,8 +47,8 @@ struct Users {
 
 void score_all(float* const* users, size_t m, float* const* items, size_t n, size_t factors,
                float* room, float* out) {
-  constexpr size_t kAcross = kWidth == 16 ? 4 : 2;  // registers
-  using Matrix = Packed<kAcross, kWidth>;
+  constexpr size_t kRegistersPerRow = kWidth == 16 ? 4 : 2;
+  using Matrix = Packed<kRegistersPerRow, kWidth>;
   Matrix::pack_columns({items}, n, factors, 0, factors, room);
   Matrix::multiply(Users{users}, m, factors, room, n, 1, out, kRankedAtOnce, false);
 }
@@ -58,7 +59,8 @@ size_t count(const float* scores, size_t n, float least) {
   return count;
 }
 
-// From column c on, V registers of W floats at a time. Returns the first column that is left.
+// Does the work of add() from column c on, with V registers of W floats at a time. Returns the
+// first column that it has not processed.
 template <size_t W, size_t V>
 HEMIOLA_INLINE size_t add_columns(const float* weights, float* const* rows, size_t n, size_t c,
                                   size_t factors, float* sum) {
@@ -85,31 +87,34 @@ HEMIOLA_INLINE void step_part(float* const* rows, size_t c, float pull, float l2
                               float* const* to, Floats<W>* squares) {
   HEMIOLA_LOAD(W, user, rows[0] + c);
   HEMIOLA_LOAD(W, clicked, rows[1] + c);
-  HEMIOLA_LOAD(W, wrong, rows[2] + c);
-  const Floats<W> down[] = {pull * (clicked - wrong) - l2 * user, pull * user - l2 * clicked,
-                            -pull * user - l2 * wrong};
+  HEMIOLA_LOAD(W, negative, rows[2] + c);
+  const Floats<W> minus_gradient[] = {pull * (clicked - negative) - l2 * user,
+                                      pull * user - l2 * clicked, -pull * user - l2 * negative};
 #pragma GCC unroll 3
   for (size_t r = 0; r < 3; ++r) {
     HEMIOLA_LOAD(W, old, to[r] + c);
-    Floats<W> change = rate[r] * down[r];
-    asm("" : HEMIOLA_VECTOR_REGISTER(change));  // not fused: the same bits wherever it is added
+    Floats<W> change = rate[r] * minus_gradient[r];
+    // Prevent a fused multiply-add, so that the result is bit-identical whether the change is added
+    // to the row here, or stored in a buffer and added later.
+    asm("" : HEMIOLA_VECTOR_REGISTER(change));
     HEMIOLA_STORE(W, to[r] + c, old + change);
-    squares[r] += down[r] * down[r];
+    squares[r] += minus_gradient[r] * minus_gradient[r];
   }
 }
 
-void step(float* const* rows, float pull, const RankingStep& how, float* const* to) {
-  const size_t n = how.factors;
-  float rate[3], rest[3] = {};
-#pragma GCC unroll 3
-  for (size_t r = 0; r < 3; ++r) rate[r] = how.rate / __builtin_sqrtf(how.first + rows[r][n]);
-  Floats<kW> squares[3] = {};
-  size_t c = 0;
-  for (; c + kW <= n; c += kW) step_part<kW>(rows, c, pull, how.l2, rate, to, squares);
-  for (; c < n; ++c) step_part<1>(rows, c, pull, how.l2, rate, to, rest);
+void step(float* const* rows, float pull, const RankingStep& options, float* const* to) {
+  const size_t n = options.factors;
+  float rate[3], tail_squares[3] = {};
 #pragma GCC unroll 3
   for (size_t r = 0; r < 3; ++r)
-    to[r][n] += (sum_of<kW>(squares[r]) + rest[r]) / static_cast<float>(n);
+    rate[r] = options.rate / __builtin_sqrtf(options.first + rows[r][n]);
+  Floats<kW> squares[3] = {};
+  size_t c = 0;
+  for (; c + kW <= n; c += kW) step_part<kW>(rows, c, pull, options.l2, rate, to, squares);
+  for (; c < n; ++c) step_part<1>(rows, c, pull, options.l2, rate, to, tail_squares);
+#pragma GCC unroll 3
+  for (size_t r = 0; r < 3; ++r)
+    to[r][n] += (sum_of<kW>(squares[r]) + tail_squares[r]) / static_cast<float>(n);
 }
 
 constexpr RankingKernels kKernels = {score, score_all, count, add, step};

@@ -66,10 +66,11 @@ double spearman(std::span<const double> a, std::span<const double> b) {
   return xx > 0 && yy > 0 ? xy / std::sqrt(xx * yy) : 0;
 }
 
-// For each analogy: the vector b - a + c, and its product with d. Better words have a larger one.
+// For each analogy: the vector b - a + c, and its product with d. A word with a larger product
+// ranks above d.
 struct WordEvaluation::Asked {
-  std::vector<float> wanted;
-  std::vector<float> right;
+  std::vector<float> target;
+  std::vector<float> answer_score;
 };
 
 WordEvaluation::WordEvaluation(const WordQuestions& questions, TableId table, uint32_t dim,
@@ -85,16 +86,16 @@ WordEvaluation::WordEvaluation(const WordQuestions& questions, TableId table, ui
     throw Error(
         fmt::format("word2vec: a question asks for word {}; there are only {} words", word, words));
   };
-  const auto take = [&](std::span<const Four> kind) {
-    for (const Four& four : kind) {
-      for (const uint32_t word : four) check(word);
-      const bool common = std::ranges::all_of(four, [&](uint32_t w) { return w < answers_; });
-      if (common) analogies_.push_back(four);
+  const auto add_analogies = [&](std::span<const Four> kind) {
+    for (const Four& analogy : kind) {
+      for (const uint32_t word : analogy) check(word);
+      const bool common = std::ranges::all_of(analogy, [&](uint32_t w) { return w < answers_; });
+      if (common) analogies_.push_back(analogy);
     }
   };
-  take(questions.semantic);
+  add_analogies(questions.semantic);
   semantic_ = analogies_.size();
-  take(questions.syntactic);
+  add_analogies(questions.syntactic);
   find_places();
   for (const SimilaritySet& set : sets_) {
     HEMIOLA_CHECK(set.pairs.size() == set.scores.size());
@@ -107,13 +108,13 @@ WordEvaluation::WordEvaluation(const WordQuestions& questions, TableId table, ui
 
 void WordEvaluation::find_places() {
   std::vector<uint32_t> place(answers_, UINT32_MAX);
-  for (const Four& four : analogies_) {
+  for (const Four& analogy : analogies_) {
     Four& places = places_.emplace_back();
     for (size_t i = 0; i < 4; ++i) {
-      uint32_t& at = place[four[i]];
+      uint32_t& at = place[analogy[i]];
       if (at == UINT32_MAX) {
         at = static_cast<uint32_t>(asked_.size());
-        asked_.push_back(Key{four[i]});
+        asked_.push_back(Key{analogy[i]});
       }
       places[i] = at;
     }
@@ -133,17 +134,17 @@ void WordEvaluation::evaluate(uint32_t part, Parameters& params, std::span<doubl
 
 void WordEvaluation::ask(Parameters& params, Asked& asked) const {
   const auto rows = unit_rows(table_, asked_, dim_, params);
-  asked.wanted.resize(analogies_.size() * dim_);
-  asked.right.resize(analogies_.size());
+  asked.target.resize(analogies_.size() * dim_);
+  asked.answer_score.resize(analogies_.size());
   for (size_t q = 0; q < analogies_.size(); ++q) {
     const auto row = [&](size_t i) { return rows.data() + size_t{places_[q][i]} * dim_; };
-    float* wanted = asked.wanted.data() + q * dim_;
-    for (size_t c = 0; c < dim_; ++c) wanted[c] = row(1)[c] - row(0)[c] + row(2)[c];
-    kernels_.dots(row(3), wanted, dim_, 1, dim_, &asked.right[q]);
-    // Words of the question are no answers, so if d is one of them, the question is never right.
-    const Four& four = analogies_[q];
-    if (std::find(four.begin(), four.begin() + 3, four[3]) != four.begin() + 3) {
-      asked.right[q] = -std::numeric_limits<float>::infinity();
+    float* target = asked.target.data() + q * dim_;
+    for (size_t c = 0; c < dim_; ++c) target[c] = row(1)[c] - row(0)[c] + row(2)[c];
+    kernels_.dots(row(3), target, dim_, 1, dim_, &asked.answer_score[q]);
+    // a, b and c cannot be answers, so an analogy in which d is one of them counts as wrong.
+    const Four& analogy = analogies_[q];
+    if (std::find(analogy.begin(), analogy.begin() + 3, analogy[3]) != analogy.begin() + 3) {
+      asked.answer_score[q] = -std::numeric_limits<float>::infinity();
     }
   }
 }
@@ -160,12 +161,12 @@ void WordEvaluation::rank(uint32_t first, uint32_t last, Parameters& params,
   for (size_t q = 0; q < analogies_.size(); q += kQuestionsAtOnce) {
     const size_t n = std::min(kQuestionsAtOnce, analogies_.size() - q);
     for (uint32_t w = first; w < last; ++w) {
-      kernels_.dots(rows.data() + size_t{w - first} * dim_, asked.wanted.data() + q * dim_, dim_, n,
+      kernels_.dots(rows.data() + size_t{w - first} * dim_, asked.target.data() + q * dim_, dim_, n,
                     dim_, products.data());
       for (size_t i = 0; i < n; ++i) {
-        if (products[i] <= asked.right[q + i]) continue;
-        const Four& four = analogies_[q + i];
-        if (std::find(four.begin(), four.end(), w) == four.end()) ++sums[q + i];
+        if (products[i] <= asked.answer_score[q + i]) continue;
+        const Four& analogy = analogies_[q + i];
+        if (std::find(analogy.begin(), analogy.end(), w) == analogy.end()) ++sums[q + i];
       }
     }
   }
@@ -183,15 +184,15 @@ void WordEvaluation::compare(Parameters& params, std::span<double> sums) const {
 
 std::vector<Metric> WordEvaluation::metrics(std::span<const double> sums) const {
   std::vector<Metric> metrics;
-  const auto share_right = [&](const char* name, size_t from, size_t to) {
+  const auto add_accuracy = [&](const char* name, size_t from, size_t to) {
     if (from == to) return;
     const auto part = sums.subspan(from, to - from);
-    const auto right = static_cast<double>(std::count(part.begin(), part.end(), 0.0));
-    metrics.push_back({name, right / static_cast<double>(to - from)});
+    const auto correct = static_cast<double>(std::count(part.begin(), part.end(), 0.0));
+    metrics.push_back({name, correct / static_cast<double>(to - from)});
   };
-  share_right("analogy", 0, analogies_.size());
-  share_right("semantic", 0, semantic_);
-  share_right("syntactic", semantic_, analogies_.size());
+  add_accuracy("analogy", 0, analogies_.size());
+  add_accuracy("semantic", 0, semantic_);
+  add_accuracy("syntactic", semantic_, analogies_.size());
   size_t at = analogies_.size();
   for (const SimilaritySet& set : sets_) {
     const std::vector<double> scores(set.scores.begin(), set.scores.end());

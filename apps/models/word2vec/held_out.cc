@@ -6,7 +6,7 @@
 namespace hemiola {
 namespace {
 
-constexpr uint64_t kMax = 100'000, kInPart = 5'000;
+constexpr uint64_t kMaxHeldOutWords = 100'000, kHeldOutWordsPerPart = 5'000;
 
 }  // namespace
 
@@ -20,19 +20,23 @@ HeldOutText::HeldOutText(Word2VecWindows windows, const SamplerSpec& negatives, 
       kernels_(kernels) {}
 
 uint32_t HeldOutText::parts() const {
-  return static_cast<uint32_t>((std::min(windows_.size(), kMax) + kInPart - 1) / kInPart);
+  return static_cast<uint32_t>(
+      (std::min(windows_.size(), kMaxHeldOutWords) + kHeldOutWordsPerPart - 1) /
+      kHeldOutWordsPerPart);
 }
 
 void HeldOutText::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {
-  const uint64_t begin = part * kInPart, end = std::min(windows_.size(), begin + kInPart);
+  const uint64_t begin = part * kHeldOutWordsPerPart,
+                 end = std::min(windows_.size(), begin + kHeldOutWordsPerPart);
   Word2VecWindows::Block block;
-  windows_.fill(block, 0, begin, end, kInPart);
+  windows_.fill(block, 0, begin, end, kHeldOutWordsPerPart);
   Random random(mix(seed_, part));
-  std::vector<Key> inputs, outputs;  // of each pair: a word; the true one and the drawn ones
+  // Each pair has one input, the neighbour. Its outputs are the centre word and the negatives.
+  std::vector<Key> inputs, outputs;
   each_window(block, block.starts[0], block.starts[1], [&](uint32_t i, uint32_t from, uint32_t to) {
-    for (uint32_t near = from; near < to; ++near) {
-      if (near == i) continue;
-      inputs.push_back(Key{block.words[near]});
+    for (uint32_t neighbour = from; neighbour < to; ++neighbour) {
+      if (neighbour == i) continue;
+      inputs.push_back(Key{block.words[neighbour]});
       outputs.push_back(Key{block.words[i]});
       for (uint32_t d = 0; d < draws_; ++d) outputs.push_back(negatives_.draw(random));
     }

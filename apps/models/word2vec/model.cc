@@ -113,14 +113,15 @@ class Word2VecModel final : public Model {
   LoadedTask load(const DataOptions& data, const RunShape& shape,
                   const Runner& run) const override {
     auto text = std::make_shared<LoadedText>();
-    const TextOptions how{text_.min_count, data.hold_out, text_.spelling};
-    uint64_t digest = read_cached(shape.cache, cache_source_of_job(data), run, text->corpus,
-                                  [&](Corpus& corpus, const Runner& r) {
-                                    if (!data.memory)
-                                      return read_text(listed_files(data.train), how, r, corpus);
-                                    corpus = std::move(data.memory->text);
-                                    read_text({}, how, r, corpus);
-                                  });
+    const TextOptions text_options{text_.min_count, data.hold_out, text_.spelling};
+    uint64_t digest =
+        read_cached(shape.cache, cache_source_of_job(data), run, text->corpus,
+                    [&](Corpus& corpus, const Runner& r) {
+                      if (!data.memory)
+                        return read_text(listed_files(data.train), text_options, r, corpus);
+                      corpus = std::move(data.memory->text);
+                      read_text({}, text_options, r, corpus);
+                    });
     text->kept = keep_names(shape.learnt.rows(0), "", text->corpus.words, digest);
     text->corpus.counts.resize(text->corpus.words.size());
     const Dictionary& words = text->corpus.words;

@@ -44,22 +44,22 @@ uint32_t Word2VecPass::draws(const Word2VecSpan& span) const {
 void Word2VecPass::prefetch(const Block& block, const Word2VecSpan& span, size_t ahead) {
   if (ahead == 0 || span.pairs == 0 || input_) return;
   const auto first = static_cast<uint32_t>(ahead);
-  const auto take = [&](uint32_t from, uint32_t to) {
+  const auto list_keys = [&](uint32_t from, uint32_t to) {
     keys_.clear();
     for (uint32_t i = from; i < to; ++i) {
       if (block.words[i] != Word2VecWindows::kBreak) keys_.push_back(Key{block.words[i]});
     }
   };
-  take(span.from, span.to);
+  list_keys(span.from, span.to);
   params_.prefetch(kInput, keys_, first, first + 1);
-  take(span.first, span.last);
+  list_keys(span.first, span.last);
   params_.prefetch(kOutput, keys_, first, first + 1);
 }
 
 void Word2VecPass::announce(size_t ahead) {
   const size_t step = now_ + ahead;
   if (step >= block_.steps()) {
-    // The next block requests its own samples, because tickets are not kept between blocks.
+    // The next block requests its own samples, because planned_ is not kept between blocks.
     const size_t later = step - block_.steps();
     if (later < next_.steps()) prefetch(next_, span_of_step(next_, later), ahead);
     return;
@@ -90,9 +90,9 @@ void Word2VecPass::lay_out(const Planned& step) {
       counts_.push_back(to - from - 1);
       add_group(centre);
     }
-    for (uint32_t near = from; near < to; ++near) {
-      if (near == i) continue;
-      inputs_.push_back(block_.words[near]);
+    for (uint32_t neighbour = from; neighbour < to; ++neighbour) {
+      if (neighbour == i) continue;
+      inputs_.push_back(block_.words[neighbour]);
       if (!shape_.shared) add_group(centre);
     }
   });

@@ -1,5 +1,5 @@
 // Scalar reference versions of the word2vec kernels, against which the tests check simd.cc. They
-// follow equation 4 of the paper.
+// follow equation 4 of the paper by Mikolov et al. that word2vec.h cites.
 #include <cmath>
 
 #include "models/word2vec/kernels.h"
@@ -19,15 +19,15 @@ double gains_of(const float* x, const float* const* rows, const unsigned* output
     if (j > 0 && outputs[j] == outputs[0]) continue;
     double z = 0;
     for (size_t c = 0; c < step.dim; ++c) z += static_cast<double>(x[c]) * rows[j][c];
-    const double right = j == 0 ? 1 : 0;
-    const double guess = 1 / (1 + std::exp(-z));
-    gains[j] = static_cast<float>(step.rate * (right - guess));
+    const double label = j == 0 ? 1 : 0;
+    const double probability = 1 / (1 + std::exp(-z));
+    gains[j] = static_cast<float>(step.rate * (label - probability));
     loss += std::log1p(std::exp(j == 0 ? -z : z));
   }
   return loss;
 }
 
-void change(float* x, float* const* rows, size_t width, const float* gains, size_t dim) {
+void update_rows(float* x, float* const* rows, size_t width, const float* gains, size_t dim) {
   for (size_t c = 0; c < dim; ++c) {
     const float before = x[c];
     for (size_t j = 0; j < width; ++j) {
@@ -51,7 +51,7 @@ double train(const Word2VecGroups& groups, const RowPlaces& input, const RowPlac
     for (size_t i = 0; i < (groups.counts ? groups.counts[g] : 1); ++i, ++pair) {
       float* x = row_of(input, pair, groups.inputs[pair]);
       loss += gains_of(x, rows, outputs, groups.width, step, gains);
-      change(x, rows, groups.width, gains, step.dim);
+      update_rows(x, rows, groups.width, gains, step.dim);
     }
   }
   return loss;

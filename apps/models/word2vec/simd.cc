@@ -1,17 +1,17 @@
 // The word2vec kernels.
 //
-// One input row x meets all output rows y_j of its group at once. First all products x.y_j; then
-// all slopes, in the lanes of a register; then one sweep over the columns gives x and each y_j its
-// change, so that each row is read twice and written once.
+// An input row x is trained against all output rows y_j of its group at once. The kernel first
+// computes all products x.y_j, and then all gains (see kernels.h) in the lanes of a register. One
+// more sweep over the columns updates x and each y_j, so each row is read twice and written once.
 #include "hemiola/kernels/vec_pack.h"
 #include "models/word2vec/kernels.h"
 
 namespace hemiola {
 namespace {
 
-// Groups whose rows are on their way into the cache: far enough ahead to hide a miss to memory.
+// Rows are prefetched this many groups ahead, which hides a cache miss.
 constexpr size_t kAhead = 4;
-constexpr size_t kLanes = kWidth < 8 ? 4 : 8;  // slopes that are computed at once
+constexpr size_t kLanes = kWidth < 8 ? 4 : 8;  // gains that are computed at once
 
 struct Direct {
   float* base;
@@ -28,7 +28,7 @@ struct Listed {
   HEMIOLA_INLINE float* row(size_t place, unsigned) const { return at[place]; }
 };
 
-// x.y_j for J rows, with sums for each width of register.
+// Computes x.y_j for J rows, with separate accumulators for each register width.
 template <size_t J>
 struct Products {
   const float* x;
@@ -90,21 +90,22 @@ HEMIOLA_INLINE void all_products(const float* x, const float* const* y, size_t n
 typedef Pack<kLanes>::Value Lanes;
 typedef Pack<kLanes>::Bits LaneBits;
 
-// e^x for x <= 0, to 2 units in the last place; below 2^-126 it gives that. 2^n comes from the bits
-// of n, 2^f for |f| <= 1/2 from its power series.
+// Returns e^x for x <= 0, accurate to 2 units in the last place, but at least 2^-126. It writes e^x
+// as 2^n * 2^r with an integer n and |r| <= 1/2, computes 2^r from a power series, and adds n to
+// the exponent bits of the result.
 HEMIOLA_INLINE Lanes exp_of(Lanes x) {
-  constexpr float kRounds = 12582912;  // 1.5 * 2^23: floats of this size have no fraction
+  constexpr float kRoundingShift = 12582912;  // 1.5 * 2^23: floats of this size have no fraction
   Lanes t = x * 1.44269504088896f;
   t = t < -126.0f ? Lanes{} - 126.0f : t;
-  const Lanes shifted = t + kRounds;
-  const Lanes f = (t - (shifted - kRounds)) * 0.693147180559945f;
+  const Lanes shifted = t + kRoundingShift;
+  const Lanes f = (t - (shifted - kRoundingShift)) * 0.693147180559945f;
   Lanes p = f * (1 / 720.0f) + 1 / 120.0f;
   p = p * f + 1 / 24.0f;
   p = p * f + 1 / 6.0f;
   p = p * f + 0.5f;
   p = p * f + 1.0f;
   p = p * f + 1.0f;
-  const LaneBits n = (LaneBits)shifted - (LaneBits)(Lanes{} + kRounds);
+  const LaneBits n = (LaneBits)shifted - (LaneBits)(Lanes{} + kRoundingShift);
   return (Lanes)((LaneBits)p + (n << 23));
 }
 
@@ -120,31 +121,32 @@ HEMIOLA_INLINE Lanes log1p_of(Lanes e) {
   return 2.0f * s * p;
 }
 
-// From z_j = x.y_j: gains[j], for whole registers of lanes. Adds the lanes' losses to `loss`.
-HEMIOLA_INLINE void slopes(const float* z, const unsigned* outputs, size_t n, float rate,
-                           float* gains, Lanes& loss) {
+// Computes gains[j] from z[j] = x.y_j, and adds the losses to the lanes of `loss`. Both arrays must
+// be padded to a multiple of kLanes.
+HEMIOLA_INLINE void compute_gains(const float* z, const unsigned* outputs, size_t n, float rate,
+                                  float* gains, Lanes& loss) {
   for (size_t j = 0; j < n; j += kLanes) {
-    LaneBits which{};
+    LaneBits mask{};
     for (size_t i = 0; i < kLanes; ++i) {
-      which[i] = j + i < n && (j + i == 0 || outputs[j + i] != outputs[0]) ? -1 : 0;
+      mask[i] = j + i < n && (j + i == 0 || outputs[j + i] != outputs[0]) ? -1 : 0;
     }
     Lanes sign = Lanes{} - 1.0f;
     if (j == 0) sign[0] = 1;
     const Lanes v = sign * *reinterpret_cast<const Pack<kLanes>::Place*>(z + j);
     const Lanes zero{};
-    const Lanes falling = v < zero ? v : -v;
-    const Lanes e = exp_of(falling);
+    const Lanes minus_abs = v < zero ? v : -v;
+    const Lanes e = exp_of(minus_abs);
     const Lanes r = 1.0f / (1.0f + e);
     const Lanes gain = rate * sign * (v < zero ? r : e * r);
-    const Lanes lost = log1p_of(e) - (v < zero ? v : zero);
-    *reinterpret_cast<Pack<kLanes>::Place*>(gains + j) = (Lanes)((LaneBits)gain & which);
-    loss += (Lanes)((LaneBits)lost & which);
+    const Lanes lane_loss = log1p_of(e) - (v < zero ? v : zero);
+    *reinterpret_cast<Pack<kLanes>::Place*>(gains + j) = (Lanes)((LaneBits)gain & mask);
+    loss += (Lanes)((LaneBits)lane_loss & mask);
   }
 }
 
 // y_j += gain_j x and x += sum of gain_j y_j, row after row.
 template <size_t J>
-struct Change {
+struct UpdateRows {
   float* x;
   float* const* y;
   const float* gains;
@@ -172,15 +174,16 @@ HEMIOLA_INLINE void fetch_group(const Word2VecGroups& groups, size_t g, const Ro
   for (size_t j = 0; j < width; ++j) fetch<1>(output.row(g * width + j, outputs[j]), dim);
 }
 
-// K: the columns, J: the output rows of a group, when they are known at compile time, else 0.
+// K is the number of columns and J that of the output rows in a group, or 0 if the number is not
+// known at compile time.
 template <size_t K, size_t J, class Rows>
 double train_all(const Word2VecGroups& groups, Rows input, Rows output, const Word2VecStep& step) {
   const size_t dim = K > 0 ? K : step.dim;
   const size_t width = J > 0 ? J : groups.width;
   const float rate = step.rate;
-  constexpr size_t kRoom = J > 0 ? (J + kLanes - 1) / kLanes * kLanes : kWord2VecWidest;
-  float* y[kRoom];
-  float z[kRoom] = {}, gains[kRoom];
+  constexpr size_t kPaddedWidth = J > 0 ? (J + kLanes - 1) / kLanes * kLanes : kWord2VecWidest;
+  float* y[kPaddedWidth];
+  float z[kPaddedWidth] = {}, gains[kPaddedWidth];
   size_t pair = 0;
   Lanes loss{};
   double sum = 0;
@@ -192,9 +195,9 @@ double train_all(const Word2VecGroups& groups, Rows input, Rows output, const Wo
     for (size_t i = 0; i < count; ++i, ++pair) {
       float* x = input.row(pair, groups.inputs[pair]);
       all_products<J>(x, y, width, dim, z);
-      slopes(z, outputs, width, rate, gains, loss);
-      Change<J> change{x, y, gains, width};
-      sweep<kWidth>(dim, 0, change);
+      compute_gains(z, outputs, width, rate, gains, loss);
+      UpdateRows<J> update{x, y, gains, width};
+      sweep<kWidth>(dim, 0, update);
     }
     if (g % 256 == 255) {  // a float sum would lose small terms
       sum += sum_of<kLanes>(loss);
@@ -205,29 +208,31 @@ double train_all(const Word2VecGroups& groups, Rows input, Rows output, const Wo
 }
 
 template <size_t K, class Rows>
-double train_wide(const Word2VecGroups& groups, Rows input, Rows output, const Word2VecStep& step) {
+double dispatch_on_width(const Word2VecGroups& groups, Rows input, Rows output,
+                         const Word2VecStep& step) {
   if (groups.width == 6) return train_all<K, 6>(groups, input, output, step);
   return train_all<K, 0>(groups, input, output, step);
 }
 
 template <class Rows>
-double train_with(const Word2VecGroups& groups, Rows input, Rows output, const Word2VecStep& step) {
+double dispatch_on_dim(const Word2VecGroups& groups, Rows input, Rows output,
+                       const Word2VecStep& step) {
   switch (step.dim) {
     case 100:
-      return train_wide<100>(groups, input, output, step);
+      return dispatch_on_width<100>(groups, input, output, step);
     case 128:
-      return train_wide<128>(groups, input, output, step);
+      return dispatch_on_width<128>(groups, input, output, step);
     case 200:
-      return train_wide<200>(groups, input, output, step);
+      return dispatch_on_width<200>(groups, input, output, step);
     default:
-      return train_wide<0>(groups, input, output, step);
+      return dispatch_on_width<0>(groups, input, output, step);
   }
 }
 
 double train(const Word2VecGroups& groups, const RowPlaces& input, const RowPlaces& output,
              const Word2VecStep& step) {
-  return input.at ? train_with(groups, Listed(input), Listed(output), step)
-                  : train_with(groups, Direct(input), Direct(output), step);
+  return input.at ? dispatch_on_dim(groups, Listed(input), Listed(output), step)
+                  : dispatch_on_dim(groups, Direct(input), Direct(output), step);
 }
 
 double gains_of(const float* x, const float* const* rows, const unsigned* outputs, size_t width,
@@ -239,12 +244,12 @@ double gains_of(const float* x, const float* const* rows, const unsigned* output
   } else {
     all_products<0>(x, rows, width, step.dim, z);
   }
-  slopes(z, outputs, width, step.rate, padded, loss);
+  compute_gains(z, outputs, width, step.rate, padded, loss);
   for (size_t j = 0; j < width; ++j) gains[j] = padded[j];
   return sum_of<kLanes>(loss);
 }
 
-struct Trade {
+struct UpdateOutputRow {
   float* y;
   const float* x;
   float* change;
@@ -261,7 +266,7 @@ struct Trade {
 };
 
 void update_output_row(float* y, const float* x, float* change, float gain, size_t dim) {
-  Trade part{y, x, change, gain};
+  UpdateOutputRow part{y, x, change, gain};
   sweep<kWidth>(dim, 0, part);
 }
 

@@ -21,9 +21,9 @@ Word2VecWindows::Word2VecWindows(std::span<const uint32_t> tokens,
   if (subsample <= 0) return;
   const double threshold = subsample * static_cast<double>(tokens.size());
   for (size_t w = 0; w < counts.size(); ++w) {
-    const double part = threshold / static_cast<double>(counts[w]);
-    const double chance = std::min(1.0, std::sqrt(part) + part);
-    keep_[w] = static_cast<uint32_t>(chance * UINT32_MAX);
+    const double ratio = threshold / static_cast<double>(counts[w]);
+    const double probability = std::min(1.0, std::sqrt(ratio) + ratio);
+    keep_[w] = static_cast<uint32_t>(probability * UINT32_MAX);
   }
 }
 

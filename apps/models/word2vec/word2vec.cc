@@ -60,11 +60,11 @@ const Word2VecData& checked(const Word2VecData& data, const Word2VecOptions& opt
 }
 
 Word2VecOptions with_defaults(Word2VecOptions o, size_t tokens, std::string& scaling_text) {
-  StepScaling own = step_scaling_for_rows(o.parallelism, o.batch, false, tokens);
+  StepScaling scaling = step_scaling_for_rows(o.parallelism, o.batch, false, tokens);
   // A merge adds the nodes' updates but clips large ones, so the rate grows only slowly: by a
   // factor of 1.26 on 4 nodes and 1.59 on 16.
-  if (o.parallelism.merges) own.rate = std::pow(own.rate, 1.0F / 6);
-  scaling_text = apply_step_scaling(o, own);
+  if (o.parallelism.merges) scaling.rate = std::pow(scaling.rate, 1.0F / 6);
+  scaling_text = apply_step_scaling(o, scaling);
   if (o.block == 0) {
     const size_t share = tokens / 16 / std::max(o.workers, 1U);
     o.block = std::max(o.batch, static_cast<uint32_t>(std::min<size_t>(share, kLargestBlock)));
@@ -75,8 +75,10 @@ Word2VecOptions with_defaults(Word2VecOptions o, size_t tokens, std::string& sca
 // In a small text every word has a large share, although none is too common, so the threshold is
 // raised.
 double subsample_for(const Word2VecOptions& o, size_t tokens) {
-  constexpr double kWords = 100;
-  return o.subsample > 0 ? std::max<double>(o.subsample, kWords / static_cast<double>(tokens)) : 0;
+  constexpr double kMinOccurrences = 100;
+  return o.subsample > 0
+             ? std::max<double>(o.subsample, kMinOccurrences / static_cast<double>(tokens))
+             : 0;
 }
 
 }  // namespace
@@ -99,10 +101,10 @@ Word2VecTask::Word2VecTask(const Word2VecData& data, const Word2VecOptions& opti
   weights_ = std::make_shared<const std::vector<float>>(std::move(weights));
   if (data.held_tokens.empty()) return;
   // Scale the threshold so that a word is dropped as often as in training.
-  const double share =
+  const double size_ratio =
       static_cast<double>(data.tokens.size()) / static_cast<double>(data.held_tokens.size());
   held_out_.emplace(Word2VecWindows(data.held_tokens, data.held_ends, data.counts,
-                                    subsample_for(options, data.tokens.size()) * share,
+                                    subsample_for(options, data.tokens.size()) * size_ratio,
                                     options.window, options.seed),
                     samplers()[0], options.negatives, options.dim, options.seed, kernels_);
 }
@@ -135,9 +137,9 @@ std::vector<SamplerSpec> Word2VecTask::samplers() const {
 }
 
 MergePlan Word2VecTask::merge_plan() const {
-  constexpr float kUses = 2;
+  constexpr float kUsesOfRowMergedOnce = 2;
   constexpr uint64_t kMinRounds = 32;  // with fewer, the most common words oscillate
-  const std::vector<float> times = merges_for(uses_, kUses);
+  const std::vector<float> times = merges_for(uses_, kUsesOfRowMergedOnce);
   return {.rule = MergePlan::Rule::short_sum,
           .examples = std::min(uint64_t{8} * options_.batch,
                                windows_.size() / options_.parallelism.workers / kMinRounds),
@@ -167,10 +169,12 @@ LossSum Word2VecTask::train(const Work& work, Parameters& params) const {
   const uint64_t end = std::min(windows_.size(), begin + options_.block);
   Word2VecWindows::Block block, next;
   windows_.fill(block, work.epoch, begin, end, options_.batch);
-  const uint64_t after = work.next ? uint64_t{*work.next} * options_.block : 0;
-  const uint64_t seen = work.next ? uint64_t{options_.lookahead} * options_.batch : 0;
-  windows_.fill(next, work.epoch, after,
-                std::min({windows_.size(), after + options_.block, after + seen}), options_.batch);
+  const uint64_t next_begin = work.next ? uint64_t{*work.next} * options_.block : 0;
+  const uint64_t lookahead_words = work.next ? uint64_t{options_.lookahead} * options_.batch : 0;
+  windows_.fill(
+      next, work.epoch, next_begin,
+      std::min({windows_.size(), next_begin + options_.block, next_begin + lookahead_words}),
+      options_.batch);
 
   const Word2VecShape shape{
       static_cast<uint32_t>(weights_->size()), options_.dim, options_.negatives,
@@ -186,9 +190,10 @@ LossSum Word2VecTask::train(const Work& work, Parameters& params) const {
 }
 
 void Word2VecTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {
-  const size_t others = evaluation_.sums();
-  if (part < evaluation_.parts()) return evaluation_.evaluate(part, params, sums.first(others));
-  held_out_->evaluate(part - evaluation_.parts(), params, sums.subspan(others));
+  const size_t question_sums = evaluation_.sums();
+  if (part < evaluation_.parts())
+    return evaluation_.evaluate(part, params, sums.first(question_sums));
+  held_out_->evaluate(part - evaluation_.parts(), params, sums.subspan(question_sums));
 }
 
 std::vector<Metric> Word2VecTask::metrics(std::span<const double> sums) const {

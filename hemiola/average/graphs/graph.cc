@@ -10,23 +10,23 @@
 namespace hemiola {
 namespace {
 
-void sort_once(std::vector<uint32_t>& list) {
+void sort_and_deduplicate(std::vector<uint32_t>& list) {
   std::sort(list.begin(), list.end());
   list.erase(std::unique(list.begin(), list.end()), list.end());
 }
 
-double weight(const Graph& graph, uint32_t a, uint32_t b) {
+double metropolis_weight(const Graph& graph, uint32_t a, uint32_t b) {
   return 1.0 / (1.0 + static_cast<double>(
                           std::max(graph.neighbours[a].size(), graph.neighbours[b].size())));
 }
 
-void without_mean(std::vector<double>& x) {
+void subtract_mean(std::vector<double>& x) {
   double sum = 0;
   for (const double v : x) sum += v;
   for (double& v : x) v -= sum / static_cast<double>(x.size());
 }
 
-double length(const std::vector<double>& x) {
+double euclidean_norm(const std::vector<double>& x) {
   double sum = 0;
   for (const double v : x) sum += v * v;
   return std::sqrt(sum);
@@ -44,8 +44,8 @@ Graph graph_of_edges(uint32_t n, std::vector<Edge> edges, bool directed) {
     graph.neighbours[e.b].push_back(e.a);
     if (directed) graph.out[e.a].push_back(e.b);
   }
-  for (auto& list : graph.neighbours) sort_once(list);
-  for (auto& list : graph.out) sort_once(list);
+  for (auto& list : graph.neighbours) sort_and_deduplicate(list);
+  for (auto& list : graph.out) sort_and_deduplicate(list);
   if (!directed) graph.out = graph.neighbours;
   return graph;
 }
@@ -120,7 +120,7 @@ MixRow metropolis_row(const Graph& graph, uint32_t worker, std::span<const uint8
   MixRow row;
   row.of.reserve(neighbours.size());
   for (size_t j = 0; j < neighbours.size(); ++j) {
-    row.of.push_back(used[j] ? weight(graph, worker, neighbours[j]) : 0);
+    row.of.push_back(used[j] ? metropolis_weight(graph, worker, neighbours[j]) : 0);
     row.own -= row.of.back();
   }
   return row;
@@ -131,26 +131,27 @@ double contraction_of(const Graph& graph) {
   if (n < 2) return 0;
   std::vector<MixRow> rows;
   for (uint32_t i = 0; i < n; ++i) rows.push_back(metropolis_row(graph, i));
-  // The start is random, so that no symmetry of the graph leaves it unchanged. Only operations that
-  // round alike on every machine are used, because nodes choose graphs by the result.
+  // Power iteration. The initial vector is random, so that it shares no symmetry with the graph.
+  // Only operations that round identically on every machine are used, because all nodes must choose
+  // the same graph based on the result.
   std::vector<double> x(n), mixed(n);
   Random random(n);
   for (double& v : x) v = random.uniform(-1, 1);
-  without_mean(x);
-  double before = length(x), factor = 0;
+  subtract_mean(x);
+  double norm_before = euclidean_norm(x), factor = 0;
   for (int step = 0; step < 2000; ++step) {
     for (uint32_t i = 0; i < n; ++i) {
       mixed[i] = rows[i].own * x[i];
       const auto& neighbours = graph.neighbours[i];
       for (size_t j = 0; j < neighbours.size(); ++j) mixed[i] += rows[i].of[j] * x[neighbours[j]];
     }
-    without_mean(mixed);
-    const double after = length(mixed);
-    if (after < 1e-14 * before) return 0;
-    const double last = std::exchange(factor, after / before);
-    if (std::abs(factor - last) < 1e-7) break;
-    for (uint32_t i = 0; i < n; ++i) x[i] = mixed[i] / after;
-    before = 1;
+    subtract_mean(mixed);
+    const double norm_after = euclidean_norm(mixed);
+    if (norm_after < 1e-14 * norm_before) return 0;
+    const double previous_factor = std::exchange(factor, norm_after / norm_before);
+    if (std::abs(factor - previous_factor) < 1e-7) break;
+    for (uint32_t i = 0; i < n; ++i) x[i] = mixed[i] / norm_after;
+    norm_before = 1;
   }
   return factor;
 }

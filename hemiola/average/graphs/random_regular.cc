@@ -1,6 +1,6 @@
-// The exchange ("switch") chain on simple graphs with given degrees, whose stationary distribution
-// is uniform: Cooper, Dyer, Greenhill: Sampling regular graphs and a peer-to-peer network
-// (Combinatorics, Probability and Computing 16, 2007).
+// The graphs are sampled with the switch chain, a Markov chain on the simple graphs with given
+// degrees whose stationary distribution is uniform. See Cooper, Dyer, Greenhill: Sampling regular
+// graphs and a peer-to-peer network (Combinatorics, Probability and Computing 16, 2007).
 #include "hemiola/average/graphs/random_regular.h"
 
 #include <algorithm>
@@ -12,10 +12,11 @@
 namespace hemiola {
 namespace {
 
-constexpr int kExchangesPerEdge = 20;
+constexpr int kSwitchesPerEdge = 20;
 
-// Links each worker on a circle to the next degree/2; if degree is odd, also to the opposite one.
-std::vector<Edge> circle(uint32_t n, uint32_t degree) {
+// Places the workers on a circle and links each to the next degree / 2 workers. If the degree is
+// odd, it also links each to the opposite worker.
+std::vector<Edge> circulant_edges(uint32_t n, uint32_t degree) {
   std::vector<Edge> edges;
   for (uint32_t i = 0; i < n; ++i) {
     for (uint32_t hop = 1; hop <= degree / 2; ++hop) edges.push_back({i, (i + hop) % n});
@@ -26,14 +27,14 @@ std::vector<Edge> circle(uint32_t n, uint32_t degree) {
   return edges;
 }
 
-class Exchanger {
+class SwitchChain {
  public:
-  Exchanger(uint32_t n, std::vector<Edge> edges) : edges_(std::move(edges)), neighbours_(n) {
+  SwitchChain(uint32_t n, std::vector<Edge> edges) : edges_(std::move(edges)), neighbours_(n) {
     for (const Edge& e : edges_) link(e);
   }
 
   // Replaces a-b and c-d by a-d and c-b, unless that makes a double edge or a loop.
-  void exchange(Random& random) {
+  void try_switch(Random& random) {
     Edge& first = edges_[random.below(edges_.size())];
     Edge& second = edges_[random.below(edges_.size())];
     if (random.below(2)) std::swap(second.a, second.b);
@@ -83,11 +84,11 @@ Graph random_regular(uint32_t n, uint32_t degree, uint64_t seed) {
     for (uint32_t i = 0; i < n; ++i) edges.push_back({order[i], order[(i + 1) % n]});
     return graph_of_edges(n, std::move(edges));
   }
-  Exchanger exchanger(n, circle(n, degree));
-  const size_t times = kExchangesPerEdge * exchanger.edges().size();
+  SwitchChain chain(n, circulant_edges(n, degree));
+  const size_t switches = kSwitchesPerEdge * chain.edges().size();
   while (true) {  // for degree >= 3 nearly all of these graphs are connected
-    for (size_t i = 0; i < times; ++i) exchanger.exchange(random);
-    Graph graph = graph_of_edges(n, exchanger.edges());
+    for (size_t i = 0; i < switches; ++i) chain.try_switch(random);
+    Graph graph = graph_of_edges(n, chain.edges());
     if (connected(graph)) return graph;
   }
 }

@@ -33,19 +33,19 @@ constexpr struct {
 
 constexpr uint32_t kMaxDegree = 1000;
 
-uint32_t degree_of(TopologyKind kind, std::string_view digits, std::string_view whole) {
-  const uint32_t least = kind == TopologyKind::random ? 2 : 3;
+uint32_t parse_degree(TopologyKind kind, std::string_view digits, std::string_view topology_text) {
+  const uint32_t min_degree = kind == TopologyKind::random ? 2 : 3;
   uint32_t degree = 0;
-  if (!parse_all(digits, degree) || degree < least || degree > kMaxDegree) {
+  if (!parse_all(digits, degree) || degree < min_degree || degree > kMaxDegree) {
     throw Error(
         fmt::format("the number of neighbours in `{}` must be a whole number from {} to {}, as in "
                     "`random(4)` or `expander(4)`",
-                    whole, least, kMaxDegree));
+                    topology_text, min_degree, kMaxDegree));
   }
   return degree;
 }
 
-std::vector<Edge> hops_to(uint32_t n, uint32_t hop) {
+std::vector<Edge> edges_with_hop(uint32_t n, uint32_t hop) {
   std::vector<Edge> edges;
   for (uint32_t i = 0; i < n; ++i) edges.push_back({i, (i + hop) % n});
   return edges;
@@ -69,7 +69,7 @@ std::vector<Edge> torus_edges(uint32_t n) {
 std::vector<Edge> exponential_edges(uint32_t n) {
   std::vector<Edge> edges;
   for (uint32_t hop = 1; hop < n; hop *= 2) {
-    for (const Edge& e : hops_to(n, hop)) edges.push_back(e);
+    for (const Edge& e : edges_with_hop(n, hop)) edges.push_back(e);
   }
   return edges;
 }
@@ -84,22 +84,22 @@ std::vector<Edge> complete_edges(uint32_t n) {
 
 Graph file_graph(const Topology& topology, uint32_t n) {
   for (const Edge& e : topology.edges) {
-    const uint32_t end = std::max(e.a, e.b);
-    if (end >= n) {
+    const uint32_t larger_end = std::max(e.a, e.b);
+    if (larger_end >= n) {
       throw Error(
           fmt::format("the graph of {} names worker {}, but this job has workers 0 to {}: take its "
                       "edges out or start more workers",
-                      topology.path, end, n - 1));
+                      topology.path, larger_end, n - 1));
     }
   }
   Graph graph = graph_of_edges(n, topology.edges);
   const auto hops = hops_from(graph, 0);
-  const auto lost = std::find(hops.begin(), hops.end(), kUnreachable);
-  if (lost != hops.end()) {
+  const auto unreachable = std::find(hops.begin(), hops.end(), kUnreachable);
+  if (unreachable != hops.end()) {
     throw Error(
         fmt::format("in the graph of {} there is no way from worker 0 to worker {}: add an edge "
                     "between their parts",
-                    topology.path, lost - hops.begin()));
+                    topology.path, unreachable - hops.begin()));
   }
   return graph;
 }
@@ -107,24 +107,24 @@ Graph file_graph(const Topology& topology, uint32_t n) {
 Graph expander_graph(uint32_t n, uint32_t degree, uint64_t seed) {
   constexpr int kCandidates = 16;
   Graph best;
-  double least = 2;
+  double best_factor = 2;
   for (int i = 0; i < kCandidates; ++i) {
     Graph graph = random_regular(n, degree, mix(seed, static_cast<uint64_t>(i)));
     const double factor = contraction_of(graph);
-    if (factor >= least) continue;
-    least = factor;
+    if (factor >= best_factor) continue;
+    best_factor = factor;
     best = std::move(graph);
   }
   return best;
 }
 
-std::vector<Edge> heap_edges(uint32_t n, uint32_t children) {
+std::vector<Edge> tree_edges(uint32_t n, uint32_t children) {
   std::vector<Edge> edges;
   for (uint32_t i = 1; i < n; ++i) edges.push_back({(i - 1) / children, i});
   return edges;
 }
 
-uint32_t number_in(std::string_view word, std::string_view name, size_t line) {
+uint32_t parse_worker_number(std::string_view word, std::string_view name, size_t line) {
   uint32_t number = 0;
   if (!parse_all(word, number)) {
     throw Error(
@@ -166,7 +166,7 @@ Topology parse_topology(std::string_view text) {
   for (const auto& [kind, known] : kTopologyNames) {
     if (name != known) continue;
     if (kind == TopologyKind::random || kind == TopologyKind::expander) {
-      return {.kind = kind, .degree = degree_of(kind, inner, text)};
+      return {.kind = kind, .degree = parse_degree(kind, inner, text)};
     }
     if (kind == TopologyKind::file && !inner.empty())
       return {.kind = kind, .path = std::string(inner)};
@@ -181,16 +181,17 @@ std::vector<Edge> parse_edges(std::string_view text, std::string_view name) {
   std::vector<Edge> edges;
   for (size_t line = 1; !text.empty(); ++line) {
     const size_t end = std::min(text.find('\n'), text.size());
-    const std::string_view all = text.substr(0, end);
+    const std::string_view line_text = text.substr(0, end);
     text.remove_prefix(std::min(end + 1, text.size()));
-    const auto words = words_of(all.substr(0, all.find('#')));
+    const auto words = words_of(line_text.substr(0, line_text.find('#')));
     if (words.empty()) continue;
     if (words.size() != 2) {
       throw Error(fmt::format(
           "{}:{}: an edge is two numbers of workers, as in `0 1`, and here are {} words", name,
           line, words.size()));
     }
-    edges.push_back({number_in(words[0], name, line), number_in(words[1], name, line)});
+    edges.push_back(
+        {parse_worker_number(words[0], name, line), parse_worker_number(words[1], name, line)});
     if (edges.back().a == edges.back().b) {
       throw Error(fmt::format("{}:{}: worker {} needs no edge to itself; take the line out", name,
                               line, edges.back().a));
@@ -203,21 +204,21 @@ Graph graph_of(const Topology& topology, uint32_t n, uint64_t round, uint64_t se
   HEMIOLA_CHECK(n > 0);
   switch (topology.kind) {
     case TopologyKind::ring:
-      return graph_of_edges(n, hops_to(n, 1));
+      return graph_of_edges(n, edges_with_hop(n, 1));
     case TopologyKind::torus:
       return graph_of_edges(n, torus_edges(n));
     case TopologyKind::exponential:
       return graph_of_edges(n, exponential_edges(n), true);
     case TopologyKind::one_peer:
-      return graph_of_edges(n, hops_to(n, 1u << (round % period_of(topology, n))), true);
+      return graph_of_edges(n, edges_with_hop(n, 1u << (round % period_of(topology, n))), true);
     case TopologyKind::random:
       return random_regular(n, topology.degree, seed);
     case TopologyKind::complete:
       return graph_of_edges(n, complete_edges(n));
     case TopologyKind::star:
-      return graph_of_edges(n, heap_edges(n, std::max(n - 1, 1u)));
+      return graph_of_edges(n, tree_edges(n, std::max(n - 1, 1u)));
     case TopologyKind::tree:
-      return graph_of_edges(n, heap_edges(n, 2));
+      return graph_of_edges(n, tree_edges(n, 2));
     case TopologyKind::expander:
       return expander_graph(n, topology.degree, seed);
     case TopologyKind::file:

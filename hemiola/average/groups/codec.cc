@@ -10,12 +10,12 @@
 namespace hemiola {
 namespace {
 
-constexpr uint64_t kDraws = 0x96c0;
+constexpr uint64_t kGroupCodecSalt = 0x96c0;
 
 }  // namespace
 
 GroupCodec::GroupCodec(LinkBasis& basis, WorkerId self)
-    : basis_(&basis), random_(mix(basis.seed, self.value, kDraws)) {}
+    : basis_(&basis), random_(mix(basis.seed, self.value, kGroupCodecSalt)) {}
 
 template <class F>
 void GroupCodec::for_each_known(Known& known, const Block& range, F&& f) {

@@ -75,11 +75,11 @@ void GroupController::on_ready(MemberState& member, const GroupMessage& message,
 }
 
 std::vector<uint32_t> GroupController::available_members() const {
-  std::vector<uint32_t> in;
+  std::vector<uint32_t> available;
   for (uint32_t i = 0; i < size(); ++i) {
-    if (members_[i].ready || is_idle(members_[i])) in.push_back(i);
+    if (members_[i].ready || is_idle(members_[i])) available.push_back(i);
   }
-  return in;
+  return available;
 }
 
 GroupState GroupController::state(Instant now) const {
@@ -103,25 +103,26 @@ void GroupController::try_begin_round(Instant now) {
   begin_round();
 }
 
-// Members that are ready or idle take part; the values of others are not touched.
+// Only members that are ready or idle take part. The values of the others are not touched.
 void GroupController::begin_round() {
   ++round_;
   open_round_ = OpenRound{.taken = {}, .left = 0, .trades = trades_, .in_trade = running()};
   meetings_.met(available_members());
   std::vector<Participant> participants;
   for (MemberState& p : members_) {
-    const bool in = p.ready || is_idle(p);
-    if (!in && !settings_.model_to_all) continue;
-    participants.push_back({p.worker, in ? p.sequence : GroupMember::kTakesAll});
+    const bool is_available = p.ready || is_idle(p);
+    if (!is_available && !settings_.model_to_all) continue;
+    participants.push_back({p.worker, is_available ? p.sequence : GroupMember::kTakesAll});
     p.was_ready = p.ready;
     p.has_deltas = false;
     p.round = round_;
     ++open_round_->left;
-    if (in) open_round_->taken.push_back(p.worker);
+    if (is_available) open_round_->taken.push_back(p.worker);
   }
   const Bytes tail = std::move(Writer().put_all(std::span<const Participant>(participants))).take();
-  for (const Participant& s : participants) {
-    send(Kind::begin_round, head_of(GroupWork::round, group_, round_), s.worker, tail.span());
+  for (const Participant& participant : participants) {
+    send(Kind::begin_round, head_of(GroupWork::round, group_, round_), participant.worker,
+         tail.span());
   }
 }
 
@@ -134,26 +135,27 @@ void GroupController::on_done(MemberState& member, const GroupHead& head, Instan
     if (--open_round_->left == 0) end_round(now);
     return;
   }
-  const bool fits = trade_ && trade_->stage == TradeStage::running && head.group == trade_->by &&
-                    head.id == trade_->id && !member.has_trade;
-  if (!fits) refuse("deltas of a trade that is over");
+  const bool is_expected = trade_ && trade_->stage == TradeStage::running &&
+                           head.group == trade_->by && head.id == trade_->id && !member.has_trade;
+  if (!is_expected) refuse("deltas of a trade that is over");
   member.has_trade = true;
   --trade_->left;
   try_close_trade();
 }
 
-// Ends the round, now that all participants have all deltas. Its mean can be traded only if the
-// values included all deltas of the last trade. While this group proposes or runs a trade, the
-// owners keep their previous mean.
+// Ends the round, now that all participants have added all deltas. Its mean is kept for a trade
+// only if no trade ran during the round, because the values might otherwise include only some
+// deltas of that trade. While this group proposes or runs a trade, the owners keep their previous
+// mean.
 void GroupController::end_round(Instant now) {
   const OpenRound round = std::move(*std::exchange(open_round_, std::nullopt));
-  const bool open = trade_ && trade_->stage != TradeStage::wanted;
-  const uint32_t keep = !open && !round.in_trade && round.trades == trades_;
-  if (keep) mean_ = Mean{round_, round.taken};
+  const bool is_trading = trade_ && trade_->stage != TradeStage::wanted;
+  const uint32_t keeps_mean = !is_trading && !round.in_trade && round.trades == trades_;
+  if (keeps_mean) mean_ = Mean{round_, round.taken};
   for (MemberState& p : members_) {
     if (p.round != round_) continue;
     send(Kind::close, head_of(GroupWork::round, group_, round_), p.worker,
-         std::as_bytes(std::span(&keep, 1)));
+         std::as_bytes(std::span(&keeps_mean, 1)));
     if (!p.was_ready) continue;
     p.ready = false;
     p.released = now;
@@ -181,9 +183,9 @@ void GroupController::on_ended(MemberState& member, const GroupHead& head) {
     member.taken = head.id;
     return;
   }
-  const bool fits = trade_ && trade_->stage == TradeStage::closed && head.group == trade_->by &&
-                    head.id == trade_->id && !member.took_trade;
-  if (!fits) refuse("the end of a trade that did not happen");
+  const bool is_expected = trade_ && trade_->stage == TradeStage::closed &&
+                           head.group == trade_->by && head.id == trade_->id && !member.took_trade;
+  if (!is_expected) refuse("the end of a trade that did not happen");
   member.took_trade = true;
   --trade_->left;
   try_end_trade();

@@ -48,8 +48,8 @@ void GroupRounds::became_idle(WorkerId worker, Instant, Outbox& out) {
 
 void GroupRounds::on_message(const Envelope& message, Instant now, Outbox& out) {
   sender_.open(out);
-  const auto taken = sender_.take(message);
-  handle(local_worker(taken.head.to), taken, now, out);
+  const auto parsed = sender_.take(message);
+  handle(local_worker(parsed.head.to), parsed, now, out);
 }
 
 void GroupRounds::on_timer(uint64_t tag, Instant now, Outbox& out) {
@@ -76,10 +76,10 @@ void GroupRounds::handle(LocalWorker& s, const GroupMessage& message, Instant no
 
 void GroupRounds::handle_in_plan(LocalWorker& s, const GroupMessage& message, Instant now,
                                  Outbox& out) {
-  const bool of_my_controller = message.head.from == s.member.controller();
+  const bool is_from_controller = message.head.from == s.member.controller();
   switch (message.kind) {
     case Kind::close:
-      if (!of_my_controller) break;
+      if (!is_from_controller) break;
       [[fallthrough]];
     case Kind::begin_round:
     case Kind::trade:
@@ -91,7 +91,7 @@ void GroupRounds::handle_in_plan(LocalWorker& s, const GroupMessage& message, In
       s.member.on_message(message, out);
       return;
     case Kind::regrouped:
-      if (!of_my_controller) throw std::runtime_error("a plan of a worker that does not decide");
+      if (!is_from_controller) throw std::runtime_error("a plan of a worker that does not decide");
       enter(s, read_plan(message), now, out);
       return;
     default:
@@ -126,7 +126,8 @@ void GroupRounds::after_control(LocalWorker& s, Instant now, Outbox& out) {
   }
 }
 
-// Reports the members' mean step times. A step in progress counts if it has already taken longer.
+// Reports the members' mean step times. If a member's current step has already taken longer than
+// its mean, that duration is reported instead.
 void GroupRounds::report(LocalWorker& s, Instant now) {
   s.reported = s.controller->round();
   std::vector<StepTime> times;
@@ -141,9 +142,9 @@ void GroupRounds::report(LocalWorker& s, Instant now) {
 
 void GroupRounds::on_speeds(const GroupMessage& message) {
   std::vector<StepTime> times(message.tail.size() / sizeof(StepTime));
-  const bool fits = speeds_ && message.head.to.value == 0 && !times.empty() &&
-                    message.tail.size() == times.size() * sizeof(StepTime);
-  if (!fits) throw std::runtime_error("invalid speeds");
+  const bool is_valid = speeds_ && message.head.to.value == 0 && !times.empty() &&
+                        message.tail.size() == times.size() * sizeof(StepTime);
+  if (!is_valid) throw std::runtime_error("invalid speeds");
   std::memcpy(times.data(), message.tail.data(), message.tail.size());
   const GroupPlan before = speeds_->plan();
   if (!speeds_->report(message.head.plan, times)) return;
@@ -169,8 +170,8 @@ GroupPlan GroupRounds::read_plan(const GroupMessage& message) const {
   for (uint32_t g = 0; g < count && reader.ok(); ++g) {
     plan.groups.push_back(reader.get_all<uint32_t>());
   }
-  const bool fits = reader.finished() && plan.number == message.head.plan + 1;
-  if (!fits || !valid_plan(plan, replica_group_.size()))
+  const bool is_valid = reader.finished() && plan.number == message.head.plan + 1;
+  if (!is_valid || !valid_plan(plan, replica_group_.size()))
     throw std::runtime_error("an invalid plan");
   return plan;
 }

@@ -10,18 +10,18 @@ GroupMeetings::GroupMeetings(uint32_t members) : component_(members) {
 }
 
 // Clears the history when all members have met, so that they must meet again. It is also cleared
-// after some rounds, because with one silent member they never all meet, and the others could split
-// unnoticed.
+// after some rounds, because if one member never takes part they never all meet, and the others
+// could then split unnoticed.
 void GroupMeetings::met(std::span<const uint32_t> members) {
-  uint32_t first = component_[members[0]];
-  for (const uint32_t m : members) first = std::min(first, component_[m]);
+  uint32_t merged = component_[members[0]];
+  for (const uint32_t m : members) merged = std::min(merged, component_[m]);
   for (const uint32_t m : members) {
     const uint32_t old = component_[m];
-    std::replace(component_.begin(), component_.end(), old, first);
+    std::replace(component_.begin(), component_.end(), old, merged);
   }
-  const bool all =
+  const bool all_have_met =
       std::all_of(component_.begin(), component_.end(), [](uint32_t c) { return c == 0; });
-  if (!all && ++rounds_ < kLongest * component_.size()) return;
+  if (!all_have_met && ++rounds_ < kLongest * component_.size()) return;
   rounds_ = 0;
   std::iota(component_.begin(), component_.end(), 0u);
 }

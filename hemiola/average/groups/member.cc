@@ -15,7 +15,7 @@ uint32_t index_in(const std::vector<WorkerId>& workers, WorkerId worker) {
   return static_cast<uint32_t>(at - workers.begin());
 }
 
-bool rising(const std::vector<WorkerId>& workers) {
+bool strictly_ascending(const std::vector<WorkerId>& workers) {
   return std::adjacent_find(workers.begin(), workers.end(), std::greater_equal{}) == workers.end();
 }
 
@@ -126,9 +126,9 @@ void GroupMember::on_delta(Work& work, const GroupMessage& message) {
   const std::span<float> values = values_of(chunk_of(segment, head.chunk));
   const bool is_trade = head.work == GroupWork::trade;
   const bool is_encoded = is_trade ? codec_.has_value() : encoded(head.from);
-  const bool fits = head.from == segment.owner && head.chunk == segment.added &&
-                    (is_encoded || message.tail.size() == values.size_bytes());
-  if (!fits) refuse("a delta of a wrong size, or a repeated one");
+  const bool is_valid = head.from == segment.owner && head.chunk == segment.added &&
+                        (is_encoded || message.tail.size() == values.size_bytes());
+  if (!is_valid) refuse("a delta of a wrong size, or a repeated one");
   if (is_encoded) {
     chunk_delta_.resize(values.size());
     codec_->unpack(message.tail.span(), chunk_delta_);
@@ -142,7 +142,8 @@ void GroupMember::on_delta(Work& work, const GroupMessage& message) {
   (is_overwritten ? vec().copy : vec().add)(values.data(), delta, values.size());
   count_delta(work, segment);
   if (!is_trade && !is_overwritten) send_block_window(work, head.segment);
-  // Only an answer that the owner waits for is sent, so that none is in flight after `close`.
+  // A delta is confirmed only if the owner needs the confirmation to send a further chunk, so that
+  // no confirmation is in flight after `close`.
   if (is_trade && head.chunk + replica_group_.chunking().window < segment.chunks) {
     sender_.send(Kind::chunk_taken, head_to(segment.owner, work, head.segment, head.chunk));
   }
@@ -168,13 +169,15 @@ void GroupMember::end(Work work, const GroupMessage& message, Outbox& out) {
 void GroupMember::begin_round(Work& work, const GroupMessage& message) {
   Reader reader(message.tail);
   const auto participants = reader.get_all<Participant>();
-  for (const Participant& s : participants) {
-    (s.sequence == kTakesAll ? work.overwritten : work.owners).push_back(s.worker);
-    if (s.worker != self_) continue;
-    work.sequence = s.sequence;
-    if (s.sequence != kTakesAll) work.index = static_cast<uint32_t>(work.owners.size()) - 1;
+  for (const Participant& participant : participants) {
+    (participant.sequence == kTakesAll ? work.overwritten : work.owners)
+        .push_back(participant.worker);
+    if (participant.worker != self_) continue;
+    work.sequence = participant.sequence;
+    if (participant.sequence != kTakesAll)
+      work.index = static_cast<uint32_t>(work.owners.size()) - 1;
   }
-  if (!reader.finished() || work.owners.empty() || !rising(work.owners))
+  if (!reader.finished() || work.owners.empty() || !strictly_ascending(work.owners))
     refuse("a round without members");
   for (uint32_t b = 0; b < work.owners.size(); ++b) {
     add_segment(work, block(b, work.owners), work.owners[b]);
@@ -205,9 +208,9 @@ void GroupMember::on_block(Work& work, const GroupMessage& message) {
   const Segment& own = work.segments[work.index];
   const Block range = chunk_of(own, head.chunk);
   std::deque<Bytes>& parts = work.parts[index_in(work.owners, head.from)];
-  const bool fits = head.from != self_ && head.chunk == own.added + parts.size() &&
-                    (encoded(head.from) || message.tail.size() == range.count * sizeof(float));
-  if (!fits) refuse("a block of a wrong size, or a repeated one");
+  const bool is_valid = head.from != self_ && head.chunk == own.added + parts.size() &&
+                        (encoded(head.from) || message.tail.size() == range.count * sizeof(float));
+  if (!is_valid) refuse("a block of a wrong size, or a repeated one");
   parts.push_back(encoded(head.from) ? codec_->decode_block(head.from, range, message.tail.span())
                                      : message.tail);
   average_arrived(work);
@@ -215,7 +218,8 @@ void GroupMember::on_block(Work& work, const GroupMessage& message) {
 
 void GroupMember::average_arrived(Work& work) {
   Segment& own = work.segments[work.index];
-  // This worker's own entry is always empty.
+  // This worker's own entry in `parts` is always empty, so exactly one empty entry means that the
+  // next chunk has arrived from all other participants.
   const auto is_empty = [](const std::deque<Bytes>& parts) { return parts.empty(); };
   while (own.added < own.chunks && std::ranges::count_if(work.parts, is_empty) == 1) {
     average_next(work);
@@ -223,7 +227,8 @@ void GroupMember::average_arrived(Work& work) {
   }
 }
 
-// Averages a chunk, in order of the participants. This worker's part is what its values are now.
+// Averages the next chunk, adding the parts in the order of the participants. This worker
+// contributes its current values.
 void GroupMember::average_next(Work& work) {
   const Segment& segment = work.segments[work.index];
   const std::span<float> own = values_of(chunk_of(segment, segment.added));
@@ -251,8 +256,8 @@ void GroupMember::average_next(Work& work) {
   }
 }
 
-// Sends each participant the delta from its part to the mean, and applies this worker's own. With a
-// codec, that is the one that makes the sum of all deltas zero.
+// Sends each participant the delta from its part to the mean, and applies this worker's own delta.
+// With a codec, the own delta is chosen so that all deltas add up to zero.
 void GroupMember::send_deltas(Work& work, std::span<const float> mean, std::span<float> own) {
   for (size_t p = 0; p < work.owners.size(); ++p) {
     if (p == work.index) continue;
@@ -269,7 +274,7 @@ void GroupMember::send_deltas(Work& work, std::span<const float> mean, std::span
     if (codec_) vec().subtract(own.data(), chunk_delta_.data(), own.size());
   }
   if (codec_) return;
-  // This is rounded like the deltas of the others.
+  // Add a delta instead of assigning the mean, so that the rounding is the same as for the others.
   for (size_t i = 0; i < own.size(); ++i) own[i] += mean[i] - own[i];
 }
 
@@ -278,13 +283,13 @@ void GroupMember::begin_trade(Work& work, const GroupMessage& message) {
   Reader reader(message.tail);
   const auto tail = reader.get<TradeTail>();
   work.owners = reader.get_all<WorkerId>();
-  const auto others = reader.get_all<WorkerId>();
-  const bool fits = reader.finished() && !work.owners.empty() && !others.empty() &&
-                    rising(work.owners) && rising(others) && tail.own_size > 0 &&
-                    others.back().value < replica_group_.size();
-  if (!fits) refuse("a trade without members");
+  const auto other_owners = reader.get_all<WorkerId>();
+  const bool is_valid = reader.finished() && !work.owners.empty() && !other_owners.empty() &&
+                        strictly_ascending(work.owners) && strictly_ascending(other_owners) &&
+                        tail.own_size > 0 && other_owners.back().value < replica_group_.size();
+  if (!is_valid) refuse("a trade without members");
   work.weight = double(tail.other_size) / (double(tail.other_size) + double(tail.own_size));
-  work.is_lower = group_ < plan_->group_of(others[0]);
+  work.is_lower = group_ < plan_->group_of(other_owners[0]);
   if (std::binary_search(work.owners.begin(), work.owners.end(), self_)) {
     work.index = index_in(work.owners, self_);
     if (mean_.round != tail.round || mean_.owners != work.owners.size() ||
@@ -294,10 +299,10 @@ void GroupMember::begin_trade(Work& work, const GroupMessage& message) {
     work.mean = std::exchange(mean_, {}).values;
   }
   for (uint32_t b = 0; b < work.owners.size(); ++b) {
-    for (uint32_t j = 0; j < others.size(); ++j) {
-      const Block shared = overlap(block(b, work.owners), block(j, others));
+    for (uint32_t j = 0; j < other_owners.size(); ++j) {
+      const Block shared = overlap(block(b, work.owners), block(j, other_owners));
       if (shared.count == 0) continue;
-      add_segment(work, shared, work.owners[b], others[j]);
+      add_segment(work, shared, work.owners[b], other_owners[j]);
       if (b != work.index) continue;
       work.segments.back().taken.resize(plan_->groups[group_].size());
       send_mean_window(work, static_cast<uint32_t>(work.segments.size() - 1));
@@ -321,20 +326,20 @@ void GroupMember::on_block_mean(Work& work, const GroupMessage& message) {
   const GroupHead& head = message.head;
   Segment& segment = work.segments[head.segment];
   const Block range = chunk_of(segment, head.chunk);
-  const bool fits = head.from == segment.other && head.chunk == segment.received &&
-                    message.tail.size() == range.count * sizeof(float);
-  if (!fits) refuse("a block of a wrong size, or a repeated one");
+  const bool is_valid = head.from == segment.other && head.chunk == segment.received &&
+                        message.tail.size() == range.count * sizeof(float);
+  if (!is_valid) refuse("a block of a wrong size, or a repeated one");
   ++segment.received;
   const std::span<const float> mine = mean_of(work, range), theirs = floats_of(message.tail);
   chunk_delta_.resize(range.count);
   std::span<const std::byte> delta = std::as_bytes(std::span(chunk_delta_));
-  GroupCodec::Message packed;
+  GroupCodec::Message compressed;
   if (codec_) {
     std::ranges::copy(work.is_lower ? mine : theirs, chunk_delta_.begin());
     vec().subtract(chunk_delta_.data(), (work.is_lower ? theirs : mine).data(), range.count);
-    Random draws = codec_->draws_of(mix(head.group, head.id), range.from);
-    packed = codec_->pack(chunk_delta_, draws);
-    delta = packed;
+    Random random = codec_->draws_of(mix(head.group, head.id), range.from);
+    compressed = codec_->pack(chunk_delta_, random);
+    delta = compressed;
   } else {
     for (size_t i = 0; i < range.count; ++i) {
       chunk_delta_[i] = static_cast<float>(work.weight * (double{theirs[i]} - mine[i]));

@@ -12,8 +12,8 @@
 namespace hemiola {
 namespace {
 
-constexpr uint64_t kLots = 0x9707;
-constexpr uint64_t kTrades = 0x7ade;
+constexpr uint64_t kTieBreakSalt = 0x9707;
+constexpr uint64_t kTradePartnerSalt = 0x7ade;
 
 }  // namespace
 
@@ -42,7 +42,7 @@ GroupPlan plan_by_speed(const GroupPlan& before, std::span<const double> step_se
   std::vector<uint32_t> order(step_seconds.size());
   std::iota(order.begin(), order.end(), 0u);
   const auto rank = [&](uint32_t w) {
-    return std::tuple(step_seconds[w], mix(mix(seed, kLots), plan.number, w), w);
+    return std::tuple(step_seconds[w], mix(mix(seed, kTieBreakSalt), plan.number, w), w);
   };
   std::sort(order.begin(), order.end(), [&](uint32_t a, uint32_t b) { return rank(a) < rank(b); });
   auto next = order.begin();
@@ -77,7 +77,8 @@ double steps_per_second(const GroupPlan& plan, uint32_t enough,
     for (const uint32_t w : group) times.push_back(step_seconds[w]);
     std::sort(times.begin(), times.end());
     const size_t last = std::min<size_t>(enough, times.size()) - 1;
-    // Members that are waited for make one step per round; slower ones have their own pace.
+    // The members that a round waits for take one step per round. Slower members run at their own
+    // pace.
     for (size_t i = 0; i < times.size(); ++i) sum += 1 / std::max(times[i], times[last]);
   }
   return sum;
@@ -85,15 +86,15 @@ double steps_per_second(const GroupPlan& plan, uint32_t enough,
 
 Regrouping decide_regrouping(const GroupPlan& plan, uint32_t enough,
                              std::span<const double> step_seconds, uint64_t seed) {
-  const auto least = std::min_element(step_seconds.begin(), step_seconds.end());
-  if (least == step_seconds.end() || *least <= 0) return {{}, "not all speeds are known"};
-  GroupPlan other = plan_by_speed(plan, step_seconds, seed);
-  const double gain =
-      steps_per_second(other, enough, step_seconds) / steps_per_second(plan, enough, step_seconds);
-  const std::string text =
+  const auto shortest = std::min_element(step_seconds.begin(), step_seconds.end());
+  if (shortest == step_seconds.end() || *shortest <= 0) return {{}, "not all speeds are known"};
+  GroupPlan candidate = plan_by_speed(plan, step_seconds, seed);
+  const double gain = steps_per_second(candidate, enough, step_seconds) /
+                      steps_per_second(plan, enough, step_seconds);
+  const std::string reason =
       fmt::format("groups of equally fast workers would make {:.2f} times the steps", gain);
-  if (gain < kWorthRegrouping) return {{}, text};
-  return {std::move(other), text};
+  if (gain < kWorthRegrouping) return {{}, reason};
+  return {std::move(candidate), reason};
 }
 
 CloseDecision decide_close(const GroupState& s) {
@@ -121,10 +122,12 @@ CloseDecision decide_close(const GroupState& s) {
 uint32_t trade_partner(uint32_t group, uint32_t groups, uint64_t round, uint64_t seed) {
   std::vector<uint32_t> order(groups);
   std::iota(order.begin(), order.end(), 0u);
-  Random random(mix(mix(seed, kTrades), round));
+  Random random(mix(mix(seed, kTradePartnerSalt), round));
   shuffle(order, random);
-  const auto beside = static_cast<size_t>(std::ranges::find(order, group) - order.begin()) ^ 1;
-  return beside < groups ? order[beside] : group;
+  // The shuffled groups are paired by position: 0 with 1, 2 with 3, and so on.
+  const auto partner_index =
+      static_cast<size_t>(std::ranges::find(order, group) - order.begin()) ^ 1;
+  return partner_index < groups ? order[partner_index] : group;
 }
 
 Block block_of(size_t values, size_t index, size_t parts) {

@@ -28,16 +28,16 @@ void GroupController::read_owners(const GroupMessage& message, Trade& trade) con
   trade.other_size = reader.get<uint32_t>();
   trade.other_owners = reader.get_all<WorkerId>();
   const auto& group = plan_.groups[trade.other];
-  bool fits = reader.finished() && trade.other_size == group.size() && !trade.other_owners.empty();
-  for (size_t i = 0; i < trade.other_owners.size() && fits; ++i) {
+  bool is_valid =
+      reader.finished() && trade.other_size == group.size() && !trade.other_owners.empty();
+  for (size_t i = 0; i < trade.other_owners.size() && is_valid; ++i) {
     const WorkerId w = trade.other_owners[i];
-    fits = std::binary_search(group.begin(), group.end(), w.value) &&
-           (i == 0 || trade.other_owners[i - 1] < w);
+    is_valid = std::binary_search(group.begin(), group.end(), w.value) &&
+               (i == 0 || trade.other_owners[i - 1] < w);
   }
-  if (!fits) refuse("a trade with workers of another group");
+  if (!is_valid) refuse("a trade with workers of another group");
 }
 
-// A message of another group's controller.
 void GroupController::on_other(const GroupMessage& message, Instant now) {
   const GroupHead& head = message.head;
   const uint32_t other = plan_.group_of(head.from);
@@ -45,22 +45,23 @@ void GroupController::on_other(const GroupMessage& message, Instant now) {
     refuse("a worker that is not the controller of its group");
   }
   if (message.kind == Kind::propose) return on_proposal(message, now);
-  const bool fits =
+  const bool is_current_trade =
       trade_ && trade_->other == other && trade_->by == head.group && trade_->id == head.id;
-  const bool mine = fits && trade_->by == group_;
-  if (message.kind == Kind::busy && mine && trade_->stage == TradeStage::proposed) {
+  const bool is_proposer = is_current_trade && trade_->by == group_;
+  if (message.kind == Kind::busy && is_proposer && trade_->stage == TradeStage::proposed) {
     reasons_.push_back("another group was busy: one is asked after the next round");
     trade_.reset();
-  } else if (message.kind == Kind::accept && mine && trade_->stage == TradeStage::proposed) {
+  } else if (message.kind == Kind::accept && is_proposer && trade_->stage == TradeStage::proposed) {
     read_owners(message, *trade_);
     run_trade();
-  } else if (message.kind == Kind::done && mine && trade_->stage == TradeStage::running) {
+  } else if (message.kind == Kind::done && is_proposer && trade_->stage == TradeStage::running) {
     trade_->other_ready = true;
     try_close_trade();
-  } else if (message.kind == Kind::close && fits && !mine && trade_->stage == TradeStage::running) {
+  } else if (message.kind == Kind::close && is_current_trade && !is_proposer &&
+             trade_->stage == TradeStage::running) {
     trade_->other_ready = true;
     try_close_trade();
-  } else if (message.kind == Kind::ended && mine && trade_->stage == TradeStage::closed) {
+  } else if (message.kind == Kind::ended && is_proposer && trade_->stage == TradeStage::closed) {
     trade_->other_ended = true;
     try_end_trade();
   } else {
@@ -79,8 +80,8 @@ void GroupController::decline(GroupSender& sender, const GroupHead& proposal) {
 void GroupController::on_proposal(const GroupMessage& message, Instant now) {
   const uint32_t other = plan_.group_of(message.head.from);
   if (message.head.group != other) refuse("a trade that somebody else began");
-  Trade asked{.by = other, .id = message.head.id, .other = other};
-  read_owners(message, asked);
+  Trade offered{.by = other, .id = message.head.id, .other = other};
+  read_owners(message, offered);
   if (trade_ && trade_->stage == TradeStage::proposed && trade_->other == other) {
     if (group_ < other) return;
     trade_.reset();
@@ -88,19 +89,20 @@ void GroupController::on_proposal(const GroupMessage& message, Instant now) {
     return decline(sender_, message.head);
   }
   if (mean_) {
-    trade_ = std::move(asked);
+    trade_ = std::move(offered);
     send_owners(Kind::accept, *trade_);
     return run_trade();
   }
   const bool all_idle = std::all_of(members_.begin(), members_.end(),
                                     [&](const MemberState& p) { return is_idle(p); });
   if (!all_idle) return decline(sender_, message.head);
-  asked.stage = TradeStage::wanted;
-  trade_ = std::move(asked);
+  offered.stage = TradeStage::wanted;
+  trade_ = std::move(offered);
   try_begin_round(now);
 }
 
-// Both controllers know the owners of both groups; the members do the rest.
+// Announces the trade to the members, now that both controllers know the owners of both groups. The
+// members then exchange the values among themselves.
 void GroupController::run_trade() {
   ++trades_;
   rounds_ = 0;
@@ -123,13 +125,13 @@ void GroupController::run_trade() {
 // then closes the trade for both.
 void GroupController::try_close_trade() {
   if (trade_->left > 0) return;
-  const bool mine = trade_->by == group_;
+  const bool is_proposer = trade_->by == group_;
   const GroupHead head = head_of(GroupWork::trade, trade_->by, trade_->id);
   if (!trade_->other_ready) {
-    if (!mine) send(Kind::done, head, controller_of(trade_->other));
+    if (!is_proposer) send(Kind::done, head, controller_of(trade_->other));
     return;
   }
-  if (mine) send(Kind::close, head, controller_of(trade_->other));
+  if (is_proposer) send(Kind::close, head, controller_of(trade_->other));
   trade_->stage = TradeStage::closed;
   trade_->left = size();
   for (const MemberState& p : members_) send(Kind::close, head, p.worker);
@@ -137,9 +139,9 @@ void GroupController::try_close_trade() {
 
 void GroupController::try_end_trade() {
   if (trade_->left > 0) return;
-  const bool mine = trade_->by == group_;
-  if (mine && !trade_->other_ended) return;
-  if (!mine) {
+  const bool is_proposer = trade_->by == group_;
+  if (is_proposer && !trade_->other_ended) return;
+  if (!is_proposer) {
     send(Kind::ended, head_of(GroupWork::trade, trade_->by, trade_->id),
          controller_of(trade_->other));
   }

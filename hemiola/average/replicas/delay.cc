@@ -12,21 +12,21 @@
 namespace hemiola {
 namespace {
 
-constexpr uint32_t kParts = 8;  // buckets per power of two
+constexpr uint32_t kBucketsPerDoubling = 8;
 
-// Delays up to 15 have a bucket each, longer ones share eight buckets for each doubling.
+// Delays up to 15 have a bucket each. Longer ones share eight buckets for each doubling.
 size_t bucket_of(uint32_t delay) {
-  if (delay < 2 * kParts) return delay;
-  const auto doublings =
-      static_cast<uint32_t>(std::bit_width(delay)) - 4;  // delay >> that is 8..15
-  const size_t at = size_t{doublings} * kParts + (delay >> doublings);
+  if (delay < 2 * kBucketsPerDoubling) return delay;
+  // Shifting the delay right by this many bits gives a number from 8 to 15.
+  const auto doublings = static_cast<uint32_t>(std::bit_width(delay)) - 4;
+  const size_t at = size_t{doublings} * kBucketsPerDoubling + (delay >> doublings);
   return std::min(at, DelayHistogram::kBuckets - 1);
 }
 
-uint64_t last_of(size_t bucket) {
-  if (bucket < 2 * kParts) return bucket;
-  const size_t doublings = bucket / kParts - 1;
-  return ((uint64_t{bucket % kParts} + kParts + 1) << doublings) - 1;
+uint64_t largest_delay_in(size_t bucket) {
+  if (bucket < 2 * kBucketsPerDoubling) return bucket;
+  const size_t doublings = bucket / kBucketsPerDoubling - 1;
+  return ((uint64_t{bucket % kBucketsPerDoubling} + kBucketsPerDoubling + 1) << doublings) - 1;
 }
 
 }  // namespace
@@ -82,7 +82,7 @@ uint64_t DelayHistogram::quantile(double share) const {
   uint64_t so_far = 0;
   for (size_t b = 0; b < kBuckets; ++b) {
     so_far += buckets_[b];
-    if (so_far > 0 && static_cast<double>(so_far) >= wanted) return last_of(b);
+    if (so_far > 0 && static_cast<double>(so_far) >= wanted) return largest_delay_in(b);
   }
   return 0;
 }

@@ -18,9 +18,9 @@ ReplicaLayout::ReplicaLayout(std::span<const TableSpec> tables, bool whole_rows)
     tables_.push_back({floats_, stride, values_, width});
     Run run{floats_, stride, width, spec.rows};
     if (stride == run.count) run = {floats_, stride * spec.rows, stride * spec.rows, 1};
-    const bool follows = !runs_.empty() && runs_.back().times == 1 && run.times == 1 &&
-                         runs_.back().from + runs_.back().count == run.from;
-    if (follows) {
+    const bool extends_last_run = !runs_.empty() && runs_.back().times == 1 && run.times == 1 &&
+                                  runs_.back().from + runs_.back().count == run.from;
+    if (extends_last_run) {
       runs_.back().count += run.count;
     } else if (run.count * run.times > 0) {
       runs_.push_back(run);
@@ -129,7 +129,7 @@ uint64_t fingerprint_of(std::span<const float> values) { return hash_bytes(std::
 bool mixes_during_steps(const AverageOptions& options) {
   using Rule = AverageRule::Kind;
   const Rule kind = options.rule.kind;
-  // Under these two, a worker's values change only while it waits for its round.
+  // Under these two schemes, a worker's values change only while it waits for its round.
   if (kind == Rule::consensus || kind == Rule::backup) {
     return options.correct_participation || options.sabotage == AverageSabotage::fastest_only;
   }
@@ -151,9 +151,9 @@ ReplicaSet::ReplicaSet(std::vector<TableSpec> tables, Place place, AverageOption
 ReplicaSet::ReplicaSet(std::vector<BorrowedMemory> memory, Place place, AverageOptions options)
     : place_(place), options_(std::move(options)), layout_({}) {
   HEMIOLA_CHECK(memory.size() == place_.workers_per_node && !shared());
-  for (BorrowedMemory& of_worker : memory) {
+  for (BorrowedMemory& worker_memory : memory) {
     replicas_.push_back(
-        std::make_unique<Replica>(std::move(of_worker), mixes_during_steps(options_)));
+        std::make_unique<Replica>(std::move(worker_memory), mixes_during_steps(options_)));
   }
   if (values() == 0) throw Error("a model without parameters cannot be averaged");
 }

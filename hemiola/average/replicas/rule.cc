@@ -15,23 +15,23 @@ using Scheme = AverageRule::Kind;
 
 constexpr uint32_t kDefaultDilocoSteps = 30;
 
-struct Named {
+struct SchemeName {
   Scheme kind;
   std::string_view word;
-  std::string_view shape;  // as it is to be written
+  std::string_view usage;  // the valid forms, for error messages
 };
 
-constexpr std::array kNames = {
-    Named{Scheme::allreduce, "allreduce", "allreduce"},
-    Named{Scheme::local, "merge", "merge"},
-    Named{Scheme::local, "local", "local(H), or merge"},
-    Named{Scheme::outer, "outer", "outer(H)"},
-    Named{Scheme::diloco, "diloco", "diloco or diloco(H)"},
-    Named{Scheme::groups, "groups", "groups(M) or groups(M, S) with 1 < S <= M, or groups"},
-    Named{Scheme::gossip, "gossip", "gossip or gossip(H)"},
-    Named{Scheme::pushsum, "pushsum", "pushsum or pushsum(STEPS LATE)"},
-    Named{Scheme::consensus, "consensus", "consensus"},
-    Named{Scheme::backup, "backup_workers", "backup_workers"},
+constexpr std::array kSchemeNames = {
+    SchemeName{Scheme::allreduce, "allreduce", "allreduce"},
+    SchemeName{Scheme::local, "merge", "merge"},
+    SchemeName{Scheme::local, "local", "local(H), or merge"},
+    SchemeName{Scheme::outer, "outer", "outer(H)"},
+    SchemeName{Scheme::diloco, "diloco", "diloco or diloco(H)"},
+    SchemeName{Scheme::groups, "groups", "groups(M) or groups(M, S) with 1 < S <= M, or groups"},
+    SchemeName{Scheme::gossip, "gossip", "gossip or gossip(H)"},
+    SchemeName{Scheme::pushsum, "pushsum", "pushsum or pushsum(STEPS LATE)"},
+    SchemeName{Scheme::consensus, "consensus", "consensus"},
+    SchemeName{Scheme::backup, "backup_workers", "backup_workers"},
 };
 
 std::string_view trimmed(std::string_view text) {
@@ -40,21 +40,21 @@ std::string_view trimmed(std::string_view text) {
   return text;
 }
 
-// "word(a, b)" cut up.
-struct Parts {
+// A text of the form "word(a, b)", split into its word and its arguments.
+struct SchemeText {
   std::string_view word;
   std::vector<std::string_view> arguments;
-  bool whole = true;
+  bool is_well_formed = true;  // false if the closing parenthesis is missing
 };
 
-Parts cut(std::string_view text) {
-  Parts parts;
+SchemeText split_scheme(std::string_view text) {
+  SchemeText parts;
   text = trimmed(text);
   const size_t open = text.find('(');
   parts.word = trimmed(text.substr(0, open));
   if (open == std::string_view::npos) return parts;
   if (text.back() != ')') {
-    parts.whole = false;
+    parts.is_well_formed = false;
     return parts;
   }
   std::string_view inner = text.substr(open + 1, text.size() - open - 2);
@@ -67,8 +67,8 @@ Parts cut(std::string_view text) {
   return parts;
 }
 
-const Named* find(std::string_view word) {
-  for (const Named& n : kNames) {
+const SchemeName* find_scheme(std::string_view word) {
+  for (const SchemeName& n : kSchemeNames) {
     if (n.word == word) return &n;
   }
   return nullptr;
@@ -116,20 +116,20 @@ bool read_arguments(const std::vector<std::string_view>& arguments, AverageRule&
 
 std::string AverageRule::name() const {
   std::string text;
-  for (const Named& n : kNames) {
+  for (const SchemeName& n : kSchemeNames) {
     if (n.kind == kind) text = n.word;
   }
-  const auto with = [&](uint32_t n) { return fmt::format("{}({})", text, n); };
+  const auto with_argument = [&](uint32_t n) { return fmt::format("{}({})", text, n); };
   switch (kind) {
     case Scheme::local:
-      return merges() ? "merge" : with(every);
+      return merges() ? "merge" : with_argument(every);
     case Scheme::outer:
     case Scheme::diloco:
-      return with(every);
+      return with_argument(every);
     case Scheme::gossip:
-      return every == 1 ? text : with(every);
+      return every == 1 ? text : with_argument(every);
     case Scheme::pushsum:
-      return with(late);
+      return with_argument(late);
     case Scheme::groups:
       return fmt::format("{}({}, {})", text, members, enough);
     default:
@@ -138,29 +138,29 @@ std::string AverageRule::name() const {
 }
 
 bool names_average(std::string_view scheme) {
-  const std::string_view word = cut(scheme).word;
-  // parse_average() answers the removed scheme backup(search) with advice.
-  return find(word) != nullptr || word == "backup";
+  const std::string_view word = split_scheme(scheme).word;
+  // The removed scheme backup(search) counts too, so that parse_average() can name its replacement.
+  return find_scheme(word) != nullptr || word == "backup";
 }
 
 AverageRule parse_average(std::string_view text) {
-  const Parts parts = cut(text);
-  const Named* named = find(parts.word);
+  const SchemeText parts = split_scheme(text);
+  const SchemeName* scheme_name = find_scheme(parts.word);
   if (parts.word.starts_with("backup") && parts.arguments.size() == 1 &&
       parts.arguments[0] == "search") {
     throw Error("\"" + std::string(text) + "\" was removed; write backup_workers");
   }
-  if (!named) {
+  if (!scheme_name) {
     throw Error("\"" + std::string(text) +
                 "\" is no scheme of averaging; there are merge, allreduce, local(H), outer(H), "
                 "diloco, groups(M, S), gossip, pushsum, consensus and backup_workers");
   }
   AverageRule rule;
-  rule.kind = named->kind;
-  if (named->word == "merge") rule.every = 0;
-  if (!parts.whole || !read_arguments(parts.arguments, rule)) {
+  rule.kind = scheme_name->kind;
+  if (scheme_name->word == "merge") rule.every = 0;
+  if (!parts.is_well_formed || !read_arguments(parts.arguments, rule)) {
     throw Error("\"" + std::string(text) + "\" is not how this scheme is written; write " +
-                std::string(named->shape));
+                std::string(scheme_name->usage));
   }
   return rule;
 }

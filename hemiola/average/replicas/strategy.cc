@@ -33,11 +33,12 @@ void ReplicaGroup::release(WorkerId worker, Outbox& out, std::span<const double>
 }
 
 std::vector<Replica::Blend> ReplicaGroup::blends_for(std::span<const double> masses) const {
-  const bool bare = options().sabotage == AverageSabotage::bare_quotient;
+  const bool always_divides = options().sabotage == AverageSabotage::bare_quotient;
   std::vector<Replica::Blend> blends;
   for (const double mass : masses) {
-    const double whole = bare ? mass : std::max(mass, 1.0);
-    blends.push_back({static_cast<float>(1 / whole), static_cast<float>((whole - mass) / whole)});
+    const double divisor = always_divides ? mass : std::max(mass, 1.0);
+    blends.push_back(
+        {static_cast<float>(1 / divisor), static_cast<float>((divisor - mass) / divisor)});
   }
   return blends;
 }
@@ -59,9 +60,9 @@ void require_codec_fits(const AverageRule& rule, const CodecRule& codec) {
                 "\" needs a number of steps between two means: sync.scheme = \"local(64)\"");
   }
   if (rule.keeps_replicas_alike()) return;
-  const bool fine = codec == CodecRule::Kind::bf16 ||
-                    (codec.kind == CodecRule::Kind::quantise && codec.bits >= 4);
-  if (rule.kind == Rule::groups && !fine) {
+  const bool has_small_error = codec == CodecRule::Kind::bf16 ||
+                               (codec.kind == CodecRule::Kind::quantise && codec.bits >= 4);
+  if (rule.kind == Rule::groups && !has_small_error) {
     throw Error("under \"" + rule.name() + "\" those who sent values get back what is missing " +
                 "to their mean, and nobody remembers what \"" + codec.name() + "\" leaves out of " +
                 "that; choose bf16, quantise(8) or quantise(4)");

@@ -32,8 +32,8 @@ void ChunkExchange::send_next(WorkerId to, Partner& partner, Kind kind, Outbox& 
 
 void ChunkExchange::receive(const PeerMessage& message) {
   const auto known = partners_.find(message.head.from);
-  const size_t kept = known == partners_.end() ? 0 : known->second.received.size();
-  if (message.head.extra != mixed_ + kept) refuse("a chunk that is out of order");
+  const size_t queued = known == partners_.end() ? 0 : known->second.received.size();
+  if (message.head.extra != mixed_ + queued) refuse("a chunk that is out of order");
   ReceivedChunk chunk = links_.read(self_, message.head.from, message.head.extra, message.tail);
   partners_[message.head.from].received.push_back(std::move(chunk));
 }

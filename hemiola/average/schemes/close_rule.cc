@@ -21,10 +21,11 @@ TreeRule::TreeRule(const Graph& graph, const Graph& tree, uint32_t worker) : roo
 }
 
 std::string_view TreeRule::closes(std::span<const uint8_t> ready) const {
-  const auto closing = [&](const TreeEdge& e) { return ready[e.at] && !established(e); };
-  if (std::none_of(edges_.begin(), edges_.end(), closing)) return {};
-  const bool all = std::all_of(ready.begin(), ready.end(), [](uint8_t r) { return r != 0; });
-  return all ? "all neighbours were ready" : "one more edge of the tree was ready";
+  const auto closes_round = [&](const TreeEdge& e) { return ready[e.at] && !established(e); };
+  if (std::none_of(edges_.begin(), edges_.end(), closes_round)) return {};
+  const bool all_are_ready =
+      std::all_of(ready.begin(), ready.end(), [](uint8_t r) { return r != 0; });
+  return all_are_ready ? "all neighbours were ready" : "one more edge of the tree was ready";
 }
 
 void TreeRule::ended(uint32_t round, std::span<const uint8_t> used) {
@@ -56,18 +57,18 @@ bool TreeRule::on_note(uint32_t from, Kind kind, uint32_t round, uint32_t extra)
 // any other worker reports to its parent.
 void TreeRule::check_subtree() {
   if (reported_ || edges_.empty()) return;
-  uint32_t before = 0;
+  uint32_t next_cycle = 0;
   for (const TreeEdge& e : edges_) {
     if (!established(e) || (!e.up && !e.whole)) return;
-    before = std::max({before, e.used_before, e.whole_before});
+    next_cycle = std::max({next_cycle, e.used_before, e.whole_before});
   }
   if (root_) {
-    begin_cycle(before);
+    begin_cycle(next_cycle);
     return;
   }
   reported_ = true;
   for (const TreeEdge& e : edges_) {
-    if (e.up) notes_.push_back({e.other, Kind::subtree_used, cycle_, before});
+    if (e.up) notes_.push_back({e.other, Kind::subtree_used, cycle_, next_cycle});
   }
 }
 

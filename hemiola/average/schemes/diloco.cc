@@ -11,8 +11,9 @@
 namespace hemiola {
 namespace {
 
-// How many steps of the fastest worker a round waits for a contribution. A result that is five
-// steps late costs less than 1 % of the loss, and one that is a whole round late 5 % or more.
+// How long a round waits for a contribution, in steps of the fastest worker. A result that is five
+// steps late makes the loss less than 1 % worse, whereas one that is a whole round late makes it at
+// least 5 % worse.
 constexpr double kGraceSteps = 5;
 // The wait is computed as a share of the last round, which may itself have waited. With a share of
 // 1, every round would wait longer than the one before for a worker that has stalled.
@@ -53,8 +54,8 @@ void Diloco::stepped(WorkerId worker, Instant now, Outbox& out) {
 
 void Diloco::became_idle(WorkerId, Instant now, Outbox& out) { advance(now, out); }
 
-// The program may have set its weights on purpose, for example to those of an earlier epoch. As a
-// change in the next round, the momentum would amplify that.
+// The program may have changed its weights on purpose, for example to those of an earlier epoch. If
+// that counted as a change in the next round, the momentum would amplify it.
 void Diloco::continue_from_mean() {
   std::ranges::copy(replica_group_.values(members_[0].id), shared_.begin());
   for (Member& m : members_) m.examples = 0;
@@ -80,7 +81,8 @@ void Diloco::advance(Instant now, Outbox& out) {
   }
 }
 
-// Nodes of equal speed all open a round at the same moment, so only node 0 informs everybody.
+// Nodes of equal speed all open a round at the same moment. To avoid a message from each node to
+// every other, they tell node 0, which informs the rest.
 void Diloco::announce_round(uint32_t round, Outbox& out) const {
   const Bytes body = std::move(Writer().put(round)).take();
   if (replica_group_.place().self != NodeId{0}) return out.send(NodeId{0}, Kind::begin_round, body);
@@ -129,7 +131,7 @@ void Diloco::contribute(Member& m, double weight, Outbox& out) {
     }
     m.parts[chunk] = encode({kLaneOfRounds, round_, chunk, m.id.value, weight}, change);
   }
-  // The window is a number of bytes, which the links to all owners share.
+  // The window is measured in bytes, and is divided among the links to the other nodes.
   const size_t window_bytes = replica_group_.chunking().window * scratch_.size() * sizeof(float);
   const size_t window = std::max<size_t>(
       1, window_bytes / codec_->bytes_for(scratch_.size()) / std::max(nodes() - 1, 1u));
@@ -151,14 +153,14 @@ void Diloco::send_next_part(Member& m, NodeId owner, Outbox& out) {
 void Diloco::apply_means(Member& m) {
   if (m.unapplied.empty() && !m.is_outdated) return;
   const std::span<float> values = replica_group_.values(m.id);
-  const bool overwrites = replica_group_.options().sabotage == AverageSabotage::drops_progress;
-  if (m.is_outdated || overwrites) {
+  const bool drops_progress = replica_group_.options().sabotage == AverageSabotage::drops_progress;
+  if (m.is_outdated || drops_progress) {
     std::ranges::copy(shared_, values.begin());
     m.examples = 0;
   }
   for (const uint32_t chunk : std::exchange(m.unapplied, {})) {
     const Bytes part = std::exchange(m.parts[chunk], {});
-    if (m.is_outdated || overwrites) continue;
+    if (m.is_outdated || drops_progress) continue;
     const std::span<float> own = chunk_of(values, chunk);
     if (head_of_chunk(part).weight > 0) add_decoded(part, -1, own);
     vec().add(own.data(), outer_step(chunk).data(), own.size());
@@ -228,8 +230,8 @@ void Diloco::on_mean(const ChunkHead& head, const Envelope& message, Outbox& out
     refuse("a mean that nobody waits for");
   }
   const std::span<float> momentum = chunk_of(momentum_, head.chunk);
-  const auto keep = static_cast<float>(replica_group_.options().outer_momentum);
-  for (float& value : momentum) value *= keep;
+  const auto momentum_factor = static_cast<float>(replica_group_.options().outer_momentum);
+  for (float& value : momentum) value *= momentum_factor;
   add_decoded(message.body, 1, momentum);
   means_[head.chunk] = message.body;
   const std::span<float> shared = chunk_of(shared_, head.chunk);
@@ -248,10 +250,10 @@ void Diloco::on_mean(const ChunkHead& head, const Envelope& message, Outbox& out
 
 std::span<const float> Diloco::outer_step(uint32_t chunk) {
   const auto rate = static_cast<float>(replica_group_.options().outer_rate);
-  const auto keep = static_cast<float>(replica_group_.options().outer_momentum);
+  const auto momentum_factor = static_cast<float>(replica_group_.options().outer_momentum);
   const std::span<const float> momentum = chunk_of(momentum_, chunk);
   const std::span<float> step = std::span(scratch_).first(momentum.size());
-  for (size_t i = 0; i < step.size(); ++i) step[i] = rate * keep * momentum[i];
+  for (size_t i = 0; i < step.size(); ++i) step[i] = rate * momentum_factor * momentum[i];
   add_decoded(means_[chunk], rate, step);
   return step;
 }

@@ -43,12 +43,12 @@ void EndedRounds::answer() {
   for (Side& side : sides_) {
     if (side.wanted <= side.answered) continue;
     uint32_t ended = round_;
-    for (Side& beyond : sides_) {
-      if (beyond.other == side.other) continue;
-      ended = std::min(ended, beyond.ended);
-      if (std::max(beyond.asked, beyond.ended) >= side.wanted) continue;
-      beyond.asked = side.wanted;
-      notes_.push_back({beyond.other, Kind::ask_ended, side.wanted, 0});
+    for (Side& other_side : sides_) {
+      if (other_side.other == side.other) continue;
+      ended = std::min(ended, other_side.ended);
+      if (std::max(other_side.asked, other_side.ended) >= side.wanted) continue;
+      other_side.asked = side.wanted;
+      notes_.push_back({other_side.other, Kind::ask_ended, side.wanted, 0});
     }
     if (ended < side.wanted) continue;
     side.answered = ended;

@@ -24,7 +24,7 @@ void FastestOnly::on_message(const Envelope& message, Instant, Outbox& out) {
   const auto [kind, head, tail] = PeerMessage::of(message, replica_group_.place());
   if (tail.size() != replica_group_.values() * sizeof(float)) refuse("an invalid replica");
   if (!replica_group_.waits(head.to)) {
-    // Otherwise two workers could wait for each other.
+    // Reply to the sender, because two workers could otherwise wait for each other.
     if (head.extra == 0) send(head.to, head.from, true, out);
     return;
   }

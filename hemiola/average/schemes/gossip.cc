@@ -9,8 +9,8 @@
 namespace hemiola {
 namespace {
 
-constexpr uint64_t kPartnerDraws = 0x9055;
-constexpr uint32_t kMaxDoublings = 4;  // after busy answers, ask again within 2^4 steps
+constexpr uint64_t kGossipPartnerSalt = 0x9055;
+constexpr uint32_t kMaxDoublings = 4;  // the back-off after `busy` is at most 2^4 steps
 
 }  // namespace
 
@@ -22,9 +22,9 @@ Gossip::Gossip(ReplicaGroup& replica_group) : Strategy(replica_group), links_(re
   for (const WorkerId w : replica_group.local()) {
     Member& m = members_.emplace_back();
     m.due = options.rule.every;
-    m.draws = Random(mix(options.seed, w.value, kPartnerDraws));
-    for (const uint32_t neighbours : graph.neighbours[w.value])
-      m.partners.push_back(WorkerId{neighbours});
+    m.draws = Random(mix(options.seed, w.value, kGossipPartnerSalt));
+    for (const uint32_t neighbour : graph.neighbours[w.value])
+      m.partners.push_back(WorkerId{neighbour});
   }
 }
 
@@ -65,16 +65,16 @@ void Gossip::on_message(const Envelope& envelope, Instant, Outbox& out) {
   if (!std::binary_search(m.partners.begin(), m.partners.end(), head.from)) {
     refuse("an exchange between workers without an edge");
   }
-  const bool is_of_partner = m.exchange && m.partner == head.from;
-  const bool answers = is_of_partner && m.awaits_answer;
-  if (answers && kind == Kind::busy && tail.empty()) return on_busy(m);
-  if (answers && (kind == Kind::accept || kind == Kind::propose)) return on_answer(message, out);
+  const bool is_from_partner = m.exchange && m.partner == head.from;
+  const bool is_answer = is_from_partner && m.awaits_answer;
+  if (is_answer && kind == Kind::busy && tail.empty()) return on_busy(m);
+  if (is_answer && (kind == Kind::accept || kind == Kind::propose)) return on_answer(message, out);
   if (kind == Kind::propose && head.extra == 0) return on_proposal(message, out);
   if (kind == Kind::accept && sabotage() == AverageSabotage::answers_twice) {
     return vec().add(replica_group_.values(head.to).data(), m.last_change.data(),
                      m.last_change.size());
   }
-  if (kind != Kind::mix || !is_of_partner || answers) {
+  if (kind != Kind::mix || !is_from_partner || is_answer) {
     refuse("neither a question of gossip nor its answer");
   }
   m.exchange->receive(message);
@@ -109,11 +109,12 @@ void Gossip::on_answer(const PeerMessage& answer, Outbox& out) {
   count_reason(answer.kind == Kind::accept ? "the partner was free" : "two asked each other");
   m.busy_in_a_row = 0;
   m.awaits_answer = false;
-  const std::span<const float> first = replica_group_.values(worker, 0);
+  const std::span<const float> first_chunk = replica_group_.values(worker, 0);
   if (sabotage() == AverageSabotage::answers_twice)
-    m.last_change.assign(first.begin(), first.end());
+    m.last_change.assign(first_chunk.begin(), first_chunk.end());
   advance(worker, out);
-  for (size_t i = 0; i < m.last_change.size(); ++i) m.last_change[i] = first[i] - m.last_change[i];
+  for (size_t i = 0; i < m.last_change.size(); ++i)
+    m.last_change[i] = first_chunk[i] - m.last_change[i];
 }
 
 void Gossip::advance(WorkerId worker, Outbox& out) {

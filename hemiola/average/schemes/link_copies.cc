@@ -8,15 +8,16 @@
 namespace hemiola {
 namespace {
 
-constexpr uint64_t kCodecDraws = 0x117c;
+constexpr uint64_t kLinkCodecSalt = 0x117c;
 
 struct LinkHead {
   float scale = 1;  // for the decoded difference
   float share = 1;  // of the difference's squared norm that the message removes
 };
 
-// Passes values that are not finite on as they are, so that the receiver notices them.
-LinkHead fit_of(std::span<const float> change, std::span<const float> decoded) {
+// Computes the scale and the share (link_copies.h). If a value is not finite, both are 1, so that
+// the value is passed on unchanged and the receiver notices it.
+LinkHead fit_scale_and_share(std::span<const float> change, std::span<const float> decoded) {
   double dq = 0, dd = 0, qq = 0;
   for (size_t i = 0; i < change.size(); ++i) {
     const double d = change[i], q = decoded[i];
@@ -29,7 +30,8 @@ LinkHead fit_of(std::span<const float> change, std::span<const float> decoded) {
   return {static_cast<float>(dq / qq), static_cast<float>(std::min(1.0, dq / qq * (dq / dd)))};
 }
 
-// Both ends run the same machine code, so that their copies stay bitwise equal.
+// This is not inlined, so that both ends of a link run the same machine code and their copies stay
+// bitwise equal.
 [[gnu::noinline]] void add_scaled(std::span<float> copy, std::span<const float> decoded,
                                   float scale) {
   for (size_t i = 0; i < copy.size(); ++i) copy[i] += scale * decoded[i];
@@ -51,7 +53,7 @@ std::unique_ptr<LinkBasis> link_basis(ReplicaGroup& replica_group) {
 LinkCopies::LinkCopies(LinkBasis& basis, WorkerId own, WorkerId peer)
     : basis_(&basis),
       chunks_(basis.chunking.count(basis.start.size())),
-      random_(mix(mix(basis.seed, kCodecDraws), own.value, peer.value)) {}
+      random_(mix(mix(basis.seed, kLinkCodecSalt), own.value, peer.value)) {}
 
 size_t LinkCopies::bytes_for_message(uint32_t chunk) const {
   return sizeof(LinkHead) + basis_->codec->bytes_for(start_of(chunk).size());
@@ -70,14 +72,14 @@ void LinkCopies::encode(uint32_t chunk, std::span<const float> values, Writer& o
   for (size_t i = 0; i < n; ++i) change[i] = values[i] - copies.mine[i];
 
   LinkHead head;
-  const size_t head_at = out.size(), most = basis_->codec->bytes_for(n);
+  const size_t head_at = out.size(), max_bytes = basis_->codec->bytes_for(n);
   out.put(head);
-  const std::span<std::byte> room(out.skip(most), most);
-  const size_t used = basis_->codec->encode(change, copies.memory, random_, room);
-  HEMIOLA_CHECK(basis_->codec->decode(room.first(used), decoded).empty());
+  const std::span<std::byte> buffer(out.skip(max_bytes), max_bytes);
+  const size_t used = basis_->codec->encode(change, copies.memory, random_, buffer);
+  HEMIOLA_CHECK(basis_->codec->decode(buffer.first(used), decoded).empty());
   out.rewind(head_at + sizeof head + used);
 
-  head = fit_of(change, decoded);
+  head = fit_scale_and_share(change, decoded);
   copies.my_share = head.share;
   out.patch(head_at, head);
   add_scaled(copies.mine, decoded, head.scale);
@@ -87,8 +89,8 @@ ReceivedChunk LinkCopies::decode(uint32_t chunk, std::span<const std::byte> mess
   Reader reader(message);
   const auto head = reader.get<LinkHead>();
   if (!reader.ok()) refuse("a message of a link without a head");
-  const bool fits = std::isfinite(head.scale) && head.share >= 0 && head.share <= 1;
-  if (!fits) refuse("a message of a link with an invalid scale or share");
+  const bool is_valid = std::isfinite(head.scale) && head.share >= 0 && head.share <= 1;
+  if (!is_valid) refuse("a message of a link with an invalid scale or share");
   const size_t n = start_of(chunk).size();
   MutableBytes decoded(n * sizeof(float));
   const Refusal refusal = basis_->codec->decode(message.subspan(sizeof head),

@@ -9,7 +9,7 @@
 namespace hemiola {
 namespace {
 
-Place everybody(const Place& place) {
+Place including_leaving_nodes(const Place& place) {
   return {place.self, place.parties(), place.workers_per_node};
 }
 
@@ -21,8 +21,8 @@ MeanAtStart::MeanAtStart(ReplicaSet& replicas)
       sum_(keeps_mean()          ? 2 * values() + 1
            : averages_momentum() ? 2 * values()
                                  : values()),
-      reduction_(everybody(replicas.place()), kLaneOfMeanAtStart, sum_.size(), nullptr, 0,
-                 replicas.options().chunking.values) {}
+      reduction_(including_leaving_nodes(replicas.place()), kLaneOfMeanAtStart, sum_.size(),
+                 nullptr, 0, replicas.options().chunking.values) {}
 
 bool MeanAtStart::keeps_mean() const { return !all_alike_ && replicas_.place().leaving > 0; }
 
@@ -58,8 +58,10 @@ void MeanAtStart::give_to_replicas() {
   replicas_.on_model_received();
   if (averages_momentum()) replicas_.set_momentum(std::span(sum_).subspan(values()));
   if (!takes_mean && !keeps_mean()) return;
-  const double staying = keeps_mean() ? std::round(sum_.back() * reduction_.weight()) : 0;
-  const auto scale = static_cast<float>(staying > 0 ? reduction_.weight() / staying : 0);
+  const double remaining_replicas =
+      keeps_mean() ? std::round(sum_.back() * reduction_.weight()) : 0;
+  const auto scale =
+      static_cast<float>(remaining_replicas > 0 ? reduction_.weight() / remaining_replicas : 0);
   each_replica([&](Replica& replica) {
     const std::span<float> own = replica.values();
     for (size_t i = 0; i < own.size(); ++i) {

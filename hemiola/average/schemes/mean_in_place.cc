@@ -81,7 +81,8 @@ void MeanInPlace::begin_momentum(Outbox& out) {
   of_momentum_.begin(momentum, had_momentum_ ? 1 : 0, out);
 }
 
-// The zeros of a new node must not count as momentum in the next attempt.
+// begin_momentum() has filled a new node's momentum with zeros, which must not count as a momentum
+// of its own in the next attempt.
 void MeanInPlace::abandon() {
   if (of_momentum_.busy() && !had_momentum_) replicas_.momentum().clear();
 }

@@ -14,8 +14,8 @@ namespace {
 
 std::unique_ptr<const Codec> codec_of(const ReplicaGroup& replica_group) {
   const CodecRule& rule = replica_group.options().codec;
-  const bool named = rule != CodecRule::Kind::none;
-  return named && replica_group.place().nodes > 1 ? make_codec(rule) : nullptr;
+  const bool has_codec = rule != CodecRule::Kind::none;
+  return has_codec && replica_group.place().nodes > 1 ? make_codec(rule) : nullptr;
 }
 
 }  // namespace
@@ -79,7 +79,7 @@ void MeanRounds::try_round(Outbox& out) {
   if (reduction_.begin(part_, static_cast<double>(parts.size()), out)) end_round(out);
 }
 
-// This node's part of the mean: the sum of its workers' values, or of their changes.
+// This node's contribution to the mean is the sum of its workers' values, or of their changes.
 void MeanRounds::gather(std::span<const WorkerId> parts) {
   if (sum_.empty()) {
     part_ = replica_group_.values(replica_group_.local()[0]);
@@ -111,25 +111,25 @@ void MeanRounds::end_round(Outbox& out) {
 // Turns the mean change into the next model.
 void MeanRounds::apply_outer_optimizer(std::span<float> change) {
   const auto rate = static_cast<float>(replica_group_.options().outer_rate);
-  const auto keep = static_cast<float>(replica_group_.options().outer_momentum);
+  const auto momentum_factor = static_cast<float>(replica_group_.options().outer_momentum);
   for (size_t i = 0; i < change.size(); ++i) {
     if (momentum_.empty()) {
       reference_[i] += change[i];
     } else {
-      momentum_[i] = keep * momentum_[i] + change[i];
-      reference_[i] += rate * (change[i] + keep * momentum_[i]);
+      momentum_[i] = momentum_factor * momentum_[i] + change[i];
+      reference_[i] += rate * (change[i] + momentum_factor * momentum_[i]);
     }
     change[i] = reference_[i];
   }
 }
 
 void MeanRounds::prepare_handover() {
-  std::vector<float> owed(replica_group_.values());
-  if (!reduction_.drain_residual(owed)) return;
+  std::vector<float> residual(replica_group_.values());
+  if (!reduction_.drain_residual(residual)) return;
   const float share = 1.0f / static_cast<float>(replica_group_.local().size());
   for (const WorkerId w : replica_group_.local()) {
     const auto values = replica_group_.values(w);
-    for (size_t i = 0; i < owed.size(); ++i) values[i] += share * owed[i];
+    for (size_t i = 0; i < residual.size(); ++i) values[i] += share * residual[i];
   }
 }
 

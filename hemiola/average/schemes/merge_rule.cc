@@ -11,15 +11,15 @@
 namespace hemiola {
 namespace {
 
-// An empirical factor on c, since examples also pull a row in other directions. With 0.05 training
-// oscillates, and with 0.6 it learns less.
-constexpr float kWanted = 0.2F;
+// An empirical factor on c (merge_rule.h), which is needed because examples also pull a row in
+// other directions. With 0.05 training oscillates, and with 0.6 the model learns less.
+constexpr float kStepFactor = 0.2F;
 
-// The norm to which short_sum clips. Word vectors have norms of 2 to 4; with 0.3 they learn less,
-// and with 2 they oscillate.
-constexpr float kShort = 1.2F;
+// The norm to which short_sum clips. Word vectors have norms of 2 to 4. With a limit of 0.3 they
+// learn less, and with a limit of 2 they oscillate.
+constexpr float kMaxSumNorm = 1.2F;
 
-constexpr size_t kLooked = 16;  // this many of a row's sums suffice for an estimate
+constexpr size_t kSampledSums = 16;  // this many of a row's AdaGrad sums suffice to estimate c
 constexpr float kTiny = 1e-30F;
 
 }  // namespace
@@ -73,28 +73,28 @@ void MergeRule::begin(const TableSpec& table, std::span<const float> before,
 // Computes c for each row. Rows of one value have their own loops, because a table can have
 // millions of them.
 void MergeRule::find_steps(const float* changes, const std::vector<float>& shares) {
-  const size_t looked = std::min(width_ - values_, kLooked);
+  const size_t sampled = std::min(width_ - values_, kSampledSums);
   const float rate =
-      kWanted * plan_.rate * static_cast<float>(values_) / static_cast<float>(looked);
-  const float first = plan_.first_squares + kTiny;
-  const auto of = [&](size_t at) {
-    const float more = std::abs(changes[at]);
-    return rate * more / std::sqrt(first + before_[at] + more);
+      kStepFactor * plan_.rate * static_cast<float>(values_) / static_cast<float>(sampled);
+  const float epsilon = plan_.first_squares + kTiny;
+  const auto c_at = [&](size_t at) {
+    const float added_squares = std::abs(changes[at]);
+    return rate * added_squares / std::sqrt(epsilon + before_[at] + added_squares);
   };
   if (!curvature_.empty()) {
     for (size_t k = 0; k < rows_; ++k) {
       steps_[k] = rate * shares[k] * curvature_[k] /
-                  std::sqrt(first + before_[2 * k + 1] + std::abs(changes[2 * k + 1]));
+                  std::sqrt(epsilon + before_[2 * k + 1] + std::abs(changes[2 * k + 1]));
     }
     return;
   }
   if (width_ == 2) {
-    for (size_t k = 0; k < rows_; ++k) steps_[k] = of(2 * k + 1);
+    for (size_t k = 0; k < rows_; ++k) steps_[k] = c_at(2 * k + 1);
     return;
   }
   for (size_t k = 0; k < rows_; ++k) {
     float steps = 0;
-    for (size_t s = 0; s < looked; ++s) steps += of(k * width_ + values_ + s);
+    for (size_t s = 0; s < sampled; ++s) steps += c_at(k * width_ + values_ + s);
     steps_[k] = steps;
   }
 }
@@ -103,17 +103,17 @@ void MergeRule::find_steps(const float* changes, const std::vector<float>& share
 template <class F>
 void MergeRule::each_with_root(size_t row, const float* changes, F&& f) {
   const size_t at = row * width_, n = values_;
-  const float first = plan_.first_squares + kTiny;
-  const float *squares = &before_[at + n], *more = changes + at + n;
+  const float epsilon = plan_.first_squares + kTiny;
+  const float *squares = &before_[at + n], *added_squares = changes + at + n;
   float* __restrict sum = &sum_[at];
   for (size_t i = 0; i < n; ++i)
-    f(sum[i], at + i, std::sqrt(first + squares[i] + std::abs(more[i])));
+    f(sum[i], at + i, std::sqrt(epsilon + squares[i] + std::abs(added_squares[i])));
 }
 
 void MergeRule::add(std::span<const float> changes, float share) {
   const VecKernels& kernels = vec();
-  const bool mean = plan_.rule == MergePlan::Rule::mean;
-  if (!by_sums_) kernels.axpy(sum_.data(), mean ? share : 1, changes.data(), changes.size());
+  const bool takes_mean = plan_.rule == MergePlan::Rule::mean;
+  if (!by_sums_) kernels.axpy(sum_.data(), takes_mean ? share : 1, changes.data(), changes.size());
   if (plan_.rule == MergePlan::Rule::adagrad) {
     for (size_t k = 0; k < shares_.size(); ++k) {
       all_shares_[k] += shares_[k] = changes[2 * k] != 0 ? share : 0;
@@ -126,7 +126,7 @@ void MergeRule::add(std::span<const float> changes, float share) {
                      [&](float& sum, size_t at, float root) { sum += changes[at] * root; });
       kernels.add(&sum_[k * width_ + values_], &changes[k * width_ + values_], values_);
     }
-  } else if (!mean) {
+  } else if (!takes_mean) {
     for (size_t k = 0; k < rows_; ++k) {
       const float* row = &changes[k * width_];
       apart_[k] = std::max(apart_[k], kernels.dot(row, row, values_));
@@ -136,30 +136,30 @@ void MergeRule::add(std::span<const float> changes, float share) {
 
 std::span<const float> MergeRule::end() {
   if (plan_.rule == MergePlan::Rule::mean) return sum_;
-  std::vector<float>& times = apart_;
+  std::vector<float>& factors = apart_;  // overwritten with the factor for each row's sum
   if (plan_.rule == MergePlan::Rule::adagrad) {
     find_steps(sum_.data(), all_shares_);
-    const std::vector<float>& all = by_sums_ ? all_steps_ : steps_;
+    const std::vector<float>& total_steps = by_sums_ ? all_steps_ : steps_;
     for (size_t k = 0; k < rows_; ++k) {
-      times[k] = (all[k] + kTiny) / ((1 + steps_[k]) * (apart_[k] + kTiny));
+      factors[k] = (total_steps[k] + kTiny) / ((1 + steps_[k]) * (apart_[k] + kTiny));
     }
   } else {
     for (size_t k = 0; k < rows_; ++k) {
-      const float together = vec().dot(&sum_[k * width_], &sum_[k * width_], values_);
-      times[k] =
-          std::min(1.0F, std::sqrt(std::max(kShort * kShort, apart_[k]) / (together + kTiny)));
+      const float sum_norm2 = vec().dot(&sum_[k * width_], &sum_[k * width_], values_);
+      factors[k] = std::min(
+          1.0F, std::sqrt(std::max(kMaxSumNorm * kMaxSumNorm, apart_[k]) / (sum_norm2 + kTiny)));
     }
   }
   if (values_ == 1) {
-    for (size_t k = 0; k < rows_; ++k) sum_[k * width_] *= times[k];
+    for (size_t k = 0; k < rows_; ++k) sum_[k * width_] *= factors[k];
     return sum_;
   }
   for (size_t k = 0; k < rows_; ++k) {
-    const float by = times[k];
+    const float factor = factors[k];
     if (by_sums_) {
-      each_with_root(k, sum_.data(), [&](float& sum, size_t, float root) { sum *= by / root; });
+      each_with_root(k, sum_.data(), [&](float& sum, size_t, float root) { sum *= factor / root; });
     } else {
-      for (size_t i = 0; i < values_; ++i) sum_[k * width_ + i] *= by;
+      for (size_t i = 0; i < values_; ++i) sum_[k * width_ + i] *= factor;
     }
   }
   return sum_;

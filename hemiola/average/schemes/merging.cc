@@ -15,12 +15,13 @@
 namespace hemiola {
 namespace {
 
-constexpr size_t kSlice = 2 << 10;   // floats
-constexpr uint32_t kAhead = 2;       // chunks in flight to each node
-constexpr size_t kHalf = 2;          // bytes of a bf16
-constexpr double kMinWeight = 1e-6;  // if no node has done anything, all count alike
+constexpr size_t kSliceFloats = 2 << 10;
+constexpr uint32_t kChunksInFlight = 2;  // to each node
+constexpr size_t kBf16Bytes = 2;
+// Added to each node's number of examples, so that all have equal weights if none has trained.
+constexpr double kMinWeight = 1e-6;
 
-const CodecKernels& halves() { return kernels_for<CodecKernels>(); }
+const CodecKernels& bf16_kernels() { return kernels_for<CodecKernels>(); }
 
 const unsigned char* bytes_at(const Bytes& body, size_t at) {
   return reinterpret_cast<const unsigned char*>(body.data() + at);
@@ -43,7 +44,7 @@ Merging::Merging(ReplicaGroup& replica_group)
   plan_round();
 }
 
-// The rows that should be merged at least so often in an epoch.
+// Returns the rows that should be merged at least `times` times in a pass.
 Merging::List Merging::list_of(float times) const {
   const auto& merge_times = replica_group_.options().merge.times;
   const auto tables = replica_group_.layout().tables();
@@ -64,33 +65,37 @@ Merging::List Merging::list_of(float times) const {
   return list;
 }
 
-// All nodes have seen the same rounds, so they plan the same one.
+// All nodes have seen the same rounds, so they all plan the same next round.
 void Merging::plan_round() {
   const AverageOptions& o = replica_group_.options();
-  const bool settles = o.merge.rule == MergePlan::Rule::adagrad && !o.merge.times.empty();
-  const double usual = 1.0 / o.merge_rounds;  // of a pass
-  // The interval may grow up to this factor. A prediction that is linear in the rows has a single
-  // minimum, whereas embeddings drift apart: with 8, WordNet loses 2 % of its MRR.
-  const double most = o.merge.mean_example.empty() ? 2.5 : 8;
-  const double longer =
-      settles ? std::clamp(2 * std::sqrt(passes_ + in_pass_) + usual, 0.125, most) : 1;
-  share_ = static_cast<uint64_t>(longer * static_cast<double>(o.merge_after));
-  in_pass_ += longer * usual;
+  const bool interval_grows = o.merge.rule == MergePlan::Rule::adagrad && !o.merge.times.empty();
+  const double nominal_interval = 1.0 / o.merge_rounds;  // as a fraction of a pass
+  // The interval may grow up to this factor. A model that is linear in the rows has a single
+  // minimum and tolerates long intervals, whereas embeddings drift apart: a factor of 8 lowers the
+  // mean reciprocal rank on WordNet by 2 %.
+  const double max_growth = o.merge.mean_example.empty() ? 2.5 : 8;
+  const double growth =
+      interval_grows
+          ? std::clamp(2 * std::sqrt(passes_ + in_pass_) + nominal_interval, 0.125, max_growth)
+          : 1;
+  share_ = static_cast<uint64_t>(growth * static_cast<double>(o.merge_after));
+  in_pass_ += growth * nominal_interval;
   for (size_t l = 0; l < lists_.size(); ++l) {
     const bool merged = round_ == kLast || l <= round_ % kLists;
-    lists_[l].since =
-        std::min(1.0F, (merged ? 0 : lists_[l].since) + static_cast<float>(longer * usual));
+    lists_[l].since = std::min(
+        1.0F, (merged ? 0 : lists_[l].since) + static_cast<float>(growth * nominal_interval));
   }
   // A round shortly before the one that ends the pass would be wasted.
-  if (std::abs(1 - in_pass_) < longer * usual / 4) share_ *= 2;
+  if (std::abs(1 - in_pass_) < growth * nominal_interval / 4) share_ *= 2;
   const uint32_t number = round_ / kLists + 1;
   auto level = std::min<uint32_t>(std::countr_zero(number), lists_.size() - 1);
-  // Rows wait for the end of the pass if that comes soon enough for them.
-  const auto waits = [&] {
-    const double between = std::ldexp(longer * usual, static_cast<int>(level));
-    return between > 0.5 || between > 2 * (1 - in_pass_);
+  // Rarely merged rows are left for the round that ends the pass, if that comes soon enough
+  // relative to their interval.
+  const auto can_wait = [&] {
+    const double list_interval = std::ldexp(growth * nominal_interval, static_cast<int>(level));
+    return list_interval > 0.5 || list_interval > 2 * (1 - in_pass_);
   };
-  while (level > 0 && waits()) --level;
+  while (level > 0 && can_wait()) --level;
   round_ = number * kLists + level;
 }
 
@@ -99,18 +104,19 @@ const Merging::List& Merging::list(uint32_t round) const {
 }
 
 std::vector<Merging::Slice> Merging::slices(const ChunkHead& head) const {
-  const List& all = list(head.round);
+  const List& round_list = list(head.round);
   std::vector<Slice> slices;
   size_t at = sizeof head;
-  for (uint32_t t = 0; t < all.keys.size(); ++t) {
-    const auto& keys = all.keys[t];
+  for (uint32_t t = 0; t < round_list.keys.size(); ++t) {
+    const auto& keys = round_list.keys[t];
     const size_t rows = keys ? keys->size() : replica_group_.layout().tables()[t].rows;
-    const size_t width = replica_group_.layout().width(TableId{t}), most = kSlice / width + 1;
-    const size_t end = rows * (head.chunk + 1) / all.chunks;
-    for (size_t first = rows * head.chunk / all.chunks; first < end; first += most) {
+    const size_t width = replica_group_.layout().width(TableId{t}),
+                 max_rows = kSliceFloats / width + 1;
+    const size_t end = rows * (head.chunk + 1) / round_list.chunks;
+    for (size_t first = rows * head.chunk / round_list.chunks; first < end; first += max_rows) {
       slices.push_back({TableId{t}, keys ? keys->data() + first : nullptr, first,
-                        std::min(most, end - first), width, at});
-      at += slices.back().floats() * kHalf;
+                        std::min(max_rows, end - first), width, at});
+      at += slices.back().floats() * kBf16Bytes;
     }
   }
   return slices;
@@ -118,7 +124,7 @@ std::vector<Merging::Slice> Merging::slices(const ChunkHead& head) const {
 
 size_t Merging::bytes_of(const ChunkHead& head) const {
   const auto all = slices(head);
-  return all.empty() ? sizeof head : all.back().at + all.back().floats() * kHalf;
+  return all.empty() ? sizeof head : all.back().at + all.back().floats() * kBf16Bytes;
 }
 
 BasedRows Merging::rows_of(const Slice& slice) const {
@@ -141,7 +147,8 @@ void Merging::release(WorkerId worker, Outbox& out) {
   replica_group_.release(worker, out);
 }
 
-// Nobody may change the rows while they are merged.
+// A round begins only when no worker of this node is computing, because the rows must not change
+// while they are merged.
 void Merging::try_round(Outbox& out) {
   if (open_ > 0 || (due_.empty() && !wanted())) return;
   size_t idle = 0;
@@ -162,10 +169,11 @@ void Merging::begin_round(Outbox& out) {
   const uint32_t chunks = open_ = list(round_).chunks;
   // A single node gets each answer immediately and sends no further chunk in response, so it must
   // send all chunks here.
-  const uint32_t ahead = place.nodes == 1 ? chunks : std::min(chunks, kAhead * place.nodes);
+  const uint32_t ahead =
+      place.nodes == 1 ? chunks : std::min(chunks, kChunksInFlight * place.nodes);
   for_intercept_.resize(chunks);
   if (chunks == 1) return send_part(0, out);
-  // Each node begins with the one after it, so that not all send to node 0 first.
+  // Each node sends to its successor first, so that they do not all start with node 0.
   for (uint32_t i = 0; i < ahead; ++i) {
     send_part(i / place.nodes * place.nodes + (place.self.value + 1 + i) % place.nodes, out);
   }
@@ -185,7 +193,7 @@ void Merging::send_part(uint32_t chunk, Outbox& out) {
   const ChunkHead head{
       .round = round_, .chunk = chunk, .weight = static_cast<double>(done_) + kMinWeight};
   Bytes body = message_of(head, [&](const Slice& slice, unsigned char* to) {
-    halves().changes_to_bf16(rows_of(slice), to);
+    bf16_kernels().changes_to_bf16(rows_of(slice), to);
   });
   require_finite_bf16(body.span().subspan(sizeof head));
   const NodeId to{chunk % replica_group_.place().nodes};
@@ -197,14 +205,14 @@ void Merging::on_message(const Envelope& message, Instant, Outbox& out) {
   Reader reader(message.body);
   const auto head = reader.get<ChunkHead>();
   const NodeId merger{head.chunk % replica_group_.place().nodes};
-  const bool part = message.kind == Kind::chunk_part && merger == replica_group_.place().self;
-  const bool total = message.kind == Kind::chunk_mean && merger == message.from && open_ > 0 &&
-                     head.round == round_;
-  if (!reader.ok() || !(part || total) || head.chunk >= list(head.round).chunks ||
+  const bool is_part = message.kind == Kind::chunk_part && merger == replica_group_.place().self;
+  const bool is_mean = message.kind == Kind::chunk_mean && merger == message.from && open_ > 0 &&
+                       head.round == round_;
+  if (!reader.ok() || !(is_part || is_mean) || head.chunk >= list(head.round).chunks ||
       message.body.size() != bytes_of(head)) {
     refuse("changes that belong to no round");
   }
-  part ? take_part(message.from, head, message.body, out) : take_mean(head, message.body, out);
+  is_part ? take_part(message.from, head, message.body, out) : take_mean(head, message.body, out);
   try_round(out);
 }
 
@@ -242,7 +250,7 @@ const float* Merging::merge(const Slice& slice, const std::map<NodeId, Bytes>& p
   for (size_t k = 0; k < slice.rows && !example_.empty(); ++k) {
     example_[k * slice.width] = example[slice.key(k)];
   }
-  const auto score = [&](const float* changes) {
+  const auto mean_prediction_change = [&](const float* changes) {
     return vec().dot(example_.data(), changes, example_.size());
   };
 
@@ -251,13 +259,13 @@ const float* Merging::merge(const Slice& slice, const std::map<NodeId, Bytes>& p
   rule_.begin(replica_group_.layout().tables()[slice.table.value], before, curvature_of(slice));
   changes_.resize(floats);
   for (const auto& [node, part] : parts) {
-    halves().from_bf16(bytes_at(part, slice.at), floats, {changes_.data()});
+    bf16_kernels().from_bf16(bytes_at(part, slice.at), floats, {changes_.data()});
     const double share = examples_of(part) / examples;
     rule_.add(changes_, static_cast<float>(share));
-    for_intercept += share * score(changes_.data());
+    for_intercept += share * mean_prediction_change(changes_.data());
   }
   const float* merged = rule_.end().data();
-  for_intercept -= score(merged);
+  for_intercept -= mean_prediction_change(merged);
   return merged;
 }
 
@@ -266,33 +274,35 @@ void Merging::take_part(NodeId from, const ChunkHead& head, Bytes body, Outbox& 
   auto& parts = parts_[{head.round, head.chunk}];
   parts[from] = std::move(body);
   if (parts.size() < place.nodes) return;
-  // Its weight carries the intercept's correction.
+  // The answer's `weight` carries the correction of the intercept. merge() accumulates it before
+  // message_of() writes the header.
   ChunkHead answer{.round = head.round, .chunk = head.chunk};
-  const Bytes total = message_of(answer, [&](const Slice& slice, unsigned char* to) {
-    halves().to_bf16(merge(slice, parts, answer.weight), slice.floats(), to);
+  const Bytes combined = message_of(answer, [&](const Slice& slice, unsigned char* to) {
+    bf16_kernels().to_bf16(merge(slice, parts, answer.weight), slice.floats(), to);
   });
   parts_.erase({head.round, head.chunk});
   for (uint32_t i = 1; i < place.nodes; ++i) {
-    out.send(NodeId{(place.self.value + i) % place.nodes}, Kind::chunk_mean, total);
+    out.send(NodeId{(place.self.value + i) % place.nodes}, Kind::chunk_mean, combined);
   }
-  take_mean(answer, total, out);
+  take_mean(answer, combined, out);
 }
 
 void Merging::take_mean(const ChunkHead& head, const Bytes& body, Outbox& out) {
   for (const Slice& slice : slices(head)) {
-    halves().changes_from_bf16(bytes_at(body, slice.at), rows_of(slice));
+    bf16_kernels().changes_from_bf16(bytes_at(body, slice.at), rows_of(slice));
   }
   for_intercept_[head.chunk] = head.weight;
   if (--open_ > 0) {
-    const uint32_t nodes = replica_group_.place().nodes, next = head.chunk + kAhead * nodes;
+    const uint32_t nodes = replica_group_.place().nodes,
+                   next = head.chunk + kChunksInFlight * nodes;
     if (nodes > 1 && next < list(round_).chunks) send_part(next, out);
     return;
   }
   if (const size_t rows = replica_group_.options().merge.mean_example.size(); rows > 0) {
-    const auto more =
+    const auto correction =
         static_cast<float>(std::accumulate(for_intercept_.begin(), for_intercept_.end(), 0.0));
     const BasedRows intercept = rows_of({.first = rows - 1});
-    *intercept.values = *intercept.base += more;
+    *intercept.values = *intercept.base += correction;
   }
   if (round_ == kLast) ++passes_, in_pass_ = 0;
   done_ = 0;

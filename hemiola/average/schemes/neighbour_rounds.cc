@@ -71,28 +71,29 @@ float NeighbourRounds::step_weight(WorkerId worker) const {
 }
 
 void NeighbourRounds::on_message(const Envelope& message, Instant, Outbox& out) {
-  const PeerMessage taken = PeerMessage::of(message, replica_group_.place());
-  const PeerHead& head = taken.head;
-  if (message.kind != Kind::mix && !taken.tail.empty()) refuse("a note with extra bytes");
+  const PeerMessage parsed = PeerMessage::of(message, replica_group_.place());
+  const PeerHead& head = parsed.head;
+  if (message.kind != Kind::mix && !parsed.tail.empty()) refuse("a note with extra bytes");
   Member& m = member(head.to);
-  bool fits = false;
+  bool is_accepted = false;
   switch (message.kind) {
     case Kind::ask_ended:
     case Kind::ended:
-      fits = m.ends->on_note(head.from.value, message.kind, head.round);
+      is_accepted = m.ends->on_note(head.from.value, message.kind, head.round);
       break;
     case Kind::subtree_used:
     case Kind::cycle:
-      fits = m.rule && m.rule->on_note(head.from.value, message.kind, head.round, head.extra);
+      is_accepted =
+          m.rule && m.rule->on_note(head.from.value, message.kind, head.round, head.extra);
       break;
     default: {
       const auto from = std::find_if(m.neighbours.begin(), m.neighbours.end(),
                                      [&](const Neighbour& n) { return n.id == head.from; });
-      fits = from != m.neighbours.end() && is_valid(m, *from, message.kind, head.round);
-      if (fits) record_message(m, *from, taken, out);
+      is_accepted = from != m.neighbours.end() && is_valid(m, *from, message.kind, head.round);
+      if (is_accepted) record_message(m, *from, parsed, out);
     }
   }
-  if (!fits) refuse("a message of a wrong round or edge");
+  if (!is_accepted) refuse("a message of a wrong round or edge");
   advance(m, out);
 }
 
@@ -117,8 +118,8 @@ bool NeighbourRounds::is_valid(const Member& m, const Neighbour& from, Kind kind
   }
 }
 
-// A message about a round that we have skipped can be ignored: our own `skip` is on its way and
-// tells the sender all it needs.
+// A message about a round that this worker has skipped is not recorded, because its own `skip` is
+// on its way and tells the sender all that it needs to know.
 void NeighbourRounds::record_message(Member& m, Neighbour& from, const PeerMessage& message,
                                      Outbox& out) {
   const Kind kind = message.kind;
@@ -189,7 +190,7 @@ void NeighbourRounds::ask_rule(Member& m, Outbox& out) {
 }
 
 // Forwards the decision that a round is closed. A worker that is not ready for the round sends
-// `skip` instead, which implies it.
+// `skip` instead, which implies that the round is closed.
 void NeighbourRounds::raise_closed(Member& m, uint32_t closed, WorkerId heard_from, Outbox& out) {
   if (closed <= m.closed) return;
   m.closed = closed;
@@ -207,7 +208,8 @@ void NeighbourRounds::skip_round(Member& m, Outbox& out) {
   next_round(m);
 }
 
-// Sending begins on each edge as soon as it is known to be used, and mixing when all are known.
+// Sending begins on each edge as soon as the edge is known to be used. Mixing begins when it is
+// known for every edge whether it is used.
 bool NeighbourRounds::exchange(Member& m, Outbox& out) {
   ChunkExchange& chunks = exchange_of(m, m.round);
   bool all_are_known = true;
@@ -270,9 +272,9 @@ std::string NeighbourRounds::waits_for(WorkerId worker) const {
   for (const Neighbour& n : m.neighbours) {
     const auto at = n.rounds.find(m.round);
     const bool lacks_chunk = chunks != m.exchanges.end() && chunks->second.waits_for(n.id);
-    const bool here =
+    const bool has_arrived =
         at != n.rounds.end() && (at->second.skips || (at->second.done && !lacks_chunk));
-    if (!here) return fmt::format("worker {}", n.id.value);
+    if (!has_arrived) return fmt::format("worker {}", n.id.value);
   }
   return m.closed > m.round ? "nobody" : "workers further away";
 }

@@ -14,9 +14,11 @@
 namespace hemiola {
 namespace {
 
-// Both ends of a share run the same machine code, so one gains exactly what the other loses.
-[[gnu::noinline]] void add_times(std::span<float> values, float times, std::span<const float> x) {
-  for (size_t i = 0; i < values.size(); ++i) values[i] += times * x[i];
+// This is not inlined, so that the sender and the receiver of a share run the same machine code,
+// and one gains exactly what the other loses.
+[[gnu::noinline]] void add_multiple(std::span<float> values, float factor,
+                                    std::span<const float> x) {
+  for (size_t i = 0; i < values.size(); ++i) values[i] += factor * x[i];
 }
 
 }  // namespace
@@ -113,8 +115,10 @@ void PushSum::push(WorkerId worker, Outbox& out) {
 bool PushSum::may_send(const Member& m, WorkerId worker) const {
   if (is_last(m.unsent.chunk)) return true;
   return std::ranges::all_of(graph(m.unsent.step).out[worker.value], [&](uint32_t to) {
-    const auto counts = [&](const Pushed& p) { return p.to.value == to && !is_last(p.chunk); };
-    return std::ranges::count_if(m.open, counts) < replica_group_.chunking().window;
+    const auto is_in_window = [&](const Pushed& p) {
+      return p.to.value == to && !is_last(p.chunk);
+    };
+    return std::ranges::count_if(m.open, is_in_window) < replica_group_.chunking().window;
   });
 }
 
@@ -173,7 +177,7 @@ void PushSum::send_encoded_shares(WorkerId worker, std::span<const WorkerId> to,
     copies.encode(chunk, model_, body);
     head.mass = mass * copies.share_sent(chunk) * copies.share_sent(chunk);
     body.patch(0, head);
-    add_times(values, -static_cast<float>(head.mass), copies.mine(chunk));
+    add_multiple(values, -static_cast<float>(head.mass), copies.mine(chunk));
     m.masses[chunk] -= head.mass;
     send(head, std::move(body).take(), out);
   }
@@ -201,9 +205,9 @@ void PushSum::on_push(const Pushed& head, const Bytes& tail, Outbox& out) {
   const WorkerId worker = head.to;
   Member& m = member(worker);
   const auto next = m.next.find(head.from);
-  const bool fits = std::isfinite(head.mass) && head.mass >= 0 && next != m.next.end() &&
-                    next->second == Position{head.step, head.chunk};
-  if (!fits) refuse("an invalid share");
+  const bool is_expected = std::isfinite(head.mass) && head.mass >= 0 && next != m.next.end() &&
+                           next->second == Position{head.step, head.chunk};
+  if (!is_expected) refuse("an invalid share");
   add_share(head, tail);
   if (!is_last(next->second.chunk++)) return ack(head, out);
   replica_group_.others_changed(worker);
@@ -230,8 +234,9 @@ void PushSum::add_share(const Pushed& head, const Bytes& tail) {
   const bool lost = replica_group_.options().sabotage == AverageSabotage::lost_shares &&
                     mix(head.from.value, head.to.value, head.step) % 10 == 0;
   if (lost) return;
-  add_times(replica_group_.values(head.to, head.chunk), copies ? static_cast<float>(head.mass) : 1,
-            copies ? copies->theirs(head.chunk) : floats_of(tail));
+  add_multiple(replica_group_.values(head.to, head.chunk),
+               copies ? static_cast<float>(head.mass) : 1,
+               copies ? copies->theirs(head.chunk) : floats_of(tail));
   member(head.to).masses[head.chunk] += head.mass;
 }
 

@@ -14,13 +14,13 @@
 namespace hemiola {
 namespace {
 
-constexpr size_t kLine = 16;  // floats in a cache line
+constexpr size_t kCacheLineFloats = 16;
 
-const float* floats_behind_head(const Bytes& body) {
+const float* payload_floats(const Bytes& body) {
   return reinterpret_cast<const float*>(body.data() + sizeof(ChunkHead));
 }
 
-std::span<const std::byte> message_in(const Bytes& body) {
+std::span<const std::byte> payload_bytes(const Bytes& body) {
   return body.span().subspan(sizeof(ChunkHead));
 }
 
@@ -30,11 +30,13 @@ double weight_of(const Bytes& body) {
   return head.weight;
 }
 
-// mean = also = (a + b + c + ...) * by, added up in this order. `also` may be one of the parts.
-void write_mean(std::span<const float* const> parts, float by, float* mean, float* also, size_t n) {
+// Adds up the parts in their order, multiplies the sum by `scale`, and writes the result to both
+// `mean` and `mean_copy`. `mean_copy` may be one of the parts.
+void write_mean(std::span<const float* const> parts, float scale, float* mean, float* mean_copy,
+                size_t n) {
   if (parts.size() == 1) {
-    for (size_t i = 0; i < n; ++i) mean[i] = parts[0][i] * by;
-    if (also != parts[0] || by != 1) vec().copy(also, mean, n);
+    for (size_t i = 0; i < n; ++i) mean[i] = parts[0][i] * scale;
+    if (mean_copy != parts[0] || scale != 1) vec().copy(mean_copy, mean, n);
     return;
   }
   // More than two parts are added in short tiles, so that the partial sum stays in the cache.
@@ -49,7 +51,7 @@ void write_mean(std::span<const float* const> parts, float by, float* mean, floa
       for (size_t p = 1; p + 1 < parts.size(); ++p) kernels.add(sum, parts[p] + at, count);
       so_far = sum;
     }
-    kernels.add_and_scale(mean + at, also + at, so_far, parts.back() + at, by, count);
+    kernels.add_and_scale(mean + at, mean_copy + at, so_far, parts.back() + at, scale, count);
   }
 }
 
@@ -58,7 +60,7 @@ void write_mean(std::span<const float* const> parts, float by, float* mean, floa
 // accord.
 uint32_t number_of_owners(uint32_t nodes, uint32_t lane, size_t floats, size_t chunk_floats) {
   constexpr uint32_t kSmallJob = 8;
-  const size_t shortest_block = std::max(chunk_floats / 16, kLine);
+  const size_t shortest_block = std::max(chunk_floats / 16, kCacheLineFloats);
   if (nodes <= kSmallJob || lane == kLaneOfRounds) return nodes;
   return static_cast<uint32_t>(std::clamp<size_t>(floats / shortest_block, 1, nodes));
 }
@@ -89,7 +91,7 @@ Reduction::Reduction(const Place& place, uint32_t lane, size_t floats, const Cod
     for (Block& block : blocks_) block.end = 1;
   } else {
     // No block may be empty, because a node that owns nothing would not learn that a round began.
-    const size_t align = floats / owners_ >= kLine ? kLine : 1;
+    const size_t align = floats / owners_ >= kCacheLineFloats ? kCacheLineFloats : 1;
     const auto begin_of = [&](size_t owner) {
       return owner == owners_ ? floats : owner * floats / owners_ / align * align;
     };
@@ -114,38 +116,38 @@ bool Reduction::begin(std::span<float> values, double weight, Outbox& out) {
   std::fill(ended_.begin(), ended_.end(), false);
   send_parts(out);
   Round& round = rounds_[round_];
-  bool over = false;
+  bool is_complete = false;
   for (uint32_t p = 0; p < chunks_.size(); ++p) {
     if (!adds_up(chunks_[p])) continue;
     Gathered& gathered = round[p];
     gathered.parts.resize(place_.nodes);
-    if (++gathered.present == place_.nodes) over = add_up(p, gathered, out);
+    if (++gathered.present == place_.nodes) is_complete = add_up(p, gathered, out);
   }
-  return over;
+  return is_complete;
 }
 
 // Builds a message with the floats, encoded if there is a codec. The codec's random numbers depend
 // only on the round and the chunk, so the result does not depend on timing.
 Bytes Reduction::make_message(const ChunkHead& head, std::span<const float> floats) {
-  const size_t room = codec_ ? codec_->bytes_for(floats.size()) : floats.size_bytes();
-  MutableBytes body(sizeof head + (floats.empty() ? 0 : room));
+  const size_t max_bytes = codec_ ? codec_->bytes_for(floats.size()) : floats.size_bytes();
+  MutableBytes body(sizeof head + (floats.empty() ? 0 : max_bytes));
   std::memcpy(body.data(), &head, sizeof head);
   if (floats.empty()) return std::move(body).freeze();
-  const std::span<std::byte> behind = body.span().subspan(sizeof head);
-  size_t used = room;
+  const std::span<std::byte> payload = body.span().subspan(sizeof head);
+  size_t used = max_bytes;
   if (codec_) {
     Chunk& chunk = chunks_[head.chunk];
     Random random(mix(seed_, head.round, head.chunk));
-    used = chunk.feedback ? chunk.feedback->encode(floats, random, behind)
-                          : codec_->encode(floats, chunk.memory, random, behind);
+    used = chunk.feedback ? chunk.feedback->encode(floats, random, payload)
+                          : codec_->encode(floats, chunk.memory, random, payload);
   } else {
-    std::memcpy(behind.data(), floats.data(), room);
+    std::memcpy(payload.data(), floats.data(), max_bytes);
   }
   return std::move(body).freeze(sizeof head + used);
 }
 
 void Reduction::send_parts(Outbox& out) {
-  // Each node begins with the one after it, so that not all send to node 0 first.
+  // Each node sends to its successor first, so that they do not all start with node 0.
   for (uint32_t step = 1; step < place_.nodes; ++step) {
     const NodeId to{(place_.self.value + step) % place_.nodes};
     Block& block = blocks_[to.value];
@@ -166,7 +168,7 @@ void Reduction::send_next_part(NodeId to, Outbox& out) {
 // Checks the size and weight of a message for this chunk. The codec checks the rest.
 bool Reduction::fits(const Chunk& chunk, const Bytes& body, double weight) const {
   if (!std::isfinite(weight) || weight < 0) return false;
-  const size_t size = message_in(body).size();
+  const size_t size = payload_bytes(body).size();
   if (weight == 0) return size == 0;
   return codec_ ? size <= codec_->bytes_for(chunk.count) : size == chunk.count * sizeof(float);
 }
@@ -182,9 +184,9 @@ bool Reduction::on_message(const Envelope& message, Outbox& out) {
     throw std::runtime_error("a chunk of a mean with a wrong size or weight");
   }
   if (message.kind == Kind::chunk_mean) return take_mean(message, head, out);
-  const bool open =
+  const bool is_open =
       head.round == round_ ? !(busy_ && ended_[head.chunk]) : head.round == round_ + 1;
-  if (!adds_up(chunk) || !open) {
+  if (!adds_up(chunk) || !is_open) {
     throw std::runtime_error("a part of a mean that nobody waits for");
   }
   Gathered& gathered = rounds_[head.round][head.chunk];
@@ -211,13 +213,13 @@ bool Reduction::take_mean(const Envelope& message, const ChunkHead& head, Outbox
 // Copies the values of a body into `sum`, or adds them.
 void Reduction::take(const Bytes& body, bool first, std::span<float> sum) const {
   if (codec_) {
-    const auto message = message_in(body);
+    const auto message = payload_bytes(body);
     const Refusal refusal =
         first ? codec_->decode(message, sum) : codec_->decode_add(message, 1, sum);
     if (!refusal.empty()) throw std::runtime_error(std::string(refusal));
     return;
   }
-  (first ? vec().copy : vec().add)(sum.data(), floats_behind_head(body), sum.size());
+  (first ? vec().copy : vec().add)(sum.data(), payload_floats(body), sum.size());
 }
 
 bool Reduction::add_up(uint32_t p, Gathered& gathered, Outbox& out) {
@@ -226,14 +228,15 @@ bool Reduction::add_up(uint32_t p, Gathered& gathered, Outbox& out) {
     const bool own = node == place_.self.value;
     head.weight += own ? own_weight_ : weight_of(gathered.parts[node]);
   }
-  // If no node has any weight, all hold the initial values.
+  // If all weights are 0, all nodes still hold the initial values, so this node's values are the
+  // mean.
   const double own = head.weight == 0 ? 1 : own_weight_;
   if (head.weight == 0) head.weight = own;
   weight_ = head.weight;
-  const Bytes total = codec_ ? encoded_mean(head, gathered, own) : mean(head, gathered, own);
+  const Bytes mean_message = codec_ ? encoded_mean(head, gathered, own) : mean(head, gathered, own);
   gathered.parts.clear();
   for (uint32_t step = 1; step < place_.nodes && !is_short_; ++step) {
-    out.send(NodeId{(place_.self.value + step) % place_.nodes}, Kind::chunk_mean, total);
+    out.send(NodeId{(place_.self.value + step) % place_.nodes}, Kind::chunk_mean, mean_message);
   }
   ended_[p] = true;
   return end_chunk();
@@ -250,7 +253,7 @@ Bytes Reduction::mean(const ChunkHead& head, const Gathered& gathered, double ow
     const double weight = is_own ? own_weight : weight_of(gathered.parts[node]);
     if (weight == 0) continue;
     if (combines_means_) weights.push_back(weight);
-    parts.push_back(is_own ? own : floats_behind_head(gathered.parts[node]));
+    parts.push_back(is_own ? own : payload_floats(gathered.parts[node]));
   }
   MutableBytes body(sizeof head + chunk.count * sizeof(float));
   std::memcpy(body.data(), &head, sizeof head);
@@ -282,11 +285,11 @@ Bytes Reduction::encoded_mean(const ChunkHead& head, const Gathered& gathered, d
     }
     first = false;
   }
-  const auto by = static_cast<float>(1 / head.weight);
-  for (float& value : sum_) value *= by;
-  Bytes total = make_message(head, sum_);
-  take(total, true, own);
-  return total;
+  const auto scale = static_cast<float>(1 / head.weight);
+  for (float& value : sum_) value *= scale;
+  Bytes mean_message = make_message(head, sum_);
+  take(mean_message, true, own);
+  return mean_message;
 }
 
 bool Reduction::end_chunk() {

@@ -10,17 +10,17 @@ namespace hemiola {
 namespace {
 
 // Below this size, a separate mapping costs more than it saves.
-constexpr size_t kMapFrom = size_t{1} << 20;
+constexpr size_t kMinMappedArenaBytes = size_t{1} << 20;
 constexpr size_t kHugePage = size_t{2} << 20;
 
-size_t rounded(size_t bytes) { return (bytes + 63) / 64 * 64; }
+size_t round_up_to_cache_line(size_t bytes) { return (bytes + 63) / 64 * 64; }
 
 }  // namespace
 
 ArenaBytes::ArenaBytes(size_t bytes, bool sparse) : bytes_(bytes) {
   if (bytes == 0) return;
-  if (bytes < kMapFrom) {
-    data_ = std::aligned_alloc(64, rounded(bytes));
+  if (bytes < kMinMappedArenaBytes) {
+    data_ = std::aligned_alloc(64, round_up_to_cache_line(bytes));
     if (data_ == nullptr) throw std::bad_alloc();
     std::memset(data_, 0, bytes);
     return;
@@ -41,13 +41,13 @@ ArenaBytes::ArenaBytes(size_t bytes, bool sparse) : bytes_(bytes) {
 void ArenaBytes::release(size_t from, size_t bytes) const {
   constexpr size_t kPage = 4096;
   const size_t begin = (from + kPage - 1) / kPage * kPage, end = (from + bytes) / kPage * kPage;
-  if (bytes_ < kMapFrom || begin >= end) return;
+  if (bytes_ < kMinMappedArenaBytes || begin >= end) return;
   madvise(static_cast<std::byte*>(data_) + begin, end - begin, MADV_DONTNEED);
 }
 
 ArenaBytes::~ArenaBytes() {
   if (data_ == nullptr) return;
-  if (bytes_ < kMapFrom) {
+  if (bytes_ < kMinMappedArenaBytes) {
     std::free(data_);
   } else {
     munmap(data_, bytes_);

@@ -9,11 +9,12 @@
 namespace hemiola {
 namespace {
 
-constexpr size_t kKeptFrom = 32 << 10, kKeptBytes = 16 << 20;
+constexpr size_t kMinCachedBlockBytes = 32 << 10, kBlockCacheBytes = 16 << 20;
 
 // A cache of large blocks that no message uses. A new block costs a page fault for each 4 KB, which
 // takes several times as long as filling it, and malloc would keep hundreds of MB after a burst.
-// The lock is only ever tried, because a forked child might wait for it forever.
+// A thread that finds the lock taken bypasses the cache, because in a forked child it might wait
+// for the lock forever.
 class IdleBlocks {
  public:
   ArenaBytes take(size_t size) {
@@ -33,7 +34,7 @@ class IdleBlocks {
   void keep(ArenaBytes block) {
     const auto lock = try_lock();
     if (!lock) return;
-    for (; bytes_ > kKeptBytes; blocks_.pop_front()) bytes_ -= blocks_.front().size();
+    for (; bytes_ > kBlockCacheBytes; blocks_.pop_front()) bytes_ -= blocks_.front().size();
     bytes_ += block.size();
     blocks_.push_back(std::move(block));
   }
@@ -51,20 +52,20 @@ class IdleBlocks {
   size_t bytes_ = 0;
 };
 
-std::shared_ptr<std::byte[]> block_of(size_t size) {
-  if (size < kKeptFrom) return std::make_shared_for_overwrite<std::byte[]>(size);
+std::shared_ptr<std::byte[]> allocate_shared_block(size_t size) {
+  if (size < kMinCachedBlockBytes) return std::make_shared_for_overwrite<std::byte[]>(size);
   static IdleBlocks& idle = *std::make_unique<IdleBlocks>().release();  // threads outlive main()
-  struct Used {
-    explicit Used(size_t bytes) : block(idle.take(bytes)) {}
-    ~Used() { idle.keep(std::move(block)); }
+  struct BlockInUse {
+    explicit BlockInUse(size_t bytes) : block(idle.take(bytes)) {}
+    ~BlockInUse() { idle.keep(std::move(block)); }
     ArenaBytes block;
   };
-  const auto used = std::make_shared<Used>(size);
+  const auto used = std::make_shared<BlockInUse>(size);
   return {used, static_cast<std::byte*>(used->block.data())};
 }
 
 }  // namespace
 
-MutableBytes::MutableBytes(size_t size) : block_(block_of(size)), size_(size) {}
+MutableBytes::MutableBytes(size_t size) : block_(allocate_shared_block(size)), size_(size) {}
 
 }  // namespace hemiola

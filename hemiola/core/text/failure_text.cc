@@ -7,7 +7,7 @@
 namespace hemiola {
 namespace {
 
-// What to append to the system's text.
+// Advice to append to the system's message for this errno value.
 std::string remedy_for(int error) {
   switch (error) {
     case EMFILE:

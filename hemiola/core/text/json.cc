@@ -9,24 +9,24 @@
 namespace hemiola {
 namespace {
 
-constexpr unsigned kDeepest = 64;
-constexpr double kLargestWhole = 0x1.0p53;
+constexpr unsigned kMaxJsonDepth = 64;
+constexpr double kMaxExactJsonInteger = 0x1.0p53;
 
 void append_utf8(std::string& out, uint32_t code) {
-  const auto tail = [&](unsigned shift) {
+  const auto append_continuation = [&](unsigned shift) {
     out += static_cast<char>(0x80 | ((code >> shift) & 0x3F));
   };
   if (code < 0x80) {
     out += static_cast<char>(code);
   } else if (code < 0x800) {
     out += static_cast<char>(0xC0 | (code >> 6));
-    tail(0);
+    append_continuation(0);
   } else if (code < 0x10000) {
     out += static_cast<char>(0xE0 | (code >> 12));
-    tail(6), tail(0);
+    append_continuation(6), append_continuation(0);
   } else {
     out += static_cast<char>(0xF0 | (code >> 18));
-    tail(12), tail(6), tail(0);
+    append_continuation(12), append_continuation(6), append_continuation(0);
   }
 }
 
@@ -44,8 +44,9 @@ size_t utf8_length(std::string_view text) {
     if ((byte(i) & 0xC0) != 0x80) return 0;
   }
   const bool overlong = (c == 0xE0 && byte(1) < 0xA0) || (c == 0xF0 && byte(1) < 0x90);
-  const bool beyond = (c == 0xED && byte(1) > 0x9F) || (c == 0xF4 && byte(1) > 0x8F);
-  return overlong || beyond ? 0 : length;
+  const bool surrogate_or_too_large =
+      (c == 0xED && byte(1) > 0x9F) || (c == 0xF4 && byte(1) > 0x8F);
+  return overlong || surrogate_or_too_large ? 0 : length;
 }
 
 class Parser {
@@ -70,27 +71,27 @@ class Parser {
     while (at_ < text_.size() && std::string_view(" \t\n\r").find(text_[at_]) != text_.npos) ++at_;
   }
 
-  void take(char wanted, const char* what) {
+  void expect(char wanted, const char* what) {
     if (at_ >= text_.size() || text_[at_] != wanted) fail(what);
     ++at_;
   }
 
-  bool took(std::string_view word) {
+  bool consume(std::string_view word) {
     if (!text_.substr(at_).starts_with(word)) return false;
     at_ += word.size();
     return true;
   }
 
   Json parse_value(unsigned depth) {
-    if (depth > kDeepest) fail("the JSON is nested too deeply");
+    if (depth > kMaxJsonDepth) fail("the JSON is nested too deeply");
     skip_space();
     const char c = peek();
     if (c == '{') return parse_object(depth);
     if (c == '[') return parse_array(depth);
     if (c == '"') return parse_string();
-    if (took("true")) return true;
-    if (took("false")) return false;
-    if (took("null")) return {};
+    if (consume("true")) return true;
+    if (consume("false")) return false;
+    if (consume("null")) return {};
     return parse_number();
   }
 
@@ -99,18 +100,18 @@ class Parser {
     std::vector<std::string> keys;
     ++at_;
     skip_space();
-    if (took("}")) return object;
+    if (consume("}")) return object;
     do {
       skip_space();
       if (peek() != '"') fail("expected a key in quotes");
       std::string key = parse_string();
       skip_space();
-      take(':', "expected `:` behind the key");
+      expect(':', "expected `:` behind the key");
       keys.push_back(key);
       object.emplace_back(std::move(key), parse_value(depth + 1));
       skip_space();
-    } while (took(","));
-    take('}', "expected `,` or `}`");
+    } while (consume(","));
+    expect('}', "expected `,` or `}`");
     std::sort(keys.begin(), keys.end());
     if (std::adjacent_find(keys.begin(), keys.end()) != keys.end()) {
       fail("a key occurs twice in an object");
@@ -122,16 +123,17 @@ class Parser {
     Json::Array array;
     ++at_;
     skip_space();
-    if (took("]")) return array;
+    if (consume("]")) return array;
     do {
       array.push_back(parse_value(depth + 1));
       skip_space();
-    } while (took(","));
-    take(']', "expected `,` or `]`");
+    } while (consume(","));
+    expect(']', "expected `,` or `]`");
     return array;
   }
 
-  // -? (0 | 1-9 digits) (. digits)? (e digits)?, which is stricter than from_chars.
+  // JSON's grammar for numbers is stricter than that of from_chars, which also accepts "inf", "01",
+  // ".5" and "1.".
   Json parse_number() {
     const char* begin = text_.data() + at_;
     const char* end = text_.data() + text_.size();
@@ -140,15 +142,15 @@ class Parser {
     if (!is_digit(digit)) fail("expected a value");
     if (*digit == '0' && is_digit(digit + 1)) fail("a number begins with 0");
     double value = 0;
-    const auto [behind, error] = std::from_chars(begin, end, value);
+    const auto [parsed_end, error] = std::from_chars(begin, end, value);
     if (error != std::errc{}) fail("a number is out of range");
-    if (behind[-1] == '.') fail("a number ends with its point");
-    const bool whole = std::all_of(begin, behind, [&](const char& c) { return is_digit(&c); });
+    if (parsed_end[-1] == '.') fail("a number ends with its point");
+    const bool whole = std::all_of(begin, parsed_end, [&](const char& c) { return is_digit(&c); });
     uint64_t exact = 0;
-    if (whole && std::from_chars(begin, behind, exact).ec != std::errc{}) {
+    if (whole && std::from_chars(begin, parsed_end, exact).ec != std::errc{}) {
       fail("a whole number is beyond 2^64");
     }
-    at_ += static_cast<size_t>(behind - begin);
+    at_ += static_cast<size_t>(parsed_end - begin);
     return whole ? Json(exact) : Json(value);
   }
 
@@ -174,14 +176,15 @@ class Parser {
   }
 
   void parse_escape(std::string& out) {
-    static constexpr std::string_view kFrom = "\"\\/bfnrt", kTo = "\"\\/\b\f\n\r\t";
+    static constexpr std::string_view kEscapeLetters = "\"\\/bfnrt",
+                                      kEscapedCharacters = "\"\\/\b\f\n\r\t";
     const char c = peek();
     ++at_;
-    if (const size_t i = kFrom.find(c); i != kFrom.npos) {
-      out += kTo[i];
+    if (const size_t i = kEscapeLetters.find(c); i != kEscapeLetters.npos) {
+      out += kEscapedCharacters[i];
     } else if (c == 'u') {
       uint32_t code = parse_hex();
-      if (code >= 0xD800 && code < 0xDC00 && took("\\u")) {
+      if (code >= 0xD800 && code < 0xDC00 && consume("\\u")) {
         const uint32_t low = parse_hex();
         if (low < 0xDC00 || low > 0xDFFF) fail("half of a pair of \\u stands alone");
         code = 0x10000 + ((code - 0xD800) << 10) + (low - 0xDC00);
@@ -198,8 +201,8 @@ class Parser {
     uint32_t code = 0;
     const std::string_view digits = text_.substr(std::min(at_, text_.size()), 4);
     const char* end = digits.data() + digits.size();
-    const auto [behind, error] = std::from_chars(digits.data(), end, code, 16);
-    if (digits.size() < 4 || error != std::errc{} || behind != end) {
+    const auto [parsed_end, error] = std::from_chars(digits.data(), end, code, 16);
+    if (digits.size() < 4 || error != std::errc{} || parsed_end != end) {
       fail("\\u is not followed by four hexadecimal digits");
     }
     at_ += 4;
@@ -240,10 +243,10 @@ void append_string(std::string& out, std::string_view text) {
 
 std::string text_of(double value, bool typed) {
   if (!std::isfinite(value)) return "null";
-  const double size = std::fabs(value);
-  const bool whole = size <= kLargestWhole && value == std::floor(value);
+  const double magnitude = std::fabs(value);
+  const bool whole = magnitude <= kMaxExactJsonInteger && value == std::floor(value);
   if (whole && !typed) return std::to_string(static_cast<int64_t>(value));
-  const bool fixed = size == 0 || (size >= 1e-4 && size < 1e15);
+  const bool fixed = magnitude == 0 || (magnitude >= 1e-4 && magnitude < 1e15);
   char text[32];
   char* const end = text + sizeof text;
   const auto done = !typed  ? std::to_chars(text, end, value)
@@ -257,24 +260,24 @@ struct JsonWriter {
   unsigned indent;
   bool typed;
 
-  void line(unsigned depth, bool broken) {
-    if (!broken) return;
+  void break_line(unsigned depth, bool multiline) {
+    if (!multiline) return;
     out += '\n';
     out.append(size_t{2} * depth, ' ');
   }
 
   template <class Range, class Each>
-  void list(const Range& entries, char open, char close, unsigned depth, const Each& each) {
-    const bool broken = depth < indent && !entries.empty();
+  void write_list(const Range& entries, char open, char close, unsigned depth, const Each& each) {
+    const bool multiline = depth < indent && !entries.empty();
     out += open;
     bool first = true;
     for (const auto& entry : entries) {
-      if (!first) out += broken || typed ? "," : ", ";
+      if (!first) out += multiline || typed ? "," : ", ";
       first = false;
-      line(depth + 1, broken);
+      break_line(depth + 1, multiline);
       each(entry);
     }
-    line(depth, broken);
+    break_line(depth, multiline);
     out += close;
   }
 
@@ -289,9 +292,9 @@ struct JsonWriter {
     } else if (const auto* t = value.text()) {
       append_string(out, *t);
     } else if (const auto* a = value.array()) {
-      list(*a, '[', ']', depth, [&](const Json& entry) { write(entry, depth + 1); });
+      write_list(*a, '[', ']', depth, [&](const Json& entry) { write(entry, depth + 1); });
     } else if (const auto* o = value.object()) {
-      list(*o, '{', '}', depth, [&](const auto& entry) {
+      write_list(*o, '{', '}', depth, [&](const auto& entry) {
         append_string(out, entry.first);
         out += typed && indent == 0 ? ":" : ": ";
         write(entry.second, depth + 1);

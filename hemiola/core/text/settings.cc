@@ -12,10 +12,10 @@ namespace {
 
 constexpr double kUnlimited = 4294967295.0;
 
-std::vector<std::string_view> split(std::string_view list, char by) {
+std::vector<std::string_view> split(std::string_view list, char separator) {
   std::vector<std::string_view> parts;
   while (!list.empty()) {
-    const size_t at = std::min(list.find(by), list.size());
+    const size_t at = std::min(list.find(separator), list.size());
     parts.push_back(list.substr(0, at));
     list.remove_prefix(std::min(at + 1, list.size()));
   }
@@ -176,9 +176,9 @@ std::optional<std::string> Setting::entry_of(std::string_view key) const {
 std::string Setting::written(const std::string& text) const {
   double number = 0;
   if (kind_ != Kind::text || (or_number_ && parse_all(text, number))) return text;
-  const bool chosen = text == "auto" && !std::holds_alternative<std::string*>(place_) &&
-                      std::find(words_.begin(), words_.end(), text) == words_.end();
-  return chosen ? text : "\"" + text + "\"";
+  const bool unquoted_auto = text == "auto" && !std::holds_alternative<std::string*>(place_) &&
+                             std::find(words_.begin(), words_.end(), text) == words_.end();
+  return unquoted_auto ? text : "\"" + text + "\"";
 }
 
 std::vector<std::pair<std::string, std::string>> Setting::values() const {
@@ -225,15 +225,15 @@ std::string Settings::unmet(const Setting& setting) {
     const size_t at = condition.find('=');
     const std::string key(condition.substr(0, at));
     const Setting* other = find(key).setting;
-    const std::string is = other ? other->text() : "";
+    const std::string actual = other ? other->text() : "";
     std::vector<std::string> words;
     for (const auto word : split(condition.substr(at + 1), '|')) words.emplace_back(word);
-    const auto is_word = [&](const std::string& word) {
-      return is.starts_with(word) &&
-             (is.size() == word.size() || is[word.size()] == '(' || is[word.size()] == ' ');
+    const auto matches_actual = [&](const std::string& word) {
+      return actual.starts_with(word) && (actual.size() == word.size() ||
+                                          actual[word.size()] == '(' || actual[word.size()] == ' ');
     };
-    if (std::any_of(words.begin(), words.end(), is_word)) continue;
-    return key + " = " + words_text(words) + ", but that is \"" + is + "\"";
+    if (std::any_of(words.begin(), words.end(), matches_actual)) continue;
+    return key + " = " + words_text(words) + ", but that is \"" + actual + "\"";
   }
   return "";
 }

@@ -15,7 +15,7 @@
 namespace hemiola::net {
 namespace {
 
-// `loaded`: whether OpenSSL has accepted the file.
+// Throws Error unless `loaded` is true, which means that OpenSSL has accepted the file.
 void require_file(bool loaded, const std::string& setting, const std::string& path,
                   const std::string& expected) {
   ERR_clear_error();

@@ -12,11 +12,12 @@
 namespace hemiola::net {
 namespace {
 
-// A member without a majority is slow to say so, and another member may have one.
-constexpr long kAnswerMs = 2000;
-constexpr size_t kMaxBytes = size_t{16} << 20;
+// The timeout is short because an etcd member that has lost its quorum is slow to report that, and
+// another member may still have a quorum.
+constexpr long kRequestTimeoutMs = 2000;
+constexpr size_t kMaxResponseBytes = size_t{16} << 20;
 
-std::string base64(const std::string& plain) {
+std::string base64_encode(const std::string& plain) {
   std::string text(4 * ((plain.size() + 2) / 3) + 1, '\0');
   const int n = EVP_EncodeBlock(reinterpret_cast<unsigned char*>(text.data()),
                                 reinterpret_cast<const unsigned char*>(plain.data()),
@@ -25,7 +26,7 @@ std::string base64(const std::string& plain) {
   return text;
 }
 
-std::string plain(const std::string& text) {
+std::string base64_decode(const std::string& text) {
   std::string bytes(text.size() / 4 * 3 + 3, '\0');
   const int n = EVP_DecodeBlock(reinterpret_cast<unsigned char*>(bytes.data()),
                                 reinterpret_cast<const unsigned char*>(text.data()),
@@ -36,26 +37,26 @@ std::string plain(const std::string& text) {
   return bytes;
 }
 
-const Json& part(const Json& object, const char* name) {
+const Json& required_field(const Json& object, const char* name) {
   const Json* found = object.find(name);
   if (!found) throw std::invalid_argument(std::string("`") + name + "` is missing");
   return *found;
 }
 
-const std::string& text(const Json& object, const char* name) {
-  const std::string* found = part(object, name).text();
+const std::string& text_field(const Json& object, const char* name) {
+  const std::string* found = required_field(object, name).text();
   if (!found) throw std::invalid_argument(std::string("`") + name + "` is no text");
   return *found;
 }
 
 // etcd omits fields that are 0 or empty.
-int64_t number(const Json& object, const char* name) {
-  return object.find(name) ? std::stoll(text(object, name)) : 0;
+int64_t number_field(const Json& object, const char* name) {
+  return object.find(name) ? std::stoll(text_field(object, name)) : 0;
 }
 
 struct Failure {
   std::string why;
-  bool of_certificate = false;  // another try cannot succeed
+  bool is_certificate_error = false;  // if so, retrying cannot succeed
 };
 
 Failure failure_of(CURLcode code, const std::string& details) {
@@ -75,22 +76,22 @@ Failure failure_of(CURLcode code, const std::string& details) {
         true};
   }
   // The details of these errors contain a time in milliseconds, so they would differ between nodes.
-  const bool plain = code == CURLE_COULDNT_CONNECT || code == CURLE_OPERATION_TIMEDOUT;
-  return {plain || details.empty() ? HEMIOLA_CURL(easy_strerror)(code) : details};
+  const bool omits_details = code == CURLE_COULDNT_CONNECT || code == CURLE_OPERATION_TIMEDOUT;
+  return {omits_details || details.empty() ? HEMIOLA_CURL(easy_strerror)(code) : details};
 }
 
 }  // namespace
 
-// One connection, renewed when it breaks.
+// An HTTP client with one connection, which is opened again when it breaks.
 class EtcdClient::Http {
  public:
   Http(const EtcdAccess& access, const std::atomic<bool>* ended) : ended_(ended) {
     curl_ = HEMIOLA_CURL(easy_init)();
     HEMIOLA_CHECK(curl_ != nullptr);
     set_connection_options(curl_, access);
-    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_TIMEOUT_MS, kAnswerMs);
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_TIMEOUT_MS, kRequestTimeoutMs);
     HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_ERRORBUFFER, error_);
-    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_WRITEFUNCTION, take);
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_WRITEFUNCTION, append_to_body);
     HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_WRITEDATA, &body_);
     HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_NOPROGRESS, 0L);
     HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_XFERINFOFUNCTION, is_ended);
@@ -100,14 +101,14 @@ class EtcdClient::Http {
   Http(const Http&) = delete;
   Http& operator=(const Http&) = delete;
 
-  // The answer's body; or nothing, and the reason in `failure`.
-  std::optional<std::string> post(const std::string& url, const std::string& question,
+  // Returns the body of the response. On failure it returns nullopt and sets `failure`.
+  std::optional<std::string> post(const std::string& url, const std::string& request,
                                   Failure& failure) {
     body_.clear();
     error_[0] = '\0';
     HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_URL, url.c_str());
-    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_POSTFIELDSIZE, static_cast<long>(question.size()));
-    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_POSTFIELDS, question.c_str());
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_POSTFIELDSIZE, static_cast<long>(request.size()));
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_POSTFIELDS, request.c_str());
     const CURLcode code = HEMIOLA_CURL(easy_perform)(curl_);
     if (code != CURLE_OK) {
       failure = failure_of(code, error_);
@@ -121,9 +122,9 @@ class EtcdClient::Http {
   }
 
  private:
-  static size_t take(const char* data, size_t size, size_t count, void* body) {
+  static size_t append_to_body(const char* data, size_t size, size_t count, void* body) {
     auto& text = *static_cast<std::string*>(body);
-    if (text.size() + size * count > kMaxBytes) return 0;
+    if (text.size() + size * count > kMaxResponseBytes) return 0;
     text.append(data, size * count);
     return size * count;
   }
@@ -160,7 +161,7 @@ auto EtcdClient::ask(const char* path, const Json& question, Read&& read)
       }
     }
     reasons += (reasons.empty() ? "" : "; ") + endpoint + ": " + failure.why;
-    if (failure.of_certificate) ++certificate_failures;
+    if (failure.is_certificate_error) ++certificate_failures;
     at_ = (at_ + 1) % endpoints_.size();
   }
   why_ = reasons;
@@ -169,24 +170,26 @@ auto EtcdClient::ask(const char* path, const Json& question, Read&& read)
 }
 
 std::optional<KeyEntry> EtcdClient::get(const std::string& key) {
-  return ask("/v3/kv/range", Json::Object{{"key", base64(key)}}, [](const Json& answer) {
-    part(answer, "header");
+  return ask("/v3/kv/range", Json::Object{{"key", base64_encode(key)}}, [](const Json& answer) {
+    required_field(answer, "header");
     const Json* found = answer.find("kvs");
     if (!found || !found->array() || found->array()->empty()) return KeyEntry{};
     const Json& kv = found->array()->front();
-    return KeyEntry{kv.find("value") ? plain(text(kv, "value")) : "", number(kv, "mod_revision"),
-                    number(kv, "lease"), number(kv, "create_revision"), number(kv, "version")};
+    return KeyEntry{kv.find("value") ? base64_decode(text_field(kv, "value")) : "",
+                    number_field(kv, "mod_revision"), number_field(kv, "lease"),
+                    number_field(kv, "create_revision"), number_field(kv, "version")};
   });
 }
 
 std::optional<bool> EtcdClient::swap(const std::string& key, int64_t revision,
                                      const std::string& value, int64_t lease) {
   const Json::Object unchanged = {{"target", "MOD"},
-                                  {"key", base64(key)},
+                                  {"key", base64_encode(key)},
                                   {"result", "EQUAL"},
                                   {"mod_revision", std::to_string(revision)}};
-  const Json::Object put = {
-      {"key", base64(key)}, {"value", base64(value)}, {"lease", std::to_string(lease)}};
+  const Json::Object put = {{"key", base64_encode(key)},
+                            {"value", base64_encode(value)},
+                            {"lease", std::to_string(lease)}};
   return ask("/v3/kv/txn",
              Json::Object{{"compare", Json::Array{unchanged}},
                           {"success", Json::Array{Json::Object{{"request_put", put}}}}},
@@ -198,17 +201,18 @@ std::optional<bool> EtcdClient::swap(const std::string& key, int64_t revision,
 
 std::optional<int64_t> EtcdClient::lease(std::chrono::seconds lasts) {
   return ask("/v3/lease/grant", Json::Object{{"TTL", std::to_string(lasts.count())}},
-             [](const Json& answer) -> int64_t { return std::stoll(text(answer, "ID")); });
+             [](const Json& answer) -> int64_t { return std::stoll(text_field(answer, "ID")); });
 }
 
 bool EtcdClient::renew(int64_t lease) {
-  const auto left = ask("/v3/lease/keepalive", Json::Object{{"ID", std::to_string(lease)}},
-                        [](const Json& answer) { return number(part(answer, "result"), "TTL"); });
-  return left && *left > 0;
+  const auto ttl =
+      ask("/v3/lease/keepalive", Json::Object{{"ID", std::to_string(lease)}},
+          [](const Json& answer) { return number_field(required_field(answer, "result"), "TTL"); });
+  return ttl && *ttl > 0;
 }
 
 std::string watch_request(const std::string& key) {
-  return to_text(Json::Object{{"create_request", Json::Object{{"key", base64(key)}}}});
+  return to_text(Json::Object{{"create_request", Json::Object{{"key", base64_encode(key)}}}});
 }
 
 }  // namespace hemiola::net

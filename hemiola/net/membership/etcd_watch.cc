@@ -12,13 +12,14 @@ namespace {
 
 using std::chrono::steady_clock;
 
-constexpr auto kBetween = std::chrono::milliseconds(200);  // between two tries
-// A member whose machine has failed is as silent as an idle one, so TCP keep-alive probes are used.
+constexpr auto kReconnectInterval = std::chrono::milliseconds(200);
+// An etcd member sends nothing while the key is unchanged, so TCP keep-alive probes are needed to
+// notice that its machine has failed.
 constexpr long kIdleSeconds = 5, kProbeSeconds = 2;
 
 }  // namespace
 
-// The connection, and whether anything has arrived since the last question.
+// The HTTP connection of the watch, which notes whether any data have arrived.
 class EtcdWatch::Stream {
  public:
   explicit Stream(const EtcdAccess& access)
@@ -29,8 +30,8 @@ class EtcdWatch::Stream {
     HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_TCP_KEEPIDLE, kIdleSeconds);
     HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_TCP_KEEPINTVL, kProbeSeconds);
     HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_FAILONERROR, 1L);
-    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_WRITEFUNCTION, take);
-    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_WRITEDATA, &heard_);
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_WRITEFUNCTION, on_data);
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_WRITEDATA, &has_received_);
   }
   ~Stream() {
     close();
@@ -41,10 +42,10 @@ class EtcdWatch::Stream {
   Stream& operator=(const Stream&) = delete;
 
   bool is_open() const { return open_; }
-  void open(const std::string& url, const std::string& question) {
+  void open(const std::string& url, const std::string& request) {
     HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_URL, url.c_str());
-    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_POSTFIELDSIZE, static_cast<long>(question.size()));
-    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_COPYPOSTFIELDS, question.c_str());
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_POSTFIELDSIZE, static_cast<long>(request.size()));
+    HEMIOLA_CURL(easy_setopt)(curl_, CURLOPT_COPYPOSTFIELDS, request.c_str());
     HEMIOLA_CHECK(HEMIOLA_CURL(multi_add_handle)(multi_, curl_) == CURLM_OK);
     open_ = true;
   }
@@ -52,32 +53,33 @@ class EtcdWatch::Stream {
     if (std::exchange(open_, false)) HEMIOLA_CURL(multi_remove_handle)(multi_, curl_);
   }
 
-  // True if anything has arrived. The content is ignored, because EtcdClient reads the key anyway.
-  bool heard() {
+  // Returns true if data have arrived since the last call. Their content is ignored, because
+  // EtcdClient reads the key anyway.
+  bool take_has_received() {
     int running = 0;
     HEMIOLA_CURL(multi_perform)(multi_, &running);
-    return std::exchange(heard_, false);
+    return std::exchange(has_received_, false);
   }
   bool has_ended() {
-    int left = 0;
-    const CURLMsg* message = HEMIOLA_CURL(multi_info_read)(multi_, &left);
+    int messages_left = 0;
+    const CURLMsg* message = HEMIOLA_CURL(multi_info_read)(multi_, &messages_left);
     return message != nullptr && message->msg == CURLMSG_DONE;
   }
-  void wait(std::chrono::milliseconds most) {
-    HEMIOLA_CURL(multi_poll)(multi_, nullptr, 0, static_cast<int>(most.count()), nullptr);
+  void wait(std::chrono::milliseconds timeout) {
+    HEMIOLA_CURL(multi_poll)(multi_, nullptr, 0, static_cast<int>(timeout.count()), nullptr);
   }
   void wake() { HEMIOLA_CURL(multi_wakeup)(multi_); }
 
  private:
-  static size_t take(const char*, size_t size, size_t count, void* heard) {
-    *static_cast<bool*>(heard) = true;
+  static size_t on_data(const char*, size_t size, size_t count, void* has_received) {
+    *static_cast<bool*>(has_received) = true;
     return size * count;
   }
 
   CURLM* multi_;
   CURL* curl_;
   bool open_ = false;
-  bool heard_ = false;
+  bool has_received_ = false;
 };
 
 EtcdWatch::EtcdWatch(const EtcdAccess& access, const std::string& key)
@@ -88,7 +90,7 @@ EtcdWatch::EtcdWatch(const EtcdAccess& access, const std::string& key)
 EtcdWatch::~EtcdWatch() = default;
 
 void EtcdWatch::begin() {
-  again_ = steady_clock::now() + kBetween;
+  again_ = steady_clock::now() + kReconnectInterval;
   stream_->open(endpoints_[at_] + "/v3/watch", question_);
 }
 
@@ -103,10 +105,10 @@ void EtcdWatch::wait(std::chrono::milliseconds most) {
   while (true) {
     auto next = until;
     if (!stream_->is_open() && steady_clock::now() >= again_) begin();
-    const bool heard = stream_->heard();
-    holds_ = holds_ || heard;
+    const bool has_received = stream_->take_has_received();
+    holds_ = holds_ || has_received;
     if (stream_->is_open() && stream_->has_ended()) end();
-    if (heard || woken_.exchange(false)) return;
+    if (has_received || woken_.exchange(false)) return;
     if (!stream_->is_open()) next = std::min(next, again_);
     const auto now = steady_clock::now();
     if (now >= until) return;

@@ -19,14 +19,16 @@ namespace {
 using std::chrono::steady_clock;
 
 constexpr auto kStartRetryInterval = std::chrono::milliseconds(200);
-// An etcd cluster that has lost its leader may need this long to elect another.
-constexpr auto kPatience = std::chrono::seconds(2);
+// A shorter outage of the store is not reported, because an etcd cluster that has lost its leader
+// may need this long to elect another.
+constexpr auto kToleratedOutage = std::chrono::seconds(2);
 // How long a process that may have missed a membership leaves the repair of the key to others.
 constexpr auto kRepairHeadStart = std::chrono::seconds(2);
-constexpr auto kLease = std::chrono::seconds(kMembershipLeaseSeconds);
-constexpr auto kRenew = std::chrono::seconds(10);
-// A node that was suspended for less than this still learns that the job is over.
-constexpr auto kOverLease = std::chrono::hours(24);
+constexpr auto kMembershipLease = std::chrono::seconds(kMembershipLeaseSeconds);
+constexpr auto kLeaseRenewalInterval = std::chrono::seconds(10);
+// The key records for this long that the job is over, so that a node that was suspended for a
+// shorter time still learns of it.
+constexpr auto kJobOverLease = std::chrono::hours(24);
 
 std::string text_of(const Membership& membership) {
   const Bytes bytes = encode_membership(membership);
@@ -59,8 +61,8 @@ class ExternalStore final : public MembershipStore {
     if (thread_.joinable()) thread_.join();
   }
 
-  void start(std::function<void(Event)> tell) override {
-    notify_ = std::move(tell);
+  void start(std::function<void(Event)> notify) override {
+    notify_ = std::move(notify);
     thread_ = std::thread([this] { run(); });
   }
 
@@ -74,17 +76,17 @@ class ExternalStore final : public MembershipStore {
 
   void job_over(NodeId self, bool finished) override {
     std::unique_lock lock(mutex_);
-    over_for_ = self;
+    exiting_node_ = self;
     finished_ = finished;
     key_->wake();
-    closed_.wait_for(lock, kPatience, [this] { return ended_.load(); });
+    thread_done_.wait_for(lock, kToleratedOutage, [this] { return ended_.load(); });
   }
 
  private:
   void run() {
-    answered_ = steady_clock::now();
+    last_answered_at_ = steady_clock::now();
     std::unique_lock lock(mutex_);
-    while (!ended_ && !over_for_) {
+    while (!ended_ && !exiting_node_) {
       const auto proposal = std::exchange(proposal_, std::nullopt);
       lock.unlock();
       synchronise(proposal);
@@ -93,57 +95,59 @@ class ExternalStore final : public MembershipStore {
     }
     if (ended_) return;
     lock.unlock();
-    close();
+    record_job_over();
     lock.lock();
     ended_ = true;
-    closed_.notify_all();
+    thread_done_.notify_all();
   }
 
   // Reads the membership, replaces it if the proposal may follow it, and reports the result.
   void synchronise(const std::optional<Outbox::Proposal>& proposal) {
     if (proposal) reported_revision_.reset();  // report the result in any case
     auto entry = read();
-    if (!entry) return unanswered(key_->why());
+    if (!entry) return report_outage(key_->why());
     if (proposal && !leaves_repair_to_others() &&
         may_follow(*proposal, stored_.value_or(Membership{}))) {
-      if (!write(*entry, proposal->membership)) return unanswered(key_->why());
+      if (!write(*entry, proposal->membership)) return report_outage(key_->why());
       entry = read();
-      if (!entry) return unanswered(key_->why());
+      if (!entry) return report_outage(key_->why());
     }
     if (leaves_repair_to_others()) {
       reported_revision_.reset();
     } else {
       if (stored_ && includes_this_process(*stored_)) renew(entry->lease);
-      const bool changed = lost_ || reported_revision_ != entry->revision;
-      lost_ = false;
+      const bool changed = outage_reported_ || reported_revision_ != entry->revision;
+      outage_reported_ = false;
       reported_revision_ = entry->revision;
       if (changed) notify_(MembershipStored{stored_.value_or(Membership{})});
     }
     report_loss(*entry);
   }
 
-  // Reads the key, and updates what this process knows about it. Nothing: there was no answer.
+  // Reads the key, and updates what this process knows about it. Returns nullopt if the store does
+  // not answer.
   std::optional<KeyEntry> read() {
     const auto asked = steady_clock::now();  // the process may be suspended during the call
     const auto entry = key_->get();
     if (!entry) return std::nullopt;
-    answered_ = steady_clock::now();
+    last_answered_at_ = steady_clock::now();
     stored_ = membership_in(*entry, signer_);
     if (stored_) {
       newest_ = *stored_;
     } else if (newest_.generation > Generation{0} && may_have_missed_a_membership(*entry)) {
-      repair_from_ = answered_ + kRepairHeadStart;
+      repair_from_ = last_answered_at_ + kRepairHeadStart;
     }
     last_read_ = *entry;
-    last_asked_ = asked;
+    last_asked_at_ = asked;
     return entry;
   }
 
   // True if another write may lie between the last read and this entry.
   bool may_have_missed_a_membership(const KeyEntry& entry) const {
-    // A deleted key has no version to count writes by, so only a gap between two reads tells. In a
-    // folder, the reader itself puts an empty value in the place of deleted ones.
-    const bool has_gap = answered_ >= last_asked_ + kPatience;
+    // A deleted key has no version by which writes could be counted, so only a long gap between two
+    // reads suggests a missed write. The same applies to an empty value, because in a folder the
+    // reader itself writes one when it finds that files were deleted.
+    const bool has_gap = last_answered_at_ >= last_asked_at_ + kToleratedOutage;
     if (entry.revision == 0) return has_gap;
     if (entry.value.empty() && has_gap) return true;
     return entry.create_revision != last_read_.create_revision ||
@@ -163,8 +167,9 @@ class ExternalStore final : public MembershipStore {
                              : key_->name() + " has lost the membership"});
   }
 
-  // Another run may be at the same generation, so the two memberships must also have a process in
-  // common. A first membership may replace that of a job that is over.
+  // Whether the proposal may replace the stored membership. Another run may be at the same
+  // generation, so the two memberships must also have a process in common. The first membership of
+  // a run may replace that of a job that is over.
   static bool may_follow(const Outbox::Proposal& proposal, const Membership& stored) {
     if (stored.over())
       return proposal.after == Generation{0} && proposal.membership.generation == Generation{1};
@@ -184,10 +189,10 @@ class ExternalStore final : public MembershipStore {
   bool write(const KeyEntry& entry, const Membership& membership) {
     int64_t lease = stored_ && !stored_->over() ? entry.lease : 0;
     if (lease == 0) {
-      const auto made = key_->lease(kLease);
-      if (!made) return false;
-      lease = *made;
-      renewed_ = steady_clock::now();
+      const auto new_lease = key_->lease(kMembershipLease);
+      if (!new_lease) return false;
+      lease = *new_lease;
+      renewed_at_ = steady_clock::now();
     }
     return replace(entry, membership, lease);
   }
@@ -196,7 +201,8 @@ class ExternalStore final : public MembershipStore {
   // for write().
   bool replace(KeyEntry entry, const Membership& membership, int64_t lease) {
     if (entry.revision == 0) {
-      // A signature covers the revision that created the key, so an empty value comes first.
+      // A signature covers the revision that created the key, so the key is first created with an
+      // empty value.
       if (!key_->swap(0, "", lease).has_value()) return false;
       const auto created = key_->get();
       if (!created) return false;
@@ -208,28 +214,29 @@ class ExternalStore final : public MembershipStore {
 
   void renew(int64_t lease) {
     const auto now = steady_clock::now();
-    if (lease == 0 || now < renewed_ + kRenew) return;
-    renewed_ = now;
+    if (lease == 0 || now < renewed_at_ + kLeaseRenewalInterval) return;
+    renewed_at_ = now;
     key_->renew(lease);
   }
 
-  // The key is not deleted, because a node that was suspended would then restore its old
-  // membership.
-  void close() {
+  // If this node leads the job, stores a membership that says that the job is over. The key is not
+  // deleted, because a node that was suspended would then restore its old membership.
+  void record_job_over() {
     const auto entry = read();
     const auto membership = entry ? std::optional(newest_) : std::nullopt;
     const bool leads =
-        membership && !membership->members.empty() && membership->members[0].node == *over_for_;
+        membership && !membership->members.empty() && membership->members[0].node == *exiting_node_;
     if (!leads) return;
-    const auto lease = key_->lease(kOverLease);
+    const auto lease = key_->lease(kJobOverLease);
     const Membership over{.generation = Generation{membership->generation.value + 1},
                           .finished = finished_};
     if (lease) replace(*entry, over, *lease);
   }
 
-  void unanswered(const std::string& why) {
-    if (ended_ || lost_ || steady_clock::now() < answered_ + kPatience) return;
-    lost_ = true;
+  void report_outage(const std::string& why) {
+    if (ended_ || outage_reported_ || steady_clock::now() < last_answered_at_ + kToleratedOutage)
+      return;
+    outage_reported_ = true;
     notify_(StoreLost{why});
   }
 
@@ -240,23 +247,23 @@ class ExternalStore final : public MembershipStore {
   std::function<void(Event)> notify_;
   std::thread thread_;
   std::mutex mutex_;
-  std::condition_variable closed_;            // when the job is over
-  std::optional<Outbox::Proposal> proposal_;  // only the latest counts
-  std::optional<NodeId> over_for_;
-  bool finished_ = false;  // set with over_for_
+  std::condition_variable thread_done_;       // job_over() waits on this
+  std::optional<Outbox::Proposal> proposal_;  // a newer proposal replaces a pending one
+  std::optional<NodeId> exiting_node_;        // this node, once job_over() was called
+  bool finished_ = false;                     // the argument of job_over()
 
-  // Only the thread uses these.
+  // Only thread_ uses the following members.
   std::optional<int64_t> reported_revision_;  // the revision that was reported last
-  bool lost_ = false;                         // StoreLost was reported
-  bool loss_reported_ = false;
+  bool outage_reported_ = false;
+  bool loss_reported_ = false;  // see report_loss()
   KeyEntry last_read_;
-  std::optional<Membership> stored_;     // the authentic membership in last_read_
-  Membership newest_;                    // the last authentic membership that was read
-  steady_clock::time_point last_asked_;  // for last_read_
+  std::optional<Membership> stored_;        // the authentic membership in last_read_
+  Membership newest_;                       // the last authentic membership that was read
+  steady_clock::time_point last_asked_at_;  // when last_read_ was requested
   // A missing membership is not reported or replaced before this time.
   steady_clock::time_point repair_from_;
-  steady_clock::time_point answered_;
-  steady_clock::time_point renewed_;
+  steady_clock::time_point last_answered_at_;
+  steady_clock::time_point renewed_at_;
 };
 
 }  // namespace

@@ -23,7 +23,7 @@ namespace {
 constexpr auto kFolderPollInterval = std::chrono::milliseconds(200);
 // How long one comparison of the file system's clock with ours is used.
 constexpr auto kClockValidity = std::chrono::seconds(10);
-// Larger files and revisions are not ours.
+// Hemiola writes no larger files or revisions, so any that exceed these limits are ignored.
 constexpr off_t kMaxRevisionBytes = off_t{16} << 20;
 constexpr int64_t kMaxRevision = int64_t{1} << 62;
 
@@ -31,7 +31,7 @@ void require_success(bool succeeded) {
   if (!succeeded) throw std::system_error(errno, std::generic_category());
 }
 
-// A file with a unique name, which is removed again.
+// A temporary file with a unique name, which the destructor removes.
 class DraftFile {
  public:
   DraftFile(const std::string& folder, const std::string& content)
@@ -48,7 +48,7 @@ class DraftFile {
     throw std::system_error(error, std::generic_category());
   }
   ~DraftFile() {
-    file_.reset();  // first, because NFS keeps an open file under another name
+    file_.reset();  // close it first, or NFS would keep the open file under another name
     ::unlink(path_.c_str());
   }
 
@@ -85,9 +85,9 @@ class FolderKey final : public SharedKey {
     return attempt([&] { return write_revision(revision + 1, value, lease); });
   }
 
-  // A lease is its duration in seconds, and 0 is none.
+  // The id of a lease is its duration in seconds, and 0 means no lease.
   std::optional<int64_t> lease(std::chrono::seconds lasts) override { return lasts.count(); }
-  // Without explicit times, NFS sets the server's.
+  // No times are passed, so NFS sets the modification time from the server's clock.
   void renew(int64_t) override {
     ::utimensat(AT_FDCWD, path_of(highest_seen_).c_str(), nullptr, 0);
   }
@@ -137,7 +137,8 @@ class FolderKey final : public SharedKey {
     return expired ? supersede(newest) : entry;
   }
 
-  // Writes an empty value after `revision`, and returns it or what another process wrote first.
+  // Writes an empty value as the next revision after `revision`. Returns the entry of that
+  // revision, which another process may have written first.
   KeyEntry supersede(int64_t revision) {
     write_revision(revision + 1, "", 0);
     time_t modified = 0;
@@ -200,7 +201,7 @@ class FolderKey final : public SharedKey {
   int64_t highest_seen_ = 0;
   int error_ = 0;  // the errno of the last call that has failed
   std::optional<Clock::time_point> clock_compared_;
-  time_t time_at_comparison_ = 0;  // of the file system
+  time_t time_at_comparison_ = 0;  // the file system's time at clock_compared_
 
   std::mutex mutex_;  // guards woken_
   std::condition_variable wake_;

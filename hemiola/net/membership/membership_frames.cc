@@ -37,13 +37,13 @@ bool send_membership_frame(int fd, const MembershipFrame& frame) {
 }
 
 bool MembershipFrameReader::read_from(int fd, const std::function<void(MembershipFrame)>& take) {
-  std::array<char, 4096> some;
+  std::array<char, 4096> buffer;
   for (;;) {
-    const ssize_t n = ::recv(fd, some.data(), some.size(), MSG_DONTWAIT);
+    const ssize_t n = ::recv(fd, buffer.data(), buffer.size(), MSG_DONTWAIT);
     if (n < 0 && errno == EINTR) continue;
     if (n < 0) return errno == EAGAIN && take_all(take);
     if (n == 0) return false;
-    bytes_.append(some.data(), static_cast<size_t>(n));
+    bytes_.append(buffer.data(), static_cast<size_t>(n));
   }
 }
 

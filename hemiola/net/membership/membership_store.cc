@@ -30,9 +30,9 @@ using std::chrono::steady_clock;
 
 constexpr int kRetryMs = 100;
 // Wait this long for a service that is starting or restarting.
-constexpr auto kBeginPatience = std::chrono::seconds(1);
+constexpr auto kServiceStartTimeout = std::chrono::seconds(1);
 
-// Its thread keeps a connection to the service, and reconnects when that breaks.
+// The client of the service. Its thread keeps a connection open, and reconnects when that breaks.
 class ServiceClient final : public MembershipStore {
  public:
   explicit ServiceClient(const std::string& path)
@@ -44,8 +44,8 @@ class ServiceClient final : public MembershipStore {
     if (thread_.joinable()) thread_.join();
   }
 
-  void start(std::function<void(Event)> tell) override {
-    notify_ = std::move(tell);
+  void start(std::function<void(Event)> notify) override {
+    notify_ = std::move(notify);
     thread_ = std::thread([this] { run(); });
   }
 
@@ -64,24 +64,24 @@ class ServiceClient final : public MembershipStore {
   }
 
   void run() {
-    std::optional<steady_clock::time_point> away_since;
-    bool lost = false;
+    std::optional<steady_clock::time_point> unreachable_since;
+    bool loss_reported = false;
     while (!ended_) {
       Fd socket(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
       std::string why;
       if (socket && ::connect(socket.get(), address_.get(), address_.size) == 0) {
-        away_since.reset();
-        lost = false;
+        unreachable_since.reset();
+        loss_reported = false;
         exchange_frames(socket.get());
         why = "it has closed the connection";
       } else {
         why = system_text(errno);
       }
       if (ended_) return;
-      if (!away_since) away_since = steady_clock::now();
-      if (steady_clock::now() >= *away_since + kBeginPatience) {
-        if (!std::exchange(lost, true)) notify_(StoreLost{why});
-        take_proposals();  // the service cannot get them
+      if (!unreachable_since) unreachable_since = steady_clock::now();
+      if (steady_clock::now() >= *unreachable_since + kServiceStartTimeout) {
+        if (!std::exchange(loss_reported, true)) notify_(StoreLost{why});
+        take_proposals();  // discards them, because the service is unreachable
       }
       pollfd wake{wake_.get(), POLLIN, 0};
       ::poll(&wake, 1, kRetryMs);
@@ -103,7 +103,7 @@ class ServiceClient final : public MembershipStore {
   // Runs until the connection breaks. The service sends its membership as soon as a client
   // connects.
   void exchange_frames(int socket) {
-    MembershipFrameReader inbox;
+    MembershipFrameReader reader;
     while (!ended_) {
       for (const auto& proposal : take_proposals()) {
         if (!send_membership_frame(socket, proposal)) return;
@@ -111,8 +111,8 @@ class ServiceClient final : public MembershipStore {
       std::array<pollfd, 2> fds{{{socket, POLLIN, 0}, {wake_.get(), POLLIN, 0}}};
       ::poll(fds.data(), fds.size(), -1);
       if (fds[0].revents == 0) continue;
-      if (!inbox.read_from(socket, [this](const MembershipFrame& t) {
-            notify_(MembershipStored{t.membership});
+      if (!reader.read_from(socket, [this](const MembershipFrame& frame) {
+            notify_(MembershipStored{frame.membership});
           }))
         return;
     }
@@ -153,7 +153,7 @@ class Service {
   }
 
  private:
-  // Writes the file atomically. This happens before any node hears of the membership.
+  // Writes the file atomically. This happens before the membership is sent to any node.
   bool save_file(const Membership& membership) const {
     const std::string draft = file_ + ".new";
     const Bytes bytes = encode_membership(membership);

@@ -11,13 +11,13 @@
 namespace hemiola::net {
 namespace {
 
-constexpr int kPatienceSeconds = 2;
+constexpr int kSocketTimeoutSeconds = 2;
 constexpr size_t kMaxTextBytes = 64 << 10;
 
-void be_patient(int fd) {
-  const timeval patience{kPatienceSeconds, 0};
-  ::setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
-  ::setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
+void set_socket_timeouts(int fd) {
+  const timeval timeout{kSocketTimeoutSeconds, 0};
+  ::setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
+  ::setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
 }
 
 void send_text(int fd, const std::string& text) {
@@ -30,15 +30,15 @@ void send_text(int fd, const std::string& text) {
   }
 }
 
-// Reads until the other end has sent all.
+// Reads until the other end stops sending, the timeout passes, or the size limit is reached.
 std::string read_text(int fd) {
   std::string text;
-  char some[4096];
+  char buffer[4096];
   while (text.size() < kMaxTextBytes) {
-    const ssize_t n = ::recv(fd, some, sizeof some, 0);
+    const ssize_t n = ::recv(fd, buffer, sizeof buffer, 0);
     if (n < 0 && errno == EINTR) continue;
     if (n <= 0) break;
-    text.append(some, static_cast<size_t>(n));
+    text.append(buffer, static_cast<size_t>(n));
   }
   return text;
 }
@@ -60,7 +60,7 @@ void Questions::serve(const std::function<std::string(const std::string&)>& answ
   for (;;) {
     const Fd client(::accept4(listener_.get(), nullptr, nullptr, SOCK_CLOEXEC));
     if (!client) return;
-    be_patient(client.get());
+    set_socket_timeouts(client.get());
     send_text(client.get(), answer(read_text(client.get())));
   }
 }
@@ -69,7 +69,7 @@ std::optional<std::string> ask(const std::string& path, const std::string& quest
   const SocketAddress address = unix_address(path);
   const Fd socket(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
   if (!socket || ::connect(socket.get(), address.get(), address.size) != 0) return std::nullopt;
-  be_patient(socket.get());
+  set_socket_timeouts(socket.get());
   send_text(socket.get(), question);
   ::shutdown(socket.get(), SHUT_WR);
   return read_text(socket.get());

@@ -20,7 +20,7 @@ CallPoster::~CallPoster() {
   const auto finish = [&](Call& call) {
     try {
       if (!call.is_done()) port_.wait(call);
-    } catch (const std::exception&) {  // the generation has ended, and the call with it
+    } catch (const std::exception&) {  // the generation has ended, which also ends the call
     }
   };
   for (const auto& call : intends_) finish(*call);
@@ -37,7 +37,7 @@ CallPoster::~CallPoster() {
   }
 }
 
-// The oldest call is first, and is reused if it is done.
+// The oldest call is at the front of `calls`, and is reused if it is done.
 template <class C>
 C& CallPoster::next(std::deque<std::unique_ptr<C>>& calls, size_t most, TableId table) {
   if (calls.size() < most && (calls.empty() || !calls.front()->is_done())) {

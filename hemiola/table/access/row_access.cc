@@ -46,7 +46,7 @@ void RowAccess::list_remote_keys(ReadTime time, std::span<const Key> keys) {
   for (size_t i = 0; i < keys.size() && table_.policy.leases(); ++i) {
     if (own_[i].flags && own_[i].has(OwnedRow::kLeased)) fetch_.leased_out.push_back(keys[i]);
   }
-  // An owned row is as old as the slowest worker is behind.
+  // The staleness of an owned row is the distance from this worker's clock to the slowest worker's.
   const size_t local = keys.size() - remote - fetch_.leased_out.size();
   stats_.local_rows += local;
   if (!table_.is_local)
@@ -106,10 +106,11 @@ FetchCall* RowAccess::continue_pull() {
 }
 
 FetchCall* RowAccess::pull_parts() {
-  const size_t longest = kPullPartBytes / table_.format.float_form().bytes() + 1;
+  const size_t max_rows_per_part = kPullPartBytes / table_.format.float_form().bytes() + 1;
   const auto copy = vec().copy;
   for (; !pull_.keys.empty(); finish_part()) {
-    const std::span<const Key> keys = pull_.keys.first(std::min(longest, pull_.keys.size()));
+    const std::span<const Key> keys =
+        pull_.keys.first(std::min(max_rows_per_part, pull_.keys.size()));
     own_ = pull_.own.first(keys.size());
     list_remote_keys(pull_.time, keys);
     find_copies(pull_.time, [&, out = pull_.out](size_t position, uint32_t slot) {
@@ -173,12 +174,12 @@ void RowAccess::rows(ReadTime time, std::span<const Key> keys, Access access,
   }
 }
 
-// Only the updates of keys that repeat are copied.
+// Only the updates of repeated keys are copied. For the others, `updates_` points into `updates`.
 void RowAccess::sum_repeated(std::span<const float> updates) {
   const std::span<const uint32_t> places = distinct_.places();
   const size_t distinct = distinct_.keys().size(), length = table_.format.pushed_length();
-  const size_t most_sums = std::min(distinct, places.size() - distinct);
-  if (sums_.size() < most_sums * length) sums_.resize(most_sums * length);
+  const size_t max_sums = std::min(distinct, places.size() - distinct);
+  if (sums_.size() < max_sums * length) sums_.resize(max_sums * length);
   distinct_.find_repetitions();
   updates_.resize(distinct);
   for (size_t place = 0; place < distinct; ++place)
@@ -224,7 +225,7 @@ void RowAccess::push(std::span<const Key>, std::span<const float> updates, Optim
       remote->keys.push_back(keys[i]);
       continue;
     }
-    if (own_[i].values == nullptr) continue;  // it is not admitted yet
+    if (own_[i].values == nullptr) continue;  // the row has not been admitted yet
     const LatchGuard guard(*table_.latches, own_[i].values);
     format.apply(format.pushed_kind(), step, own_[i].values, updates_[i]);
     if (reports) report->owned.push_back(own_[i]);
@@ -237,7 +238,7 @@ void RowAccess::push(std::span<const Key>, std::span<const float> updates, Optim
 }
 
 void RowAccess::here(ReadTime time, std::span<const Key> keys, std::span<uint8_t> out) {
-  // Under `replicate` a row comes with its first use, so a sampler may draw any row.
+  // Under `replicate`, a row stays in the cache from its first use, so a sampler may draw any row.
   if (table_.is_local || (table_.policy.replicates_all() && table_.policy.fits())) {
     std::fill_n(out.begin(), keys.size(), uint8_t{1});
     return;

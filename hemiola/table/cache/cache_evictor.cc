@@ -7,10 +7,10 @@ namespace {
 
 using CopyKind = CacheEntry::State;
 
-// Fetching a row again costs about as much as so many refreshes, and more if it has to be written
-// back as floats first.
-constexpr uint8_t kMostUnusedRefreshes = 4;
-constexpr uint8_t kMostUnusedCodedRefreshes = 6;
+// Fetching a row again costs about as much as this many refreshes. It costs more under lossy
+// compression, where the copy must first be written back as uncompressed floats.
+constexpr uint8_t kMaxUnusedRefreshes = 4;
+constexpr uint8_t kMaxUnusedCodedRefreshes = 6;
 
 }  // namespace
 
@@ -25,8 +25,8 @@ CacheEvictor::CacheEvictor(Context& context, NodeTable& table, RowCache& cache,
                        static_cast<uint32_t>(table.caches.size())) {}
 
 void CacheEvictor::keep_for(uint32_t slot, int64_t clocks) {
-  constexpr int64_t kLongest = 64;  // the queue of reviews must not grow without limit
-  const int64_t until = ticks_ + std::min(clocks, kLongest) * ticks_per_clock_;
+  constexpr int64_t kMaxClocksKept = 64;  // the queue of reviews must not grow without limit
+  const int64_t until = ticks_ + std::min(clocks, kMaxClocksKept) * ticks_per_clock_;
   if (table_.policy.lifetime_of_temporary() > 0 && until > cache_.entry(slot).next_review) {
     schedule(slot, until);
   }
@@ -59,14 +59,15 @@ bool CacheEvictor::is_useless(const CacheEntry& copy) const {
   // A copy that was read without an intent stays, because its next reader would have to wait.
   const bool coded = table_.options.coding.lossy();
   return copy.announced && !table_.policy.replicates_all() &&
-         copy.unused_refreshes >= (coded ? kMostUnusedCodedRefreshes : kMostUnusedRefreshes);
+         copy.unused_refreshes >= (coded ? kMaxUnusedCodedRefreshes : kMaxUnusedRefreshes);
 }
 
 void CacheEvictor::review(uint32_t slot) {
   CacheEntry& copy = cache_.entry(slot);
   if (!is_useless(copy)) return;
   if (can_drop(copy)) return drop(slot);
-  // Without a bound nothing else would ever make a copy that is always in use be fetched again.
+  // Without a staleness bound, a copy that is always in use would never be fetched again unless it
+  // is invalidated here.
   if (copy.state == CopyKind::temporary && !table_.options.staleness.bounded())
     copy.state = CopyKind::invalid;
   if (copy.next_review != ticks_ + 1) schedule(slot, ticks_ + 1);
@@ -77,10 +78,10 @@ void CacheEvictor::count_refresh(uint32_t slot) {
   if (copy.used.load(std::memory_order_relaxed)) {
     copy.used.store(false, std::memory_order_relaxed);
     copy.unused_refreshes = 0;
-  } else if (copy.unused_refreshes < kMostUnusedCodedRefreshes) {
+  } else if (copy.unused_refreshes < kMaxUnusedCodedRefreshes) {
     ++copy.unused_refreshes;
   }
-  if (copy.unused_refreshes >= kMostUnusedRefreshes) review(slot);
+  if (copy.unused_refreshes >= kMaxUnusedRefreshes) review(slot);
 }
 
 void CacheEvictor::tick() {

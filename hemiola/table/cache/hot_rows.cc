@@ -6,21 +6,22 @@
 namespace hemiola::table {
 namespace {
 
-constexpr size_t kMostByThreshold = 16384;
+constexpr size_t kMaxHotRowsByThreshold = 16384;
 constexpr size_t kCountersPerHotRow = 4;
-constexpr size_t kFewestCounters = 4096;
-constexpr uint64_t kLongestWindow = 1 << 20;
-// Fewer uses than this may be chance, however few clocks have passed.
-constexpr double kFewestUses = 4;
+constexpr size_t kMinCounters = 4096;
+constexpr uint64_t kMaxWindowUses = 1 << 20;
+// A row with fewer uses than this never counts as hot by threshold, however few clocks have passed,
+// because they may be due to chance.
+constexpr double kMinHotUses = 4;
 
 }  // namespace
 
 HotRows::HotRows(uint32_t wanted, size_t limit)
     : by_threshold_(wanted == Placement::kByThreshold),
-      most_(std::min(by_threshold_ ? kMostByThreshold : wanted, limit)) {}
+      most_(std::min(by_threshold_ ? kMaxHotRowsByThreshold : wanted, limit)) {}
 
 void HotRows::count(std::span<const Key> keys) {
-  const size_t counters = std::max(kFewestCounters, kCountersPerHotRow * most_);
+  const size_t counters = std::max(kMinCounters, kCountersPerHotRow * most_);
   for (const Key key : keys) {
     ++counts_.find_or_insert(key, 0);
     if (counts_.size() <= counters) continue;
@@ -46,11 +47,11 @@ void HotRows::lower_counts(uint32_t subtrahend, uint32_t divisor) {
 HotRows::Change HotRows::reconsider() {
   if (counted_ < window_) return {};
   counted_ = 0;
-  window_ = std::min(2 * window_, std::max<uint64_t>(kLongestWindow, 16 * most_));
+  window_ = std::min(2 * window_, std::max<uint64_t>(kMaxWindowUses, 16 * most_));
   std::vector<std::pair<double, Key>> candidates;
   counts_.for_each([&](Key key, uint32_t count) {
     const double share = !by_threshold_ ? 0 : is_hot(key) ? kColdShare : kHotShare;
-    if (count < std::max(share * clocks_, by_threshold_ ? kFewestUses : 2)) return;
+    if (count < std::max(share * clocks_, by_threshold_ ? kMinHotUses : 2)) return;
     candidates.emplace_back(is_hot(key) ? 1.5 * count : count, key);
   });
   std::ranges::sort(candidates, std::greater{});

@@ -7,8 +7,8 @@ namespace hemiola::table {
 namespace {
 
 constexpr double kSmoothing = 0.1;
-constexpr int32_t kLeadAtFirst = 16;
-constexpr double kMostTicksInRoundTrip = 1 << 20;
+constexpr int32_t kInitialLead = 16;
+constexpr double kMaxTicksPerRoundTrip = 1 << 20;
 
 void smooth(double& mean, double value) {
   mean = mean == 0 ? value : mean + kSmoothing * (value - mean);
@@ -16,7 +16,8 @@ void smooth(double& mean, double value) {
 
 }  // namespace
 
-// The normal quantile 3.719 with the first term of its correction for the skew.
+// Uses the normal approximation, whose 0.9999 quantile is 3.719, with the first term of the
+// correction for skewness.
 int32_t poisson_quantile(double mean) {
   constexpr double z = 3.719;
   return static_cast<int32_t>(std::ceil(mean + z * std::sqrt(mean) + (z * z + 2) / 6)) + 1;
@@ -63,8 +64,8 @@ std::vector<Intent> Intents::take_through(ByClock& intents, int64_t clock) {
 
 int32_t Intents::lead(WorkerId id) const {
   const Worker& worker = workers_[local(id)];
-  if (worker.ns_per_tick == 0 || round_trip_ns_ == 0) return std::min(kLeadAtFirst, longest_lead_);
-  const double ticks = std::min(round_trip_ns_ / worker.ns_per_tick, kMostTicksInRoundTrip);
+  if (worker.ns_per_tick == 0 || round_trip_ns_ == 0) return std::min(kInitialLead, longest_lead_);
+  const double ticks = std::min(round_trip_ns_ / worker.ns_per_tick, kMaxTicksPerRoundTrip);
   return std::min(poisson_quantile(2 * ticks), longest_lead_);
 }
 

@@ -51,10 +51,10 @@ uint32_t RowCache::find_or_insert(Key key, NodeId owner) {
   } else {
     free_slots_.pop_back();
   }
-  CacheEntry& made = *std::construct_at(&entry(slot));
-  made.key = key;
-  made.owner = owner;
-  made.state = CacheEntry::State::invalid;
+  CacheEntry& new_entry = *std::construct_at(&entry(slot));
+  new_entry.key = key;
+  new_entry.owner = owner;
+  new_entry.state = CacheEntry::State::invalid;
   return slot;
 }
 

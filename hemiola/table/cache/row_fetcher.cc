@@ -52,9 +52,9 @@ void RowFetcher::fetch(FetchCall& call) {
 }
 
 void RowFetcher::prefetch(std::span<const Key> keys, CopyMode mode, Clock needed, int64_t clocks) {
-  const size_t most_in_flight = table_.policy.fits() ? SIZE_MAX : (cache_.capacity() + 1) / 2;
+  const size_t max_in_flight = table_.policy.fits() ? SIZE_MAX : (cache_.capacity() + 1) / 2;
   const bool is_temporary = mode == CopyMode::temporary;
-  for (size_t i = 0; i < keys.size() && rows_in_flight_ < most_in_flight; ++i) {
+  for (size_t i = 0; i < keys.size() && rows_in_flight_ < max_in_flight; ++i) {
     if (i + kPrefetchDistance < keys.size()) cache_.prefetch_key(keys[i + kPrefetchDistance]);
     const uint32_t slot = cache_.find_or_insert(keys[i], table_.owner_of(keys[i]));
     CacheEntry& copy = cache_.entry(slot);
@@ -62,11 +62,12 @@ void RowFetcher::prefetch(std::span<const Key> keys, CopyMode mode, Clock needed
     copy.unused_refreshes = 0;
     if (is_temporary) evictor_.keep_for(slot, clocks);
     if (copy.is_subscribed() || copy.subscribing) continue;
-    // For a later clock even a copy that would do is fetched again, because newer is better.
+    // If the rows are wanted for later clocks, even a copy that is fresh enough is fetched again,
+    // to get newer values.
     const bool is_for_now = clocks == 1 || table_.options.staleness.bound == 0;
-    const bool will_do = (copy.pulls_in_flight > 0 && copy.requested >= needed) ||
-                         (is_for_now && cache_.is_fresh(copy, needed));
-    if (is_temporary && will_do) continue;
+    const bool is_sufficient = (copy.pulls_in_flight > 0 && copy.requested >= needed) ||
+                               (is_for_now && cache_.is_fresh(copy, needed));
+    if (is_temporary && is_sufficient) continue;
     copy.announced = true;
     request(slot, mode, needed);
   }
@@ -125,7 +126,7 @@ bool RowFetcher::on_rows(NodeId owner, const RowsHead& head, std::span<const std
   }
   for (size_t i = 0; i < slots.size(); ++i) {
     cache_.prefetch_ahead(slots, i);
-    // A refresh may cross the end of its subscription.
+    // A refresh may arrive after this node has ended the subscription.
     const CacheEntry* const copy =
         slots[i] == RowCache::kNoSlot ? nullptr : &cache_.entry(slots[i]);
     if (head.mode == CopyMode::refresh && (!copy || !copy->is_subscribed())) continue;
@@ -150,7 +151,8 @@ void RowFetcher::install(uint32_t slot, const RowsHead& head, const float* row) 
     --copy.pulls_in_flight;
     --rows_in_flight_;
   }
-  // Rebasing in the middle of a step would round its changes differently from run to run.
+  // Replacing the base of a copy in the middle of a step would round the step's changes differently
+  // from run to run.
   if (table_.options.staleness.strict && cache_.is_fresh(copy, head.complete)) return;
   if (copy.last_push.push > head.applied && table_.options.sabotage != Sabotage::replay_skipped) {
     vec().copy(scratch_.data(), row, scratch_.size());

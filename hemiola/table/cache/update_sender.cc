@@ -8,11 +8,11 @@
 namespace hemiola::table {
 namespace {
 
-// Changes are gathered until each row has been used so often on average, but for no more ticks than
-// this, because nodes that do not see each other's changes make training diverge.
+// Changes accumulate until each dirty row has been used kUsesPerSend times on average, but for at
+// most kMaxTicksGathered ticks, because training diverges if nodes do not see each other's changes.
 constexpr uint64_t kUsesPerSend = 8;
-constexpr uint32_t kMostTicksGathered = 16;
-// Refreshing a copy rounds its unsent change, so that does not stay exactly the same.
+constexpr uint32_t kMaxTicksGathered = 16;
+// Refreshing a copy rounds its unsent change, so the residual does not stay exactly the same.
 constexpr float kResidualTolerance = 1.125F;
 
 float largest_magnitude(std::span<const float> values) {
@@ -21,12 +21,13 @@ float largest_magnitude(std::span<const float> values) {
   return largest;
 }
 
-// A node misses the gathered ticks of all other nodes, so their sum is limited too.
-constexpr uint32_t kMostTicksMissed = 48;
+// A node lacks the changes that all other nodes are accumulating, so the sum of their ticks is
+// limited too.
+constexpr uint32_t kMaxTicksMissed = 48;
 
-uint32_t most_ticks_gathered(const Place& place) {
+uint32_t max_ticks_gathered(const Place& place) {
   const uint32_t other_nodes = std::max(place.nodes, 2U) - 1;
-  return std::min(kMostTicksGathered, kMostTicksMissed / other_nodes) * place.workers_per_node;
+  return std::min(kMaxTicksGathered, kMaxTicksMissed / other_nodes) * place.workers_per_node;
 }
 
 }  // namespace
@@ -43,15 +44,16 @@ UpdateSender::UpdateSender(Context& context, NodeTable& table, RowCache& cache)
 void UpdateSender::push(const RemoteUpdates& updates) {
   const RowFormat& format = table_.format;
   const UpdateKind kind = format.pushed_kind();
-  // Changes in place can be gathered, and can keep their rounding errors for later.
+  // An update that is treated as a change in place can accumulate with others, and its rounding
+  // error can be sent later.
   const bool prefers_in_place =
       format.adds() && (table_.options.placement.adapts() || table_.options.coding.lossy());
   require_finite({updates.values.data(), updates.keys.size() * format.pushed_length()});
   step_ = updates.step;
   expected_records_ = updates.keys.size() / context_.place.nodes;
   // Only the event loop changes the copies of a table with an optimizer.
-  Latches none(false);
-  Latches& latches = format.adds() ? *table_.latches : none;
+  Latches no_latches(false);
+  Latches& latches = format.adds() ? *table_.latches : no_latches;
   cache_.find(updates.keys, slots_);
   for (size_t i = 0; i < updates.keys.size(); ++i) {
     cache_.prefetch_ahead(slots_, i);
@@ -95,7 +97,7 @@ void UpdateSender::compact(std::vector<uint32_t>& slots, bool (*belongs)(const C
 
 void UpdateSender::send_due() {
   const bool gathers = table_.policy.gathers_changes() &&
-                       ++ticks_gathered_ < most_ticks_gathered(context_.place) &&
+                       ++ticks_gathered_ < max_ticks_gathered(context_.place) &&
                        uses_of_dirty_ < kUsesPerSend * (dirty_.size() + dirty_leases_.size());
   if (!gathers) send_unleased();
 }
@@ -178,7 +180,7 @@ void UpdateSender::send_coded_delta(uint32_t slot) {
     return;
   }
   const RowForm& form = table_.format.form_of(UpdateKind::coded_delta);
-  const bool any = packer_.put_change(form, delta_.data(), base, encoded_.data());
+  const bool has_change = packer_.put_change(form, delta_.data(), base, encoded_.data());
   const float* const sent = packer_.get(form, encoded_.data());
   for (size_t column = 0; column < delta_.size(); ++column) delta_[column] -= sent[column];
   if (std::exchange(copy.residual, largest_magnitude(delta_)) == 0) {
@@ -188,7 +190,7 @@ void UpdateSender::send_coded_delta(uint32_t slot) {
   if (table_.options.sabotage == Sabotage::residual_forgotten) {
     vec().copy(base, cache_.value(slot), delta_.size());
   }
-  if (!any) return;
+  if (!has_change) return;
   std::memcpy(add_record(copy.owner, UpdateKind::coded_delta, copy.key, &copy), encoded_.data(),
               form.bytes());
 }

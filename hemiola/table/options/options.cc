@@ -9,10 +9,10 @@
 namespace hemiola {
 namespace {
 
-// A partition travels in one message, and links refuse those above 256 MiB.
+// A partition is sent in one message, and links refuse messages above 256 MiB.
 constexpr uint64_t kLargestPartitionBytes = 250'000'000;
 
-bool cover(std::vector<RowPartitions> ranges, uint32_t rows) {
+bool cover_each_row_once(std::vector<RowPartitions> ranges, uint32_t rows) {
   std::ranges::sort(ranges, {}, &RowPartitions::first);
   uint64_t covered = 0;
   for (const RowPartitions& range : ranges) {
@@ -27,7 +27,7 @@ bool cover(std::vector<RowPartitions> ranges, uint32_t rows) {
 std::vector<TableOptions> in_partitions(const TableOptions& whole,
                                         const std::vector<RowPartitions>& ranges) {
   const TableSpec& spec = whole.spec;
-  if (!cover(ranges, spec.rows)) {
+  if (!cover_each_row_once(ranges, spec.rows)) {
     throw Error(
         fmt::format("the partitioned ranges of table `{}` must cover each of its {} rows once, "
                     "with at least one partition each",

@@ -46,15 +46,15 @@ std::string Placement::name() const {
 }
 
 Placement parse_placement(std::string_view text) {
-  using By = Placement::Kind;
+  using PlacementKind = Placement::Kind;
   if (text == "static") return {};
-  if (text == "relocate") return {By::relocate};
-  if (text == "replicate") return {By::replicate, Placement::kAll};
-  if (text == "rotate") return {By::rotate};
-  if (text == "nups") return {By::nups};
-  if (text == "intent") return {By::intent};
-  if (const auto n = count_in(text, "replicate")) return {By::replicate, *n};
-  if (const auto n = count_in(text, "nups")) return {By::nups, *n};
+  if (text == "relocate") return {PlacementKind::relocate};
+  if (text == "replicate") return {PlacementKind::replicate, Placement::kAll};
+  if (text == "rotate") return {PlacementKind::rotate};
+  if (text == "nups") return {PlacementKind::nups};
+  if (text == "intent") return {PlacementKind::intent};
+  if (const auto n = count_in(text, "replicate")) return {PlacementKind::replicate, *n};
+  if (const auto n = count_in(text, "nups")) return {PlacementKind::nups, *n};
   throw Error("unknown placement `" + std::string(text) +
               "`: use rotate, static, relocate, replicate, replicate(N), nups, nups(N) or intent");
 }

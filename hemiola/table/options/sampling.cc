@@ -11,7 +11,7 @@ namespace {
 constexpr uint32_t kReuseMax = 10'000;
 constexpr uint32_t kGroupMax = 10'000'000;
 
-// Takes "  17" from the front of the text.
+// Parses a number at the front of `text`, and removes it together with the spaces around it.
 std::optional<uint32_t> take_number(std::string_view& text) {
   while (text.starts_with(' ')) text.remove_prefix(1);
   uint32_t number = 0;
@@ -31,9 +31,9 @@ bool take(std::string_view& text, char c) {
 SamplingRule parse_pool(std::string_view text) {
   std::string_view rest = text.substr(4);
   std::optional<uint32_t> reuse, group;
-  bool read = take(rest, '(') && (reuse = take_number(rest)) && take(rest, ',');
-  read = read && (group = take_number(rest)) && rest == ")";
-  if (!read) {
+  bool is_well_formed = take(rest, '(') && (reuse = take_number(rest)) && take(rest, ',');
+  is_well_formed = is_well_formed && (group = take_number(rest)) && rest == ")";
+  if (!is_well_formed) {
     throw Error("cannot read the sampling `" + std::string(text) +
                 "`: a pool is written pool(U, G), as in `pool(16, 250)`: groups of G draws, "
                 "each used U times");
@@ -80,11 +80,11 @@ std::string_view SamplingRule::preserves() const {
 }
 
 SamplingRule parse_sampling(std::string_view text) {
-  using By = SamplingRule::Kind;
+  using SamplingKind = SamplingRule::Kind;
   if (text == "independent") return {};
-  if (text == "pool") return {By::pool};
-  if (text == "postponed") return {By::postponed};
-  if (text == "local") return {By::local};
+  if (text == "pool") return {SamplingKind::pool};
+  if (text == "postponed") return {SamplingKind::postponed};
+  if (text == "local") return {SamplingKind::local};
   if (text.starts_with("pool(")) return parse_pool(text);
   throw Error("unknown sampling `" + std::string(text) +
               "`: use independent, pool, pool(U, G), postponed or local");

@@ -62,11 +62,11 @@ NodeId Directory::first_subscriber(EntryId id) const {
 void Directory::mark_stale(EntryId id, NodeId author) {
   for (size_t word = 0; word < words_; ++word) {
     Bits& of_nodes = bits_[id * words_ + word];
-    uint64_t newly = of_nodes.subscribed & ~of_nodes.stale;
-    if (author.value / 64 == word) newly &= ~bit(author);
-    of_nodes.stale |= newly;
-    for (; newly != 0; newly &= newly - 1)
-      nodes_[64 * word + std::countr_zero(newly)].stale.push_back(id);
+    uint64_t newly_stale = of_nodes.subscribed & ~of_nodes.stale;
+    if (author.value / 64 == word) newly_stale &= ~bit(author);
+    of_nodes.stale |= newly_stale;
+    for (; newly_stale != 0; newly_stale &= newly_stale - 1)
+      nodes_[64 * word + std::countr_zero(newly_stale)].stale.push_back(id);
   }
 }
 

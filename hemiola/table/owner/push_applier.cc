@@ -9,8 +9,8 @@
 namespace hemiola::table {
 namespace {
 
-// A status that nobody waits for joins another frame, unless it frees this much of the sender's
-// log.
+// An acknowledgement that nobody waits for is only piggybacked on another frame, unless it frees
+// this many bytes of the sender's log.
 constexpr size_t kBytesPerStatus = size_t{64} << 10;
 
 }  // namespace
@@ -84,7 +84,7 @@ bool PushApplier::apply(const Push& push) {
 std::span<const OwnedRow> PushApplier::find_rows(const Push& push, std::span<const Key> keys) {
   RowFinder& finder = finders_[push.from.value];
   if (push.head.resent == 0 || !table_.options.growth.any()) return finder.find_or_create(keys);
-  // A push that a partition has seen before must not count for admission again.
+  // A resent push that the partition already contains must not count again towards admitting a row.
   const std::span<OwnedRow> rows = finder.find(keys);
   for (size_t i = 0; i < keys.size(); ++i) {
     if (table_.store->owned(rows[i].partition) && !contains(rows[i], push))

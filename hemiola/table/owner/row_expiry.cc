@@ -5,7 +5,7 @@
 namespace hemiola::table {
 
 ExpiryCheck check_expiry(Partition& partition, const TableOptions& options, uint64_t step) {
-  // Beyond 2^24 steps the date is rounded up, so that no row expires early.
+  // A float cannot hold every step beyond 2^24, so the date is rounded up and no row expires early.
   auto now = static_cast<float>(step);
   if (static_cast<uint64_t>(now) < step) now = std::nextafter(now, INFINITY);
   const double last_expired =
@@ -13,7 +13,7 @@ ExpiryCheck check_expiry(Partition& partition, const TableOptions& options, uint
   ExpiryCheck check;
   for (uint32_t slot = 0; slot < partition.size(); ++slot) {
     float& date = partition.row(slot)[options.spec.row_length - 1];
-    // A date lies in the future if the count of steps has gone back in a resume.
+    // A date can lie in the future if resuming has set the count of steps back.
     if (date <= 0 || date > now) {
       date = now;
       check.has_dated_rows = true;

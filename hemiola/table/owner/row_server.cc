@@ -16,11 +16,13 @@ RowServer::RowServer(Context& context, NodeTable& table, const WantedRows& wante
       initial_(table.format.length()) {}
 
 bool RowServer::on_pull(NodeId from, const PullHead& head, std::vector<Key> keys) {
-  const bool may_ask = head.mode == CopyMode::temporary ||
-                       (head.mode == CopyMode::subscription && table_.policy.has_subscriptions()) ||
-                       (head.mode == CopyMode::lease && table_.policy.leases());
-  const auto is_ours = [&](Key key) { return table_.owner_of(key) == context_.place.self; };
-  if (!may_ask || head.request == 0 || !std::ranges::all_of(keys, is_ours)) return false;
+  const bool is_valid_mode =
+      head.mode == CopyMode::temporary ||
+      (head.mode == CopyMode::subscription && table_.policy.has_subscriptions()) ||
+      (head.mode == CopyMode::lease && table_.policy.leases());
+  const auto is_owned_here = [&](Key key) { return table_.owner_of(key) == context_.place.self; };
+  if (!is_valid_mode || head.request == 0 || !std::ranges::all_of(keys, is_owned_here))
+    return false;
   Pull pull{from, head, std::move(keys)};
   if (head.needed > complete_) {
     early_pulls_.push_back(std::move(pull));
@@ -59,16 +61,17 @@ void RowServer::serve(const Pull& pull) {
 
 void RowServer::serve_row(Directory::EntryId id, NodeId to, CopyMode mode) {
   Directory::Entry& entry = directory_[id];
-  const bool is_away = entry.recalling || (entry.holder && entry.holder != to);
-  if (is_away && table_.options.sabotage != Sabotage::recall_skipped) {
+  const bool is_leased_out = entry.recalling || (entry.holder && entry.holder != to);
+  if (is_leased_out && table_.options.sabotage != Sabotage::recall_skipped) {
     recall(id);
     waiters_[id].push_back({to, mode});
     return;
   }
   if (mode != CopyMode::temporary) {
     directory_.subscribe(id, to);
-    const bool is_alone = (entry.subscribers == 1 || is_away) && !wanted_.must_share(entry.key);
-    if (mode == CopyMode::lease && is_alone) directory_.set_holder(id, to);
+    const bool is_sole_user =
+        (entry.subscribers == 1 || is_leased_out) && !wanted_.must_share(entry.key);
+    if (mode == CopyMode::lease && is_sole_user) directory_.set_holder(id, to);
     mode = entry.holder == to ? CopyMode::lease : CopyMode::subscription;
   }
   answers_[{to, mode}].push_back({entry.key, entry.row.values});
@@ -98,7 +101,8 @@ void RowServer::on_released(NodeId from, std::span<const Key> keys) {
     directory_.set_holder(id, std::nullopt);
     auto waiting = waiters_.extract(id);
     if (!waiting.empty()) {
-      // Those who only read come first, because a new lease would make them wait again.
+      // Waiters that ask for a lease are served last, because a new lease would make the others
+      // wait again.
       std::ranges::stable_sort(waiting.mapped(), {}, &Waiter::mode);
       for (const Waiter& waiter : waiting.mapped()) {
         if (waiter.call == nullptr) {
@@ -206,7 +210,8 @@ bool RowServer::is_round_due(NodeId node) {
   const bool bounded = table_.options.staleness.bounded();
   if (subscriber.told < (bounded ? complete_ : last_barrier_)) return true;
   if (!subscriber.has_credit) return false;
-  // Without a bound, the clock alone only serves the statistics, so it gets no message of its own.
+  // Without a staleness bound, a round that has no rows only serves the statistics, so it is only
+  // piggybacked on another message.
   if (!directory_.has_stale_copies(node))
     return subscriber.told < complete_ && context_.frames.is_open(node);
   if (context_.now >= subscriber.next_round) return true;

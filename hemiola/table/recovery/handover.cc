@@ -69,10 +69,10 @@ bool Handover::proceed(LostRows& lost_rows) {
     } else if (planned.lost_its_owner) {
       lost_rows.count(table_.id, {.from_backups = planned.source->record.rows});
     }
-    const auto is_equal_here = [&](const PartitionPlan::Copy& copy) {
+    const auto is_up_to_date_here = [&](const PartitionPlan::Copy& copy) {
       return copy.node == self && copy.record.version == planned.source->record.version;
     };
-    if (!planned.source || is_source || std::ranges::any_of(planned.current, is_equal_here)) {
+    if (!planned.source || is_source || std::ranges::any_of(planned.current, is_up_to_date_here)) {
       const bool needs_index = table_.store->owned(next_) == nullptr;
       own(next_);
       if (needs_index) bytes += table_.store->partition(next_)->bytes();
@@ -117,8 +117,8 @@ void Handover::own(uint32_t number) {
   table_.store->own(number, context_.place.parties() > 1);
 }
 
-// The partition goes back in time as a whole, so it takes none of the pushes that are resent. Some
-// of these may be in the checkpoint.
+// The whole partition is rolled back. It ignores all resent pushes, because the checkpoint may
+// already contain some of them.
 void Handover::reload(uint32_t number, LostRows& lost_rows) {
   const TableSpec& spec = table_.options.spec;
   RowSource* const source = lost_rows.source();
@@ -132,7 +132,8 @@ void Handover::reload(uint32_t number, LostRows& lost_rows) {
     return lost_rows.count(table_.id,
                            {.from_checkpoint = loaded, .initial = partition.size() - loaded});
   }
-  // Nobody knows how many rows it had. Hashing makes all partitions about equally large.
+  // The number of rows in the lost partition is unknown. Hashing makes all partitions about equally
+  // large, so it is estimated from the surviving ones.
   const auto surviving =
       std::ranges::count_if(plan_.partitions, [](auto& other) { return other.source.has_value(); });
   const uint64_t rows =

@@ -10,16 +10,18 @@ namespace hemiola::table {
 namespace {
 
 uint32_t rank_of_home(uint32_t partition, const std::vector<uint32_t>& nodes, uint32_t first) {
-  const auto newer = static_cast<size_t>(
+  const auto joined_nodes = static_cast<size_t>(
       std::ranges::count_if(nodes, [&](uint32_t node) { return node >= first; }));
-  // Multiples of the golden ratio spread more evenly than a hash, so newer nodes get a fair share.
+  // Multiples of the golden ratio spread more evenly than a hash, so the nodes that have joined
+  // later get a fair share.
   const uint32_t fraction = (partition + 1) * 0x9e3779b9U;
-  const bool to_newer = (uint64_t{fraction} * nodes.size() >> 32) < newer;
+  const bool to_joined_node = (uint64_t{fraction} * nodes.size() >> 32) < joined_nodes;
   const auto original = std::ranges::find(nodes, partition % std::max(first, 1U));
-  if (!to_newer && original != nodes.end()) return static_cast<uint32_t>(original - nodes.begin());
+  if (!to_joined_node && original != nodes.end())
+    return static_cast<uint32_t>(original - nodes.begin());
   std::optional<uint32_t> best;
   for (uint32_t rank = 0; rank < nodes.size(); ++rank) {
-    if ((nodes[rank] >= first) != to_newer) continue;
+    if ((nodes[rank] >= first) != to_joined_node) continue;
     if (!best || mix(partition, nodes[rank]) > mix(partition, nodes[*best])) best = rank;
   }
   return best.value_or(0);

@@ -23,10 +23,10 @@ void LostRows::count(TableId table, const RowsRecovered& rows) {
 void LostRows::finish() {
   if (source_ && name_) source_->close();
   for (const auto& [table, rows] : by_table_) {
-    const auto warn = [&, &table = table](uint64_t count, const std::string& fate) {
+    const auto warn = [&, &table = table](uint64_t count, const std::string& what_happened) {
       if (count > 0)
         context_.out->log(Level::warning,
-                          fmt::format("{} rows of table `{}` {}", count, table, fate));
+                          fmt::format("{} rows of table `{}` {}", count, table, what_happened));
     };
     warn(rows.from_checkpoint, "were only on lost nodes: restored from " + name_.value_or(""));
     warn(rows.initial, "were only on lost nodes: reset to their initial values");

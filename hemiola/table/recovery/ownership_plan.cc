@@ -7,16 +7,17 @@ namespace {
 
 using PlannedCopy = PartitionPlan::Copy;
 
-// Sorts all copies, which are in `plan.current` at first, into the source and the two lists.
+// On entry `plan.current` has all copies. This picks the source among them, and moves those that
+// are too old to `plan.stale`.
 void choose_source(PartitionPlan& plan, NodeId home, Sabotage sabotage) {
-  const auto merit = [&](const PlannedCopy& copy) {
+  const auto preference_key = [&](const PlannedCopy& copy) {
     const uint64_t version = copy.record.version;
     return std::pair(sabotage == Sabotage::stale_copy_wins ? ~version : version, copy.node == home);
   };
   plan.lost_its_owner =
       std::ranges::none_of(plan.current, [](auto& copy) { return copy.record.is_primary; });
   if (plan.current.empty()) return;
-  plan.source = std::ranges::max(plan.current, {}, merit);
+  plan.source = std::ranges::max(plan.current, {}, preference_key);
   std::erase_if(plan.current, [&](const PlannedCopy& copy) {
     const CopyRecord& newest = plan.source->record;
     const bool is_current =

@@ -71,7 +71,8 @@ bool Recovery::proceed() {
   if (!planned_ && !make_plans()) {
     context_.out->log(Level::error,
                       "the tables cannot recover, because an inventory is unreadable");
-    inventories_missing_ = 1;  // the cluster ends a pause that takes too long
+    // Wait indefinitely. The cluster ends a pause that takes too long.
+    inventories_missing_ = 1;
     return false;
   }
   planned_ = true;

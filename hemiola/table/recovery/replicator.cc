@@ -10,8 +10,9 @@ namespace {
 constexpr size_t kSweepWindowBytes = size_t{8} << 20;
 constexpr uint64_t kSweepsInFlight = 2;
 
-// Repairs get a smaller window, so that they never keep a sweep from being sent. A large table
-// takes several round trips, also in tests that lower the threshold.
+// Repairs get a smaller window, so that they never keep a sweep from being sent. The window is at
+// most a quarter of `large_bytes`, so repairing a large table takes several round trips, even in
+// tests that lower that threshold.
 size_t repair_window_bytes(const TableOptions& options) {
   return std::clamp<size_t>(options.large_bytes / 4, 1, kSweepWindowBytes / 2);
 }
@@ -37,7 +38,7 @@ void Replicator::set_copies(std::vector<OtherCopies> copies, bool repairs_may_pa
     if (table_.options.sabotage == Sabotage::dropped_too_soon) collect_drops(number, early_drops);
     stale_copies_ += others.stale.size();
     if (!others.stale.empty()) {
-      repairs_.push_front(number);  // nothing is safe before these are done
+      repairs_.push_front(number);  // no push is safe while a stale copy exists
     } else if (!std::ranges::is_permutation(others.followers, wanted_followers(number))) {
       repairs_.push_back(number);
     }
@@ -53,8 +54,8 @@ std::vector<NodeId> Replicator::wanted_followers(uint32_t partition) const {
 }
 
 // Until the whole snapshot arrives, the followers keep the rows as they were. If this node fails
-// first, such a copy takes over. If another one fails, the new base_version makes them stale, so
-// that no later snapshot builds on their slots.
+// before that, such a copy takes over. If another node fails, the new base_version makes those
+// copies stale, so that no later snapshot relies on their old slots.
 void Replicator::note_rewrite(uint32_t number) {
   Partition& partition = *table_.store->owned(number);
   partition.forget_changes();
@@ -112,7 +113,7 @@ void Replicator::continue_sweep() {
     }
     if (left_in_sweep_ > 0) return;
   }
-  // Batches retire in order, so the sweep has arrived when the last one so far has.
+  // Batches retire in order, so the sweep has arrived once the latest batch is acknowledged.
   if (batches_.empty()) {
     arrived_ = *std::exchange(sweep_, std::nullopt);
   } else {
@@ -120,12 +121,12 @@ void Replicator::continue_sweep() {
   }
 }
 
-// A partition is in `repairs_` twice: to get its new followers, and when these have arrived, to
-// lose the copies that are not wanted.
+// A partition may pass through `repairs_` twice: first to send it to its new followers, and after
+// they have acknowledged it, to drop the copies that are no longer wanted.
 void Replicator::send_repairs() {
   Batch& batch = begin_batch();
-  const size_t most_bytes = std::min(kSectionBytes, repair_window_bytes(table_.options));
-  while (!repairs_.empty() && batch.bytes < most_bytes) {
+  const size_t max_batch_bytes = std::min(kSectionBytes, repair_window_bytes(table_.options));
+  while (!repairs_.empty() && batch.bytes < max_batch_bytes) {
     const uint32_t partition = repairs_.front();
     repairs_.pop_front();
     std::vector<NodeId> missing = wanted_followers(partition);
@@ -158,7 +159,8 @@ void Replicator::collect_drops(uint32_t number, Batch& batch) {
     return !has_node(wanted, node);
   });
   if (!others.followers.empty()) return;
-  // Changes are no longer listed, so no other copy may count as up to date again.
+  // Without followers, changes are no longer tracked, so no other copy may count as up to date
+  // again.
   Partition& partition = *table_.store->owned(number);
   const auto guard = table_.store->lock_shared();
   partition.forget_changes();

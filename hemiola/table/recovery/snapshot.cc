@@ -7,8 +7,8 @@
 namespace hemiola::table {
 namespace {
 
-// It is followed by the changed rows, each after its slot, and then by the rows from `first_new`
-// on, each after its key if the table is sparse.
+// The header is followed by the changed rows, each after its slot, and then by the rows from
+// `first_new` on, each after its key if the table is sparse.
 struct SnapshotHead {
   uint64_t version = 0;
   uint32_t partition = 0;
@@ -26,13 +26,14 @@ uint32_t write_snapshot(const NodeTable& table, uint32_t number, std::optional<u
   const auto guard = table.store->lock_shared();
   const Partition& partition = *table.store->partition(number);
   const RowForm& form = table.format.float_form();
-  const uint32_t known = first_new.value_or(0);
-  const auto old_rows = std::ranges::count_if(changed, [&](uint32_t slot) { return slot < known; });
+  const uint32_t known_rows = first_new.value_or(0);
+  const auto changed_rows =
+      std::ranges::count_if(changed, [&](uint32_t slot) { return slot < known_rows; });
   writer.put(SnapshotHead{partition.state.version, number, !first_new.has_value(),
-                          static_cast<uint32_t>(old_rows), known, partition.size()});
+                          static_cast<uint32_t>(changed_rows), known_rows, partition.size()});
   const size_t key_bytes = table.options.spec.sparse() ? sizeof(Key) : 0;
-  std::byte* at = writer.skip(old_rows * (sizeof(uint32_t) + form.bytes()) +
-                              (partition.size() - known) * (key_bytes + form.bytes()));
+  std::byte* at = writer.skip(changed_rows * (sizeof(uint32_t) + form.bytes()) +
+                              (partition.size() - known_rows) * (key_bytes + form.bytes()));
   RowPacker packer;
   const auto put_row = [&](uint32_t slot) {
     const LatchGuard latch(*table.latches, partition.row(slot));
@@ -42,12 +43,12 @@ uint32_t write_snapshot(const NodeTable& table, uint32_t number, std::optional<u
   for (size_t i = 0; i < changed.size(); ++i) {
     if (i + kPrefetchDistance < changed.size())
       prefetch_row(partition.row(changed[i + kPrefetchDistance]), form.row_length());
-    if (changed[i] >= known) continue;
+    if (changed[i] >= known_rows) continue;
     std::memcpy(at, &changed[i], sizeof(uint32_t));
     at += sizeof(uint32_t);
     put_row(changed[i]);
   }
-  for (uint32_t slot = known; slot < partition.size(); ++slot) {
+  for (uint32_t slot = known_rows; slot < partition.size(); ++slot) {
     if (key_bytes > 0) at = table.format.put_key(partition.key(slot), at);
     put_row(slot);
   }

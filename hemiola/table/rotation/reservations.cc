@@ -6,10 +6,11 @@
 namespace hemiola::table {
 namespace {
 
-// One partition to train on, one in transit, and one that its present holder is finishing.
+// A worker usually has reserved one partition to train on, one that is in transit, and one that its
+// present holder is finishing.
 constexpr size_t kUsualReservations = 3;
-// A worker that has been granted nothing may be behind a slow one. It overtakes that by reserving
-// more partitions than it has finished.
+// A worker that has been granted nothing may be queued behind a slow worker. It then reserves more
+// partitions than usual, so that it can overtake that worker.
 constexpr size_t kNewReservationsIfIdle = 2;
 
 }  // namespace

@@ -8,13 +8,16 @@ namespace hemiola::table {
 namespace {
 
 constexpr size_t kBackupWindowBytes = size_t{8} << 20;
-// Rounds are one TableOptions::pace apart for each so many bytes that they send.
+// The time between rounds is TableOptions::pace, plus one more `pace` for each kBytesPerPace that
+// the last round covered.
 constexpr size_t kBytesPerPace = size_t{16} << 20;
-// Givers retain their copies until a later version is safe. When so much has arrived, it is backed
-// up without waiting for a round, to bound their memory.
+// A node that passes a partition on retains its copy until a later version is safe. To bound the
+// memory of those copies, the receiver backs up without waiting for a round once this many bytes
+// have arrived.
 constexpr size_t kMostArrivedBytes = size_t{8} << 20;
-// An announcement lets other nodes drop their older copies, and spares them their own backups of
-// these. In larger jobs that is worth its messages only for a partition's newest version.
+// An announcement lets other nodes drop their older copies of a partition instead of backing them
+// up. In a job with more nodes than this, only the backups from a partition's owner are worth a
+// message to every node.
 constexpr uint32_t kMostNodesToAnnounceAll = 32;
 // Gives the new owner of a passed-on partition time to back up a later version, which makes this
 // node's backup unnecessary.

@@ -23,10 +23,10 @@ void Rotation::write_inventory(Writer& writer) const {
 
 bool Rotation::plan(std::span<const Bytes> inventories) {
   const size_t count = whereabouts_.size();
-  const auto has_all = [&](const Bytes& bytes) {
+  const auto has_all_records = [&](const Bytes& bytes) {
     return bytes.size() == count * sizeof(RotatedRecord);
   };
-  if (!std::ranges::all_of(inventories, has_all)) return false;
+  if (!std::ranges::all_of(inventories, has_all_records)) return false;
   records_.resize(count);
   for (uint32_t number = 0; number < count; ++number) {
     for (const Bytes& inventory : inventories) {
@@ -52,11 +52,11 @@ bool Rotation::hand_over(LostRows& lost_rows) {
 
 void Rotation::recover(uint32_t number, std::span<const RotatedRecord> by_node, bool some_are_lost,
                        LostRows& lost_rows) {
-  const auto merit = [&](const RotatedRecord& record) {
+  const auto preference = [&](const RotatedRecord& record) {
     const bool prefers_stale = table_.options.sabotage == Sabotage::stale_copy_wins;
     return std::pair(record.has_copy, prefers_stale ? ~record.version : record.version);
   };
-  const auto newest = std::ranges::max_element(by_node, {}, merit);
+  const auto newest = std::ranges::max_element(by_node, {}, preference);
   const NodeId holder{static_cast<uint32_t>(newest - by_node.begin())};
   const NodeId owner = newest->has_copy ? holder : table_.homes[number];
   uint64_t safe_version = 0, last_version = 0;
@@ -72,14 +72,14 @@ void Rotation::recover(uint32_t number, std::span<const RotatedRecord> by_node, 
 
   RotatedPartition& copy = partition(number);
   const uint64_t rows = table_.options.rows_in(Key{number});
-  const bool taker_has_failed =
+  const bool receiver_has_failed =
       newest->given_to != 0 && std::ranges::count(context_.identities, newest->given_to) == 0;
-  // A node and its backup have both failed, so they may have had a version that nobody has heard
-  // of.
+  // If partitions are lost, a node and its backup node have both failed. They may have had a newer
+  // version of this partition, of which no surviving node knows.
   const bool may_be_outdated = some_are_lost && !copy.was_owned;
   if (!newest->has_copy) {
     reload(number, lost_rows);
-  } else if (newest->version < safe_version || taker_has_failed || may_be_outdated) {
+  } else if (newest->version < safe_version || receiver_has_failed || may_be_outdated) {
     lost_rows.count(table_.id, {.maybe_stale = rows});
   } else if (!copy.was_owned) {
     lost_rows.count(table_.id, {.from_backups = rows});
@@ -185,10 +185,10 @@ bool Rotation::on_partition(NodeId from, const PartitionHead& head, const float*
   if (is_grant && !reservations_.grant(head.worker, number)) return false;
   ++table_.relocations;
   for (const NodeId node : std::set{from, table_.homes[number]}) {
-    // With backups a giver keeps its copy anyway, so it need not know unless it is leaving.
-    const bool cares = node == table_.homes[number] || context_.tables.copies() == 1 ||
-                       node.value >= context_.place.nodes;
-    if (cares) context_.frames.open(node, Section::partition_arrived, table_.id).put(head);
+    // With backups the sender keeps its copy anyway, so it needs the notice only if it is leaving.
+    const bool needs_notice = node == table_.homes[number] || context_.tables.copies() == 1 ||
+                              node.value >= context_.place.nodes;
+    if (needs_notice) context_.frames.open(node, Section::partition_arrived, table_.id).put(head);
   }
   if (!is_grant) overtaken_requests_.erase(number);
   if (is_grant && whereabouts_[number].requested) overtaken_requests_.insert(number);
@@ -205,7 +205,8 @@ void Rotation::request(uint32_t number, WorkerId reader) {
       .put(PartitionRequest{number, context_.place.self, reader});
 }
 
-// Each node forwards to a later owner than it was itself, so a request catches up.
+// Each node forwards to a node that became the owner after it, so a request eventually reaches the
+// present owner.
 void Rotation::forward(Section kind, const PartitionRequest& request) {
   const NodeId next = whereabouts_[request.partition].owner;
   if (next != context_.place.self) context_.frames.open(next, kind, table_.id).put(request);
@@ -359,7 +360,8 @@ void Rotation::fetch(FetchCall& call) {
       hand_to_worker(call, i);
       continue;
     }
-    // A copy would lack the residue.
+    // If this node may have a residue, it needs the partition itself, because a read-only copy
+    // would lack those changes.
     const bool wants_copy =
         call.access == Access::read && !copy.base && !whereabouts_[number].requested;
     const Held& held = held_by(call.worker)[number];
@@ -432,7 +434,8 @@ TableService::Commit Rotation::begin_commit(bool) {
 
 void Rotation::poll() {
   const std::lock_guard guard(table_.rotated->mutex);
-  // A leaving node fetches partitions only to add its residues, and gives all to their homes.
+  // A leaving node fetches partitions only to add its residues, and then sends every partition that
+  // it owns to its home.
   for (uint32_t number = 0; context_.place.leaves() && number < whereabouts_.size(); ++number) {
     if (partition(number).owned) give(number, table_.homes[number]);
   }

@@ -7,10 +7,11 @@
 namespace hemiola {
 namespace {
 
-// Draws on request and stores nothing: enough where every row is here.
-class DrawnAtOnce final : public Sampler {
+// Draws each key only when it is needed. This suffices if all rows are on this node, because there
+// is nothing to prefetch.
+class OnDemandSampler final : public Sampler {
  public:
-  DrawnAtOnce(const Distribution& distribution, uint64_t seed)
+  OnDemandSampler(const Distribution& distribution, uint64_t seed)
       : distribution_(distribution), random_(seed) {}
 
   void prepare(Announcement&, Clock, Clock) override {}
@@ -32,7 +33,7 @@ std::unique_ptr<Sampler> make_sampler(const SamplingRule& rule, TableId table,
   if (rule.kind == SamplingRule::Kind::pool) {
     return std::make_unique<PoolSampler>(rule, table, distribution, seed, rows);
   }
-  if (rows.all_here(table)) return std::make_unique<DrawnAtOnce>(distribution, seed);
+  if (rows.all_here(table)) return std::make_unique<OnDemandSampler>(distribution, seed);
   if (rule.kind == SamplingRule::Kind::local) {
     return std::make_unique<LocalSampler>(table, distribution, seed, rows);
   }

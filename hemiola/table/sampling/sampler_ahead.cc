@@ -30,20 +30,21 @@ void AheadSampler::draw(Announcement& announcement, std::span<Key> keys) {
   announcement.used += rest;
 }
 
-// Returns how many it found: fewer than asked for once it has looked at every key. Postponed keys
-// move to the front of the announcement's keys, over those that were looked at.
+// This fills in fewer keys than requested only when it has checked all keys of the announcement.
+// Postponed keys move to the front of the announcement's keys, where they overwrite keys that were
+// already checked.
 size_t AheadSampler::draw_those_here(Announcement& announcement, std::span<Key> keys) {
   std::vector<Key>& drawn = announcement.keys;
   size_t filled = 0;
   while (filled < keys.size() && announcement.next < drawn.size()) {
     const size_t n = std::min({kBatch, keys.size() - filled, drawn.size() - announcement.next});
-    const std::span<const Key> looked_at{drawn.data() + announcement.next, n};
-    rows_.here(table_, looked_at, {here_.data(), n});
+    const std::span<const Key> batch{drawn.data() + announcement.next, n};
+    rows_.here(table_, batch, {here_.data(), n});
     for (size_t i = 0; i < n; ++i) {
       if (here_[i] != 0) {
-        keys[filled++] = looked_at[i];
+        keys[filled++] = batch[i];
       } else {
-        drawn[announcement.postponed++] = looked_at[i];
+        drawn[announcement.postponed++] = batch[i];
       }
     }
     announcement.next += n;

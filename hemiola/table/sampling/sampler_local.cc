@@ -5,8 +5,10 @@
 namespace hemiola {
 namespace {
 
-constexpr uint64_t kUsesMin = 1024;  // of an index, where there are few keys
-constexpr uint64_t kRejectedMin = 64;
+// If the distribution has few keys, these are the numbers of draws and of rejections after which
+// the index is rebuilt.
+constexpr uint64_t kMinDrawsPerIndex = 1024;
+constexpr uint64_t kMinRejectionsPerIndex = 64;
 
 }  // namespace
 
@@ -23,15 +25,16 @@ void LocalSampler::draw(Announcement&, std::span<Key> keys) {
   }
 }
 
-// Building an index looks at every key, so it waits until rejections have cost about as much. So
-// the total is at most twice that of the better way.
+// Building an index visits every key, so it is put off until the rejections have cost about as
+// much. The total cost is then at most twice that of the better of the two methods.
 size_t LocalSampler::draw_rejecting(std::span<Key> keys) {
-  const uint64_t guess = keys.size() * (share_.tried + 1) / (share_.accepted + 1);
-  const size_t n = std::clamp<uint64_t>(guess, 1, kBatch);
+  const uint64_t expected_tries = keys.size() * (share_.tried + 1) / (share_.accepted + 1);
+  const size_t n = std::clamp<uint64_t>(expected_tries, 1, kBatch);
   for (size_t i = 0; i < n; ++i) candidates_[i] = distribution_.draw(random_);
   const size_t drawn = keep_those_here(n, keys);
-  const uint64_t enough = std::max<uint64_t>(kRejectedMin, distribution_.count() / 4);
-  if (rejected_ >= enough && share_.below_one_in(kTries)) build_index();
+  const uint64_t rejection_limit =
+      std::max<uint64_t>(kMinRejectionsPerIndex, distribution_.count() / 4);
+  if (rejected_ >= rejection_limit && share_.below_one_in(kTries)) build_index();
   return drawn;
 }
 
@@ -40,8 +43,9 @@ size_t LocalSampler::draw_from_index(std::span<Key> keys) {
   for (size_t i = 0; i < n; ++i) candidates_[i] = index_keys_[index_->draw(random_).value];
   const size_t drawn = keep_those_here(n, keys);
   index_uses_ -= std::min<uint64_t>(index_uses_, n);
-  const uint64_t too_many = std::max<uint64_t>(kRejectedMin, distribution_.count() / 8);
-  if (index_uses_ == 0 || rejected_ >= too_many) build_index();
+  const uint64_t rejection_limit =
+      std::max<uint64_t>(kMinRejectionsPerIndex, distribution_.count() / 8);
+  if (index_uses_ == 0 || rejected_ >= rejection_limit) build_index();
   return drawn;
 }
 
@@ -58,7 +62,7 @@ size_t LocalSampler::draw_anyway(std::span<Key> keys) {
   return n;
 }
 
-// Moves candidates whose rows are here to `keys`, as many as fit; counts them all.
+// The acceptance rate counts all candidates, including those that no longer fit into `keys`.
 size_t LocalSampler::keep_those_here(size_t tried, std::span<Key> keys) {
   rows_.here(table_, std::span(candidates_).first(tried), std::span(here_).first(tried));
   size_t kept = 0, accepted = 0;
@@ -77,7 +81,7 @@ void LocalSampler::build_index() {
   ++builds_;
   share_ = {};
   rejected_ = 0;
-  index_uses_ = std::max<uint64_t>(kUsesMin, distribution_.count() / 2);
+  index_uses_ = std::max<uint64_t>(kMinDrawsPerIndex, distribution_.count() / 2);
   index_keys_.clear();
   const auto weights = std::make_shared<std::vector<float>>();
   double mass = 0;
@@ -97,8 +101,8 @@ void LocalSampler::build_index() {
   way_ = mass <= 0 ? Way::nothing_here : mass * kTries > 2.0 ? Way::rejection : Way::index;
   if (way_ != Way::index) return index_.reset();
   const auto count = static_cast<uint32_t>(index_keys_.size());
-  const bool even = distribution_.uniform();
-  index_.emplace(SamplerSpec{"local", table_, Key{0}, count, even ? nullptr : weights});
+  const bool is_uniform = distribution_.uniform();
+  index_.emplace(SamplerSpec{"local", table_, Key{0}, count, is_uniform ? nullptr : weights});
 }
 
 void LocalSampler::Share::add(uint64_t t, uint64_t a) {

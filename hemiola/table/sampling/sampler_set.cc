@@ -12,14 +12,15 @@ constexpr uint32_t kSlotMask = (1U << kSlotBits) - 1;
 constexpr uint32_t kGenerations = 1U << (32 - kSlotBits);
 static_assert(SamplerSet::kOpenMax == kSlotMask + 1);
 
-constexpr uint64_t kPurpose = 0x73616d706c657273;  // no other generator has these seeds
+// Makes the seeds of samplers differ from those of all other random number generators.
+constexpr uint64_t kSamplerSeedSalt = 0x73616d706c657273;
 
-std::string draws(size_t n) { return std::to_string(n) + (n == 1 ? " draw" : " draws"); }
+std::string draws_text(size_t n) { return std::to_string(n) + (n == 1 ? " draw" : " draws"); }
 
 }  // namespace
 
 SamplerSet::SamplerSet(const Sampling& sampling, WorkerId worker, SampledRows& rows)
-    : sampling_(sampling), seed_(mix(sampling.seed, kPurpose, worker.value)), rows_(rows) {
+    : sampling_(sampling), seed_(mix(sampling.seed, kSamplerSeedSalt, worker.value)), rows_(rows) {
   for (uint32_t i = 0; i < sampling.sources.size(); ++i) {
     const Sampling::Source& source = sampling.sources[i];
     samplers_.push_back(
@@ -32,15 +33,16 @@ uint64_t SamplerSet::seed_of(uint32_t sampler, uint32_t pass) const {
   return pass == 0 ? seed : mix(seed, pass);
 }
 
-// A sampler that asks which rows are here cannot repeat its draws, and may have built a costly
-// index: it stays. Announcements hold their draws, so they outlive their sampler.
+// A sampler whose draws depend on which rows are on this node is kept, because it could not repeat
+// its draws anyway and may have built a costly index. Open announcements hold their own keys, so
+// they stay valid when their sampler is replaced.
 void SamplerSet::begin_pass(uint32_t pass) {
   const SamplingRule& rule = sampling_.rule;
   for (uint32_t i = 0; i < samplers_.size() && pass > 0; ++i) {
     const Sampling::Source& source = sampling_.sources[i];
-    const bool asks =
+    const bool depends_on_location =
         rule.kind == SamplingRule::Kind::local || rule.kind == SamplingRule::Kind::postponed;
-    if (asks && !rows_.all_here(source.table)) continue;
+    if (depends_on_location && !rows_.all_here(source.table)) continue;
     samplers_[i] = make_sampler(rule, source.table, *source.distribution, seed_of(i, pass), rows_);
   }
 }
@@ -58,10 +60,10 @@ uint32_t SamplerSet::prepare(uint32_t sampler, uint32_t n, Clock first, Clock la
     free_.push_back(static_cast<uint32_t>(slots_.size()));
     slots_.emplace_back();
   }
-  const uint32_t place = free_.back();
-  Slot& slot = slots_[place];
+  const uint32_t index = free_.back();
+  Slot& slot = slots_[index];
   slot.generation = slot.generation % (kGenerations - 1) + 1;
-  const uint32_t ticket = slot.generation << kSlotBits | place;
+  const uint32_t ticket = slot.generation << kSlotBits | index;
   if (n == 0) return ticket;
   free_.pop_back();
   slot.sampler = sampler;
@@ -72,21 +74,21 @@ uint32_t SamplerSet::prepare(uint32_t sampler, uint32_t n, Clock first, Clock la
 
 void SamplerSet::draw(uint32_t ticket, std::span<Key> keys) {
   if (keys.empty()) return;
-  const uint32_t place = ticket & kSlotMask;
-  const bool known = place < slots_.size() && slots_[place].generation == ticket >> kSlotBits;
-  const uint32_t left = known ? slots_[place].announcement.left : 0;
+  const uint32_t index = ticket & kSlotMask;
+  const bool known = index < slots_.size() && slots_[index].generation == ticket >> kSlotBits;
+  const uint32_t left = known ? slots_[index].announcement.left : 0;
   if (left < keys.size()) {
-    throw Error("a sample of " + draws(keys.size()) + " from an announcement that has " +
-                (left == 0 ? "none" : draws(left)) +
+    throw Error("a sample of " + draws_text(keys.size()) + " from an announcement that has " +
+                (left == 0 ? "none" : draws_text(left)) +
                 " left: announce with prepare_sample() as many as will be drawn");
   }
-  Slot& slot = slots_[place];
+  Slot& slot = slots_[index];
   samplers_[slot.sampler]->draw(slot.announcement, keys);
   slot.announcement.left -= static_cast<uint32_t>(keys.size());
   if (slot.announcement.left != 0) return;
   slot.announcement.keys.clear();
   slot.announcement.next = slot.announcement.postponed = slot.announcement.used = 0;
-  free_.push_back(place);
+  free_.push_back(index);
 }
 
 }  // namespace hemiola

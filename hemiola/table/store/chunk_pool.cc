@@ -5,8 +5,8 @@
 namespace hemiola::table {
 namespace {
 
-// A small pool doubles, so that a small table takes little memory. A larger one gets slabs with
-// huge pages, of which only the touched ones cost memory.
+// A small pool doubles in size with each new slab, so that a small table takes little memory. A
+// larger pool gets large slabs with huge pages, which cost memory only once they are touched.
 constexpr size_t kSmallPoolBytes = size_t{1} << 20;
 constexpr size_t kLargeSlabBytes = size_t{64} << 20;
 

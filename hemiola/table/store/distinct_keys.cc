@@ -29,7 +29,7 @@ void DistinctKeys::compute(std::span<const Key> all, Result& result) {
   const int shift = 64 - std::countr_zero(cells_.size());
   const size_t mask = cells_.size() - 1;
   // keys[0] stands for a free cell. It is set to the key that is being looked up, so that one
-  // comparison ends the search both at a free cell and at the key's own.
+  // comparison ends the search both at a free cell and at the cell that has the key.
   if (result.keys.size() < all.size() + 2) result.keys.resize(all.size() + 2);
   result.places.resize(all.size());
   Key* const keys = result.keys.data();

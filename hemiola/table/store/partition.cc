@@ -188,9 +188,9 @@ void Partition::free_index() {
 // 75 % full, and costs 5 to 10 bytes for each row.
 void Partition::rebuild_index() {
   free_index();
-  const size_t least = std::max<size_t>(16, size_t{size_} * 5 / 3);
-  const size_t power = std::bit_ceil(least),
-               entries = power / 4 * 3 >= least ? power / 4 * 3 : power;
+  const size_t min_entries = std::max<size_t>(16, size_t{size_} * 5 / 3);
+  const size_t power = std::bit_ceil(min_entries),
+               entries = power / 4 * 3 >= min_entries ? power / 4 * 3 : power;
   ChunkPool& pool =
       shape_.index_pools.try_emplace(entries, entries * sizeof(uint32_t)).first->second;
   index_ = {static_cast<uint32_t*>(pool.allocate()), entries};

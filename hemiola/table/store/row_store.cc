@@ -10,8 +10,8 @@
 namespace hemiola::table {
 namespace {
 
-// A partition counts the pushes to as many keys as it has rows, but at least to so many. These are
-// 4 million keys and 32 MB in a whole table.
+// A partition keeps push counts for as many keys as it has rows, but for at least this many. For a
+// whole table this minimum amounts to 4 million keys and 32 MB.
 constexpr size_t kLeastCountedKeys = 4096;
 
 }  // namespace
@@ -87,7 +87,7 @@ void RowStore::create_missing(std::span<const Key> keys, std::span<OwnedRow> out
     Partition* const rows = out[i].values == nullptr ? owned(out[i].partition) : nullptr;
     if (rows == nullptr) continue;
     if (!guard) guard.lock();
-    // The key may repeat, or another thread may have been faster.
+    // The row may exist by now, because the key repeats or another thread has created it.
     const uint64_t hash = hash_of(keys[i]);
     const uint32_t slot = rows->find(keys[i], hash);
     if (slot == Partition::kNoSlot && admit_after_ > 1 && !admit(out[i].partition, hash)) continue;

@@ -2,12 +2,12 @@
 
 A framework believes that it runs alone, and every node runs its whole loop. The adapters replace
 three things in that loop: the micro-batches of an optimizer step (step_loop.py), the batches of an
-evaluation, and the writing of files (both collectives.py).
+evaluation (collectives.py), and the writing of files (also collectives.py).
 
-Under an averaging scheme the steps are local, and a node knows only its own micro-batches. What it
-measures on them goes into a *tally*, which is not a part of any state that a new process gets. The
-framework sees these values only when the nodes have added up their tallies, which they do at steps
-that the counters alone decide. So the framework's state and decisions stay equal on all nodes.
+Under an averaging scheme the steps are local, and a node sees only its own micro-batches. It
+accumulates their metrics in a *tally*, which is not part of the state that a new process receives.
+The framework sees these values only after the nodes have summed their tallies, at steps that depend
+only on the step counters. The framework's state and decisions therefore stay equal on all nodes.
 """
 
 import importlib.metadata
@@ -20,7 +20,7 @@ from .._core import Error
 
 
 def check_version(package: str, tested: tuple[int, int]) -> None:
-    """Refuses an older release than the tested one, and warns of a newer one.
+    """Rejects a release older than the tested one, and warns about a newer one.
 
     The adapters use parts of the frameworks that are not public, and that change between releases.
     """
@@ -35,21 +35,21 @@ def check_version(package: str, tested: tuple[int, int]) -> None:
 
 
 def refuse(reasons: dict[str, tuple[Any, str]]) -> None:
-    """Raises Error for the first option that is in use. Each has (whether it is, the reason)."""
+    """Raises Error for the first option in use. `reasons` maps options to (is_used, reason)."""
     for option, (is_used, reason) in reasons.items():
         if is_used:
             raise Error(f"{option} cannot be used with Hemiola, because {reason}")
 
 
 @contextmanager
-def replaced(thing: object, **attributes: Any) -> Iterator[None]:
-    """Sets attributes of one object for a while. They also hide the methods of a subclass."""
-    own = vars(thing)
-    previous = {name: own[name] for name in attributes if name in own}
-    own.update(attributes)
+def replaced(target: object, **attributes: Any) -> Iterator[None]:
+    """Temporarily sets attributes on an instance. They also override methods of a subclass."""
+    instance_dict = vars(target)
+    previous = {name: instance_dict[name] for name in attributes if name in instance_dict}
+    instance_dict.update(attributes)
     try:
         yield
     finally:
         for name in attributes:
-            del own[name]
-        own.update(previous)
+            del instance_dict[name]
+        instance_dict.update(previous)

@@ -1,11 +1,11 @@
 """The collective operations that a framework needs between two steps: to write, and to evaluate.
 
-They are made of Run.once(), Run.blocks() and Run.sum(). So they survive the failure of any node,
-and a process that is catching up gets the results that the others got. Bytes travel as a sum to
-which exactly one node contributes something other than zero.
+They are built on Run.once(), Run.blocks() and Run.sum(), so they survive the failure of any node,
+and a process that is catching up gets the same results as the others. Bytes are broadcast as a sum
+to which exactly one node contributes something other than zero.
 
 After local steps, Run.once() and Run.blocks() also average the models, which takes seconds on a
-slow network. What does not need the model, such as a line of a log, is made of sums alone.
+slow network. Operations that do not need the model, such as writing a log line, use only sums.
 """
 
 import math
@@ -29,7 +29,7 @@ _MAX_BLOCKS = 256
 
 
 class NotShareable(Error):
-    """The values are too large to be sent, or of a class that cannot be. All nodes raise this."""
+    """The values are too large to send, or have an unsupported type. All nodes raise this."""
 
 
 class Collectives:
@@ -48,7 +48,7 @@ class Collectives:
 
     @contextmanager
     def local(self) -> Iterator[None]:
-        """Is for code that not all nodes run, and that may call this object again."""
+        """A context for code that only some nodes run, and that may call back into this object."""
         previous, self.is_local = self.is_local, True
         try:
             yield
@@ -84,16 +84,16 @@ class Collectives:
     def _once_without_averaging(self, action: Callable[[], None]) -> None:
         while True:
             # A new process is up to date after the first sum that it does not merely replay.
-            is_mine = self.run.is_up_to_date and self.run.is_leader
-            if is_mine:
+            runs_here = self.run.is_up_to_date and self.run.is_leader
+            if runs_here:
                 action()
                 _exit.flush_output()
-            if self.any(is_mine):
+            if self.any(runs_here):
                 break
         self.run._random_state.advance()
 
     def everywhere(self, action: Callable[[], T], needs_model: bool = True) -> T:
-        """Runs `action` on every node. On one that survives it, is_writer is true meanwhile."""
+        """Runs `action` on every node. is_writer is true on one node that completes it."""
         results: list[T] = []
         self.once(lambda: results.append(action()), needs_model)
         if results:
@@ -130,7 +130,7 @@ class Collectives:
         return list(values) if self.is_local else self._sum(np.array(values)).tolist()
 
     def map(self, compute: Callable[[int], T], count: int) -> list[T]:
-        """Returns compute(0) to compute(count - 1), each from whichever node had time for it."""
+        """Returns compute(0) to compute(count - 1), each computed by whichever node was free."""
         if self.is_local:
             return [compute(index) for index in range(count)]
         results: dict[int, T] = {}
@@ -156,7 +156,7 @@ class Collectives:
         if sizes.sum() > MAX_EXCHANGED_BYTES:
             raise NotShareable(f"the nodes would have to exchange more than {MAX_EXCHANGED_BYTES} "
                                "bytes of logged values or metrics; log fewer of them")
-        # A value is a word that says that it has arrived, followed by its bytes in 32-bit words.
+        # Each value is encoded in 32-bit words: a flag that it is present, followed by its bytes.
         starts = np.concatenate([[0], np.cumsum(1 + (sizes + 3) // 4)])
         words = np.zeros(starts[-1], "<u4")
         for key, data in elected.items():
@@ -168,16 +168,21 @@ class Collectives:
 
     def _elect_holders(self, held: dict[int, bytes | None],
                        count: int) -> tuple[dict[int, Any], np.ndarray]:
-        """Leaves each key with at most one holder. Returns this node's keys, and all sizes."""
+        """Elects at most one holder per key. Returns this node's entries and the sizes of all.
+
+        In each round the nodes draw random tickets, and a node gives up a key if its ticket is
+        above the mean of that key's holders.
+        """
         while True:
-            lot = secrets.randbits(32)  # not from a generator that is seeded alike on all nodes
+            ticket = secrets.randbits(32)  # the usual generators have the same seed on all nodes
             table = np.zeros((count, 3))
             for key, data in held.items():
-                table[key] = 1, lot, MAX_EXCHANGED_BYTES + 1 if data is None else len(data)
-            holders, lots, sizes = self._sum(table).T
+                table[key] = 1, ticket, MAX_EXCHANGED_BYTES + 1 if data is None else len(data)
+            holders, ticket_sums, sizes = self._sum(table).T
             if holders.max() <= 1:
                 return held, sizes.astype(np.int64)
-            held = {key: data for key, data in held.items() if lot * holders[key] <= lots[key]}
+            held = {key: data for key, data in held.items()
+                    if ticket * holders[key] <= ticket_sums[key]}
 
     def _sum(self, values: np.ndarray) -> np.ndarray:
         total = self.run.sum(values.astype(np.float64).ravel())

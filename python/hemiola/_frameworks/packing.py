@@ -12,7 +12,7 @@ from ..torch._structure import decode, encode
 
 
 def pack(value: Any) -> bytes:
-    """Returns the value as a safetensors file. Raises Error if it has a part of another class."""
+    """Returns the value as a safetensors file. Raises Error for unsupported types in it."""
     tensors: dict[str, torch.Tensor] = {}
     structure = json.dumps(encode(value, "value", tensors), separators=(",", ":"))
     parts = _safetensors.file_parts(tensors, {"structure": structure})
@@ -51,7 +51,7 @@ class StateWithModel:
         self._restore = restore
 
     def state_dict(self) -> dict[str, Any]:
-        # hemiola.torch would take a state without any tensor at every step.
+        # The dummy tensor keeps hemiola.torch from capturing this state at every step.
         return {"state": self._get(), "is_large": torch.ones(1)}
 
     def load_state_dict(self, state: dict[str, Any]) -> None:

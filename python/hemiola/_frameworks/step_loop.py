@@ -103,7 +103,7 @@ class _Epoch:
 
 
 class StepLoop:
-    """The one loop over all steps of a training, driven from the framework's own loops."""
+    """The engine's single loop over all training steps, driven by the framework's own loops."""
 
     def __init__(self, run: Run, loader: Any, *, batches_per_epoch: int, accumulation: int,
                  max_steps: float, seed: int) -> None:
@@ -113,13 +113,13 @@ class StepLoop:
                       else f"some of the {run.workers} nodes will be idle")
             warnings.warn(f"a step has {accumulation} micro-batches, so {effect}; accumulate the "
                           "gradients of more, smaller batches", stacklevel=2)
-        self._run = cast(ExactRun, run)  # the adapters take no model with tables
+        self._run = cast(ExactRun, run)  # the adapters do not accept models with tables
         self._loader = loader
         self._batches_per_epoch = batches_per_epoch
         self._accumulation = accumulation
         self._seed = seed
         self._steps = self._run._stepper.engine.steps(cast(int, min(max_steps, _MAX_STEPS)))
-        self._index: int | None = None  # of a step that has begun, but that take() has not returned
+        self._index: int | None = None  # the step that has begun, until take() returns it
         self._epoch_number: int | None = None
         self._epoch: _Epoch | None = None
 
@@ -129,7 +129,7 @@ class StepLoop:
         return self._run._stepper.engine.is_local
 
     def begin(self) -> int | None:
-        """Ends the last step and begins the next one, unless it has begun. Returns its number.
+        """Returns the number of the next step, and begins it if that has not happened yet.
 
         In a new process, this jumps to the job's step and restores the objects of Run.state(). It
         returns None if the job has left the loop already.

@@ -1,8 +1,8 @@
 """Turns what a script passes into the arrays that the engine takes.
 
-The engine reads contiguous arrays of int64 and float32. An argument that is one already, whichever
-library has made it, is used in place. Others are converted if that keeps their meaning, and refused
-otherwise: ids of a floating type, for example, may have lost their low bits.
+The engine reads contiguous arrays of int64 and float32. An argument that already has this form is
+used in place, whichever library it comes from. Others are converted if that keeps their meaning,
+and rejected otherwise: floating-point ids, for example, may have lost their low bits.
 """
 
 import numbers
@@ -17,12 +17,12 @@ INT64, UINT64, FLOAT32 = np.dtype(np.int64), np.dtype(np.uint64), np.dtype(np.fl
 
 
 def _contiguous(array: np.ndarray, dtype: np.dtype) -> np.ndarray:
-    """The view has this very dtype object, by which the bindings recognise it."""
+    """Returns a view with exactly this dtype object, which the bindings compare by identity."""
     return np.require(array, dtype, ("C", "A")).view(dtype)
 
 
 def as_array(value: Any, what: str) -> np.ndarray:
-    """A view where possible. A library's own conversion goes first, because it knows more types."""
+    """Returns a view if possible. __array__ is preferred to DLPack, as it supports more types."""
     try:
         if hasattr(value, "__dlpack__") and not hasattr(value, "__array__"):
             return np.from_dlpack(value)
@@ -43,8 +43,8 @@ def as_floats(values: Any, what: str) -> np.ndarray:
 def as_ids(ids: Any, what: str, allows_strings: bool = True) -> np.ndarray:
     """Integers or strings as a contiguous array of int64 with the same shape."""
     # From a list NumPy would make strings of [1, "a"], and floats of [-1, 2**63].
-    is_plain = isinstance(ids, (list, tuple, str, bytes))
-    array = _as_objects(ids, what) if is_plain else as_array(ids, what)
+    is_builtin = isinstance(ids, (list, tuple, str, bytes))
+    array = _as_objects(ids, what) if is_builtin else as_array(ids, what)
     if array.dtype == UINT64:
         array = array.view(INT64)
     if array.dtype.kind in "iu":

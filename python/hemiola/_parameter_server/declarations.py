@@ -1,4 +1,4 @@
-"""What Run.table() takes: the initial values of rows, and the optimizers that rows' owners apply.
+"""Arguments of Run.table(): the initial values of rows, and the optimizers that owners apply.
 
 The optimizers have the arguments and defaults of PyTorch's. One push is one step for each distinct
 id in it, with the sum of that id's gradients. Other rows do not change, not even by weight decay.

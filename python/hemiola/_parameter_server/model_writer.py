@@ -120,7 +120,7 @@ def _write_header(file: BinaryIO, tensors: Mapping[str, tuple[str, list[int]]]) 
 
 
 def _write_shard(file: BinaryIO, source: Source) -> int:
-    """Returns the number of rows."""
+    """Writes the rows grouped by partition, and returns their number."""
     counts = np.zeros(_core.partitions, np.int64)
     for _, _, partitions in source.checked_batches():
         counts += np.bincount(partitions, minlength=len(counts))
@@ -154,13 +154,13 @@ def _write_shard(file: BinaryIO, source: Source) -> int:
         file.seek(starts["keys"])
         for count in counts:  # equal ids are in the same partition
             ids = np.sort(np.frombuffer(file.read(8 * int(count)), np.int64))
-            for twice in ids[1:][ids[1:] == ids[:-1]]:
-                raise Error(f"the id {twice} occurs twice for `{source.name}`; keep one vector")
+            for duplicate in ids[1:][ids[1:] == ids[:-1]]:
+                raise Error(f"the id {duplicate} occurs twice for `{source.name}`; keep one vector")
     return rows
 
 
 def _write_table(folder: Path, source: Source) -> dict[str, Any]:
-    """Returns the table's entry in the manifest."""
+    """Writes the table's file, and returns its entry in the manifest."""
     name, crc32 = f"{source.name}.0.safetensors", 0
     with open(folder / name, "w+b") as file:
         rows = _write_shard(file, source)

@@ -27,7 +27,7 @@ def rows_per_batch(dim: int) -> int:
 class SavedTable:
     """A read-only table in memory-mapped files. hemiola.load(run).table(name) opens it.
 
-    It takes ids as Table does, and any threads may share it. The first look-up builds an index of
+    It takes ids as Table does, and threads may share it. The first look-up builds an index of
     6 bytes for each row.
     """
 

@@ -74,7 +74,7 @@ class Table:
 
     @property
     def rows(self) -> int | None:
-        """As declared, so None for a sparse table. Run.count_rows() counts its rows."""
+        """The declared number of rows, or None for a sparse table (see Run.count_rows())."""
         return self._rows
 
     def pull(self, ids: Any) -> np.ndarray:
@@ -84,7 +84,7 @@ class Table:
         own pushes. An id that nobody has pushed to has its initial values.
         """
         rows = self._engine.call("pull", _NUMPY, self._number, self._dim, ids)
-        if rows is None:
+        if rows is None:  # the ids must be converted first
             rows = self._engine.call("pull", _NUMPY, self._number, self._dim, self._as_ids(ids))
         return rows
 
@@ -103,7 +103,7 @@ class Table:
             push_tables(self._engine, {self: (ids, updates)})
 
     def prefetch(self, ids: Any, steps: int = 1) -> None:
-        """A hint that this worker will pull these rows after so many steps. Returns at once."""
+        """A hint that this worker will pull these rows after `steps` steps. Returns at once."""
         prefetch_tables(self._engine, {self: ids}, steps)
 
     def set_learning_rate(self, rate: float) -> None:
@@ -148,11 +148,11 @@ def _check_tables(engine: Engine, by_table: Any) -> None:
 
 def pull_tables(engine: Engine, ids: Mapping[Table, Any],
                 is_lookup: bool) -> dict[Table, np.ndarray]:
-    """Run.pull() and Run.lookup()."""
+    """Implements Run.pull() and Run.lookup()."""
     _check_tables(engine, ids)
-    parts = [(table._number, table._dim, its_ids) for table, its_ids in ids.items()]
+    parts = [(table._number, table._dim, table_ids) for table, table_ids in ids.items()]
     rows = engine.call("pull_tables", _NUMPY, parts, is_lookup)
-    if rows is None:
+    if rows is None:  # the ids must be converted first
         parts = [(table._number, table._dim, table._as_ids(ids[table])) for table in ids]
         rows = engine.call("pull_tables", _NUMPY, parts, is_lookup)
     return dict(zip(ids, rows))
@@ -160,11 +160,11 @@ def pull_tables(engine: Engine, ids: Mapping[Table, Any],
 
 def pull_buffers(engine: Engine, ids: Mapping[Table, np.ndarray]) -> list[_core.Pulled]:
     """Like Run.pull() for vectors of int64, but it leaves the rows in the engine's buffers."""
-    return engine.call("pull_buffers", [(table._number, own) for table, own in ids.items()])
+    return engine.call("pull_buffers", [(table._number, keys) for table, keys in ids.items()])
 
 
 def push_tables(engine: Engine, pushes: Mapping[Table, tuple[Any, Any]]) -> None:
-    """Run.push()."""
+    """Implements Run.push()."""
     _check_tables(engine, pushes)
     for table, push in pushes.items():
         if not isinstance(push, (tuple, list)) or len(push) != 2:
@@ -177,14 +177,14 @@ def push_tables(engine: Engine, pushes: Mapping[Table, tuple[Any, Any]]) -> None
 
 
 def prefetch_tables(engine: Engine, ids: Mapping[Table, Any], steps: int) -> None:
-    """Run.prefetch()."""
+    """Implements Run.prefetch()."""
     _check_tables(engine, ids)
     engine.call("prefetch_tables", [(table._number, table._as_ids(ids[table])) for table in ids],
                 whole_number(steps, "the steps of prefetch()", 0, 2**30 - 1))
 
 
 def declare_replica(engine: Engine, name: str, values: np.ndarray, statistics: int) -> None:
-    """The engine works in the array's own memory, so nothing can be converted."""
+    """Implements Run.replica(). The array cannot be converted, because it is changed in place."""
     if not isinstance(name, str) or not name.isprintable():
         raise Error(f"the name of a replica must be a printable string, not {name!r}")
     if not (isinstance(values, np.ndarray) and values.dtype == np.float32 and values.flags.carray):
@@ -213,6 +213,6 @@ class KeySampler:
         self._engine, self._number = engine, engine.call("sampler", number, floats)
 
     def draw(self, count: int) -> np.ndarray:
-        """Returns so many ids, as int64. They may repeat."""
+        """Returns `count` ids, as int64. They may repeat."""
         return self._engine.call("draw", self._number,
                                  whole_number(count, "the number of samples", 0, MAX_COUNT))

@@ -1,7 +1,7 @@
 """Makes self.log() report the whole batch, although a node computes only a part of it.
 
-The calls of a micro-batch are captured. Their values are summed with the gradients, and after the
-step every node logs the result, also a node that has had no micro-batch.
+The calls of self.log() in a micro-batch are captured, and their values are summed together with the
+gradients. After the step every node logs the result, even one that has computed no micro-batch.
 """
 
 from collections.abc import Iterator, Sequence
@@ -41,7 +41,7 @@ def replay(trainer: pl.Trainer, results: Any, call: Call) -> None:
 
 @contextmanager
 def capture(trainer: pl.Trainer) -> Iterator[list[Call]]:
-    """Collects the calls of self.log(), which have no effect meanwhile."""
+    """Collects the calls of self.log() inside the `with` block instead of executing them."""
     calls: list[Call] = []
 
     def log(fx: str, name: str, value: Any, **options: Any) -> None:
@@ -69,7 +69,7 @@ def sum_and_weight(call: Call, batch: Any) -> tuple[float, float]:
 
 
 def log_sum(trainer: pl.Trainer, description: Description, total: float, weight: float) -> None:
-    """Logs the sum of what sum_and_weight() has returned for some micro-batches, if for any."""
+    """Logs a value from the summed results of sum_and_weight(), unless the weight is zero."""
     if weight:
         value = total if description["reduce_fx"] == "sum" else total / weight
         tensor = torch.tensor(value, device=trainer.strategy.root_device)
@@ -80,8 +80,8 @@ class StepValues:
     """The values that the micro-batches of an exact step log.
 
     Attributes:
-        known: The descriptions that all nodes know. Each has two places in a micro-batch's values.
-            A value with a new description takes an exchange of its own after the step.
+        known: The descriptions that all nodes know. For each, a micro-batch records a sum and a
+            weight. A value with a new description needs a separate exchange after the step.
     """
 
     def __init__(self) -> None:
@@ -95,9 +95,9 @@ class StepValues:
         for call in calls:
             total, weight = sum_and_weight(call, batch)
             if call[0] in self.known:
-                place = 2 * self.known.index(call[0])
-                values[place] += total
-                values[place + 1] += weight
+                offset = 2 * self.known.index(call[0])
+                values[offset] += total
+                values[offset + 1] += weight
             else:
                 self._new[index].append((call[0], total, weight))
         return [len(self._new[index]), *values]
@@ -106,15 +106,15 @@ class StepValues:
             collectives: Collectives) -> None:
         """Logs the step's values, given the means of what of_micro_batch() has returned."""
         sums = [mean * micro_batches for mean in means[1:]]
-        held, self._new = self._new, {}
+        local_calls, self._new = self._new, {}
         if means[0]:
-            for calls in collectives.exchange(held, micro_batches).values():
+            for calls in collectives.exchange(local_calls, micro_batches).values():
                 for description, total, weight in calls:
                     if description not in self.known:
                         self.known.append(description)
                         sums += [0.0, 0.0]
-                    place = 2 * self.known.index(description)
-                    sums[place] += total
-                    sums[place + 1] += weight
+                    offset = 2 * self.known.index(description)
+                    sums[offset] += total
+                    sums[offset + 1] += weight
         for description, total, weight in zip(self.known, sums[::2], sums[1::2], strict=True):
             log_sum(trainer, description, total, weight)

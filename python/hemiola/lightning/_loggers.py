@@ -1,8 +1,8 @@
 """Lets one node write the logs, and another one continue them when it fails.
 
-Lightning's loggers write if the process has the rank 0. Here that is the node that has last run an
-action of Run.once(), and the metrics of a step or an epoch are written within such an action. They
-also become curves in the run's report, even if the trainer has no logger.
+Lightning's loggers write only in the process with rank 0. Here that is the node that ran the most
+recent action of Run.once(), and the metrics of a step or an epoch are written within such an
+action. They also become curves in the run's report, even if the trainer has no logger.
 """
 
 import csv
@@ -20,7 +20,7 @@ from .._frameworks.collectives import Collectives
 
 
 def set_writer(trainer: pl.Trainer, is_writer: bool) -> None:
-    """Makes the loggers of this process write, or be silent."""
+    """Enables or disables writing by the loggers of this process."""
     rank_zero_only.rank = 0 if is_writer else 1
     if is_writer and trainer.strategy.run:
         for logger in trainer.loggers:
@@ -43,9 +43,10 @@ class _AppendingWriter(ExperimentWriter):
         pass
 
 
-def share(trainer: pl.Trainer, collectives: Collectives) -> None:
-    """Is called when the process has joined the job."""
-    # Each process has chosen a folder version_N by itself, by those that existed at its start.
+def share_between_nodes(trainer: pl.Trainer, collectives: Collectives) -> None:
+    """After join(), makes all nodes use the leader's folders, and only one node write the logs."""
+    # Each process has chosen its own folder version_N, depending on which ones existed at its
+    # start.
     loggers = [logger for logger in trainer.loggers
                if isinstance(logger, (CSVLogger, TensorBoardLogger))]
     savers = [callback for callback in trainer.callbacks if isinstance(callback, ModelCheckpoint)]
@@ -60,7 +61,8 @@ def share(trainer: pl.Trainer, collectives: Collectives) -> None:
     log_metrics = trainer._logger_connector.log_metrics
 
     def log_once(metrics: dict[str, Any], step: int | None = None) -> None:
-        if step is not None:  # after each batch of a validation, which is too often to wait for all
+        # Lightning passes a step after each validation batch, which is too often to synchronize.
+        if step is not None:
             log_metrics(metrics, step)
             return
         collectives.log({name: value for name, value in metrics.items() if name != "step"})

@@ -10,7 +10,7 @@ _FIXED_STEPS = "the number of micro-batches in a step is fixed; set accumulate_g
 
 
 def check_trainer(trainer: pl.Trainer, devices: int) -> None:
-    """Checks what is known at the start of fit()."""
+    """Checks the options that are known at the start of fit()."""
     module = trainer.lightning_module
 
     def has(kind: type) -> bool:
@@ -49,14 +49,14 @@ def check_trainer(trainer: pl.Trainer, devices: int) -> None:
 
 
 def check_local_steps(trainer: pl.Trainer) -> None:
-    """Checks what only an averaging scheme forbids. The launcher may have chosen that."""
+    """Checks the limits of averaging schemes after join(), since the launcher may choose one."""
     refuse({"WeightAveraging under an averaging scheme": (
         any(isinstance(callback, callbacks.WeightAveraging) for callback in trainer.callbacks),
         "it keeps a second model, which would differ between the nodes; remove it")})
 
 
 def check_loops(trainer: pl.Trainer) -> None:
-    """Checks what is known when the training data has been set up."""
+    """Checks the options that are known only after the training data has been set up."""
     accumulation, batches = trainer.accumulate_grad_batches, trainer.num_training_batches
     interval = trainer.val_check_batch
     if trainer.check_val_every_n_epoch is None:  # the interval counts across epochs

@@ -9,7 +9,7 @@ from lightning.pytorch.callbacks import Checkpoint, EarlyStopping
 
 from ._logged_values import describe, replay
 
-# ModelCheckpoint decides by these, but does not restore them from its state_dict().
+# ModelCheckpoint's decisions depend on these fields, which its load_state_dict() does not restore.
 _CHECKPOINT_FIELDS = ("current_score", "_last_global_step_saved", "_last_checkpoint_saved",
                       "_defer_save_until_validation")
 _RESULT_FIELDS = ("value", "cumulated_batch_size", "_forward_cache", "has_reset")
@@ -39,14 +39,14 @@ def _loops(trainer: pl.Trainer) -> dict[str, Any]:
             "epoch_loop.automatic_optimization.": epoch_loop.automatic_optimization}
 
 
-def forget_resuming(trainer: pl.Trainer) -> None:
-    """Is for a process that has been given a `ckpt_path` from which the job has moved on."""
+def cancel_resume(trainer: pl.Trainer) -> None:
+    """Keeps Lightning from resuming at its `ckpt_path`, because the job is already further on."""
     for loop in _loops(trainer).values():
         loop.on_iteration_done()
 
 
 def progress(trainer: pl.Trainer) -> dict[str, Any]:
-    """Returns what decides about validating, logging, saving and stopping. It is small."""
+    """Returns the small state that determines when Lightning validates, logs, saves and stops."""
     connector = trainer._logger_connector
     results = [(describe(result.meta.fx, result.meta.name,
                          vars(result.meta) | {"rank_zero_only": result.meta.sync.rank_zero_only}),
@@ -64,7 +64,8 @@ def restore_progress(trainer: pl.Trainer, saved: dict[str, Any]) -> None:
     """The inverse of progress()."""
     epoch_loop = trainer.fit_loop.epoch_loop
     for prefix, loop in _loops(trainer).items():
-        # load_state_dict() would also make the loop correct its counters as after a checkpoint.
+        # load_state_dict() would also make the loop adjust its counters, as it does when it resumes
+        # from a checkpoint.
         loop._load_from_state_dict(saved["loops"], prefix)
     trainer.should_stop = saved["should_stop"]
     vars(trainer._logger_connector).update(saved["connector"])
@@ -79,13 +80,13 @@ def restore_progress(trainer: pl.Trainer, saved: dict[str, Any]) -> None:
         vars(callback).update(fields)
 
 
-def of_other_callbacks(trainer: pl.Trainer) -> list[dict[str, Any]]:
-    """Returns the other callbacks' states, which may be as large as the model."""
+def other_callback_states(trainer: pl.Trainer) -> list[dict[str, Any]]:
+    """Returns the callback states that progress() omits. They may be as large as the model."""
     return [callback.state_dict() for callback in _callbacks(trainer, deciding=False)]
 
 
 def restore_other_callbacks(trainer: pl.Trainer, saved: list[dict[str, Any]]) -> None:
-    """The inverse of of_other_callbacks()."""
+    """The inverse of other_callback_states()."""
     for callback, state in zip(_callbacks(trainer, deciding=False), saved, strict=True):
         if state:
             callback.load_state_dict(state)

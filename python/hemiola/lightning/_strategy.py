@@ -4,8 +4,8 @@ Lightning's loop sees only the last micro-batch of a step, and its counters skip
 calls training_step() for that one, this node computes its share of all micro-batches, and Lightning
 goes on with the gradient, the loss and the logged values of the whole batch.
 
-After a local step it goes on with the gradient and the loss of this node's share, and the logged
-values wait in a tally (_tally.py).
+After a local step, Lightning goes on with the gradient and the loss of this node's share. The
+logged values are accumulated in a tally until the nodes sum them (_tally.py).
 """
 
 from collections.abc import Callable
@@ -31,7 +31,7 @@ from ._validation import SharedValidation, prepare_batch
 
 
 class _LastMicroBatches:
-    """Takes the place of the training DataLoader, and has its attributes."""
+    """Replaces the training DataLoader, and yields only the last micro-batch of each step."""
 
     def __init__(self, loader: Any, begin_step: Callable[[], Any]) -> None:
         self.loader = loader
@@ -50,7 +50,7 @@ class _LastMicroBatches:
         return self._begin_step()
 
     def state_dict(self) -> dict[str, Any]:
-        """Tells Lightning that an epoch can be resumed. Its own counters are the position."""
+        """Tells Lightning that an epoch can be resumed. Lightning's counters hold the position."""
         return {}
 
     def load_state_dict(self, state: dict[str, Any]) -> None:
@@ -58,7 +58,7 @@ class _LastMicroBatches:
 
 
 class _BeforeCallbacks(pl.Callback):
-    """Has the hooks that must run before those of the callbacks. A strategy's run after them."""
+    """The hooks that must run before other callbacks. A strategy's hooks would run after them."""
 
     def on_train_start(self, trainer: pl.Trainer, module: pl.LightningModule) -> None:
         trainer.strategy._join(trainer)
@@ -103,8 +103,9 @@ class Strategy(SingleDeviceStrategy):
                  scheme: str = "exact", **options: Any) -> None:
         super().__init__(device or "cpu")
         self.run: hemiola_torch.Run | None = None
-        self.parallel_devices: list[torch.device] = []  # Lightning sets these two from `devices`
-        self.num_nodes = 1  # and `num_nodes`
+        # Lightning sets the next two attributes from the Trainer's `devices` and `num_nodes`.
+        self.parallel_devices: list[torch.device] = []
+        self.num_nodes = 1
         self._has_own_device = device is not None
         self._seed = seed
         self._options = {"scheme": scheme, **options}
@@ -148,28 +149,30 @@ class Strategy(SingleDeviceStrategy):
 
     def _join(self, trainer: pl.Trainer) -> None:
         check_loops(trainer)
-        trainer._signal_connector.teardown()  # on SIGTERM only this node leaves, by itself
+        # Remove Lightning's signal handlers, because SIGTERM must make only this node leave.
+        trainer._signal_connector.teardown()
         state = [config.scheduler for config in self.lr_scheduler_configs]
-        state.append(StateWithModel(lambda: _state.of_other_callbacks(trainer),
+        state.append(StateWithModel(lambda: _state.other_callback_states(trainer),
                                     lambda saved: _state.restore_other_callbacks(trainer, saved)))
         state += [scaler] if (scaler := getattr(self.precision_plugin, "scaler", None)) else []
         self.run = hemiola_torch.join(self.lightning_module, self.optimizers, state=state,
                                       seed=self._seed, **self._options)
         if self.run.averages:
             check_local_steps(trainer)
-            self._tally.defer_decisions_by_the_clock(trainer)
+            self._tally.defer_time_based_callbacks(trainer)
         self.run.state("trainer", StateAtEachStep(self._progress, self._restore_progress))
         self._collectives = Collectives(
             self.run, lambda is_writer: _loggers.set_writer(trainer, is_writer))
-        _loggers.share(trainer, self._collectives)
+        _loggers.share_between_nodes(trainer, self._collectives)
         self._validation = SharedValidation(trainer, self._collectives)
         self._loop = StepLoop(self.run, trainer.train_dataloader.loader, seed=self._seed,
                               batches_per_epoch=trainer.num_training_batches,
                               accumulation=trainer.accumulate_grad_batches,
                               max_steps=_state.max_steps(trainer))
         if self._loop.begin() != 0:
-            _state.forget_resuming(trainer)
-            # Lightning now starts the job's epoch as if it were new, and resets its counters.
+            _state.cancel_resume(trainer)
+            # Lightning is about to start the job's current epoch as if it were new, which resets
+            # its counters. So restore them just before the first step.
             progress = pack(self._progress())
             self._before_first_step.callback(lambda: self._restore_progress(unpack(progress)))
             self._before_first_step.enter_context(self._collectives.local())
@@ -179,11 +182,11 @@ class Strategy(SingleDeviceStrategy):
 
     def _progress(self) -> list[Any]:
         return [_state.progress(self.lightning_module.trainer), self._values.known,
-                self._tally.known, self._tally.is_open]
+                self._tally.known, self._tally.has_pending_steps]
 
     def _restore_progress(self, progress: list[Any]) -> None:
         _state.restore_progress(self.lightning_module.trainer, progress[0])
-        self._values.known, self._tally.known, self._tally.is_open = progress[1:]
+        self._values.known, self._tally.known, self._tally.has_pending_steps = progress[1:]
 
     def _begin_step(self) -> Any:
         """Moves Lightning's counters to the last micro-batch of the next step, and returns it."""
@@ -200,7 +203,7 @@ class Strategy(SingleDeviceStrategy):
         return batch
 
     def training_step(self, *arguments: Any) -> torch.Tensor | None:
-        """Computes this node's share of the step, and returns the mean loss of all of it.
+        """Computes this node's share of the step, and returns the mean loss of the whole batch.
 
         In a local step the loss is that of this node's last share.
         """
@@ -210,17 +213,18 @@ class Strategy(SingleDeviceStrategy):
         for batch in step:
             self._compute_micro_batch(batch, takes_index=len(arguments) > 1)
         # A slow node may come to a local step without ever having had a micro-batch.
-        loss, share_with_loss, *means = step.means or (0.0, 1.0)
+        loss, fraction_with_loss, *means = step.means or (0.0, 1.0)
         if not self._loop.is_local:
             self._values.log(module.trainer, means, len(step), self._collectives)
-        elif step.number == 0 or metrics_are_due(module.trainer):  # a monitored name must exist
+        elif step.number == 0 or metrics_are_due(module.trainer):
+            # The first step is included so that a monitored metric exists from the start.
             self._tally.add_up(module.trainer, self._collectives)
         # Lightning may call zero_grad() between this method and backward().
         self._gradients = [(parameter, parameter.grad) for parameter in module.parameters()]
         module.zero_grad(set_to_none=True)
-        if not share_with_loss:
+        if not fraction_with_loss:
             return None
-        return torch.tensor(loss / share_with_loss, device=self.root_device)
+        return torch.tensor(loss / fraction_with_loss, device=self.root_device)
 
     def _compute_micro_batch(self, batch: Any, takes_index: bool) -> None:
         step, trainer = self._step, self.lightning_module.trainer
@@ -259,12 +263,16 @@ class Strategy(SingleDeviceStrategy):
         return not self._collectives.any(not decision) if all else self._collectives.any(decision)
 
     def broadcast(self, obj: Any, src: int = 0) -> Any:
-        """Agrees on a decision by the clock. The folders that Lightning broadcasts are equal."""
+        """Makes the nodes agree on a boolean, such as a decision that depends on wall-clock time.
+
+        Lightning also broadcasts folders, but those are already equal on all nodes.
+        """
         return self.reduce_boolean_decision(obj, all=False) if isinstance(obj, bool) else obj
 
     def save_checkpoint(self, checkpoint: dict[str, Any], filepath: Any,
                         storage_options: Any = None) -> None:
-        # Otherwise the model changes before it is written: it is loaded, or averaged.
+        # If the model may still be loaded or averaged before write() runs, then `checkpoint` is out
+        # of date by then, and must be created again.
         is_final = not self.run or (self.run.is_up_to_date and not self.run.averages)
 
         def write() -> None:

@@ -1,11 +1,11 @@
 """Makes self.log() report the whole job in local steps, without a message in each step.
 
-A node keeps what its micro-batches log in a tally. Lightning gets nothing of it until the nodes add
+A node accumulates the logged values in a tally. Lightning does not see them until the nodes add
 up their tallies, which they do in the steps after which Lightning logs, validates or saves. The
 callbacks of all nodes thus always see the same metrics, although these may be some steps old.
 
-A new process starts with an empty tally, so no micro-batch counts twice. Those that a failed node
-has computed since the last sum do not count.
+A new process starts with an empty tally, so no micro-batch counts twice. The micro-batches that a
+failed node has computed since the last sum are not counted.
 """
 
 from collections import defaultdict
@@ -43,17 +43,18 @@ class Tally:
 
     Attributes:
         known: The descriptions that all nodes know, in the order in which they are summed.
-        is_open: Whether the job has taken a local step since then. All nodes agree on this.
+        has_pending_steps: Whether the job has taken a local step since that call. All nodes agree
+            on this.
     """
 
     def __init__(self) -> None:
         self.known: list[Description] = []
-        self.is_open = False
+        self.has_pending_steps = False
         # A sum and a weight, both for the earlier steps and for the last one.
         self._sums: dict[Any, np.ndarray] = defaultdict(partial(np.zeros, (2, 2)))
 
     def begin_step(self) -> None:
-        self.is_open = True
+        self.has_pending_steps = True
         for sums in self._sums.values():
             sums[_EARLIER_STEPS] += sums[_LAST_STEP]
             sums[_LAST_STEP] = 0
@@ -64,27 +65,30 @@ class Tally:
 
     def add_up(self, trainer: pl.Trainer, collectives: Collectives) -> None:
         """Logs the sums of all nodes. It is a collective operation that averages no models."""
-        if not self.is_open:
+        if not self.has_pending_steps:
             return
         while True:
             new = [dict(key) for key in self._sums if dict(key) not in self.known]
-            own = np.ravel([self._sums[_key(description)] for description in self.known])
-            some_are_new, *sums = collectives.sum([len(new), *own])
+            local_sums = np.ravel([self._sums[_key(description)] for description in self.known])
+            some_are_new, *sums = collectives.sum([len(new), *local_sums])
             if not some_are_new:
                 break
             self.known += collectives.exchange({0: new} if new else {}, 1).get(0, [])
         self._sums.clear()
-        self.is_open = False
+        self.has_pending_steps = False
         for description, parts in zip(self.known, np.reshape(sums, (-1, 2, 2)).tolist(),
                                       strict=True):
             # Both parts count for the epoch, and the later call gives the value of the step.
             for total, weight in parts:
                 log_sum(trainer, description, total, weight)
 
-    def defer_decisions_by_the_clock(self, trainer: pl.Trainer) -> None:
-        """Lets callbacks read the clock only after a sum, because the nodes then have to agree."""
+    def defer_time_based_callbacks(self, trainer: pl.Trainer) -> None:
+        """Runs the callbacks that depend on wall-clock time only in steps that call add_up().
+
+        The nodes must communicate to agree on such a callback's decision.
+        """
         def after_sums_only(hook: Callable[..., None], *arguments: Any, **options: Any) -> None:
-            if not self.is_open:
+            if not self.has_pending_steps:
                 hook(*arguments, **options)
 
         for callback in trainer.callbacks:

@@ -1,10 +1,10 @@
 """Shares the batches of a validation among the nodes, if the module allows it.
 
 Each batch goes through validation_step() on one node. Then every node runs Lightning's own loop on
-the outputs and the logged values of all batches. That would be wrong for a module that collects
-something itself, in a torchmetrics object or for on_validation_epoch_end(). In that case every node
+the outputs and the logged values of all batches. That would be wrong for a module that accumulates
+results itself, in a torchmetrics object or for on_validation_epoch_end(). In that case every node
 computes all batches. Either way, the callbacks of all nodes then see the metrics of one node, so
-that they decide alike.
+that they make the same decisions.
 """
 
 from collections.abc import Callable
@@ -20,7 +20,7 @@ from .._frameworks.collectives import Collectives, NotShareable
 from .._frameworks.step_loop import has_random_access, map_batches
 from ._logged_values import capture, replay
 
-_COLLECTING_HOOKS = ("on_validation_batch_start", "on_validation_epoch_end", "on_validation_end")
+_ACCUMULATING_HOOKS = ("on_validation_batch_start", "on_validation_epoch_end", "on_validation_end")
 
 
 def prepare_batch(trainer: pl.Trainer, batch: Any, dataloader_idx: int) -> Any:
@@ -30,10 +30,10 @@ def prepare_batch(trainer: pl.Trainer, batch: Any, dataloader_idx: int) -> Any:
     return trainer.strategy.batch_to_device(batch, dataloader_idx=dataloader_idx)
 
 
-def _may_collect(trainer: pl.Trainer) -> bool:
+def _may_accumulate(trainer: pl.Trainer) -> bool:
     module = trainer.lightning_module
     return (any(isinstance(part, torchmetrics.Metric) for part in module.modules())
-            or any(is_overridden(hook, module, pl.LightningModule) for hook in _COLLECTING_HOOKS)
+            or any(is_overridden(hook, module, pl.LightningModule) for hook in _ACCUMULATING_HOOKS)
             or any(is_overridden("on_validation_epoch_end", callback, pl.Callback)
                    for callback in trainer.callbacks if not isinstance(callback, ProgressBar)))
 
@@ -44,12 +44,12 @@ class SharedValidation:
     def __init__(self, trainer: pl.Trainer, collectives: Collectives) -> None:
         self._trainer = trainer
         self._collectives = collectives
-        self._is_shared = not _may_collect(trainer)
+        self._is_shared = not _may_accumulate(trainer)
         self._was_up_to_date = True
         self._outputs: dict[int, list[Any] | None] = {}  # by the number of the DataLoader
 
     def begin(self) -> None:
-        """Is called at the start of a validation."""
+        """Must be called at the start of a validation."""
         self._collectives.average_models()
         self._was_up_to_date = self._collectives.run.is_up_to_date
         self._outputs = {}
@@ -68,11 +68,12 @@ class SharedValidation:
         return output
 
     def agree_on_metrics(self) -> None:
-        """Is called at the end of a validation, before the callbacks."""
+        """Gives all nodes the metrics of one node. Runs after a validation, before callbacks."""
         trainer = self._trainer
-        held = {0: dict(trainer.callback_metrics)} if self._was_up_to_date else {}
-        agreed = self._collectives.exchange(held, 1).get(0, {})
-        trainer._logger_connector.reset_results()  # or they would overwrite the metrics again
+        local_metrics = {0: dict(trainer.callback_metrics)} if self._was_up_to_date else {}
+        agreed = self._collectives.exchange(local_metrics, 1).get(0, {})
+        # Otherwise this node's own results would overwrite the agreed metrics.
+        trainer._logger_connector.reset_results()
         trainer.callback_metrics.update(agreed)
 
     def _compute_all(self, validation_step: Callable[..., Any], argument_count: int,

@@ -70,7 +70,7 @@ class Buffers:
         return {buffer.name: buffer.tensor for buffer in self._buffers}
 
     def remember(self) -> None:
-        """Takes the present values as those from which each micro-batch starts."""
+        """Saves the current values, from which each micro-batch of the step starts."""
         for buffer in self._summed:
             self._check_shape(buffer)
             if buffer.before.device != buffer.tensor.device:
@@ -78,7 +78,7 @@ class Buffers:
             buffer.before.copy_(buffer.tensor.detach())
 
     def take(self, micro_batch: int, micro_batches: int) -> list[np.ndarray | None]:
-        """Returns what a micro-batch has changed for the engine, and restores the buffers."""
+        """Returns a micro-batch's scaled changes for the engine, and restores the buffers."""
         changes: list[np.ndarray | None] = []
         changed = []
         for buffer in self._summed:
@@ -112,7 +112,7 @@ class Buffers:
             return 1 / micro_batches
         counter = self._counter_of[buffer.module]
         earlier_calls = int(counter.before)
-        calls = max(int(counter.tensor) - earlier_calls, 1)  # InstanceNorm does not count
+        calls = max(int(counter.tensor) - earlier_calls, 1)  # InstanceNorm counts no calls
         if buffer.module.momentum is None:  # the plain mean of all calls
             return (earlier_calls + calls) / (earlier_calls + calls * micro_batches)
         return (1 - buffer.module.momentum) ** (calls * (micro_batches - 1 - micro_batch))

@@ -41,7 +41,7 @@ class ExactLoader(Loader):
 
 
 class _ExactPass(Pass):
-    """A step is a whole batch, and is known by its number."""
+    """A pass in which a step is a whole batch, and is identified by its number."""
 
     def examples_of(self, step: int) -> range:
         return self.batch(step)
@@ -54,7 +54,7 @@ class _ExactPass(Pass):
 
 
 class ExactStep(Step):
-    """The end of its loop sums the gradients of all nodes, unless the step is a local one."""
+    """A step that sums the gradients of all nodes after its micro-batches, unless it is local."""
 
     def __init__(self, stepper: Stepper, random_state: SharedRandomState, data: _ExactPass,
                  index: int) -> None:

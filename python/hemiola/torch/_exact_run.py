@@ -34,7 +34,7 @@ def _replica_of(model: torch.nn.Module, optimizers: Sequence[torch.optim.Optimiz
 
 
 class ExactRun(Run):
-    """Every node goes through every step of the job."""
+    """A Run in which every node goes through every step of the job."""
 
     def __init__(self, model: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer],
                  objects: Sequence[Any], seed: int, scheme: str | None = None,

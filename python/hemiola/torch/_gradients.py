@@ -15,14 +15,18 @@ import torch
 
 
 def as_float32_array(tensor: torch.Tensor) -> np.ndarray:
-    """Returns the tensor as the engine takes it, without a copy if possible."""
+    """Returns the tensor as a contiguous float32 array, without a copy if possible."""
     if tensor.dtype is not torch.float32 or not tensor.is_cpu or tensor.requires_grad:
         tensor = tensor.detach().to("cpu", torch.float32)
     return tensor.contiguous().numpy()
 
 
 class Gradients:
-    """The engine's tensors are one for each parameter, and then those of the touched rows."""
+    """Moves gradients between the model's parameters and the engine's tensors.
+
+    The engine has one tensor for each parameter, followed by a tensor that counts the touched rows
+    for each parameter whose gradient may be sparse.
+    """
 
     def __init__(self, model: torch.nn.Module, parameters: dict[str, torch.Tensor],
                  optimizers: Sequence[torch.optim.Optimizer]) -> None:
@@ -36,7 +40,8 @@ class Gradients:
 
         self.declarations = [(name, parameter.numel(), True)
                              for name, parameter in parameters.items()]
-        self._rows_tensor: dict[int, int] = {}  # by the number of the parameter's own tensor
+        # Maps the index of a parameter's tensor to the index of its tensor of touched rows.
+        self._rows_tensor: dict[int, int] = {}
         for number, (name, parameter) in enumerate(parameters.items()):
             if parameter in maybe_sparse:
                 self._rows_tensor[number] = len(self.declarations)
@@ -90,7 +95,7 @@ class Gradients:
 
 
 class MeanGradients:
-    """The weighted mean of this node's micro-batches' gradients. A single one is not copied."""
+    """The weighted mean gradient of this node's micro-batches. A single gradient is not copied."""
 
     def __init__(self, parameters: Sequence[torch.Tensor]) -> None:
         self._parameters = parameters
@@ -110,13 +115,13 @@ class MeanGradients:
             if gradient is not None and gradient.is_sparse:
                 self._sparse[number].append((gradient, weight))
                 gradient = None
-            part, mean = weight / self._weight, self._dense[number]
+            fraction, mean = weight / self._weight, self._dense[number]
             if mean is not None and gradient is not None:
-                mean.lerp_(gradient, part)
+                mean.lerp_(gradient, fraction)
             elif mean is not None:
-                mean.mul_(1 - part)
+                mean.mul_(1 - fraction)
             elif gradient is not None:
-                self._dense[number] = gradient if part == 1 else gradient.mul_(part)
+                self._dense[number] = gradient if fraction == 1 else gradient.mul_(fraction)
 
     @property
     def exist(self) -> bool:

@@ -19,7 +19,9 @@ def join(model: torch.nn.Module,
          optimizer: torch.optim.Optimizer | Sequence[torch.optim.Optimizer] | None = None,
          state: Iterable[Any] = (), *, scheme: str | None = None, seed: int = 1,
          **options: Any) -> Run:
-    """Joins the job that this process was started for, to train `model`. Alone, it is the job.
+    """Joins the job that this process was started for, to train `model`.
+
+    A process that was started without a launcher forms a job of one node.
 
     An ordinary model is trained in exact steps, and nothing is wrapped or patched. The nodes may
     have different random weights: before the first step, all get those of the leader. Frozen

@@ -1,4 +1,4 @@
-"""The loops over steps and micro-batches, as far as they are the same in every way of training.
+"""The base classes for the loops over steps and micro-batches, which all ways of training share.
 
 Which examples a batch has depends only on the run's seed, on the number of loops over a loader that
 the job has begun before, and on the batch's number. So any node can load any micro-batch, and a
@@ -24,7 +24,8 @@ Collate = Callable[[list[Any]], Any]
 def load_examples(dataset: Any, indices: Sequence[int], collate_fn: Collate | None) -> Any:
     """Makes a batch as PyTorch's DataLoader does."""
     if type(dataset) is torch.utils.data.TensorDataset and not collate_fn:
-        chosen = torch.from_numpy(np.array(indices, np.int64))  # the same batch, many times faster
+        # Indexing the tensors directly gives the same batch, many times faster.
+        chosen = torch.from_numpy(np.array(indices, np.int64))
         return [tensor[chosen].contiguous() for tensor in dataset.tensors]
     if load_many := getattr(dataset, "__getitems__", None):
         examples = load_many(list(indices))
@@ -46,7 +47,7 @@ class LoaderOptions(NamedTuple):
 
 
 class Loader(abc.ABC):
-    """The steps of one pass over a data set, each time that it is iterated. See Run.loader()."""
+    """Yields the steps of one pass over a data set whenever it is iterated. See Run.loader()."""
 
     def __init__(self, dataset: Any, options: LoaderOptions) -> None:
         check_dataset(dataset)
@@ -77,7 +78,7 @@ class Loader(abc.ABC):
 
 
 class Pass(abc.ABC):
-    """The data of one loop over a loader. A subclass says by what it knows a step."""
+    """The data of one loop over a loader. A subclass defines how a step is identified."""
 
     def __init__(self, loader: Loader, key: bytes) -> None:
         self.key = key
@@ -87,16 +88,16 @@ class Pass(abc.ABC):
         self._prefetcher: Prefetcher | None = None
 
     def batch(self, number: int) -> range:
-        """The positions in this pass that a batch has."""
+        """The positions of a batch's examples in this pass."""
         size = self._loader.batch_size
         return range(number * size, min((number + 1) * size, self._count))
 
     @abc.abstractmethod
     def examples_of(self, step: Any) -> range:
-        """The positions in this pass that a step has."""
+        """The positions of a step's examples in this pass."""
 
     def micro_batch(self, step: Hashable, index: int) -> range:
-        """The positions in this pass that a micro-batch has."""
+        """The positions of a micro-batch's examples in this pass."""
         size = self._loader.micro_batch_size
         return self.examples_of(step)[index * size:(index + 1) * size]
 
@@ -143,7 +144,7 @@ class Step(abc.ABC):
         number: The number of the step in the whole job, from 0.
         examples: The size of the whole batch.
         micro_batch: Inside the loop, the number of the current micro-batch in the whole batch.
-        means: After the loop, the batch's means of what record() was given.
+        means: After the loop, the batch's means of the values passed to record().
         total_weight: After the loop, the sum of the micro-batches' weights.
     """
 
@@ -156,7 +157,7 @@ class Step(abc.ABC):
         self.total_weight = 0.0
         self._has_begun = False
         self._has_ended = False
-        self._weight = -1.0  # stands for the number of examples
+        self._weight = -1.0  # a negative weight stands for the number of examples
         self._values: list[float] = []
 
     @property
@@ -165,7 +166,7 @@ class Step(abc.ABC):
         return self.means[0] if self.means else None
 
     def weight(self, weight: SupportsFloat) -> None:
-        """Sets the weight of the current micro-batch in the mean, in place of its examples.
+        """Sets the current micro-batch's weight in the mean. The default is its number of examples.
 
         If the loss is a mean over tokens, pass the number of these tokens.
         """

@@ -1,4 +1,4 @@
-"""Sorts a model's parameters by how they reach the other nodes.
+"""Classifies a model's parameters by whether they are sent to the other nodes.
 
 A parameter that requires a gradient is summed in every step, and is part of the saved state. A
 frozen one is never sent: every node loads it by itself, and the nodes only compare a hash. A frozen
@@ -30,13 +30,14 @@ class Parameters:
         self._optimizers = optimizers
         self._optimized_count = self._count_optimized()
         self.by_name = {name: parameter for parameter, name in names.items() if parameter.numel()}
-        # Those that have a gradient now, and then those that may get one later. The engine skips
-        # unused tensors in chunks and pages, so the frozen ones cost nothing if they lie together.
+        # The parameters that require a gradient come first, then those that may be unfrozen later.
+        # The engine skips unused chunks and pages, so frozen ones cost nothing if they are
+        # adjacent.
         self.trainable = {name: parameter for name, parameter in self.by_name.items()
                           if parameter.requires_grad}
         self.trainable |= {name: parameter for name, parameter in self.by_name.items()
                            if parameter in optimized and parameter.is_floating_point()}
-        # The names of those that have never required a gradient, and so have their first values.
+        # These parameters have never required a gradient, so they still have their initial values.
         self.never_trained = {name for name, parameter in self.by_name.items()
                               if not parameter.requires_grad}
 
@@ -55,7 +56,7 @@ class Parameters:
         return lines
 
     def notice_changes(self) -> None:
-        """Notices parameters that the program has unfrozen or given to an optimizer."""
+        """Records newly unfrozen parameters. Raises Error for changes that are not supported."""
         for name in [name for name in self.never_trained if self.by_name[name].requires_grad]:
             if name not in self.trainable:
                 raise Error(f"the parameter '{name}' was frozen and in no optimizer at join(), but "

@@ -4,7 +4,7 @@ PyTorch's DataLoader must know the order of its batches, but a node gets its mic
 demand. The engine only predicts the next ones. This pool loads those, forgets them if the
 prediction changes, and loads one that was not predicted as soon as it is asked for.
 
-Each process has at most one request, so neither side of a pipe can block the other.
+Each process has at most one pending request, so neither side of a pipe can block the other.
 """
 
 import ctypes
@@ -33,14 +33,15 @@ class Prefetcher:
         self._loading: dict[Connection, Hashable] = {}
         self._loaded: dict[Hashable, tuple[Any, str | None]] = {}  # the data, or a traceback
         for _ in range(processes):
-            ours, theirs = context.Pipe()
-            process = context.Process(target=_serve, args=(load, theirs, os.getpid()), daemon=True)
+            parent_end, child_end = context.Pipe()
+            process = context.Process(target=_serve, args=(load, child_end, os.getpid()),
+                                      daemon=True)
             process.start()
-            theirs.close()
-            self._processes[ours] = process
+            child_end.close()
+            self._processes[parent_end] = process
 
     def get(self, key: Hashable, upcoming: Sequence[Hashable]) -> Any:
-        """Returns the data of `key`, and starts to load those that will probably follow."""
+        """Returns the data of `key`, and starts to load the keys that will probably follow."""
         wanted = [key, *upcoming[:_AHEAD_PER_PROCESS * len(self._processes)]]
         self._receive(timeout=0)
         self._request(wanted)
@@ -76,11 +77,11 @@ class Prefetcher:
                 try:
                     self._loaded[self._loading.pop(connection)] = connection.recv()
                 except (EOFError, OSError) as error:
-                    raise self._ended(connection) from error
+                    raise self._exit_error(connection) from error
             elif not self._processes[connection].is_alive():  # its own children may hold the pipe
-                raise self._ended(connection)
+                raise self._exit_error(connection)
 
-    def _ended(self, connection: Connection) -> RuntimeError:
+    def _exit_error(self, connection: Connection) -> RuntimeError:
         process = self._processes[connection]
         process.join(timeout=1)
         return RuntimeError(f"the loader process {process.pid} has stopped answering (exit code "

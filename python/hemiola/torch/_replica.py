@@ -17,7 +17,7 @@ import torch
 from .._core import Error
 from .._exact_steps import AveragedValues
 
-NAME = "dense"  # how settings and saved models call the parameters that are not embeddings
+NAME = "dense"  # in settings and saved models, the name of the parameters outside embeddings
 _ALIGNMENT = 16  # floats in a cache line
 _OFFSET, _SIZE = "offset of ", "size of "  # prefixes of keys in a saved model's metadata
 
@@ -72,7 +72,7 @@ class Replica:
         self._mirrored = {name for name, tensor in self.tensors.items() if not _fits_array(tensor)}
 
     def facts(self) -> dict[str, float]:
-        """Says where the tensors are, so that load_tensors() can find them in a saved model."""
+        """Returns the tensors' offsets and sizes, which load_tensors() reads from a saved model."""
         return ({_OFFSET + name: offset for name, offset in self._offsets.items()}
                 | {_SIZE + name: tensor.numel() for name, tensor in self.tensors.items()})
 
@@ -93,7 +93,10 @@ class Replica:
             self._views[name].copy_(tensor.detach())
 
     def move_tensors_in(self) -> None:
-        """Makes the tensors views of the array. Each frees its old memory at once."""
+        """Fills the array, and turns the tensors without a mirror into views of it.
+
+        Each tensor's old memory is freed before the next tensor is copied.
+        """
         for name, tensor in self.tensors.items():
             self._views[name].copy_(tensor.detach())
             if name not in self._mirrored:
@@ -127,7 +130,8 @@ class Replica:
     def _read_mirrors(self) -> None:
         for name in self._mirrored:
             tensor, values = self.tensors[name].data, self._views[name]
-            if tensor.dtype == torch.float64:  # what the engine has not changed keeps its precision
+            # Values that the engine has not changed keep their double precision.
+            if tensor.dtype == torch.float64:
                 values = values.to(tensor.device)
                 values = torch.where(values == tensor.float(), tensor, values.double())
             tensor.copy_(values)

@@ -1,6 +1,6 @@
-"""What the Run of every PyTorch program has: a model, a loader and seeded randomness.
+"""The base class of a PyTorch program's Run, with a model, a loader and seeded randomness.
 
-_exact_run.py and _table_steps/ are the two ways of training behind it, and _join.py chooses one.
+_exact_run.py and _table_steps/ implement the two ways of training, and _join.py chooses one.
 """
 
 import abc
@@ -92,7 +92,7 @@ class Run(_run.Run, abc.ABC):
     @property
     @abc.abstractmethod
     def is_up_to_date(self) -> bool:
-        """False in a new process until it has the job's model. What it computes then is void."""
+        """False in a new process until it has the job's model. Its earlier results are invalid."""
 
     @abc.abstractmethod
     def _make_loader(self, dataset: Any, options: LoaderOptions) -> Loader:

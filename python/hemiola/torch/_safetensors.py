@@ -37,7 +37,7 @@ def hash_tensors(tensors: Iterable[torch.Tensor]) -> int:
 
 def file_parts(tensors: Mapping[str, torch.Tensor],
                metadata: Mapping[str, str]) -> list[bytes | np.ndarray]:
-    """Returns the pieces of a file, which share the memory of the tensors where they can."""
+    """Returns the parts of a file, which share the memory of the tensors where they can."""
     header: dict[str, object] = {"__metadata__": dict(metadata)}
     parts = []
     offset = 0
@@ -57,18 +57,19 @@ def file_parts(tensors: Mapping[str, torch.Tensor],
 
 
 def model_file_parts(model: torch.nn.Module) -> list[bytes | np.ndarray]:
-    """Returns the pieces of a file that safetensors.torch.load_model() can load into the model."""
+    """Returns the parts of a file that safetensors.torch.load_model() can load into the model."""
     tensors = {}
-    metadata = {"format": "pt"}  # and for each further name of a tied tensor its first name
+    # The metadata also maps each further name of a tied tensor to its first name.
+    metadata = {"format": "pt"}
     first_names: dict[object, str] = {}
     for name, tensor in model.state_dict().items():
         if not isinstance(tensor, torch.Tensor):
             raise Error(f"the model's '{name}' is a {type(tensor).__name__}, but safetensors "
                         "stores only tensors; save the model in your own way inside run.once()")
         tensor = tensor.to_dense()
-        place = (tensor.device, tensor.data_ptr(), tensor.shape, tensor.stride())
-        if tensor.numel() and first_names.setdefault(place, name) != name:
-            metadata[name] = first_names[place]
+        identity = (tensor.device, tensor.data_ptr(), tensor.shape, tensor.stride())
+        if tensor.numel() and first_names.setdefault(identity, name) != name:
+            metadata[name] = first_names[identity]
         else:
             tensors[name] = tensor
     return file_parts(tensors, metadata)

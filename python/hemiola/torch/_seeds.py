@@ -20,7 +20,7 @@ T = TypeVar("T")
 
 
 def derive_key(*position: int | str | bytes | range) -> bytes:
-    """Returns the key for a position such as (seed, "compute", loop, step, micro-batch)."""
+    """Returns the key for a position such as (key of the pass, "compute", step, micro-batch)."""
     return hashlib.blake2b(repr(position).encode(), digest_size=20).digest()
 
 
@@ -57,9 +57,9 @@ class SharedRandomState:
 
     def through(self, loop: Generator[T, None, None],
                 number_of: Callable[[T], int]) -> Generator[T, None, None]:
-        """Yields from a loop of which this process may see only some iterations.
+        """Yields from a loop, and seeds the generators for each iteration and after the loop.
 
-        The random state in an iteration, and after the loop, does not depend on which ones.
+        This process may see only some iterations. The random state does not depend on which ones.
         """
         outer = self._key
         try:

@@ -38,9 +38,10 @@ class TrainingState:
             if type(module).get_extra_state is not torch.nn.Module.get_extra_state]
         for thing in objects:
             if isinstance(thing, torch.amp.GradScaler):
-                # It sets itself up in scale(), which a node without a micro-batch never calls.
+                # A GradScaler initializes itself in scale(), which a node without a micro-batch
+                # never calls.
                 thing.scale(torch.zeros((), device=next(model.parameters()).device))
-        self._encode_structure({})  # fails now, and not when the first node joins
+        self._encode_structure({})  # fail early if the state cannot be encoded
 
     def identity(self) -> str:
         """Returns the lines "key = value" that must be equal on all nodes."""
@@ -88,7 +89,7 @@ class TrainingState:
             if f"model.{name}" in reader:
                 self.parameters.never_trained.discard(name)
             parameter.requires_grad_(name not in frozen)
-            parameter.grad = _like(parameter, gradients[name]) if name in gradients else None
+            parameter.grad = _laid_out_as(parameter, gradients[name]) if name in gradients else None
         for name, tensor in self._model_tensors().items():
             if name in reader and not tensor.is_sparse:
                 tensor.copy_(reader.tensor(name))
@@ -98,7 +99,7 @@ class TrainingState:
         for thing, saved in zip(self._objects, structure["state"], strict=True):
             thing.load_state_dict(read(saved))
         for optimizer, saved in zip(self._optimizers, structure["optimizers"], strict=True):
-            optimizer.state.clear()  # first, so that it is never in memory twice
+            optimizer.state.clear()  # so that the old and the new state are not both in memory
             load_optimizer(optimizer, read(saved))
 
     def _model_tensors(self) -> dict[str, torch.Tensor]:
@@ -117,7 +118,7 @@ class TrainingState:
         return {name: encode(part, name, tensors) for name, part in parts.items()}
 
 
-def _like(parameter: torch.Tensor, tensor: torch.Tensor) -> torch.Tensor:
+def _laid_out_as(parameter: torch.Tensor, tensor: torch.Tensor) -> torch.Tensor:
     """Gives a tensor the parameter's device and order in memory, which fused kernels rely on."""
     if tensor.is_sparse or parameter.is_contiguous():
         return tensor.to(parameter.device)
@@ -136,7 +137,7 @@ def load_optimizer(optimizer: torch.optim.Optimizer, saved: dict[str, Any]) -> N
             for key, tensor in saved["state"].get(number, {}).items():
                 if isinstance(tensor, torch.Tensor) and key != "step":
                     optimizer.state[parameter][key] = (
-                        _like(parameter, tensor) if tensor.shape == parameter.shape
+                        _laid_out_as(parameter, tensor) if tensor.shape == parameter.shape
                         else tensor.to(parameter.device))
 
 
@@ -152,7 +153,7 @@ class SmallState:
         self._is_small = True
 
     def state_dict(self) -> dict[str, str]:
-        """Returns the object's state as JSON, or nothing."""
+        """Returns the object's state as JSON, or an empty dict if it is not small."""
         if not self._is_small:
             return {}
         tensors: dict[str, torch.Tensor] = {}

@@ -1,8 +1,8 @@
 """Connects a model to the engine's exact steps.
 
-The engine may save or replace the state in any of its calls. The model therefore has the state of
-the step's start in all of them: a micro-batch's gradients and its changes to buffers are taken out
-before they are contributed.
+The engine may save or replace the state in any of its calls. During these calls the model must
+therefore be as it was at the start of the step. So a micro-batch's gradients and its changes to
+buffers are removed from the model before they are contributed.
 
 In a local step, under an averaging scheme, nothing is summed over the nodes. The gradients of this
 node's micro-batches are averaged here, and buffers change as they do in a single process.
@@ -32,7 +32,8 @@ class Stepper:
         self._replica = replica  # under an averaging scheme
         self._local_gradients: MeanGradients | None = None  # during a local step
         self._local_steps = 0
-        self._watched: torch.Tensor | None = None  # shows whether the optimizer has stepped
+        # A parameter whose version counter reveals an optimizer step inside a micro-batch.
+        self._watched: torch.Tensor | None = None
         self._watched_version = 0
 
     def begin_micro_batches(self) -> None:
@@ -51,7 +52,7 @@ class Stepper:
                               if parameter.requires_grad), None)
 
     def begin_micro_batch(self) -> None:
-        """Is called right before the program computes a micro-batch."""
+        """Must be called right before the program computes a micro-batch."""
         if self._watched is not None:
             self._watched_version = self._watched._version
 
@@ -72,7 +73,7 @@ class Stepper:
         self.engine.contribute(tensors, examples, weight, values)
 
     def commit(self) -> None:
-        """Gives the model the step's gradients, and in an exact step the buffers."""
+        """Gives the model the step's gradients. An exact step also updates the buffers."""
         self._state.has_gradients = True
         if self._local_gradients:
             self._local_gradients.assign()
@@ -83,5 +84,5 @@ class Stepper:
         self._state.buffers.apply(lambda number: self.engine.result(first_buffer + number))
 
     def end_step(self) -> None:
-        """Is called when the program has applied the update."""
+        """Must be called when the program has applied the update."""
         self._state.has_gradients = False

@@ -1,7 +1,7 @@
 """Turns a state_dict() into JSON and named tensors, and back.
 
 Pickle would run code from a checkpoint, and copy every tensor. Here numbers, strings and lists are
-themselves, and any other value is a JSON object with one key, which names its type:
+plain JSON, and any other value is a JSON object with one key, which names its type:
 
     {"step": torch.ones(1), "betas": (0.9, 0.99)}
     {"dict": [["step", {"tensor": "adam.step"}], ["betas", {"tuple": [0.9, 0.99]}]]}
@@ -49,7 +49,7 @@ def encode(value: Any, path: str, tensors: dict[str, torch.Tensor]) -> Any:
 
 def _encode_tensor(tensor: torch.Tensor, path: str, tensors: dict[str, torch.Tensor]) -> Any:
     if tensor.is_sparse:
-        # As it is, because coalescing would change the order of later additions.
+        # The tensor is not coalesced, because that would change the order of later additions.
         return {"sparse": encode([tensor._indices(), tensor._values(), list(tensor.shape),
                                   tensor.is_coalesced()], path, tensors)}
     while path in tensors:

@@ -1,7 +1,8 @@
-"""Hides the launcher's variables from Accelerate, and shows them to Hemiola.
+"""Hides the launcher's environment variables from Accelerate, and shows them to Hemiola.
 
 Under torchrun or mpirun, TrainingArguments would start a process group, which does not survive a
-failure. The program makes its TrainingArguments before its Trainer, so the import hides them.
+failure. The program makes its TrainingArguments before its Trainer, so the variables are hidden as
+soon as hemiola.transformers is imported.
 """
 
 import os
@@ -20,7 +21,7 @@ def hide_launcher() -> None:
 
 @contextmanager
 def launcher_visible() -> Iterator[None]:
-    """Puts them back for a while."""
+    """Restores the variables inside a `with` block."""
     os.environ.update(_hidden)
     try:
         yield

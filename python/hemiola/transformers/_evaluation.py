@@ -18,7 +18,7 @@ from .._frameworks.step_loop import has_random_access, map_batches
 
 
 class SharedEvaluation:
-    """A part of Trainer."""
+    """The mixin of Trainer that shares evaluations among the nodes."""
 
     _collectives: Collectives | None = None
 
@@ -26,7 +26,7 @@ class SharedEvaluation:
                         prediction_loss_only: bool | None = None,
                         ignore_keys: list[str] | None = None,
                         metric_key_prefix: str = "eval") -> EvalLoopOutput:
-        """Evaluates together with the other nodes. Before train(), and for predict(), alone."""
+        """Evaluates together with the other nodes, except before train() and in predict()."""
         loop = partial(super().evaluation_loop, dataloader, description, prediction_loss_only,
                        ignore_keys, metric_key_prefix)
         if not self._collectives or description == "Prediction":

@@ -1,7 +1,7 @@
 """Lets one node write checkpoints and logs, and another one take over when it fails.
 
-Trainer and its callbacks write if they are "process zero". Here that is the node that has last run
-an action of Run.once(), and everything that must not be lost is written within such an action.
+Trainer and its callbacks write if they are "process zero". Here that is the node that ran the most
+recent action of Run.once(), and everything that must not be lost is written within such an action.
 """
 
 import os
@@ -42,10 +42,10 @@ def _move(source: Path, target: Path) -> None:
 
 
 class SingleWriter:
-    """A part of Trainer."""
+    """The mixin of Trainer that lets only one node write files."""
 
     _collectives: Collectives | None = None  # None before train(), when the process is alone
-    _has_begun = False  # whether the callbacks have had on_train_begin
+    _callbacks_started = False  # whether they have received on_train_begin
 
     def is_world_process_zero(self) -> bool:
         """Whether this node writes the files at present."""
@@ -83,33 +83,35 @@ class SingleWriter:
         else:
             action()
 
-    def _use(self, collectives: Collectives) -> None:
-        """Is called when the process has joined the job."""
+    def _attach_collectives(self, collectives: Collectives) -> None:
+        """After join(), wraps the dispatch of callbacks so that they write on one node only."""
         self._collectives = collectives
         self._on_writer_change(False)
         call_event = self.callback_handler.call_event
-        self._begins_epoch = False
+        self._allows_epoch_begin = False
 
         def dispatch(event: str, args: Any, state: Any, control: Any, **options: Any) -> Any:
             call = partial(call_event, event, args, state, control, **options)
-            if event == "on_epoch_begin" and not self._begins_epoch:
-                return control  # from Trainer's loop, which also visits the epochs that are over
+            if event == "on_epoch_begin" and not self._allows_epoch_begin:
+                # Ignore this call from Trainer's loop, which also visits the finished epochs.
+                return control
             result = (collectives.everywhere(call, needs_model=event != "on_log")
                       if event in _WRITING_EVENTS else call())
-            self._has_begun = True
+            self._callbacks_started = True
             return result
 
         self.callback_handler.call_event = dispatch
 
     def _begin_epoch(self) -> None:
-        with replaced(self, _begins_epoch=True):
+        with replaced(self, _allows_epoch_begin=True):
             self.control = self.callback_handler.on_epoch_begin(self.args, self.state, self.control)
 
     def _on_writer_change(self, is_writer: bool) -> None:
         self.state.is_world_process_zero = self.state.is_local_process_zero = is_writer
-        if not (is_writer and self._has_begun):
+        if not (is_writer and self._callbacks_started):
             return
-        # The progress bar and the integrations have set themselves up to be silent.
+        # The progress bar and the integrations were initialized while this node was not the writer,
+        # so they are silent. Initialize them again.
         for callback in self.callback_handler.callbacks:
             if (type(callback).__module__.startswith("transformers.integrations")
                     or (isinstance(callback, ProgressCallback) and self.is_in_train)):

@@ -1,7 +1,8 @@
 """The loss and the counts of local steps, which Trainer gets only as sums over all nodes.
 
 A node adds only what it has computed itself, and a new process starts with an empty tally. So no
-micro-batch counts twice. Those that a failed node has computed since the last sum do not count.
+micro-batch counts twice. The micro-batches that a failed node has computed since the last sum are
+not counted.
 """
 
 import math
@@ -11,7 +12,7 @@ from .._frameworks.collectives import Collectives
 
 
 class Totals(NamedTuple):
-    """Of all nodes. A mean is None if no node has had a value for it."""
+    """The means and sums over all nodes. A mean is None if no node has had a value for it."""
 
     loss: float | None
     gradient_norm: float | None  # the mean over the nodes of the norm in their last update
@@ -43,13 +44,13 @@ class Tally:
         self._has_trained_in_step = False
 
     def add_up(self, collectives: Collectives) -> Totals:
-        """Is a collective operation that does not average the models."""
+        """Sums and clears the tallies of all nodes. This collective does not average the models."""
         has_norm = self._gradient_norm is not None
-        loss, weight, norm, norms, operations, tokens = collectives.sum([
+        loss, weight, norm, norm_count, operations, tokens = collectives.sum([
             self._weighted_loss, self._weight, float(self._gradient_norm) if has_norm else 0.0,
             has_norm, self._operations, self._tokens])
         self._clear()
-        return Totals(loss / weight if weight else None, norm / norms if norms else None,
+        return Totals(loss / weight if weight else None, norm / norm_count if norm_count else None,
                       operations, round(tokens))
 
     def _clear(self) -> None:

@@ -4,8 +4,8 @@ Trainer's loop gets a placeholder for each micro-batch, so that it counts epochs
 as usual. At the last placeholder of a step, this node computes its share of the real micro-batches,
 and Trainer goes on with the gradient and the loss of the whole batch.
 
-After a local step it goes on with this node's gradient and a loss of zero. The true loss and the
-counts follow from the nodes' tallies (_tally.py) before Trainer logs, evaluates or saves.
+After a local step, Trainer goes on with this node's gradient and a loss of zero. It gets the true
+loss and the counts from the nodes' tallies (_tally.py) before it logs, evaluates or saves.
 """
 
 import time
@@ -32,7 +32,7 @@ _STATE_FIELDS = ("global_step", "epoch", "num_input_tokens_seen", "total_flos", 
 _TRAINER_FIELDS = ("current_flos", "_tr_loss", "_total_loss_scalar", "_globalstep_last_logged",
                    "_initial_global_step", "_initial_num_input_tokens_seen", "_position",
                    "_planned_steps", "_steps_in_tally", "_last_mean_loss")
-# The endings of the names that Trainer logs about time and progress, and not about the model.
+# The suffixes of logged names that describe time and progress rather than the model.
 _NOT_METRICS = ("epoch", "_runtime", "_per_second", "_preparation_time", "total_flos", "train_loss",
                 "num_input_tokens_seen")
 _SHARDED = "every node needs the whole model and optimizer to take over from any other"
@@ -63,8 +63,8 @@ def _check_arguments(args: transformers.TrainingArguments) -> None:
 class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
     """transformers.Trainer as a node of a Hemiola job. It takes the same arguments, and two more.
 
-    train() joins the job. From then on, all nodes must call evaluate(), log(), save_model(),
-    save_state() and save_metrics() alike.
+    train() joins the job. From then on, all nodes must make the same calls of evaluate(), log(),
+    save_model(), save_state() and save_metrics().
 
     Args:
         scheme: "exact", or for a slow network "diloco", "gossip", "groups" or "backup_workers".
@@ -86,10 +86,10 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         self._loop: StepLoop | None = None
         self._tally = Tally(self.args.logging_nan_inf_filter)
         self._steps_in_tally = 0  # the job's local steps since the tallies were last added up
-        self._last_mean_loss = 0.0  # stands in for that of local steps whose tallies are all lost
+        self._last_mean_loss = 0.0  # used for local steps whose tallies have all been lost
         self._position = (0, 0)  # the epoch of the next step, and its number in that epoch
         self._start_time = 0.0  # of the job's training, by this node's clock
-        self._last_update: tuple[Any, ...] = (None, None, None)  # step, gradient norm, rate
+        self._last_update: tuple[Any, ...] = (None, None, None)  # step, gradient norm, LR
 
     def train(self, resume_from_checkpoint: str | bool | None = None, trial: Any = None,
               **options: Any) -> Any:
@@ -113,7 +113,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
     def _init_training_state(self, *arguments: Any, **options: Any) -> tuple[int, int]:
         epoch, batches = super()._init_training_state(*arguments, **options)
         self._position = (epoch, batches // self.args.gradient_accumulation_steps)
-        return 0, 0  # _run_epoch() skips what is done, when it knows where the job is
+        return 0, 0  # _run_epoch() skips the finished steps once it knows the job's position
 
     def _prepare_for_training(self, max_steps: int, loader: Any, *arguments: Any) -> Any:
         check_train_loader(loader)
@@ -131,7 +131,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
             self.run.averages and "schedule_free" in self.args.optim.value,
             "it keeps a second model, which is not averaged; choose another optimizer")})
         self.run.state("trainer", StateAtEachStep(self._progress, self._restore_progress))
-        self._use(Collectives(self.run, self._on_writer_change))
+        self._attach_collectives(Collectives(self.run, self._on_writer_change))
         self._loop = StepLoop(self.run, loader, batches_per_epoch=len(loader),
                               accumulation=self.args.gradient_accumulation_steps,
                               max_steps=max_steps, seed=self.args.data_seed or self.args.seed)
@@ -150,7 +150,9 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         if epoch < self._position[0]:
             return
         steps_done = self._position[1]
-        if steps_done:  # the job's progress already has the effects of the callbacks
+        if steps_done:
+            # The job's progress already includes the effects of on_epoch_begin, so this process
+            # calls the callbacks on its own and then restores the progress.
             progress = self._progress()
             with self._collectives.local():
                 self._begin_epoch()
@@ -194,16 +196,18 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
 
     def _compute_micro_batch(self, model: torch.nn.Module, step: hemiola_torch.Step,
                              inputs: Any) -> None:
-        own = type(self)  # has the methods that _run_epoch() has hidden, also those of a subclass
-        operations = own.floating_point_ops(self, inputs)
+        # _run_epoch() has shadowed these methods on the instance, so call them through the class,
+        # which may be a subclass.
+        cls = type(self)
+        operations = cls.floating_point_ops(self, inputs)
         with replaced(self.state, num_input_tokens_seen=0):
-            own._track_num_input_tokens(self, inputs)
+            cls._track_num_input_tokens(self, inputs)
             tokens = self.state.num_input_tokens_seen
         # Trainer takes the mean over the labels of the whole batch if it can count them, and
         # otherwise the mean over the micro-batches.
         labels = self._get_num_items_in_batch([inputs], self.args.device)
         weight = 1.0 if labels is None or self.loss_is_scaled_for_ga is False else float(labels)
-        loss = own.training_step(self, model, inputs, labels if labels is None else labels.clamp(1))
+        loss = cls.training_step(self, model, inputs, labels if labels is None else labels.clamp(1))
         step.weight(weight)
         step.record(loss, operations / max(weight, 1), tokens / max(weight, 1))
         if self._loop.is_local:
@@ -226,8 +230,8 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
     def _maybe_log_save_evaluate(self, tr_loss: torch.Tensor, grad_norm: Any, model: Any,
                                  trial: Any, epoch: int, ignore_keys: Any, start_time: float,
                                  learning_rate: float | None = None) -> None:
-        # This is called again at the end of an epoch. A new process may have got the true values
-        # in between, and have only those of a replayed step in Trainer's local variables.
+        # Trainer calls this a second time at the end of an epoch. By then a new process may have
+        # received the job's true values, while the arguments are still those of a replayed step.
         if self._last_update[0] != self.state.global_step:
             self._last_update = (self.state.global_step, grad_norm, learning_rate)
         self._tally.end_step(grad_norm)

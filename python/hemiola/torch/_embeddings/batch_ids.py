@@ -17,15 +17,15 @@ class Columns(NamedTuple):
     """A view that takes the same elements from every example of a tensor."""
 
     example_shape: tuple[int, ...]  # of the tensor, without its first dimension
-    shape: tuple[int, ...]  # the same of the view
+    shape: tuple[int, ...]  # of the view, without its first dimension
     strides: tuple[int, ...]
     offset: int
 
 
 class IdPlace(NamedTuple):
-    """Where ids are in a batch."""
+    """The location of a tensor of ids within a batch."""
 
-    tensor: int  # counts through the batch's tensors
+    tensor: int  # the index among the batch's tensors
     dtype: torch.dtype
     columns: Columns | None  # None stands for the whole tensor, whose length may vary
 
@@ -46,7 +46,7 @@ class BatchIds:
         self._tensors = list(_tensors_in(batch))
 
     def place_of(self, ids: torch.Tensor) -> IdPlace | None:
-        """None unless the ids are a view of one of the tensors."""
+        """Returns where the ids are in this batch, or None if they are not a recognised view."""
         for number, tensor in enumerate(self._tensors):
             offset = (ids.data_ptr() - tensor.data_ptr()) // tensor.element_size()
             if not (0 <= offset < tensor.numel() and ids.dtype == tensor.dtype
@@ -56,14 +56,15 @@ class BatchIds:
                 return IdPlace(number, ids.dtype, None)
             if not (ids.ndim and tensor.ndim and len(ids) == len(tensor)):
                 continue
-            last = offset + sum((n - 1) * step for n, step in zip(ids.shape[1:], ids.stride()[1:]))
+            last = offset + sum((n - 1) * stride
+                                for n, stride in zip(ids.shape[1:], ids.stride()[1:]))
             if ids.stride(0) == tensor.stride(0) and last < tensor[0].numel():
                 return IdPlace(number, ids.dtype,
                                Columns(tensor.shape[1:], ids.shape[1:], ids.stride(), offset))
         return None
 
     def at(self, place: IdPlace) -> torch.Tensor | None:
-        """The ids at a place of an earlier batch, or None if this one has another form."""
+        """Returns this batch's ids at a place found in another batch, or None if layouts differ."""
         if place.tensor >= len(self._tensors):
             return None
         tensor, columns = self._tensors[place.tensor], place.columns

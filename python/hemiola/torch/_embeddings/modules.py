@@ -28,7 +28,7 @@ class RowSource(Protocol):
 
     def sums(self, name: str, ids: torch.Tensor, lengths: torch.Tensor,
              trains: bool) -> torch.Tensor:
-        """The same with a row for each bag: the sum of the rows of so many consecutive ids."""
+        """Like rows(), but returns each bag's sum. Bag i has the next lengths[i] of the ids."""
 
     def table(self, name: str) -> Table:
         """The table of a running job."""
@@ -46,7 +46,7 @@ def _is_tensor(value: Any, dtypes: tuple[torch.dtype, ...]) -> bool:
 
 
 class TableModule(torch.nn.Module):
-    """What Embedding and EmbeddingBag share."""
+    """The base class of Embedding and EmbeddingBag."""
 
     def __init__(self, name: str, dim: int, optimizer: RowOptimizer, init: Any,
                  options: dict[str, Any]) -> None:
@@ -68,7 +68,7 @@ class TableModule(torch.nn.Module):
 
     @property
     def table(self) -> Table:
-        """From join() on, the table. It is for Run.sampler(), Run.count_rows() and the like."""
+        """The table, for calls such as Run.sampler() and Run.count_rows(). Exists after join()."""
         return self._connected_source().table(self.name)
 
     def requires_grad_(self, requires_grad: bool = True) -> "TableModule":
@@ -121,7 +121,8 @@ class Embedding(TableModule):
         """Returns the rows of ids of any shape, in a tensor of the shape (*input.shape, dim)."""
         self._check_ids(input)
         rows = self._rows(input).view(*input.shape, self.dim)
-        return rows.clone() if rows.requires_grad else rows  # a leaf could not be changed in place
+        # The clone lets the caller change the result in place, which autograd forbids for a leaf.
+        return rows.clone() if rows.requires_grad else rows
 
 
 class EmbeddingBag(TableModule):

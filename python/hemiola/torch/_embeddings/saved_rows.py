@@ -44,7 +44,7 @@ class SavedRows:
         table, flat = self._tables[name], flat_ids(ids)
         if table.rows:
             return torch.from_numpy(table.pull(flat))
-        rows = table.pull(flat, default=np.nan)  # which no stored row has
+        rows = table.pull(flat, default=np.nan)  # NaN marks the rows that are not stored
         is_missing = np.isnan(rows[:, 0])
         initial = np.empty((is_missing.sum(), table.dim), np.float32)
         _core.initial_rows(init_fields(self._declarations[name]["init"], name, None, table.dim),

@@ -24,16 +24,16 @@ from .batch_ids import BatchIds, IdPlace
 
 
 def flat_ids(ids: torch.Tensor) -> np.ndarray:
-    """A copy as a vector of int64, which stays right if the program changes its tensor."""
+    """Returns the ids as a vector of int64. It is a copy, as the program may change its tensor."""
     return as_ids(ids.numpy().flatten(), "the ids")
 
 
-def _joined(arrays: Sequence[np.ndarray]) -> np.ndarray:
+def _concatenated(arrays: Sequence[np.ndarray]) -> np.ndarray:
     return arrays[0] if len(arrays) == 1 else np.concatenate(arrays)
 
 
 class _TableCalls:
-    """All calls of the engine's tables, by their names. Each is one request to each node."""
+    """Accesses the engine's tables by name. Each call sends at most one request to each node."""
 
     def __init__(self, run: Run, declarations: Mapping[str, Mapping[str, Any]]) -> None:
         self._run = run
@@ -58,7 +58,7 @@ class _TableCalls:
 class _PulledRows(NamedTuple):
     ids: np.ndarray
     buffer: Pulled
-    first: int  # where the rows of these ids begin in it
+    first: int  # the index in the buffer of the first row of these ids
 
 
 class _LookUp(NamedTuple):
@@ -73,13 +73,14 @@ class JobTables:
 
     def __init__(self, run: Run, declarations: Mapping[str, Mapping[str, Any]]) -> None:
         self._calls = _TableCalls(run, declarations)
-        self._batch: BatchIds | None = None  # in a micro-batch
-        # The look-ups of the last micro-batch whose ids were a part of it. It is an ordered set.
+        self._batch: BatchIds | None = None  # None outside a micro-batch
+        # The table and the place of each look-up in the last micro-batch whose ids were a view of
+        # that micro-batch. The dict serves as an ordered set.
         self._places: dict[tuple[str, IdPlace], None] = {}
         self._pulled: dict[tuple[str, IdPlace | None], _PulledRows] = {}  # before the forward pass
         self._look_ups: list[_LookUp] = []  # of the current micro-batch
         self._weighted: list[tuple[_LookUp, float]] = []  # of the step's earlier micro-batches
-        self._gradients: dict[str, np.ndarray] = {}  # by table; memory that each push uses again
+        self._gradients: dict[str, np.ndarray] = {}  # by table; scratch memory that push() reuses
 
     def table(self, name: str) -> Table:
         return self._calls.tables[name]
@@ -87,7 +88,9 @@ class JobTables:
     def rows(self, name: str, ids: torch.Tensor, trains: bool) -> torch.Tensor:
         if not trains or self._batch is None:
             rows = torch.from_numpy(self._calls.look_up(name, flat_ids(ids)))
-            if trains:  # an evaluation without eval() is harmless, but backward() would be lost
+            # An evaluation without eval() is harmless, but the gradient of a backward() outside a
+            # micro-batch would be lost.
+            if trains:
                 rows.requires_grad_().register_hook(lambda _: _refuse_backward(name))
             return rows
         flat, buffer, first = self._pulled_rows(name, ids)
@@ -112,24 +115,24 @@ class JobTables:
         self._places = {}
 
     def prefetch(self, micro_batches: Iterable[Any], steps: int) -> None:
-        """Requests the rows that these micro-batches will probably need after so many steps."""
+        """Requests the rows that these micro-batches will probably need, `steps` steps from now."""
         ids = collections.defaultdict(list)
         for batch in micro_batches:
             for (name, _), predicted in self._predict(BatchIds(batch)).items():
                 ids[name].append(predicted)
-        self._calls.prefetch({name: _joined(parts) for name, parts in ids.items()}, steps)
+        self._calls.prefetch({name: _concatenated(parts) for name, parts in ids.items()}, steps)
 
     def begin_micro_batch(self, batch: Any) -> None:
-        """Pulls all rows that the micro-batch will probably need at once."""
+        """Pulls, in a single call, all rows that the micro-batch will probably need."""
         self._batch = BatchIds(batch)
         predicted, ids = self._predict(self._batch), collections.defaultdict(list)
-        for (name, _), own in predicted.items():
-            ids[name].append(own)
-        buffers = self._calls.pull({name: _joined(parts) for name, parts in ids.items()})
-        taken = dict.fromkeys(ids, 0)
-        for (name, place), own in predicted.items():
-            self._pulled[name, place] = _PulledRows(own, buffers[name], taken[name])
-            taken[name] += len(own)
+        for (name, _), look_up_ids in predicted.items():
+            ids[name].append(look_up_ids)
+        buffers = self._calls.pull({name: _concatenated(parts) for name, parts in ids.items()})
+        next_row = dict.fromkeys(ids, 0)
+        for (name, place), look_up_ids in predicted.items():
+            self._pulled[name, place] = _PulledRows(look_up_ids, buffers[name], next_row[name])
+            next_row[name] += len(look_up_ids)
         self._places = {}
 
     def end_micro_batch(self, weight: float) -> None:
@@ -154,12 +157,12 @@ class JobTables:
         self._calls.push({name: self._update_of(name, scaled) for name, scaled in by_table.items()})
 
     def abandon_step(self) -> None:
-        """Forgets a step that an exception has ended."""
+        """Discards the gradients that have not been pushed, for example after an exception."""
         self.end_micro_batch(0)
         self._weighted = []
 
     def _pulled_rows(self, name: str, ids: torch.Tensor) -> _PulledRows:
-        """Pulls the rows, unless they were predicted."""
+        """Returns the rows of the ids. It pulls them unless begin_micro_batch() already has."""
         assert self._batch is not None
         flat, place = flat_ids(ids), self._batch.place_of(ids)
         if place:
@@ -171,15 +174,15 @@ class JobTables:
 
     def _update_of(self, name: str,
                    scaled: Sequence[tuple[_LookUp, float]]) -> tuple[np.ndarray, np.ndarray]:
-        """The ids of a table's look-ups, and for each its gradient times its look-up's scale."""
-        ids = _joined([look_up.ids for look_up, _ in scaled])
+        """Returns the ids of a table's look-ups, and the scaled gradient for each id."""
+        ids = _concatenated([look_up.ids for look_up, _ in scaled])
         if len(scaled) == 1 and scaled[0][0].lengths is None and scaled[0][1] == 1:
             return ids, scaled[0][0].leaf.grad.detach().numpy()
         if name not in self._gradients or len(self._gradients[name]) < len(ids):
             self._gradients[name] = np.empty((len(ids), self.table(name).dim), np.float32)
         rest = self._gradients[name]
-        for (_, own, leaf, lengths), scale in scaled:
-            part, rest = rest[:len(own)], rest[len(own):]
+        for (_, look_up_ids, leaf, lengths), scale in scaled:
+            part, rest = rest[:len(look_up_ids)], rest[len(look_up_ids):]
             if lengths is None:
                 torch.mul(leaf.grad.detach(), scale, out=torch.from_numpy(part))
             else:  # in its default mode, take() would write to a temporary array first

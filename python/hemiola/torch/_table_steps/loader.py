@@ -1,13 +1,13 @@
 """Cuts the blocks of data that the engine assigns into steps.
 
 A block is a few whole batches, so it does not depend on the number of nodes, and a run can resume
-in the middle of a pass on another number. The node that gets a block cuts each of its batches into
-as many *shares* as the job has nodes (a short last batch into fewer), and takes one step for each
-share. When every node has taken one step, the job has thus used one batch of examples:
+in the middle of a pass with more or fewer nodes. The node that gets a block cuts each of its
+batches into as many *shares* as the job has nodes (a short last batch into fewer), and takes one
+step for each share. When every node has taken one step, the job has thus used one batch:
 
 - The replica has moved by the mean of the nodes' updates, each from the mean loss of a share.
-- The tables have got the gradients of the shares. Each is scaled by its part of the batch, so their
-  sum is the gradient of a batch's mean loss.
+- The tables have got the gradients of the shares. Each is scaled by its fraction of the batch, so
+  their sum is the gradient of a batch's mean loss.
 """
 
 import collections
@@ -25,18 +25,18 @@ from .._run import Run
 from .._seeds import derive_key, seed_generators
 from .progress import Progress, Schedule
 
-# Long blocks keep prefetching going, which starts anew in each. Many blocks let the nodes finish a
-# pass at about the same time.
+# Prefetching restarts in each block, which favours long blocks. On the other hand, many blocks let
+# the nodes finish a pass at about the same time.
 _MAX_BATCHES_IN_BLOCK = 8
-_WANTED_BLOCKS = 64
+_TARGET_BLOCKS = 64
 
-# The sums of the loop over blocks. The last are one for each schedule.
+# Indices for Run.add() and Run.totals(). From _FIRST_SCHEDULE on, each schedule has one.
 _LOSS, _EXAMPLES_WITH_LOSS, _STEPS, _FIRST_SCHEDULE = range(4)
 
 
 @dataclasses.dataclass
 class Training:
-    """What the steps of a run work on."""
+    """The objects that the steps of a run work on."""
 
     run: Run
     seed: int
@@ -54,7 +54,7 @@ class _Share(NamedTuple):
 
 
 class _TablePass(Pass):
-    """A step is known by its share."""
+    """A pass in which a step is identified by its share."""
 
     def examples_of(self, step: _Share) -> range:
         return step.positions
@@ -70,7 +70,7 @@ class _TablePass(Pass):
                        for start, stop in itertools.pairwise(bounds)]
         return shares
 
-    def load_in_turn(self, shares: Sequence[_Share]) -> Iterator[list[Any]]:
+    def load_shares(self, shares: Sequence[_Share]) -> Iterator[list[Any]]:
         """Yields the micro-batches of each share."""
         waiting = collections.deque((share, index) for share in shares
                                     for index in range(self.micro_batch_count(share)))
@@ -94,12 +94,12 @@ class TableLoader(Loader):
         for schedule in training.schedules:
             schedule.begin_pass()
         examples = min(len(self.dataset), len(self) * self.batch_size)
-        in_block = min(max(len(self) // _WANTED_BLOCKS, 1), _MAX_BATCHES_IN_BLOCK)
+        per_block = min(max(len(self) // _TARGET_BLOCKS, 1), _MAX_BATCHES_IN_BLOCK)
         data = _TablePass(self, derive_key(training.seed, progress.passes_before))
-        with closing(data), closing(run.blocks(examples, in_block * self.batch_size)) as blocks:
+        with closing(data), closing(run.blocks(examples, per_block * self.batch_size)) as blocks:
             for block in blocks:
                 first = block.start // self.batch_size
-                yield from self._steps_of_block(data, range(len(self))[first:first + in_block])
+                yield from self._steps_of_block(data, range(len(self))[first:first + per_block])
         self._end_pass()
 
     def _steps_of_block(self, data: _TablePass, batches: range) -> Iterator[Step]:
@@ -108,7 +108,7 @@ class TableLoader(Loader):
         training.replica.check_tensors()
         shares = data.shares(batches, run.workers)
         progress.begin_block(len(shares))
-        for share, micro_batches in zip(shares, self._prefetched(data.load_in_turn(shares))):
+        for share, micro_batches in zip(shares, self._prefetched(data.load_shares(shares))):
             progress.begin_step()
             for schedule in training.schedules:
                 schedule.begin_step(progress.index)
@@ -122,7 +122,7 @@ class TableLoader(Loader):
         progress.end_block(len(batches))
 
     def _prefetched(self, steps: Iterator[list[Any]]) -> Iterator[list[Any]]:
-        """Loads steps ahead of their turn, and requests their rows."""
+        """Loads the data of steps in advance, and prefetches their rows."""
         loaded: collections.deque[list[Any]] = collections.deque()
         for micro_batches in steps:
             if loaded:
@@ -143,7 +143,11 @@ class TableLoader(Loader):
         run.step(step.examples)
 
     def _end_pass(self) -> None:
-        """The totals tell also a node that has taken no step which schedulers follow the steps."""
+        """Moves the per-step schedulers to the end of the pass, and logs the mean loss.
+
+        The job's totals show which schedulers the program steps in every step, even to a node that
+        has taken no step.
+        """
         training = self._training
         totals = training.run.totals()
         for number, schedule in enumerate(training.schedules):
@@ -155,7 +159,7 @@ class TableLoader(Loader):
 
 
 class _TableStep(Step):
-    """The end of its loop pushes the gradients of the rows, and leaves the others in `.grad`."""
+    """A step that ends by pushing the rows' gradients and putting the dense ones into `.grad`."""
 
     def __init__(self, training: Training, data: _TablePass, share: _Share,
                  micro_batches: Sequence[Any]) -> None:
@@ -165,7 +169,7 @@ class _TableStep(Step):
         self._data = data
         self._share = share
         self._batches = micro_batches
-        self.has_trained = False  # as opposed to a step of a validation loader
+        self.has_trained = False  # stays False without gradients, as in a validation
 
     def __len__(self) -> int:
         return len(self._batches)

@@ -17,14 +17,14 @@ from .._structure import decode, encode
 
 
 class NodeState:
-    """Turns these objects into bytes and back."""
+    """Serializes and restores a node's optimizers, `state=` objects and unaveraged buffers."""
 
     def __init__(self, optimizers: Sequence[torch.optim.Optimizer], objects: Sequence[Any],
                  buffers: Mapping[str, torch.Tensor]) -> None:
         self._optimizers = optimizers
         self._objects = objects
         self._buffers = dict(buffers)
-        self.save()  # fails now, and not at the first epoch
+        self.save()  # fail early if the state cannot be encoded
 
     def save(self) -> bytes:
         tensors: dict[str, torch.Tensor] = {}
@@ -32,8 +32,8 @@ class NodeState:
                  "state": [thing.state_dict() for thing in self._objects],
                  "buffers": self._buffers}
         structure = {name: encode(part, name, tensors) for name, part in parts.items()}
-        pieces = _safetensors.file_parts(tensors, {"structure": json.dumps(structure)})
-        return b"".join(pieces)  # type: ignore[arg-type]  # arrays are buffers
+        chunks = _safetensors.file_parts(tensors, {"structure": json.dumps(structure)})
+        return b"".join(chunks)  # type: ignore[arg-type]  # arrays are buffers
 
     @torch.no_grad()
     def load(self, file: bytes) -> None:

@@ -23,46 +23,54 @@ class Progress:
     """The position of the job, in steps.
 
     Attributes:
-        index: Of the current step in its pass, or -1 before this node's first step in it.
+        index: The index of the current step in its pass, or -1 before this node's first step in it.
     """
 
     def __init__(self, run: Run) -> None:
         self._run = run
         self._table = run.table(NAME)
-        self._before = run.state("torch_progress", {"passes": 0, "steps": 0})
-        self._length = self._initial_count = self._earliest = self._slack = 0
+        self._earlier_passes = run.state("torch_progress", {"passes": 0, "steps": 0})
+        self._length = self._initial_count = self._min_index = self._slack = 0
         self.index = -1
 
     @property
     def passes_before(self) -> int:
-        return self._before["passes"]
+        return self._earlier_passes["passes"]
 
     @property
     def steps_before(self) -> int:
-        """The steps of the earlier passes."""
-        return self._before["steps"]
+        """The number of steps in the earlier passes."""
+        return self._earlier_passes["steps"]
 
     def begin_pass(self, length: int) -> None:
-        """A collective operation. A job that starts from a saved model finds counts in it."""
+        """Agrees on the pass's initial count of batches. This is a collective operation.
+
+        The count need not be zero, because a saved model that the job starts from has this table.
+        """
         for _ in self._run.blocks(1, 1):
             self._run.add(self._count())
         self._initial_count = int(self._run.totals()[0])
         self._length, self.index = length, -1
 
     def begin_block(self, steps: int) -> None:
-        """The job is ahead of the count by what the nodes have done of their current blocks."""
-        self._earliest, self._slack = self._count() - self._initial_count, steps
+        """Sets the range in which the index of the next step must lie.
+
+        The table counts only finished blocks, so the count is a lower bound. The index may be ahead
+        of it by up to `steps`, to allow for the blocks that the nodes are still working on.
+        """
+        self._min_index, self._slack = self._count() - self._initial_count, steps
 
     def begin_step(self) -> None:
-        wanted = min(max(self.index + 1, self._earliest), self._earliest + self._slack)
+        wanted = min(max(self.index + 1, self._min_index), self._min_index + self._slack)
         self.index = min(max(wanted, self.index), self._length - 1)
-        self._earliest += 1
+        self._min_index += 1
 
     def end_block(self, batches: int) -> None:
         self._table.push(np.array([self.passes_before]), np.full((1, 1), batches, np.float32))
 
     def end_pass(self) -> None:
-        self._before.update(passes=self.passes_before + 1, steps=self.steps_before + self._length)
+        self._earlier_passes.update(passes=self.passes_before + 1,
+                                    steps=self.steps_before + self._length)
         self.index = -1
 
     def _count(self) -> int:
@@ -78,11 +86,11 @@ class Schedule:
 
     def begin_pass(self) -> None:
         self._position = 0  # how often the scheduler has been stepped in this pass
-        self._is_stepped_always = True  # as far as this node has seen in this pass
+        self._is_per_step = True  # until this node sees a step of this pass that skips it
         self._before_step: tuple[dict[str, Any], list[dict[str, Any]]] | None = None
 
     def begin_step(self, index: int) -> None:
-        if not self._is_stepped_always:
+        if not self._is_per_step:
             return
         if self._before_step:
             self.move_to(index)
@@ -93,11 +101,11 @@ class Schedule:
 
     def end_step(self) -> bool:
         """Returns whether the program has stepped the scheduler in all steps so far."""
-        if self._is_stepped_always and self._before_step:
-            self._is_stepped_always = (
+        if self._is_per_step and self._before_step:
+            self._is_per_step = (
                 _counters(self._scheduler.state_dict()) != _counters(self._before_step[0]))
-            self._position += self._is_stepped_always
-        return self._is_stepped_always
+            self._position += self._is_per_step
+        return self._is_per_step
 
     def move_to(self, position: int) -> None:
         """Goes forward by any number of steps, or takes back the last one."""
@@ -115,12 +123,12 @@ class Schedule:
 
 
 def _counters(state: dict[str, Any]) -> list[Any]:
-    """A ChainedScheduler has no counter of its own."""
+    """Returns the step counters of a scheduler and its children. A ChainedScheduler has none."""
     return [state.get("last_epoch"), *map(_counters, state.get("_schedulers", ()))]
 
 
 def schedules_of(objects: Sequence[Any]) -> list[Schedule]:
-    """For the schedulers among the objects in `state=`, except those that need a metric."""
+    """Returns a Schedule for each scheduler in `state=`, except for those that need a metric."""
     schedulers = torch.optim.lr_scheduler
     return [Schedule(thing) for thing in objects if isinstance(thing, schedulers.LRScheduler)
             and not isinstance(thing, schedulers.ReduceLROnPlateau)]

@@ -54,8 +54,9 @@ class TableRun(Run):
     def save(self, path: str | os.PathLike | None = None) -> None:
         """Saves the whole model in the run's folder, from which load_model() loads it.
 
-        Each node writes its own rows. finish() then keeps this model, and otherwise saves the last.
-        A file or an fsspec URL in `path` also gets the model's state_dict(), which has no rows.
+        Each node writes its own rows. finish() keeps the model that was saved here, and saves the
+        final one only if save() was never called. If `path` is a file or an fsspec URL, the model's
+        state_dict(), which has no rows, is also written there.
         """
         super().save()
         if path is not None:

@@ -1,7 +1,7 @@
 """Reads and writes the saved model of a job with embeddings, without a job.
 
 It has a table for each embedding, the table of the job's progress, and the replica with the dense
-parameters. The facts in its manifest say where each tensor is in the replica.
+parameters. The entry "facts" of its manifest says where each tensor is in the replica.
 """
 
 import os
@@ -26,8 +26,8 @@ def load_model(model: torch.nn.Module, run: str | os.PathLike) -> None:
     """Makes `model` predict as the saved model of a run does, and puts it into eval() mode.
 
     The dense parameters are copied. The embeddings look their rows up in the saved files, which are
-    mapped into memory and may be larger than it. Frozen parameters are not saved, so load them as
-    you did for training.
+    memory-mapped and may be larger than RAM. Frozen parameters are not saved, so load them as you
+    did for training.
 
     Args:
         model: a new instance of the class that was trained, with the same arguments.
