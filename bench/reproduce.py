@@ -15,14 +15,15 @@ from pathlib import Path
 
 from reproduction import claims
 from reproduction.fixed_partitions import fixed_partitions
-from reproduction.lab import Failed, Lab
+from reproduction.lab import ExperimentError, Lab
 from reproduction.large_graph import large_graph
 
 ROOT = Path(__file__).resolve().parent.parent
 PAGE = ROOT / "docs" / "reference" / "reproduction.md"
 # The experiments by name. The last two take minutes each, so the test suite has no short form of
 # them.
-WORKS = claims.WORKS | {"fixed_partitions": fixed_partitions, "large_graph": large_graph}
+EXPERIMENTS = claims.EXPERIMENTS | {"fixed_partitions": fixed_partitions,
+                                    "large_graph": large_graph}
 
 
 def format_cell(value):
@@ -49,27 +50,27 @@ def publish(name, finding):
     page, matches = re.subn(f"(?s)<!-- {name} -->.*?(?=<!-- end -->)", lambda _: section,
                             PAGE.read_text(encoding="utf-8"))
     if matches != 1:
-        raise Failed(f"{PAGE} must have <!-- {name} --> once, and <!-- end --> behind it")
+        raise ExperimentError(f"{PAGE} must have <!-- {name} --> once, and <!-- end --> behind it")
     PAGE.write_text(page, encoding="utf-8")
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("works", nargs="*", help=f"of {', '.join(WORKS)}; else all")
+    parser.add_argument("works", nargs="*", help=f"of {', '.join(EXPERIMENTS)}; else all")
     parser.add_argument("--search", action="store_true",
                         help="first search the best rates, and write them into the job files")
     parser.add_argument("--data", type=Path, default=ROOT.parent / "shared" / "data",
                         help="folder with kos/, mnist/ and cifar10/")
     parser.add_argument("--program", type=Path, default=ROOT / "build" / "hemiola")
     args = parser.parse_args()
-    for name in set(args.works) - set(WORKS):
-        parser.error(f"there is no work `{name}`; choose from {', '.join(WORKS)}")
+    for name in set(args.works) - set(EXPERIMENTS):
+        parser.error(f"there is no work `{name}`; choose from {', '.join(EXPERIMENTS)}")
     lab = Lab(args.program, ROOT / "bench-results" / "reproduction", args.data.resolve(),
               search=args.search)
     as_expected = True
-    for name in args.works or WORKS:
+    for name in args.works or EXPERIMENTS:
         print(f"## {name}\n", flush=True)
-        finding = WORKS[name](lab)
+        finding = EXPERIMENTS[name](lab)
         print(markdown(finding) + "\n", flush=True)
         publish(name, finding)
         as_expected &= all(holds != (claim in finding.refuted)
@@ -80,5 +81,5 @@ def main():
 if __name__ == "__main__":
     try:
         sys.exit(main())
-    except (Failed, OSError) as error:
+    except (ExperimentError, OSError) as error:
         sys.exit(str(error))

@@ -61,7 +61,7 @@ epochs = 4
 
 # Workers stall for a millisecond in each step, so that a run lasts about as long on a fast machine
 # as on a slow one.
-PACE = ["--stall-chance=1", "--stall=1ms"]
+STALL_1MS = ["--stall-chance=1", "--stall=1ms"]
 
 # The option with which a run records its events for Hemiola.events().
 EVENTS_FILE = "events.jsonl"
@@ -104,16 +104,16 @@ class Hemiola:
         assert done.returncode == 0, done.stderr
         return done
 
-    def run_in(self, out="runs/job"):
+    def run_folder(self, out="runs/job"):
         """The folder of the newest run in `out`, or `out` itself if --out put a run there."""
         folder = self.folder / out
         return folder / os.readlink(folder / "latest") if (folder / "latest").exists() else folder
 
     def summary(self, out="runs/job"):
-        return json.loads((self.run_in(out) / "summary.json").read_text())
+        return json.loads((self.run_folder(out) / "summary.json").read_text())
 
     def epochs_done(self, out="runs/job"):
-        history = self.run_in(out) / "metrics.jsonl"
+        history = self.run_folder(out) / "metrics.jsonl"
         return len(history.read_text().splitlines()) if history.exists() else 0
 
     def events(self, kind=None, file=EVENTS_FILE):
@@ -124,7 +124,7 @@ class Hemiola:
 
     def wait_for_event(self, run, kind, condition=lambda event: True, file=EVENTS_FILE):
         """Waits for an event of this kind that meets the condition. Fails if `run` exits first."""
-        wait_until(lambda: any(map(condition, self.events(kind, file))), of=[run])
+        wait_until(lambda: any(map(condition, self.events(kind, file))), while_running=[run])
 
     def wait_for_nodes(self, run, file=EVENTS_FILE, **totals):
         """Waits for a membership with these totals, and then for an epoch that ends under it."""
@@ -135,7 +135,7 @@ class Hemiola:
                 later.pop(0)
             return any(event["event"] == "epoch_finished" for event in later)
 
-        wait_until(has_trained, of=[run])
+        wait_until(has_trained, while_running=[run])
 
     def memberships(self, file=EVENTS_FILE):
         """The number of nodes after each change of the membership."""
@@ -197,7 +197,7 @@ def kill_and_await_replacement(run, pid):
     """Kills a child of the launcher `run`, and waits until it has started another one."""
     before = set(children(run.pid))
     os.kill(pid, signal.SIGKILL)
-    wait_until(lambda: set(children(run.pid)) - before, of=[run])
+    wait_until(lambda: set(children(run.pid)) - before, while_running=[run])
 
 
 def alive(pid):
@@ -207,11 +207,12 @@ def alive(pid):
         return False
 
 
-def wait_until(condition, seconds=60, of=()):
-    """Polls `condition` until it holds. Fails on a timeout, or if a process in `of` exits first."""
+def wait_until(condition, seconds=60, while_running=()):
+    """Polls `condition` until it holds. Fails on a timeout, or if one of the processes in
+    `while_running` exits first."""
     deadline = time.monotonic() + seconds
     while not condition():
-        for process in of:
+        for process in while_running:
             assert process.poll() is None, process.communicate()[1]
         assert time.monotonic() < deadline, "timed out waiting for the condition"
         time.sleep(0.02)
@@ -231,7 +232,7 @@ def free_port():
             return port
 
 
-def end(process):
+def kill_and_wait(process):
     """Kills the process if it is still running, and waits for it to exit."""
     if process.poll() is None:
         process.send_signal(signal.SIGKILL)

@@ -379,7 +379,7 @@ void apply_raw_arguments(Command& command, const RawArguments& raw) {
   if (!raw.nodes && !command.launching.hosts.empty()) {
     command.overrides.push_back("cluster.nodes=" + std::to_string(command.launching.hosts.size()));
   }
-  if (!raw.time.empty()) command.tuning_time = parse_wait(raw.time, "--time");
+  if (!raw.time.empty()) command.tuning_time = parse_long_duration(raw.time, "--time");
   apply_faults(command.config.faults, raw);
   if (command.verb == Verb::sim) {
     apply_simulation_options(command.config.simulation, raw);
@@ -474,17 +474,19 @@ std::vector<std::string> split_off_program(const CLI::App& run, std::vector<std:
 
 // Checks that `run` has a program, and that `join` and `leave` have a job. For these two, a word
 // that is not a file is the job's name.
-std::optional<Stop> check_target(Command& command) {
+std::optional<EarlyExit> check_target(Command& command) {
   const std::vector<std::string>& program = command.launching.command;
   if (command.verb == Verb::run && (program.empty() || program[0].ends_with(".toml"))) {
-    return Stop{2,
-                "hemiola: `run` starts a program, as in `hemiola run -n 4 ./mine`; for a job file "
-                "write `hemiola train`\n"};
+    return EarlyExit{
+        2,
+        "hemiola: `run` starts a program, as in `hemiola run -n 4 ./mine`; for a job file "
+        "write `hemiola train`\n"};
   }
   if (command.verb != Verb::join && command.verb != Verb::leave) return std::nullopt;
   std::string& job = command.job_file;
   if (job.empty() && command.config.folder.empty()) {
-    return Stop{2, "hemiola: name the job's file or its name, or the run's folder with --out\n"};
+    return EarlyExit{2,
+                     "hemiola: name the job's file or its name, or the run's folder with --out\n"};
   }
   std::error_code ignored;
   if (!job.ends_with(".toml") && !std::filesystem::is_regular_file(job, ignored)) {
@@ -517,7 +519,7 @@ Verb verb_named(std::string_view name) {
 }
 
 // Turns an exception of CLI11 into the help text that was requested, or into a usage error.
-Stop stop_with(const CLI::App& app, const CLI::ParseError& error) {
+EarlyExit early_exit_for(const CLI::App& app, const CLI::ParseError& error) {
   std::ostringstream out, errors;
   app.exit(error, out, errors);
   if (error.get_exit_code() == 0) return {0, out.str()};
@@ -528,7 +530,7 @@ Stop stop_with(const CLI::App& app, const CLI::ParseError& error) {
 
 }  // namespace
 
-std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv) {
+std::variant<Command, EarlyExit> parse_command_line(int argc, const char* const* argv) {
   Command command;
   RawArguments raw;
   CLI::App app("Hemiola trains one model on many machines that do not keep the same beat.",
@@ -574,14 +576,14 @@ std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv
   listed->add_option("--delete", command.listing.remove, "delete these runs and their checkpoints")
       ->type_name("NAME/7");
   serve_membership->add_option("path", command.store_socket)->required();
-  if (argc == 1) return Stop{2, app.help()};
-  if (const auto unknown = unknown_command(argv[1])) return Stop{2, *unknown};
+  if (argc == 1) return EarlyExit{2, app.help()};
+  if (const auto unknown = unknown_command(argv[1])) return EarlyExit{2, *unknown};
   try {
     std::vector<std::string> words = split_off_program(*run, {argv + 1, argv + argc}, command);
     std::ranges::reverse(words);  // CLI11 expects them in reverse order
     app.parse(words);
   } catch (const CLI::ParseError& error) {
-    return stop_with(app, error);
+    return early_exit_for(app, error);
   }
   command.verb = verb_named(app.get_subcommands().front()->get_name());
   if (node->parsed() && !command.launching.command.empty()) command.verb = Verb::remote_wrapper;

@@ -85,13 +85,13 @@ struct Command {
 
 // The program should print `text` and exit, because the user asked for help or the version, or made
 // a usage error.
-struct Stop {
+struct EarlyExit {
   int status = 0;  // the exit status; 2 for a usage error
   std::string text;
 };
 
 // Throws Error for a value that a flag cannot have.
-std::variant<Command, Stop> parse_command_line(int argc, const char* const* argv);
+std::variant<Command, EarlyExit> parse_command_line(int argc, const char* const* argv);
 
 // Returns the job file's settings with the overrides applied, as text that is not checked yet.
 // Throws Error.

@@ -7,7 +7,7 @@
 namespace hemiola {
 namespace {
 
-std::variant<Command, Stop> parse(std::vector<const char*> words) {
+std::variant<Command, EarlyExit> parse(std::vector<const char*> words) {
   words.insert(words.begin(), "hemiola");
   return parse_command_line(static_cast<int>(words.size()), words.data());
 }
@@ -26,8 +26,8 @@ TEST(CommandLine, Run_takes_flags_and_settings_up_to_the_program) {
   EXPECT_EQ(std::get<Command>(parse({"run", "--resume", "mine/7", "mine"})).config.resume,
             "mine/7");
   EXPECT_EQ(std::get<Command>(parse({"run", "--", "a.b=c"})).launching.command, Words{"a.b=c"});
-  EXPECT_EQ(std::get<Stop>(parse({"run", "-n", "2"})).status, 2);
-  EXPECT_EQ(std::get<Stop>(parse({"run", "job.toml"})).status, 2);
+  EXPECT_EQ(std::get<EarlyExit>(parse({"run", "-n", "2"})).status, 2);
+  EXPECT_EQ(std::get<EarlyExit>(parse({"run", "job.toml"})).status, 2);
 }
 
 TEST(CommandLine, The_remote_wrapper_does_not_parse_the_arguments_of_its_command) {
@@ -43,7 +43,7 @@ TEST(CommandLine, A_running_job_is_named_by_its_file_its_name_or_its_folder) {
   EXPECT_EQ(named.job_name, "mine");
   EXPECT_EQ(named.job_file, "");
   EXPECT_EQ(std::get<Command>(parse({"leave", "--out", "runs/a/1"})).config.folder, "runs/a/1");
-  EXPECT_EQ(std::get<Stop>(parse({"leave"})).status, 2);
+  EXPECT_EQ(std::get<EarlyExit>(parse({"leave"})).status, 2);
 }
 
 TEST(CommandLine, The_arguments_of_train_may_come_in_any_order) {
@@ -124,22 +124,22 @@ TEST(CommandLine, Invalid_arguments_give_status_2_and_an_unknown_command_gets_a_
                                              {"train", "--bad"},
                                              {"sim", "a.toml", "--stall-chance", "2"}}) {
     const auto parsed = parse(words);
-    ASSERT_TRUE(std::holds_alternative<Stop>(parsed));
-    EXPECT_EQ(std::get<Stop>(parsed).status, 2);
+    ASSERT_TRUE(std::holds_alternative<EarlyExit>(parsed));
+    EXPECT_EQ(std::get<EarlyExit>(parsed).status, 2);
   }
-  EXPECT_EQ(std::get<Stop>(parse({"trian"})).text,
+  EXPECT_EQ(std::get<EarlyExit>(parse({"trian"})).text,
             "hemiola: unknown command `trian`: did you mean `train`?\n");
-  EXPECT_EQ(std::get<Stop>(parse({"dance"})).text,
+  EXPECT_EQ(std::get<EarlyExit>(parse({"dance"})).text,
             "hemiola: unknown command `dance`; there are train, run, tune, join, leave, sim, "
             "options, data, export, predict, inspect, report, compare and runs\n");
 }
 
 TEST(CommandLine, Help_and_version_are_not_errors) {
-  EXPECT_EQ(std::get<Stop>(parse({"--help"})).status, 0);
-  EXPECT_EQ(std::get<Stop>(parse({"--version"})).text.substr(0, 8), "hemiola ");
-  const std::string help = std::get<Stop>(parse({"train", "--help"})).text;
+  EXPECT_EQ(std::get<EarlyExit>(parse({"--help"})).status, 0);
+  EXPECT_EQ(std::get<EarlyExit>(parse({"--version"})).text.substr(0, 8), "hemiola ");
+  const std::string help = std::get<EarlyExit>(parse({"train", "--help"})).text;
   EXPECT_NE(help.find("--nodes"), std::string::npos);
-  EXPECT_EQ(std::get<Stop>(parse({"--help"})).text.find("node "), std::string::npos);
+  EXPECT_EQ(std::get<EarlyExit>(parse({"--help"})).text.find("node "), std::string::npos);
 }
 
 TEST(CommandLine, A_duration_without_a_unit_is_rejected) {

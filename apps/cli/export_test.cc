@@ -135,13 +135,13 @@ TEST_F(Export, The_out_option_names_either_a_file_or_a_folder) {
 }
 
 TEST_F(Export, An_unknown_format_or_table_or_an_unusable_path_is_reported) {
-  EXPECT_EQ(refusal_of([&] { exported("xlsx"); }),
+  EXPECT_EQ(error_message_of([&] { exported("xlsx"); }),
             "--to knows npy, csv, word2vec, word2vec-binary and safetensors, not `xlsx`");
   EXPECT_EQ(
-      refusal_of([&] { exported("csv", "inputs"); }),
+      error_message_of([&] { exported("csv", "inputs"); }),
       "there is no table `inputs` in " + folder.path("run/model") + ": did you mean `input`?");
   folder.write("file", "");
-  EXPECT_EQ(refusal_of([&] { exported("csv", "input", "file/x.csv"); }),
+  EXPECT_EQ(error_message_of([&] { exported("csv", "input", "file/x.csv"); }),
             "cannot make the folder " + folder.path("file") + ": Not a directory");
 }
 

@@ -42,7 +42,7 @@ Duration parse_duration(const std::string& text, const std::string& flag) {
   return nanoseconds(static_cast<int64_t>(parse_nanoseconds(text, flag)));
 }
 
-Duration parse_wait(const std::string& text, const std::string& flag) {
+Duration parse_long_duration(const std::string& text, const std::string& flag) {
   static constexpr Unit kUnits[] = {{"s", 1}, {"m", 60}, {"min", 60}, {"h", 3600}};
   return seconds(std::min(parse_quantity(text, flag, kUnits, "10m"), 1e9));
 }

@@ -17,10 +17,10 @@ TEST(Flags, Durations_have_units) {
 }
 
 TEST(Flags, Long_durations_are_in_seconds_minutes_or_hours) {
-  EXPECT_EQ(parse_wait("30s", "--time"), seconds(30));
-  EXPECT_EQ(parse_wait("1.5m", "--time"), seconds(90));
-  EXPECT_EQ(parse_wait("2h", "--time"), seconds(7200));
-  EXPECT_THROW(parse_wait("10", "--time"), Error);
+  EXPECT_EQ(parse_long_duration("30s", "--time"), seconds(30));
+  EXPECT_EQ(parse_long_duration("1.5m", "--time"), seconds(90));
+  EXPECT_EQ(parse_long_duration("2h", "--time"), seconds(7200));
+  EXPECT_THROW(parse_long_duration("10", "--time"), Error);
 }
 
 TEST(Flags, Bandwidth_is_in_bits_or_bytes) {

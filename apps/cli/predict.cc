@@ -108,7 +108,7 @@ class PredictCommand {
     if (!out_.flush()) throw Error("cannot write the scores: the output is full or closed");
     const std::string source = is_stream ? " of standard input" : " of " + options_.input;
     if (!scored.quality.empty()) {
-      errors_ << human_count(static_cast<double>(scored.measured)) << " " << scored.examples
+      errors_ << human_count(static_cast<double>(scored.evaluated)) << " " << scored.examples
               << source << ":" << metrics_text(scored.quality) << "\n";
     }
     if (scored.unlabelled > 0) {
@@ -123,7 +123,7 @@ class PredictCommand {
       errors_ << (has_baseline ? "the baseline prediction for " : "no score for ")
               << human_count(static_cast<double>(scored.unscored))
               << (scored.unscored == 1 ? " line" : " lines") << source
-              << "; the first: " << scored.why << "\n";
+              << "; the first: " << scored.first_unscored_reason << "\n";
     }
     if (!scored.note.empty()) errors_ << scored.note << "\n";
     if (!scored.quality.empty() && options_.facts.empty() && lacks_validation_facts(model)) {

@@ -40,7 +40,7 @@ class Predict : public testing::Test {
     return out.str();
   }
   std::string rejection_of(const PredictOptions& options) {
-    return refusal_of([&] { output_of(options); });
+    return error_message_of([&] { output_of(options); });
   }
   // The name and score of each answer.
   std::vector<std::pair<std::string, double>> answers(PredictOptions options) {

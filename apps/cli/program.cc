@@ -62,7 +62,7 @@ int job_command(const Command& command) {
     const std::string run = !resume->empty() && resume != kResumeIfAny ? *resume
                             : !out.empty()                             ? out
                                            : "runs/" + guessed->text.last("job.name");
-    keep_guesses(resolve_run(run, has_checkpoint) + "/job.toml", guessed->text);
+    keep_inferred_settings(resolve_run(run, has_checkpoint) + "/job.toml", guessed->text);
   }
   const JobText text = guessed ? guessed->text : job_of(command);
   const FileJob* file = guessed ? &*guessed : nullptr;
@@ -142,7 +142,7 @@ int main(int argc, char** argv) {
   Output output;
   try {
     auto parsed = parse_command_line(argc, argv);
-    if (const auto* stop = std::get_if<Stop>(&parsed)) {
+    if (const auto* stop = std::get_if<EarlyExit>(&parsed)) {
       std::fputs(stop->text.c_str(), stop->status == 0 ? stdout : stderr);
       return stop->status;
     }

@@ -46,8 +46,8 @@ void print_notices(const Job& job, const Config& config) {
 }
 
 void print_settings(const Job& job, const Config& config) {
-  print(config,
-        "hemiola " HEMIOLA_VERSION "\n" + (config.output.verbose ? job.in_force : job.unusual));
+  print(config, "hemiola " HEMIOLA_VERSION "\n" +
+                    (config.output.verbose ? job.effective_settings : job.non_default_settings));
 }
 
 std::string this_program() { return std::filesystem::read_symlink("/proc/self/exe"); }
@@ -191,7 +191,7 @@ int train_command(JobText text, const Command& command, const FileJob* file) {
 
   GuessedJobFile job_file(job, command.config);
   const auto print_introduction = [&] {
-    if (file) print(config, file->said);
+    if (file) print(config, file->description);
     print_settings(job, config);
     if (launched)
       print(config, fmt::format("{} has started {} nodes\n", launched->launcher, launched->size));
@@ -267,12 +267,12 @@ int tune_command(const JobText& text, const Command& command, const FileJob* fil
   set_signal_handler([](int) { search_interrupted = true; });
   EventStream events(command.config.output);
   print_notices(make_job(text), command.config);
-  if (file) events.text(file->said);
+  if (file) events.text(file->description);
   const auto budget_fraction_used = [&] {
     const std::chrono::duration<double> elapsed = std::chrono::steady_clock::now() - start_time;
     return search_interrupted ? 1 : elapsed.count() / command.tuning_time.seconds();
   };
-  const Tuned tuned = tune(text, budget_fraction_used, events);
+  const TuningResult tuned = tune(text, budget_fraction_used, events);
   const Job job = tuned_job(text, tuned);
   const std::string path = tuned_job_path(job);
   write_job_file(path, job);

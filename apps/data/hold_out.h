@@ -11,15 +11,15 @@
 
 namespace hemiola {
 
-// Whether to hold out an example, given its position in the file (`place`) and a hash of its
+// Whether to hold out an example, given its `position` in the file and a hash of its
 // `content`. About the fraction `share` of all examples is held out. The choice depends on the
 // content, so an example that was held out once is also held out in later versions of the data,
 // wherever it appears after the first kStay examples.
-inline bool is_held_out(uint64_t place, uint64_t content, double share) {
+inline bool is_held_out(uint64_t position, uint64_t content, double share) {
   // The first examples are always trained on, however small the file.
   constexpr uint64_t kStay = 10;
   // The top 53 bits of the hash, divided by 2^53, serve as a uniform number in [0, 1).
-  return place >= kStay && static_cast<double>(mix(content) >> 11) < share * 0x1p53;
+  return position >= kStay && static_cast<double>(mix(content) >> 11) < share * 0x1p53;
 }
 
 // Returns a hash of each string in `names`, such as the names of users or items, indexed by the
@@ -32,14 +32,14 @@ inline std::vector<uint64_t> hashes_of(const Dictionary& names) {
   return hashes;
 }
 
-// What measured_text() returns if nothing is held out.
-inline constexpr const char* kOnTraining = "the training data";
+// What evaluated_on_text() returns if nothing is held out.
+inline constexpr const char* kTrainingDataText = "the training data";
 
 // Describes the data on which a model is evaluated, such as "9.9 k held-out ratings". `held_out` is
 // the number of examples, and `what` is the word for them.
-inline std::string measured_text(uint64_t held_out, const std::string& what) {
+inline std::string evaluated_on_text(uint64_t held_out, const std::string& what) {
   return held_out > 0 ? human_count(static_cast<double>(held_out)) + " held-out " + what
-                      : kOnTraining;
+                      : kTrainingDataText;
 }
 
 }  // namespace hemiola

@@ -6,8 +6,8 @@
 
 namespace hemiola {
 
-uint32_t order_by_use(Dictionary& names, std::initializer_list<BigArray<uint32_t>*> train,
-                      std::initializer_list<BigArray<uint32_t>*> others) {
+uint32_t renumber_by_frequency(Dictionary& names, std::initializer_list<BigArray<uint32_t>*> train,
+                               std::initializer_list<BigArray<uint32_t>*> others) {
   std::vector<uint64_t> uses(names.size());
   std::vector<bool> occurs(names.size());
   for (const auto* column : train) {

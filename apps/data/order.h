@@ -16,7 +16,7 @@ namespace hemiola {
 // Assigns new ids in order of decreasing frequency in `train`, keeping the order of ties, and drops
 // names that occur in no column. Returns how many names occur in `train`; the remaining names get
 // the ids after them.
-uint32_t order_by_use(Dictionary& names, std::initializer_list<BigArray<uint32_t>*> train,
-                      std::initializer_list<BigArray<uint32_t>*> others);
+uint32_t renumber_by_frequency(Dictionary& names, std::initializer_list<BigArray<uint32_t>*> train,
+                               std::initializer_list<BigArray<uint32_t>*> others);
 
 }  // namespace hemiola

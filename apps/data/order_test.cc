@@ -9,7 +9,7 @@ TEST(OrderTest, Names_are_ordered_by_training_frequency_and_unused_names_are_dro
   Dictionary names;
   for (const char* name : {"rare", "unused", "tested", "common", "also rare"}) names.add(name);
   BigArray<uint32_t> train{0, 3, 3}, more{3, 4}, test{2, 0};
-  EXPECT_EQ(order_by_use(names, {&train, &more}, {&test}), 3U);
+  EXPECT_EQ(renumber_by_frequency(names, {&train, &more}, {&test}), 3U);
   ASSERT_EQ(names.size(), 4U);
   EXPECT_EQ(names.name(0), "common");
   EXPECT_EQ(names.name(1), "rare");

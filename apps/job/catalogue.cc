@@ -65,7 +65,7 @@ std::vector<KnownSetting> collect() {
       if (!model->learns_from(source)) continue;
       Job job;
       job.data = source;
-      job.train.evaluate_every = model->usual_evaluate_every();
+      job.train.evaluate_every = model->default_evaluate_every();
       Settings settings = settings_of(job, *model);
       for (const Setting& s : settings.all()) merge(all, s, name);
     }
@@ -144,7 +144,8 @@ const KnownSetting* find_known(std::string_view key) {
   return nullptr;
 }
 
-std::string in_force_text(Settings& settings, const std::function<bool(const Setting&)>& shown) {
+std::string effective_settings_text(Settings& settings,
+                                    const std::function<bool(const Setting&)>& shown) {
   std::vector<const Setting*> all;
   for (const Setting& s : settings.all()) {
     if (shown(s)) all.push_back(&s);

@@ -42,7 +42,8 @@ const KnownSetting* find_known(std::string_view key);
 // Lists the values of a job's `settings`, with one line for each section. It omits settings that
 // are empty or have no effect given the values of the others, and those for which `shown` returns
 // false.
-std::string in_force_text(Settings& settings, const std::function<bool(const Setting&)>& shown);
+std::string effective_settings_text(Settings& settings,
+                                    const std::function<bool(const Setting&)>& shown);
 
 // The text of `hemiola options`: settings with their defaults, units and descriptions. It lists
 // those of `model`, or of every model if that is empty, and only the commonly used ones unless

@@ -25,7 +25,7 @@ namespace hemiola {
 namespace {
 
 namespace fs = std::filesystem;
-using Holds = DetectedFormat::Holds;
+using Content = DetectedFormat::Content;
 
 struct Preset {
   std::string_view key;
@@ -35,7 +35,7 @@ struct Preset {
 // A model for a kind of data, with the settings that it gets unless the user overrides them.
 struct Recipe {
   std::string_view kind;  // data.kind
-  Holds holds;
+  Content content;
   std::string model;
   std::vector<Preset> settings;
 };
@@ -44,17 +44,17 @@ struct Recipe {
 const std::vector<Recipe>& recipes() {
   static const std::vector<Preset> kNet = {{"model.hidden", "64"}, {"train.optimizer", "adam"}};
   static const std::vector<Recipe> all = {
-      {"ratings", Holds::ratings, "mf", {{"model.dim", 32}}},
-      {"ratings", Holds::clicks, "ranking", {}},
-      {"triples", Holds::triples, "kge", {{"train.evaluate_every", 5}}},
-      {"table", Holds::table, "dense", kNet},
-      {"libsvm", Holds::libsvm, "dense", kNet},
-      {"libsvm", Holds::libsvm, "lasso", {}},
-      {"table", Holds::table, "lasso", {}},
-      {"libsvm", Holds::libsvm, "linear", {}},
-      {"table", Holds::table, "linear", {}},
-      {"bow", Holds::text, "lda", {}},
-      {"text", Holds::text, "word2vec", {{"data.words", "plain"}}}};
+      {"ratings", Content::ratings, "mf", {{"model.dim", 32}}},
+      {"ratings", Content::clicks, "ranking", {}},
+      {"triples", Content::triples, "kge", {{"train.evaluate_every", 5}}},
+      {"table", Content::table, "dense", kNet},
+      {"libsvm", Content::libsvm, "dense", kNet},
+      {"libsvm", Content::libsvm, "lasso", {}},
+      {"table", Content::table, "lasso", {}},
+      {"libsvm", Content::libsvm, "linear", {}},
+      {"table", Content::table, "linear", {}},
+      {"bow", Content::text, "lda", {}},
+      {"text", Content::text, "word2vec", {{"data.words", "plain"}}}};
   return all;
 }
 
@@ -110,7 +110,7 @@ Recipe recipe_for(const std::string& path, const JobText& command_line,
   const std::string kind = requested_kind(command_line), model = command_line.last("model.kind");
   const Recipe* best = nullptr;
   for (const Recipe& recipe : recipes()) {
-    const bool fits = recipe.holds == format.holds;
+    const bool fits = recipe.content == format.content;
     if (!(kind.empty() ? fits || !model.empty() : recipe.kind == kind)) continue;
     if (!model.empty() && recipe.model != model) continue;
     if (!best || fits) best = &recipe;
@@ -124,7 +124,7 @@ Recipe recipe_for(const std::string& path, const JobText& command_line,
     declare(names, data);
     for (const Recipe& recipe : recipes()) {
       if (recipe.kind == names.find("data.kind").setting->text()) {
-        return {recipe.kind, recipe.holds, model, {}};
+        return {recipe.kind, recipe.content, model, {}};
       }
     }
   }
@@ -148,38 +148,42 @@ std::string shell_quoted(const std::string& word) {
 std::string example_query(const Recipe& recipe, const DetectedFormat& format) {
   if (recipe.model == "lda") return "--topic all";
   if (std::ranges::find(recipes(), recipe.model, &Recipe::model) == recipes().end()) return "";
-  if (recipe.holds != format.holds || format.first.empty() || format.first[0].empty()) return "";
-  const std::string first = shell_quoted(format.first[0]);
-  if (format.holds == Holds::ratings || format.holds == Holds::clicks) return "--user " + first;
-  if (format.holds == Holds::triples)
-    return "--head " + first + " --relation " + shell_quoted(format.first[1]);
-  return format.holds == Holds::text ? "--near " + first : "";
+  if (recipe.content != format.content || format.sample_values.empty() ||
+      format.sample_values[0].empty())
+    return "";
+  const std::string first = shell_quoted(format.sample_values[0]);
+  if (format.content == Content::ratings || format.content == Content::clicks)
+    return "--user " + first;
+  if (format.content == Content::triples)
+    return "--head " + first + " --relation " + shell_quoted(format.sample_values[1]);
+  return format.content == Content::text ? "--near " + first : "";
 }
 
 std::string describe_data(const std::string& path, const Recipe& recipe,
                           const DetectedFormat& format) {
   if (recipe.kind == "bow") return path + " holds documents\n";
-  const bool clicks = recipe.holds == Holds::clicks;
+  const bool clicks = recipe.content == Content::clicks;
   std::string text = path + " holds " + (clicks ? "clicks" : std::string(recipe.kind));
-  if (recipe.holds != format.holds) return text + "\n";
+  if (recipe.content != format.content) return text + "\n";
   std::vector<std::string> names = format.columns.names;
   if (clicks) names.resize(2);
   // Without a header line, the user needs the positions to check the guess.
-  const bool shows_positions = !format.named.empty() && format.columns.heading == 0;
+  const bool shows_positions = !format.named.empty() && format.columns.header_line == 0;
   for (size_t r = 0; r < names.size() && shows_positions; ++r) {
-    const bool is_present = format.columns.places[r] != Columns::kNone;
-    if (is_present) names[r] += " in column " + format.columns.called(r);
+    const bool is_present = format.columns.positions[r] != Columns::kNone;
+    if (is_present) names[r] += " in column " + format.columns.selector_of(r);
   }
   if (!names.empty()) text += ": " + list_of(names);
   if (shows_positions) text += "; data.columns names others";
-  if (!format.no_ratings.empty()) {
-    const std::string name = format.columns.called(2);
-    text += (format.columns.heading > 0 ? "; " : "; column ") + name + " " + format.no_ratings +
-            ", data.columns.rating=" + shell_quoted(name) + " reads it as ratings";
+  if (!format.why_not_ratings.empty()) {
+    const std::string name = format.columns.selector_of(2);
+    text += (format.columns.header_line > 0 ? "; " : "; column ") + name + " " +
+            format.why_not_ratings + ", data.columns.rating=" + shell_quoted(name) +
+            " reads it as ratings";
   }
   if (format.ambiguous) {
-    text += std::string("; data.kind=") + (format.holds == Holds::triples ? "ratings" : "triples") +
-            " reads it otherwise";
+    text += std::string("; data.kind=") +
+            (format.content == Content::triples ? "ratings" : "triples") + " reads it otherwise";
   }
   return text + "\n";
 }
@@ -210,7 +214,7 @@ ColumnNames requested_columns(const JobText& overrides, std::span<const ColumnRo
 }
 
 DetectedFormat detect_format_with_hints(const std::string& path, const JobText& command_line) {
-  const DetectedFormat format = look_at(path);
+  const DetectedFormat format = detect_file_format(path);
   if (requested_kind(command_line) != "ratings") return format;
   return detect_ratings_format(path, format, requested_columns(command_line, rating_roles()),
                                command_line.last("data.kind") == kClicks);
@@ -265,10 +269,11 @@ FileJob job_for_file(std::string path, std::vector<std::string> overrides) {
       recipe = recipe_for(path, JobText({"data.kind=table", model}), format);
     }
   }
-  job.said = table ? describe_data(path, *table, format) : describe_data(path, recipe, format);
+  job.description =
+      table ? describe_data(path, *table, format) : describe_data(path, recipe, format);
   std::vector<std::string> left_out;
   (void)listed_files(path, &left_out);
-  if (!left_out.empty()) job.said += "leaves out " + list_of(left_out) + "\n";
+  if (!left_out.empty()) job.description += "leaves out " + list_of(left_out) + "\n";
   job.example_predict_options = example_query(recipe, format);
   // Paths are made absolute, so that the saved job file finds the data.
   const std::string working_folder = fs::current_path().string();
@@ -290,7 +295,7 @@ FileJob job_for_file(std::string path, std::vector<std::string> overrides) {
     if (table) add("model.l2", round_to_one_digit((text ? 0.3 : classes ? 10 : 2) / lines));
   }
   for (const Preset& given : recipe.settings) add(given.key, given.value);
-  if (recipe.holds == format.holds) {
+  if (recipe.content == format.content) {
     for (const auto& [role, column] : format.named) add("data.columns." + role, column.text);
   }
   for (JobText::Entry entry : command_line.entries()) {
@@ -310,7 +315,7 @@ std::string preset_for_files(const std::string& model, const std::string& key) {
   return "";
 }
 
-void keep_guesses(const std::string& job_file, JobText& text) {
+void keep_inferred_settings(const std::string& job_file, JobText& text) {
   if (!is_regular_file(job_file)) return;
   std::map<std::string, bool> guessed;  // by key: whether the winning entry was guessed
   for (const JobText::Entry& entry : text.entries()) guessed[entry.key] = entry.guessed;

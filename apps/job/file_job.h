@@ -17,8 +17,8 @@ bool is_job_file(const std::string& path);
 
 // The inferred settings, with two texts to show to the user.
 struct FileJob {
-  JobText text;      // the settings, as keys and values
-  std::string said;  // what was detected: "a.csv holds ratings: user_id, isbn, stars\n"
+  JobText text;             // the settings, as keys and values
+  std::string description;  // what was detected: "a.csv holds ratings: user_id, isbn, stars\n"
   // Example options with which `hemiola predict` can query the trained model: "--user 196".
   std::string example_predict_options;
 };
@@ -35,7 +35,7 @@ std::string preset_for_files(const std::string& model, const std::string& key);
 // For resuming from a checkpoint: replaces the model's settings in `text` that were inferred from
 // the data by their values in `job_file`, which the earlier training has saved. Inferring them
 // again could give other values, because the data file may have grown.
-void keep_guesses(const std::string& job_file, JobText& text);
+void keep_inferred_settings(const std::string& job_file, JobText& text);
 
 // The text of a job file that reproduces this job.
 std::string job_file_text(const Job& job);

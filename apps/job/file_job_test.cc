@@ -33,7 +33,7 @@ class FileJobTest : public testing::Test {
 
 TEST_F(FileJobTest, The_contents_of_a_file_determine_the_model_and_its_settings) {
   const FileJob ratings = job_for(ratings_);
-  EXPECT_EQ(ratings.said, path_ + " holds ratings: user_id, isbn, stars\n");
+  EXPECT_EQ(ratings.description, path_ + " holds ratings: user_id, isbn, stars\n");
   EXPECT_EQ(ratings.example_predict_options, "--user 'ann lee'");
   const Job job = make_job(ratings.text);
   EXPECT_EQ(job.engine.name(), "a b");
@@ -42,7 +42,7 @@ TEST_F(FileJobTest, The_contents_of_a_file_determine_the_model_and_its_settings)
   EXPECT_EQ(job.engine.text("data.hold_out"), "0.1");
 
   const FileJob clicks = job_for("user_id,item_id,timestamp\nann,dune,99\n");
-  EXPECT_EQ(clicks.said, path_ + " holds clicks: user_id, item_id\n");
+  EXPECT_EQ(clicks.description, path_ + " holds clicks: user_id, item_id\n");
   EXPECT_EQ(clicks.example_predict_options, "--user ann");
   EXPECT_EQ(make_job(clicks.text).model_name, "ranking");
   EXPECT_EQ(make_job(job_for(ratings_, {"model.kind=ranking"}).text).model_name, "ranking");
@@ -52,11 +52,11 @@ TEST_F(FileJobTest, The_contents_of_a_file_determine_the_model_and_its_settings)
   EXPECT_EQ(make_job(job_for("1 2:1\n-1 3:1\n").text).engine.text("model.loss"), "logistic");
   EXPECT_EQ(make_job(job_for("1 2:1\n7 3:1\n").text).engine.text("model.loss"), "squared");
   const FileJob table = job_for("age,rooms,bought\n41,8,no\n17,2,yes\n30,1,no\n");
-  EXPECT_EQ(table.said, path_ +
-                            " holds a table; learns bought from the other 2 columns; "
-                            "data.columns.label names another column\n");
+  EXPECT_EQ(table.description, path_ +
+                                   " holds a table; learns bought from the other 2 columns; "
+                                   "data.columns.label names another column\n");
   EXPECT_TRUE(job_for("a,b,c\n1,2,3\n2,3,4\n")
-                  .said.ends_with("another column, data.kind=ratings reads it otherwise\n"));
+                  .description.ends_with("another column, data.kind=ratings reads it otherwise\n"));
   EXPECT_EQ(make_job(table.text).engine.text("model.loss"), "logistic");
   EXPECT_EQ(make_job(job_for("a,b\n1.5,2\n2.5,4\n3.5,6\n").text).engine.text("model.loss"),
             "squared");
@@ -72,7 +72,7 @@ TEST_F(FileJobTest, The_contents_of_a_file_determine_the_model_and_its_settings)
 TEST_F(FileJobTest, Overrides_are_applied_and_can_change_how_the_file_is_read) {
   EXPECT_EQ(make_job(job_for(ratings_, {"model.dim=4"}).text).engine.text("model.dim"), "4");
   const std::string numbers = "1 2 3\n4 5 6\n";
-  EXPECT_EQ(job_for(numbers).said,
+  EXPECT_EQ(job_for(numbers).description,
             path_ + " holds ratings: user, item, rating; data.kind=triples reads it otherwise\n");
   for (const char* setting : {"data.kind=triples", "model.kind=kge", "data.columns.tail=2"}) {
     EXPECT_EQ(make_job(job_for(numbers, {setting}).text).model_name, "kge") << setting;
@@ -83,16 +83,16 @@ TEST_F(FileJobTest, A_resumed_run_keeps_inferred_settings_unless_they_are_overri
   const std::string run = folder_.write("job.toml", "[model]\nkind = \"mf\"\ndim = 9\n");
   FileJob job = job_for(ratings_);
   EXPECT_NE(make_job(job.text).engine.text("model.dim"), "9");
-  keep_guesses(run, job.text);
+  keep_inferred_settings(run, job.text);
   EXPECT_EQ(make_job(job.text).engine.text("model.dim"), "9");
   FileJob overridden = job_for(ratings_, {"model.dim=16"});
-  keep_guesses(run, overridden.text);
+  keep_inferred_settings(run, overridden.text);
   EXPECT_EQ(make_job(overridden.text).engine.text("model.dim"), "16");
 }
 
 TEST_F(FileJobTest, Settings_can_force_a_file_to_be_read_as_clicks_or_as_ratings) {
   const std::string plays = "user_id,item_id,plays\nann,dune,2500\nbob,it,3\n";
-  EXPECT_EQ(job_for(plays).said,
+  EXPECT_EQ(job_for(plays).description,
             path_ +
                 " holds clicks: user_id, item_id; plays does not look like ratings, "
                 "data.columns.rating=plays reads it as ratings\n");
@@ -122,7 +122,7 @@ TEST_F(FileJobTest, Columns_detected_in_unusual_positions_are_stored_in_the_sett
 
 TEST_F(FileJobTest, The_description_reports_which_columns_are_used) {
   EXPECT_EQ(
-      job_for("1997-09-20 03:05:10,ann,dune\n1997-09-20 03:06:10,bob,it\n").said,
+      job_for("1997-09-20 03:05:10,ann,dune\n1997-09-20 03:06:10,bob,it\n").description,
       path_ + " holds clicks: user in column 2, item in column 3; data.columns names others\n");
 }
 

@@ -74,17 +74,17 @@ void complete(Settings& settings, Model& model, Job& job, bool replicas_fit) {
                        .needs_exact_sums = model.is_exact(),
                        .replicas_fit = replicas_fit});
   model.check(parallelism_of(job));
-  if (job.train.epochs == 0) job.train.epochs = model.usual_epochs();
+  if (job.train.epochs == 0) job.train.epochs = model.default_epochs();
 }
 
-std::string unusual_text(Settings& settings, const Job& job) {
+std::string non_default_settings_text(Settings& settings, const Job& job) {
   Job defaults;
   const auto model = make_model(job.model_name);
   // A model's defaults depend on the kind of data.
   defaults.data = {.kind = job.data.kind, .generator = job.data.generator};
   Settings default_settings = settings_of(defaults, *model);
   defaults.data.kind = DataOptions().kind, defaults.data.generator = DataOptions().generator;
-  return in_force_text(settings, [&](const Setting& s) {
+  return effective_settings_text(settings, [&](const Setting& s) {
     const auto is_written = [&](const NamedSetting& n) { return s.entry_of(n.key).has_value(); };
     const Setting* same = default_settings.find(s.key()).setting;
     return std::ranges::any_of(job.engine.named(), is_written) &&
@@ -160,7 +160,7 @@ Job make_job(const JobText& text, bool replicas_fit) {
   const std::shared_ptr<Model> model = make_model(job.model_name);
   choose_source(job.data, model->form(), written.find("data.kind") != nullptr,
                 written.find("data.generator") != nullptr);
-  job.train.evaluate_every = model->usual_evaluate_every();
+  job.train.evaluate_every = model->default_evaluate_every();
   Settings settings = settings_of(job, *model);
   job.engine.apply(written, settings);
   // data.source says where to get the job file's data, which does not apply to other data.
@@ -177,8 +177,8 @@ Job make_job(const JobText& text, bool replicas_fit) {
   complete(settings, *model, job, replicas_fit);
   refuse_unused(written, settings, job);
   job.engine.record_values(settings);
-  job.in_force = in_force_text(settings, [](const Setting&) { return true; });
-  job.unusual = unusual_text(settings, job);
+  job.effective_settings = effective_settings_text(settings, [](const Setting&) { return true; });
+  job.non_default_settings = non_default_settings_text(settings, job);
   job.model = model;
   return job;
 }
@@ -202,16 +202,17 @@ std::string data_settings(const Job& job) {
   return text;
 }
 
-LoadedTask load_task(const Job& job, const Runner& run, CacheOptions cache, Learnt learnt) try {
+LoadedTask load_task(const Job& job, const Runner& run, CacheOptions cache,
+                     InheritedState inherited) try {
   cache.folder = job.data.cache;
   // Nodes on the same machine share one cache file, so caching already pays for smaller inputs.
-  if (job.engine.nodes() > 1) cache.from_bytes = std::min(cache.from_bytes, uint64_t{4} << 20);
+  if (job.engine.nodes() > 1) cache.min_bytes = std::min(cache.min_bytes, uint64_t{4} << 20);
   cache.settings = data_settings(job);
   cache.memory = uint64_t{job.data.memory_mb} << 20;
   return job.model->load(
       job.data,
       {job.engine.seed(), job.engine.nodes() * job.engine.workers(), parallelism_of(job),
-       job.train.epochs, std::move(cache), std::move(learnt)},
+       job.train.epochs, std::move(cache), std::move(inherited)},
       run);
 } catch (const MissingFile& missing) {
   if (job.data.source.empty()) throw;

@@ -41,8 +41,9 @@ struct Job {
   TrainOptions train;
   // For printing: all settings that have an effect in this job. Those whose keys have the same
   // prefix, such as "model.", share a line.
-  std::string in_force;
-  std::string unusual;  // the same, but only those that the user has changed from the default
+  std::string effective_settings;
+  // The same, but only those that the user has changed from the default.
+  std::string non_default_settings;
 };
 
 // Throws Error for an unknown key, an impossible value, or settings that contradict each other.
@@ -59,11 +60,11 @@ std::string data_settings(const Job& job);
 
 // Reads or generates the data and sets up the task, which is the model's training code for these
 // data. `run` is a parallel for loop for that work. Parsed data are cached on disk, and `cache`
-// supplies the cache's options, except those that the job's settings determine. `learnt` is what a
-// resumed run inherits from the earlier one, such as the names of the users or words that its model
-// knows. Throws Error.
+// supplies the cache's options, except those that the job's settings determine. `inherited` is what
+// a resumed run inherits from the earlier one, such as the names of the users or words that its
+// model knows. Throws Error.
 LoadedTask load_task(const Job& job, const Runner& run, CacheOptions cache = {},
-                     Learnt learnt = {});
+                     InheritedState inherited = {});
 
 // Returns the declarations of all settings that a job with this model has. Each points to the field
 // of `job` or `model` that holds its value, so these must outlive the result. REQUIRES:

@@ -1,5 +1,5 @@
-// For tests: made() builds a Job, the validated description of what to train, from settings of the
-// form key=value. error_of() returns the error message if the settings are invalid, and ""
+// For tests: job_with() builds a Job, the validated description of what to train, from settings of
+// the form key=value. error_of() returns the error message if the settings are invalid, and ""
 // otherwise.
 #pragma once
 
@@ -12,11 +12,11 @@
 
 namespace hemiola {
 
-inline Job made(std::initializer_list<std::string> settings) { return make_job(settings); }
+inline Job job_with(std::initializer_list<std::string> settings) { return make_job(settings); }
 
 inline std::string error_of(std::initializer_list<std::string> settings) {
   try {
-    made(settings);
+    job_with(settings);
   } catch (const Error& e) {
     return e.what();
   }

@@ -9,14 +9,14 @@ namespace hemiola {
 namespace {
 
 TEST(Job, The_defaults_make_a_job) {
-  const Job job = made({});
+  const Job job = job_with({});
   EXPECT_EQ(job.engine.text("sync.scheme"), "shared");
   EXPECT_EQ(job.engine.text("sync.updates"), "lockfree");
   EXPECT_EQ(job.engine.text("data.examples"), "1000000");
 }
 
 TEST(Job, The_checkpoint_interval_is_validated_before_the_run_begins) {
-  EXPECT_EQ(made({"checkpoint.every=3 epochs"}).engine.text("checkpoint.every"), "3 epochs");
+  EXPECT_EQ(job_with({"checkpoint.every=3 epochs"}).engine.text("checkpoint.every"), "3 epochs");
   EXPECT_NE(error_of({"checkpoint.every=often"}).find("\"10 min\""), std::string::npos);
 }
 
@@ -29,7 +29,7 @@ TEST(Job, The_model_must_match_the_kind_of_data) {
             "`data.train` is missing: data.kind is \"triples\", so it names the file to train on");
   EXPECT_EQ(error_of({"model.kind=kge", "data.kind=synthetic"}),
             "model.kind = \"kge\" learns from triples, but data.kind is \"synthetic\"");
-  EXPECT_EQ(made({"model.kind=linear", "data.train=x"}).engine.text("data.kind"), "libsvm");
+  EXPECT_EQ(job_with({"model.kind=linear", "data.train=x"}).engine.text("data.kind"), "libsvm");
   EXPECT_EQ(error_of({"model.kind=word2vec", "data.kind=triples", "data.train=x"}),
             "model.kind = \"word2vec\" learns from text, but data.kind is \"triples\"");
   EXPECT_EQ(error_of({"data.kind=text", "data.train=x"}),
@@ -40,7 +40,7 @@ TEST(Job, The_model_must_match_the_kind_of_data) {
 }
 
 TEST(Job, Softmax_is_a_loss_of_linear_and_its_old_name_keeps_its_defaults) {
-  const Job job = made({"model.kind=softmax", "data.train=x", "model.c=2"});
+  const Job job = job_with({"model.kind=softmax", "data.train=x", "model.c=2"});
   EXPECT_EQ(job.model_name, "linear");
   EXPECT_EQ(job.engine.text("model.loss"), "softmax");
   EXPECT_EQ(job.engine.text("train.batch_size"), "256");
@@ -89,12 +89,12 @@ TEST(Job, Job_file_settings_that_the_command_line_makes_irrelevant_are_ignored) 
 }
 
 TEST(Job, Kge_and_word2vec_each_have_their_own_defaults) {
-  const Job kge = made({"model.kind=kge", "data.kind=triples", "data.train=x", "data.valid=y"});
+  const Job kge = job_with({"model.kind=kge", "data.kind=triples", "data.train=x", "data.valid=y"});
   EXPECT_EQ(kge.engine.text("model.loss"), "softmax");
   EXPECT_EQ(kge.engine.text("model.sharing"), "shared");
   EXPECT_EQ(kge.engine.text("train.evaluate_on"), "valid");
   EXPECT_EQ(kge.engine.text("model.negatives"), "auto");
-  const Job words = made({"model.kind=word2vec", "data.kind=text", "data.train=x"});
+  const Job words = job_with({"model.kind=word2vec", "data.kind=text", "data.train=x"});
   EXPECT_EQ(words.engine.text("model.negatives"), "5");
   EXPECT_EQ(words.engine.text("model.sharing"), "own");
 }
@@ -103,10 +103,11 @@ TEST(Job, Evaluation_needs_a_file_or_held_out_data) {
   EXPECT_EQ(error_of({"model.kind=kge", "data.kind=triples", "data.train=x", "data.valid=y",
                       "train.evaluate_on=both", "data.hold_out=0"}),
             "train.evaluate_on = \"both\" needs `data.test`, which is missing");
-  const Job held_out = made({"model.kind=kge", "data.kind=triples", "data.train=x"});
+  const Job held_out = job_with({"model.kind=kge", "data.kind=triples", "data.train=x"});
   EXPECT_EQ(held_out.engine.text("train.evaluate_on"), "test");
   EXPECT_EQ(held_out.engine.text("data.hold_out"), "0.1");
-  const Job none = made({"model.kind=kge", "data.kind=triples", "data.train=x", "data.hold_out=0"});
+  const Job none =
+      job_with({"model.kind=kge", "data.kind=triples", "data.train=x", "data.hold_out=0"});
   EXPECT_EQ(none.engine.text("train.evaluate_on"), "none");
 }
 
@@ -164,14 +165,14 @@ TEST(Job, Numbers_out_of_range_are_refused) {
 }
 
 TEST(Job, Overrides_take_the_type_of_their_setting) {
-  const Job job = made({"sync.scheme=ssp(3)", "job.name=7", "data.examples=1e6",
-                        "train.learning_rate=0.25", "sync.tables.factors=ssp(2)"});
+  const Job job = job_with({"sync.scheme=ssp(3)", "job.name=7", "data.examples=1e6",
+                            "train.learning_rate=0.25", "sync.tables.factors=ssp(2)"});
   EXPECT_EQ(job.engine.scheme(), "ssp(3)");
   EXPECT_EQ(job.engine.name(), "7");
   EXPECT_EQ(job.engine.text("data.examples"), "1000000");
   EXPECT_EQ(job.engine.text("train.learning_rate"), "0.25");
   EXPECT_EQ(job.engine.text("sync.tables.factors"), "ssp(2)");
-  EXPECT_EQ(made({"train.learning_rate=0.25", "train.learning_rate=auto"})
+  EXPECT_EQ(job_with({"train.learning_rate=0.25", "train.learning_rate=auto"})
                 .engine.text("train.learning_rate"),
             "auto");
 }
@@ -182,8 +183,8 @@ TEST(Job, An_override_without_equals_sign_is_refused) {
 }
 
 TEST(Job, The_explicitly_given_settings_reproduce_the_job) {
-  const Job job = made({"sync.scheme=ssp(3)", "train.learning_rate=0.1", "sync.tables.factors=bsp",
-                        "job.name=true", "cluster.nodes=2"});
+  const Job job = job_with({"sync.scheme=ssp(3)", "train.learning_rate=0.1",
+                            "sync.tables.factors=bsp", "job.name=true", "cluster.nodes=2"});
   JobText again;
   for (const NamedSetting& n : job.engine.named()) again.add({n.key, n.text, false, n.where, ""});
   EXPECT_EQ(make_job(again).engine.values(), job.engine.values());
@@ -203,7 +204,8 @@ TEST(Job, Old_names_in_a_job_file_work_with_one_notice_each) {
 }
 
 TEST(Job, A_run_prints_only_the_settings_that_have_an_effect) {
-  const std::string text = made({"model.kind=linear", "data.generator=sparse"}).in_force;
+  const std::string text =
+      job_with({"model.kind=linear", "data.generator=sparse"}).effective_settings;
   EXPECT_NE(text.find("loss = \"logistic\""), std::string::npos) << text;
   EXPECT_EQ(text.find("dim ="), std::string::npos) << text;
 }

@@ -38,7 +38,7 @@ class LoadImages : public testing::Test {
 
   std::string error(std::initializer_list<std::string> overrides) const {
     try {
-      load_task(job(overrides), in_order);
+      load_task(job(overrides), run_sequentially);
     } catch (const Error& e) {
       return e.what();
     }
@@ -49,8 +49,8 @@ class LoadImages : public testing::Test {
 };
 
 TEST_F(LoadImages, Settings_become_layers_of_a_net) {
-  const LoadedTask loaded =
-      load_task(job({"model.filters=3", "model.hidden=8, 5", "train.momentum=0.9"}), in_order);
+  const LoadedTask loaded = load_task(
+      job({"model.filters=3", "model.hidden=8, 5", "train.momentum=0.9"}), run_sequentially);
   EXPECT_EQ(loaded.description, "40 images to train on, 20 to test; 4 x 4 pixels, grey, 3 classes");
   const auto tables = loaded.task->tables();
   ASSERT_EQ(tables.size(), 4u);
@@ -65,7 +65,7 @@ TEST_F(LoadImages, Sgd_with_batches_of_64_is_the_default_and_a_test_set_is_optio
   const Job plain = job({"data.test="});
   EXPECT_EQ(plain.engine.text("train.optimizer"), "sgd");
   EXPECT_EQ(plain.engine.text("train.batch_size"), "64");
-  const LoadedTask loaded = load_task(plain, in_order);
+  const LoadedTask loaded = load_task(plain, run_sequentially);
   EXPECT_EQ(loaded.task->tables()[0].row_length, 3u);
   EXPECT_EQ(loaded.task->evaluation_parts(), 1u);
 }

@@ -15,7 +15,7 @@ std::string file(const std::string& name, const std::string& text) {
   return folder.write(name, text);
 }
 
-Job made(const std::vector<std::string>& overrides) { return make_job(JobText(overrides)); }
+Job job_with(const std::vector<std::string>& overrides) { return make_job(JobText(overrides)); }
 
 std::vector<std::string> triples() {
   return {"data.kind=triples",
@@ -37,7 +37,7 @@ TEST(LoadVectors, Triples_become_tables_whose_rows_have_names) {
   for (const std::string scorer : {"complex", "distmult", "transe", "rotate", "rescal"}) {
     auto overrides = triples();
     overrides.push_back("model.scorer=" + scorer);
-    const LoadedTask loaded = load_task(made(overrides), in_order);
+    const LoadedTask loaded = load_task(job_with(overrides), run_sequentially);
     const auto tables = loaded.task->tables();
     ASSERT_EQ(tables.size(), 2u);
     EXPECT_EQ(tables[0].rows, 4u);
@@ -54,7 +54,7 @@ TEST(LoadVectors, Triples_become_tables_whose_rows_have_names) {
 std::vector<std::string> metric_names(const std::string& on) {
   auto overrides = triples();
   overrides.push_back("train.evaluate_on=" + on);
-  const LoadedTask loaded = load_task(made(overrides), in_order);
+  const LoadedTask loaded = load_task(job_with(overrides), run_sequentially);
   const Task& task = *loaded.task;
   LocalTables tables(task.tables(), false);
   LocalParameters params(tables);
@@ -81,11 +81,12 @@ TEST(LoadVectors, Text_becomes_two_tables_with_a_row_for_each_word) {
   std::string text;
   for (int i = 0; i < 50; ++i) text += "the cat and the dog and a rare" + std::to_string(i) + "\n";
   const auto path = file("text", text);
-  const LoadedTask loaded = load_task(
-      made({"data.kind=text", "model.kind=word2vec", "model.dim=4", "data.train=" + path,
-            "data.min_count=50", "data.analogies=" + file("analogies", ": x\nthe cat the dog\n"),
-            "data.similarity=" + file("similar.txt", "cat dog 7\ncat cow 3\n")}),
-      in_order);
+  const LoadedTask loaded =
+      load_task(job_with({"data.kind=text", "model.kind=word2vec", "model.dim=4",
+                          "data.train=" + path, "data.min_count=50",
+                          "data.analogies=" + file("analogies", ": x\nthe cat the dog\n"),
+                          "data.similarity=" + file("similar.txt", "cat dog 7\ncat cow 3\n")}),
+                run_sequentially);
   const auto tables = loaded.task->tables();
   ASSERT_EQ(tables.size(), 2u);
   EXPECT_EQ(tables[0].rows, 5u);
@@ -97,15 +98,15 @@ TEST(LoadVectors, Text_becomes_two_tables_with_a_row_for_each_word) {
 }
 
 TEST(LoadVectors, Tables_of_generated_data_have_no_row_names) {
-  const LoadedTask loaded =
-      load_task(made({"data.examples=1000", "data.users=20", "data.items=20"}), in_order);
+  const LoadedTask loaded = load_task(
+      job_with({"data.examples=1000", "data.users=20", "data.items=20"}), run_sequentially);
   EXPECT_FALSE(loaded.row_names(TableId{0}));
 }
 
 TEST(LoadVectors, A_resumed_run_normalises_ratings_with_the_saved_mean_and_unit) {
-  const Job job = made({"data.examples=1000", "data.users=20", "data.items=20"});
+  const Job job = job_with({"data.examples=1000", "data.users=20", "data.items=20"});
   const auto scale = [&](std::map<std::string, double> before) {
-    const auto facts = load_task(job, in_order, {}, {{}, std::move(before)}).task->facts();
+    const auto facts = load_task(job, run_sequentially, {}, {{}, std::move(before)}).task->facts();
     return std::pair(facts.at("mean"), facts.at("unit"));
   };
   EXPECT_EQ(scale({{"mean", 50}, {"unit", 16}}), std::pair(50.0, 16.0));
@@ -117,7 +118,7 @@ TEST(LoadVectors, A_broken_line_is_reported_with_its_file) {
   auto overrides = triples();
   overrides.push_back("data.valid=" + file("bad", "a\tlikes\tb\nx\n"));
   try {
-    load_task(made(overrides), in_order);
+    load_task(job_with(overrides), run_sequentially);
     FAIL();
   } catch (const Error& e) {
     EXPECT_NE(std::string(e.what()).find("bad:2: expected"), std::string::npos);

@@ -9,7 +9,7 @@ namespace {
 
 TEST(JobSync, Table_schemes_rotate_partitions_by_default_where_that_is_possible) {
   const auto placement = [](const char* scheme, const char* more = "job.seed=1") {
-    return made({"cluster.nodes=4", std::string("sync.scheme=") + scheme, more})
+    return job_with({"cluster.nodes=4", std::string("sync.scheme=") + scheme, more})
         .engine.text("sync.placement");
   };
   for (const char* scheme : {"bsp", "ssp(3)", "essp(3)", "async"})
@@ -26,16 +26,18 @@ TEST(JobSync, Table_schemes_rotate_partitions_by_default_where_that_is_possible)
 }
 
 TEST(JobSync, Several_nodes_change_the_default_scheme) {
-  EXPECT_EQ(made({"cluster.nodes=4"}).engine.text("sync.scheme"), "rotate");
-  const Job job = made({"cluster.nodes=4", "model.kind=linear"});
+  EXPECT_EQ(job_with({"cluster.nodes=4"}).engine.text("sync.scheme"), "rotate");
+  const Job job = job_with({"cluster.nodes=4", "model.kind=linear"});
   EXPECT_EQ(job.engine.text("sync.scheme"), "merge");
-  EXPECT_EQ(made({"cluster.nodes=4", "model.kind=count"}).engine.text("sync.scheme"), "essp(3)");
-  EXPECT_EQ(made({"cluster.nodes=4", "model.kind=dense"}).engine.text("sync.scheme"), "merge");
-  EXPECT_EQ(
-      made({"cluster.nodes=4", "model.kind=dense", "sync.strict=true"}).engine.text("sync.scheme"),
-      "local(8)");
-  EXPECT_EQ(made({"cluster.nodes=4", "sync.placement=auto"}).engine.text("sync.scheme"), "rotate");
-  EXPECT_THROW(made({"cluster.nodes=4", "sync.scheme=merge", "sync.strict=true"}), Error);
+  EXPECT_EQ(job_with({"cluster.nodes=4", "model.kind=count"}).engine.text("sync.scheme"),
+            "essp(3)");
+  EXPECT_EQ(job_with({"cluster.nodes=4", "model.kind=dense"}).engine.text("sync.scheme"), "merge");
+  EXPECT_EQ(job_with({"cluster.nodes=4", "model.kind=dense", "sync.strict=true"})
+                .engine.text("sync.scheme"),
+            "local(8)");
+  EXPECT_EQ(job_with({"cluster.nodes=4", "sync.placement=auto"}).engine.text("sync.scheme"),
+            "rotate");
+  EXPECT_THROW(job_with({"cluster.nodes=4", "sync.scheme=merge", "sync.strict=true"}), Error);
   EXPECT_EQ(error_of({"cluster.nodes=4", "sync.scheme=shared"}),
             "sync.scheme = \"shared\" is for one node; with 4 nodes choose bsp, bsp strict, "
             "ssp(S), essp(S) or async");
@@ -45,19 +47,21 @@ TEST(JobSync, Settings_that_apply_only_to_tables_select_a_table_scheme) {
   for (const char* setting :
        {"sync.placement=intent", "sync.placement=static", "sync.sampling=local",
         "sync.tables.factors=bsp", "sync.compress=bf16"}) {
-    EXPECT_EQ(made({"cluster.nodes=4", setting}).engine.text("sync.scheme"), "essp(3)") << setting;
+    EXPECT_EQ(job_with({"cluster.nodes=4", setting}).engine.text("sync.scheme"), "essp(3)")
+        << setting;
   }
-  EXPECT_EQ(made({"cluster.nodes=4", "sync.copies=2"}).engine.text("sync.scheme"), "rotate");
-  EXPECT_EQ(
-      made({"cluster.nodes=4", "sync.copies=1", "model.kind=linear"}).engine.text("sync.scheme"),
-      "essp(3)");
+  EXPECT_EQ(job_with({"cluster.nodes=4", "sync.copies=2"}).engine.text("sync.scheme"), "rotate");
+  EXPECT_EQ(job_with({"cluster.nodes=4", "sync.copies=1", "model.kind=linear"})
+                .engine.text("sync.scheme"),
+            "essp(3)");
 }
 
 TEST(JobSync, Delay_aware_steps_are_for_schemes_that_do_not_wait) {
-  EXPECT_EQ(made({"sync.scheme=gossip", "train.delay=drop(30)"}).engine.text("train.delay"),
+  EXPECT_EQ(job_with({"sync.scheme=gossip", "train.delay=drop(30)"}).engine.text("train.delay"),
             "drop(30)");
-  EXPECT_EQ(made({"sync.scheme=groups(4, 3)", "train.delay=adaptive"}).engine.text("train.delay"),
-            "adaptive");
+  EXPECT_EQ(
+      job_with({"sync.scheme=groups(4, 3)", "train.delay=adaptive"}).engine.text("train.delay"),
+      "adaptive");
   EXPECT_NE(error_of({"sync.scheme=gossip", "train.delay=drop"}).find("drop(R)"),
             std::string::npos);
   for (const char* scheme : {"sync.scheme=allreduce", "sync.scheme=async"}) {

@@ -28,9 +28,9 @@ inline void declare_lookahead(Settings& s, uint32_t& steps) {
 }
 
 // The range of learning rates that the hyperparameter search (`hemiola tune`) tries for a model
-// whose typical rate is `usual`.
-inline SearchRange rates_around(double usual) {
-  return {"train.learning_rate", usual / 10, usual * 10};
+// whose learning rate is usually `typical`.
+inline SearchRange rates_around(double typical) {
+  return {"train.learning_rate", typical / 10, typical * 10};
 }
 
 // Declares the weight of the L2 penalty, with `effect` as its help text.

@@ -32,7 +32,7 @@ namespace hemiola {
 
 // What a *run* (one execution of a training job) inherits from the earlier run that it resumes. It
 // is empty for a new run.
-struct Learnt {
+struct InheritedState {
   // For each table (matrix of parameters), the names of its rows, such as words or users' ids.
   // These are added to the names in the new data (keep_names.h), so rows that no longer occur in
   // the data stay in the model.
@@ -56,7 +56,7 @@ struct RunShape {
   Parallelism parallelism;  // how these workers synchronise the model
   uint32_t epochs = 1;
   CacheOptions cache;  // where parsed data are cached
-  Learnt learnt;
+  InheritedState inherited;
 };
 
 // A task, with the data that it refers to.
@@ -69,19 +69,19 @@ struct LoadedTask {
   uint64_t digest = 0;          // a hash of all examples, to compare the data of nodes
   // Called after each block (unit of work) of examples, so that the pages of memory-mapped data
   // files can be released. May be empty.
-  std::function<void(uint64_t examples)> was_read;
+  std::function<void(uint64_t examples)> on_examples_read;
   // Named numbers that are saved with the model, in addition to those of Task::facts().
   std::map<std::string, double> facts = {};
   // Whether training solves an optimisation problem to convergence, as the Lasso does. The metrics
   // then include `to_gain`, an estimate of the fraction by which the objective can still fall, and
   // the run ends when that is almost 0.
-  bool solves = false;
+  bool solves_to_convergence = false;
   // By key, the values that load() has chosen for settings that were left on "auto". They are saved
   // with checkpoints and the model as if the user had set them.
   std::map<std::string, std::string> chosen_settings = {};
 
-  // Whether the metrics are computed on held-out data. kOnTraining is the text "the training data".
-  bool holds_out() const { return evaluated_on != kOnTraining; }
+  // Whether the metrics are computed on held-out data.
+  bool holds_out() const { return evaluated_on != kTrainingDataText; }
   RowNames row_names(TableId table) const {
     return table.value < names.size() ? names[table.value] : RowNames();
   }
@@ -110,13 +110,13 @@ class Model {
   // contradict each other.
   virtual void complete(DataOptions&) {}
   // Whether load() chooses this setting from the data when it is "auto". A resumed run must then
-  // keep the value in Learnt::settings, because the data may have grown.
+  // keep the value in InheritedState::settings, because the data may have grown.
   virtual bool chooses_from_data(std::string_view /*key*/) const { return false; }
   // The default of train.epochs. 0 means early stopping: train until the held-out metric no longer
   // improves.
-  virtual uint32_t usual_epochs() const { return 0; }
+  virtual uint32_t default_epochs() const { return 0; }
   // The default of train.evaluate_every, the number of epochs between two evaluations.
-  virtual uint32_t usual_evaluate_every() const { return 1; }
+  virtual uint32_t default_evaluate_every() const { return 1; }
   // Whether its parameters are counts, as in a topic model, so that no update may be rounded by
   // compression or lost by lock-free writes.
   virtual bool is_exact() const { return false; }
@@ -128,7 +128,7 @@ class Model {
   // into partitions (groups of rows) that can move to the node that needs them next.
   virtual bool rotates() const { return false; }
   // Which settings `hemiola tune` tries; those that matter most come first.
-  virtual std::vector<SearchRange> searched() const { return {}; }
+  virtual std::vector<SearchRange> search_ranges() const { return {}; }
   // Throws Error if the model cannot be trained with this kind of parallelism and these settings.
   virtual void check(const Parallelism&) const {}
 

@@ -75,7 +75,8 @@ class Neighbours : public Predictor {
   std::vector<Answer> answer(std::span<const std::string> parts, uint32_t top) override {
     const uint32_t row = directions_.labels().find(parts[0]);
     const uint32_t itself[] = {row};
-    return directions_.nearest(directions_.row(row), directions_.labels().kin(row), itself, top);
+    return directions_.nearest(directions_.row(row), directions_.labels().rows_of_same_kind(row),
+                               itself, top);
   }
 
  private:
@@ -118,7 +119,7 @@ class WordAnalogies : public Predictor {
                        directions_.row(row[2])[c]);
     }
     Directions::make_unit(target);
-    return directions_.nearest(target, directions_.labels().kin(row[2]), row, top);
+    return directions_.nearest(target, directions_.labels().rows_of_same_kind(row[2]), row, top);
   }
 
  private:

@@ -47,7 +47,7 @@ std::string RowLabels::label(uint32_t row) const {
                       : fmt::format("{}{}", kItem, row - users_);
 }
 
-RowLabels::Range RowLabels::kin(uint32_t row) const {
+RowLabels::Range RowLabels::rows_of_same_kind(uint32_t row) const {
   if (users_ == 0) return {0, rows_};
   return row < users_ ? Range{0, users_} : Range{users_, rows_};
 }
@@ -83,7 +83,7 @@ uint32_t RowLabels::find(std::string_view label) const {
                     "\" or \"" + this->label(user) + "\"");
       }
     }
-    throw Error("no row of table `" + table_ + "` is called " + quoted + near(label));
+    throw Error("no row of table `" + table_ + "` is called " + quoted + suggestions_for(label));
   }
   if (first_index_) {
     throw Error(
@@ -102,7 +102,7 @@ uint32_t RowLabels::find(std::string_view label) const {
 
 // Suggests first the names that differ only in case, then those that begin with `label`, and then
 // those within a small edit distance. Ties go to the lower row, because its name is more common.
-std::string RowLabels::near(std::string_view label) const {
+std::string RowLabels::suggestions_for(std::string_view label) const {
   const std::string typed = lower(label);
   const size_t max_distance = std::max<size_t>(1, label.size() / 3);
   std::vector<std::pair<size_t, uint32_t>> found;

@@ -31,15 +31,15 @@ class RowLabels {
   // If there is no such row, it throws an Error that suggests similar names.
   uint32_t find(std::string_view label) const;
 
-  // kin() returns the rows [begin, end) of the same kind as `row`: all users or all items in a
-  // recommender's table, and all rows in any other table.
+  // rows_of_same_kind() returns the rows [begin, end) of the same kind as `row`: all users or all
+  // items in a recommender's table, and all rows in any other table.
   struct Range {
     uint32_t begin = 0, end = 0;
   };
-  Range kin(uint32_t row) const;
+  Range rows_of_same_kind(uint32_t row) const;
 
   // Suggests similar names for an error message: "; near it are `dog`, `dogs`", or nothing.
-  std::string near(std::string_view label) const;
+  std::string suggestions_for(std::string_view label) const;
 
  private:
   const std::string table_;  // the table's name

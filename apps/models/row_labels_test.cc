@@ -20,7 +20,7 @@ struct Labelled {
     labels = std::make_unique<RowLabels>(model, model.manifest().tables[0]);
   }
   std::string lookup_error(const std::string& name) {
-    return refusal_of([&] { labels->find(name); });
+    return error_message_of([&] { labels->find(name); });
   }
 
   test::TempFolder folder;
@@ -42,8 +42,8 @@ TEST(ModelLabels, A_name_is_found_and_the_error_for_a_missing_name_suggests_simi
             begin + "`dgo.n.01`; near it are `dog.n.01`, `dog.n.02`");
   EXPECT_EQ(names.lookup_error("elephant"), begin + "`elephant`");
   EXPECT_EQ(names.lookup_error(""), begin + "``");
-  EXPECT_EQ(names.labels->kin(3).begin, 0U);
-  EXPECT_EQ(names.labels->kin(3).end, 7U);
+  EXPECT_EQ(names.labels->rows_of_same_kind(3).begin, 0U);
+  EXPECT_EQ(names.labels->rows_of_same_kind(3).end, 7U);
 }
 
 TEST(ModelLabels, Rows_without_names_are_labelled_with_their_numbers) {
@@ -78,8 +78,8 @@ TEST(ModelLabels, Users_and_items_are_told_apart) {
   EXPECT_EQ(both.labels->find("item 2"), 4U);
   EXPECT_EQ(both.labels->label(1), "user 1");
   EXPECT_EQ(both.labels->label(2), "item 0");
-  EXPECT_EQ(both.labels->kin(1).end, 2U);
-  EXPECT_EQ(both.labels->kin(2).begin, 2U);
+  EXPECT_EQ(both.labels->rows_of_same_kind(1).end, 2U);
+  EXPECT_EQ(both.labels->rows_of_same_kind(2).begin, 2U);
   for (const char* wrong : {"user 2", "item 3", "1", "user", "item x"}) {
     EXPECT_EQ(both.lookup_error(wrong),
               "`" + std::string(wrong) +
@@ -95,7 +95,7 @@ TEST(ModelLabels, Users_and_items_with_names_are_found_by_their_ids_too) {
   EXPECT_EQ(both.labels->find("dune"), 3U);
   EXPECT_EQ(both.labels->find("ann"), 0U);
   EXPECT_EQ(both.labels->label(3), "item dune");
-  EXPECT_EQ(both.labels->kin(3).begin, 2U);
+  EXPECT_EQ(both.labels->rows_of_same_kind(3).begin, 2U);
   EXPECT_EQ(both.lookup_error("7"),
             "`7` is both a user and an item; write \"item 7\" or \"user 7\"");
 }

@@ -40,8 +40,8 @@ Decay parse_decay(std::string_view text) {
               "a factor for every so many epochs, such as \"step(30, 0.1)\"");
 }
 
-void RateSchedule::set_epochs(uint32_t of_the_run) {
-  epochs = of_the_run;
+void RateSchedule::set_epochs(uint32_t run_epochs) {
+  epochs = run_epochs;
   if (!decay.cosine || epochs > 0) return;
   throw Error(
       "train.decay = \"cosine\" needs train.epochs: the learning rate is 0 after the last of them");
@@ -49,7 +49,7 @@ void RateSchedule::set_epochs(uint32_t of_the_run) {
 
 float RateSchedule::at(uint32_t epoch, double done) const {
   const double warmup_factor =
-      rises() ? std::min(1.0, (epoch + done) / static_cast<double>(warmup)) : 1;
+      has_warmup() ? std::min(1.0, (epoch + done) / static_cast<double>(warmup)) : 1;
   if (decay.cosine) {
     const double progress = std::min(1.0, static_cast<double>(epoch) / epochs);
     return static_cast<float>(warmup_factor * (1 + std::cos(std::numbers::pi * progress)) / 2);

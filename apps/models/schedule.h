@@ -26,7 +26,7 @@ struct RateSchedule {
   uint32_t epochs = 0;  // the number of epochs to train; 0 if it is not known in advance
 
   // Sets `epochs`. Throws Error if the argument is 0 (unknown) and the decay is cosine.
-  void set_epochs(uint32_t of_the_run);
+  void set_epochs(uint32_t run_epochs);
 
   // The factor on the learning rate for a step. `epoch` counts from 0, and `done` is the fraction
   // of that epoch that is complete after the step. Within an epoch the factor changes only during
@@ -35,7 +35,7 @@ struct RateSchedule {
 
   // Whether there is a warm-up. The parts into which the data are divided must then be assigned to
   // workers from first to last, not shuffled, so that the rate rises steadily.
-  bool rises() const { return warmup > 0; }
+  bool has_warmup() const { return warmup > 0; }
 };
 
 }  // namespace hemiola

@@ -27,8 +27,8 @@ TEST(Schedule, The_rate_rises_linearly_during_the_warm_up) {
   EXPECT_FLOAT_EQ(schedule("1", 0.5F).at(0, 0.1), 0.2F);
   EXPECT_FLOAT_EQ(schedule("1", 0.5F).at(0, 0.6), 1);
   EXPECT_FLOAT_EQ(schedule("0.5", 4).at(1, 0.5), 0.5F * 1.5F / 4);
-  EXPECT_TRUE(schedule("1", 0.5F).rises());
-  EXPECT_FALSE(schedule("0.5").rises());
+  EXPECT_TRUE(schedule("1", 0.5F).has_warmup());
+  EXPECT_FALSE(schedule("0.5").has_warmup());
 }
 
 TEST(Schedule, A_valid_decay_is_printed_as_it_was_written_and_an_invalid_one_is_rejected) {

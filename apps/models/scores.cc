@@ -26,7 +26,7 @@ ScoreRequest with_gaps(const ScoreRequest& wanted, const Gaps& gaps) {
   return result;
 }
 
-std::string ScoreLines::heading() const {
+std::string ScoreLines::header() const {
   std::string text;
   for (const std::string& column : columns_) text += (text.empty() ? "" : "\t") + column;
   return json_ ? "" : text + "\n";
@@ -66,21 +66,22 @@ void ScoreLines::add_from(size_t column, std::string& to,
   to += json_ ? "}\n" : "\n";
 }
 
-std::vector<double> write_scores(size_t count, size_t in_part, size_t sums,
+std::vector<double> write_scores(size_t count, size_t examples_per_part, size_t sums,
                                  const ScoreRequest& wanted, const ScorePart& score) {
   constexpr size_t kPartsAtOnce = 64;
   std::vector<double> totals(sums);
-  for (size_t first = 0; first < count; first += kPartsAtOnce * in_part) {
-    const size_t parts = std::min(kPartsAtOnce, (count - first + in_part - 1) / in_part);
+  for (size_t first = 0; first < count; first += kPartsAtOnce * examples_per_part) {
+    const size_t parts =
+        std::min(kPartsAtOnce, (count - first + examples_per_part - 1) / examples_per_part);
     std::vector<std::string> lines(parts);
-    std::vector<std::vector<double>> measured(parts, std::vector<double>(sums));
+    std::vector<std::vector<double>> part_sums(parts, std::vector<double>(sums));
     wanted.run(parts, [&](size_t part) {
-      const size_t begin = first + part * in_part;
-      score(begin, std::min(count, begin + in_part), lines[part], measured[part]);
+      const size_t begin = first + part * examples_per_part;
+      score(begin, std::min(count, begin + examples_per_part), lines[part], part_sums[part]);
     });
     for (size_t part = 0; part < parts; ++part) {
       wanted.write(lines[part]);
-      for (size_t i = 0; i < sums; ++i) totals[i] += measured[part][i];
+      for (size_t i = 0; i < sums; ++i) totals[i] += part_sums[part][i];
     }
   }
   return totals;

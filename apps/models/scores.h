@@ -24,7 +24,7 @@ struct ScoreRequest {
   bool json = false;  // write JSON objects instead of tab-separated values
   // Executes the parts of the work, possibly in parallel. The default executes them one after the
   // other in the calling thread.
-  Runner run = in_order;
+  Runner run = run_sequentially;
   // Receives the output in whole lines, one for each example, in order.
   std::function<void(std::string_view)> write;
   // For knowledge graphs: files of further true triples, which are left out when the true answer is
@@ -36,14 +36,14 @@ struct ScoreRequest {
 struct ScoredFile {
   std::string examples;         // what the examples are called, such as "ratings"
   std::vector<Metric> quality;  // empty: the file has no labels
-  uint64_t measured = 0;        // the number of examples that `quality` covers
+  uint64_t evaluated = 0;       // the number of examples that `quality` covers
   // Examples with an id, such as a user's, that the model does not know. They get a default score
   // or NaN.
   uint64_t unscored = 0;
-  std::string why;          // for the first of them: "no user 17 in the training data"
-  uint64_t unlabelled = 0;  // examples whose label is none of the model's classes
-  std::string label;        // the first such label; empty if the model does not report it
-  std::string note;         // any further remark for the user
+  std::string first_unscored_reason;  // such as "no user 17 in the training data"
+  uint64_t unlabelled = 0;            // examples whose label is none of the model's classes
+  std::string label;                  // the first such label; empty if the model does not report it
+  std::string note;                   // any further remark for the user
 };
 
 // Returns a copy of `wanted` that also writes an empty line for each line of the file that holds no
@@ -60,7 +60,7 @@ class ScoreLines {
 
   // The line with the names of the columns, which is written if the input file has such a header.
   // It is empty for JSON.
-  std::string heading() const;
+  std::string header() const;
 
   // Appends one line to `to`. NaN stands for a missing score, and is written as `nan`, or in JSON
   // as null.
@@ -80,14 +80,14 @@ class ScoreLines {
 
 // Appends the lines for examples begin .. end - 1. The quality is computed from sums over all
 // examples, such as that of the squared errors. This function adds the terms of its examples to
-// these sums in `measured`. Must not throw.
+// these sums in `part_sums`. Must not throw.
 using ScorePart =
-    std::function<void(size_t begin, size_t end, std::string& lines, std::span<double> measured)>;
+    std::function<void(size_t begin, size_t end, std::string& lines, std::span<double> part_sums)>;
 
-// Writes the lines of `count` examples, in parts of `in_part` examples that are scored in parallel.
-// `sums` is the number of sums that `score` adds to in `measured`. Returns their totals over all
+// Writes the lines of `count` examples, in parts that are scored in parallel.
+// `sums` is the number of sums that `score` adds to in `part_sums`. Returns their totals over all
 // parts.
-std::vector<double> write_scores(size_t count, size_t in_part, size_t sums,
+std::vector<double> write_scores(size_t count, size_t examples_per_part, size_t sums,
                                  const ScoreRequest& wanted, const ScorePart& score);
 
 }  // namespace hemiola

@@ -14,7 +14,7 @@ TEST(Scores, A_line_has_the_shortest_text_of_each_number) {
   lines.add(text, {-1e-20F, 1.5F});
   lines.add(text, {std::nanf(""), std::nanf("")});
   EXPECT_EQ(text, "0.1\t3\n-1e-20\t1.5\nnan\tnan\n");
-  EXPECT_EQ(lines.heading(), "score\trank\n");
+  EXPECT_EQ(lines.header(), "score\trank\n");
 }
 
 TEST(Scores, As_JSON_each_line_is_an_object) {
@@ -23,7 +23,7 @@ TEST(Scores, As_JSON_each_line_is_an_object) {
   lines.add(text, {0.1F, 3});
   lines.add(text, {std::nanf(""), 1});
   EXPECT_EQ(text, "{\"score\": 0.1, \"rank\": 3}\n{\"score\": null, \"rank\": 1}\n");
-  EXPECT_EQ(lines.heading(), "");
+  EXPECT_EQ(lines.header(), "");
 }
 
 TEST(Scores, Parts_are_written_in_order_and_their_metric_sums_are_added) {
@@ -34,8 +34,8 @@ TEST(Scores, Parts_are_written_in_order_and_their_metric_sums_are_added) {
                                  },
                              .write = [&](std::string_view lines) { text += lines; }};
   const auto sums =
-      write_scores(201, 2, 1, request, [](size_t begin, size_t end, auto& lines, auto measured) {
-        for (size_t i = begin; i < end; ++i) lines += std::to_string(i) + " ", measured[0] += 1;
+      write_scores(201, 2, 1, request, [](size_t begin, size_t end, auto& lines, auto part_sums) {
+        for (size_t i = begin; i < end; ++i) lines += std::to_string(i) + " ", part_sums[0] += 1;
       });
   EXPECT_EQ(sums, std::vector<double>{201});
   std::string all;

@@ -52,8 +52,8 @@ StepScaling step_scaling_for_rows(const Parallelism& parallelism, uint32_t batch
   return {share, adagrad ? std::sqrt(workers) : workers};
 }
 
-std::vector<float> merges_for(std::vector<float> uses, float once) {
-  for (float& of_row : uses) of_row = std::sqrt(of_row / once);
+std::vector<float> merges_per_epoch(std::vector<float> uses, float uses_for_one_merge) {
+  for (float& of_row : uses) of_row = std::sqrt(of_row / uses_for_one_merge);
   return uses;
 }
 

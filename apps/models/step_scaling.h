@@ -54,10 +54,9 @@ StepScaling step_scaling_for_rows(const Parallelism& parallelism, uint32_t batch
                                   uint64_t examples);
 
 // For the scheme `merge`. Converts the number of uses of each row in an epoch into the number of
-// times that nodes combine their changes of it in that epoch: sqrt(uses / once). So a row with
-// `once` uses is combined once per epoch. For a given amount of traffic, this square-root rule
-// keeps the rows freshest.
-std::vector<float> merges_for(std::vector<float> uses, float once);
+// times that nodes combine their changes of it in that epoch: sqrt(uses / uses_for_one_merge). For
+// a given amount of traffic, this square-root rule keeps the rows freshest.
+std::vector<float> merges_per_epoch(std::vector<float> uses, float uses_for_one_merge);
 
 // The sentence that apply_step_scaling() returns. `set` is the batch size before scaling.
 std::string step_scaling_text(const Parallelism& parallelism, uint32_t set,

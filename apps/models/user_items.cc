@@ -40,7 +40,7 @@ KnownItems known_items_of(const ModelReader& model) {
   return KnownItems(model.known(), users, model.table("factors").rows - users);
 }
 
-std::vector<UserItem> known_to(const std::string& model, const RatingsSplit& ratings) {
+std::vector<UserItem> known_pairs_of(const std::string& model, const RatingsSplit& ratings) {
   std::vector<UserItem> pairs;
   if (model.empty() || !is_there(model + "/" + std::string(kManifestFile))) return pairs;
   const ModelReader reader(model);
@@ -63,8 +63,8 @@ std::vector<UserItem> known_to(const std::string& model, const RatingsSplit& rat
   return pairs;
 }
 
-UserItems::UserItems(const ModelReader& model, std::optional<Stars> stars)
-    : stars_(stars),
+UserItems::UserItems(const ModelReader& model, std::optional<RatingScale> rating_scale)
+    : rating_scale_(rating_scale),
       labels_(model, model.table("factors")),
       rows_(model.values(model.table("factors"))),
       known_(known_items_of(model)),
@@ -72,8 +72,8 @@ UserItems::UserItems(const ModelReader& model, std::optional<Stars> stars)
   const auto kept = [&](const char* name) {
     return static_cast<uint32_t>(fact_or(model, name, 0));
   };
-  kept_users_ = users_ - kept("kept_users");
-  kept_items_ = rows_.rows - users_ - kept("kept_items");
+  first_kept_user_ = users_ - kept("kept_users");
+  first_kept_item_ = rows_.rows - users_ - kept("kept_items");
   for (uint32_t i = 0; i < rows_.rows - users_; ++i) {
     if (!knows_item(i)) unknown_items_.push_back(i);
   }
@@ -85,18 +85,19 @@ float UserItems::popularity(uint32_t item) const {
 
 float UserItems::score_of(uint32_t user_id, uint32_t item_id) const {
   if (user_id >= users_ || item_id >= items()) {
-    return stars_ ? stars_->clipped(rating_of(user_id, item_id, 0)) : popularity(item_id);
+    return rating_scale_ ? rating_scale_->clipped(rating_of(user_id, item_id, 0))
+                         : popularity(item_id);
   }
   const float product =
       vec().dot(rows_.row(user_id).data(), rows_.row(users_ + item_id).data(), factors());
-  return stars_ ? stars_->clipped(rating_of(user_id, item_id, product)) : product;
+  return rating_scale_ ? rating_scale_->clipped(rating_of(user_id, item_id, product)) : product;
 }
 
 float UserItems::rating_of(uint32_t user_id, uint32_t item_id, float product) const {
   double bias_sum = 0;
-  if (stars_->biases && user_id < users_) bias_sum += rows_.row(user_id).back();
-  if (stars_->biases && item_id < items()) bias_sum += rows_.row(users_ + item_id).back();
-  return static_cast<float>(stars_->mean + stars_->unit * (bias_sum + product));
+  if (rating_scale_->biases && user_id < users_) bias_sum += rows_.row(user_id).back();
+  if (rating_scale_->biases && item_id < items()) bias_sum += rows_.row(users_ + item_id).back();
+  return static_cast<float>(rating_scale_->mean + rating_scale_->unit * (bias_sum + product));
 }
 
 uint32_t UserItems::user(const std::string& name) const {
@@ -112,15 +113,15 @@ uint32_t UserItems::item(const std::string& name) const {
 
 // Suggests a similar name for an unknown one, but no similar number, which would not help. An
 // unknown name may still have a row, if it occurs only in the test set.
-std::string UserItems::near(const std::string& kind, const std::string& name) const {
+std::string UserItems::suggestions_for(const std::string& kind, const std::string& name) const {
   const bool has_row = labels_.row_of(kind + name) != Dictionary::kNone;
-  return has_row || is_number(name) ? "" : labels_.near(kind + name);
+  return has_row || is_number(name) ? "" : labels_.suggestions_for(kind + name);
 }
 
 uint32_t UserItems::known_user(const std::string& name) const {
   const uint32_t user_id = user(name);
   if (user_id == Dictionary::kNone)
-    throw Error(unknown_name_text("user", name) + near("user ", name));
+    throw Error(unknown_name_text("user", name) + suggestions_for("user ", name));
   return user_id;
 }
 
@@ -129,7 +130,7 @@ std::vector<Answer> UserItems::answer(std::span<const std::string> parts, uint32
   if (parts.size() == 1) return recommend(parts, top)[0];
   const uint32_t item_id = item(parts[1]);
   if (item_id == Dictionary::kNone)
-    throw Error(unknown_name_text("item", parts[1]) + near("item ", parts[1]));
+    throw Error(unknown_name_text("item", parts[1]) + suggestions_for("item ", parts[1]));
   return {{labels_.label(users_ + item_id), score_of(user_id, item_id)}};
 }
 
@@ -195,10 +196,10 @@ void UserItems::products(std::span<float* const> users, std::span<float> out) co
 std::vector<Answer> UserItems::best(const std::string& name, std::span<float> scores, uint32_t top,
                                     std::span<const uint32_t> left_out) {
   const uint32_t user_id = user(name);
-  if (!stars_ && user_id == Dictionary::kNone) {
+  if (!rating_scale_ && user_id == Dictionary::kNone) {
     for (uint32_t i = 0; i < scores.size(); ++i) scores[i] = popularity(i);
   }
-  for (uint32_t i = 0; stars_ && i < scores.size(); ++i)
+  for (uint32_t i = 0; rating_scale_ && i < scores.size(); ++i)
     scores[i] = rating_of(user_id, i, scores[i]);
   for (const uint32_t i : left_out) scores[i] = kLeftOut;
   const std::vector<uint32_t> seen_items = known_.of(user_id);
@@ -206,23 +207,23 @@ std::vector<Answer> UserItems::best(const std::string& name, std::span<float> sc
     if (i < scores.size()) scores[i] = kLeftOut;
   }
   const uint32_t same = item(name);
-  if (same != Dictionary::kNone && is_same(name)) scores[same] = kLeftOut;
-  if (!stars_) return best_rows(scores, users_, top, labels_);
+  if (same != Dictionary::kNone && is_same_person(name)) scores[same] = kLeftOut;
+  if (!rating_scale_) return best_rows(scores, users_, top, labels_);
   const auto clipped = [&](std::vector<Answer> answers) {
-    for (Answer& a : answers) a.score = stars_->clipped(static_cast<float>(a.score));
+    for (Answer& a : answers) a.score = rating_scale_->clipped(static_cast<float>(a.score));
     return answers;
   };
   if (!known_.available()) return clipped(best_rows(scores, users_, top, labels_));
   if (!item_choice_) item_choice_.emplace(known_, static_cast<uint32_t>(scores.size()));
   std::vector<float> rank_scores = item_choice_->log_probabilities(user_id, seen_items);
-  const auto rating_weight = static_cast<float>(kRatingWeight / stars_->unit);
+  const auto rating_weight = static_cast<float>(kRatingWeight / rating_scale_->unit);
   for (size_t i = 0; i < rank_scores.size(); ++i) rank_scores[i] += rating_weight * scores[i];
   return clipped(best_rows(rank_scores, users_, top, labels_, scores));
 }
 
 // Whether the item that has this user's name is the same person. That is assumed for a name that
 // is not a number, whereas equal numbers may be a coincidence.
-bool UserItems::is_same(const std::string& name) {
+bool UserItems::is_same_person(const std::string& name) {
   if (!is_number(name)) return true;
   if (!users_are_items_) users_are_items_ = users_are_items();
   return *users_are_items_;
@@ -263,8 +264,9 @@ Ratings UserItems::read(RatingsSplit file, ScoredFile& scored) const {
     uint32_t &user_id = pairs.user[i], &item_id = pairs.item[i];
     const bool no_user = user_numbers[user_id] >= users();
     if ((no_user || item_numbers[item_id] >= items()) && scored.unscored++ == 0) {
-      scored.why = no_user ? unknown_name_text("user", name(file.user_names, user_id))
-                           : unknown_name_text("item", name(file.item_names, item_id));
+      scored.first_unscored_reason =
+          no_user ? unknown_name_text("user", name(file.user_names, user_id))
+                  : unknown_name_text("item", name(file.item_names, item_id));
     }
     user_id = user_numbers[user_id], item_id = item_numbers[item_id];
   }
@@ -278,23 +280,23 @@ Ratings UserItems::score(const ColumnNames& columns, const ScoreRequest& request
   const Gaps gaps = std::move(*file.skipped.gaps);
   const ScoreRequest wanted = with_gaps(request, gaps);
   const ScoreLines lines({score_name()}, wanted.json);
-  if (file.heading) wanted.write(lines.heading());
+  if (file.has_header) wanted.write(lines.header());
   Ratings pairs = read(std::move(file), scored);
   const auto sums =
       write_scores(pairs.size(), kPairsInPart, 2, wanted,
-                   [&](size_t i, size_t end, std::string& text, std::span<double> measured) {
+                   [&](size_t i, size_t end, std::string& text, std::span<double> part_sums) {
                      for (; i < end; ++i) {
                        const uint32_t user_id = pairs.user[i], item_id = pairs.item[i];
                        const float score = score_of(user_id, item_id);
                        lines.add(text, {score});
                        if (!std::isfinite(pairs.value[i])) continue;
                        const double error = static_cast<double>(score) - pairs.value[i];
-                       measured[0] += error * error;
-                       measured[1] += 1;
+                       part_sums[0] += error * error;
+                       part_sums[1] += 1;
                      }
                    });
   scored.examples = "ratings";
-  scored.measured = static_cast<uint64_t>(sums[1]);
+  scored.evaluated = static_cast<uint64_t>(sums[1]);
   if (sums[1] > 0) scored.quality = {{"rmse", std::sqrt(sums[0] / sums[1])}};
   return pairs;
 }

@@ -36,7 +36,7 @@ KnownItems known_items_of(const ModelReader& model);
 // item) pairs of that model's training data, renumbered with the ids of `ratings`. Recommendations
 // must still leave these pairs out, although the new data may no longer contain them. Empty if the
 // folder `model` has no saved model.
-std::vector<UserItem> known_to(const std::string& model, const RatingsSplit& ratings);
+std::vector<UserItem> known_pairs_of(const std::string& model, const RatingsSplit& ratings);
 
 // Restricts the items that are recommended. Names that the model does not know are ignored.
 struct ItemFilter {
@@ -50,7 +50,7 @@ class UserItems : public Predictor {
   // product of the user's and the item's factors + their biases). A rating does not say whether a
   // user would choose the item at all, so recommendations are ordered by both the rating and the
   // estimated probability of that choice (item_choice.h).
-  struct Stars {
+  struct RatingScale {
     double mean = 0, unit = 1;
     bool biases = false;  // whether each row has a bias after its factors
     // Predictions are clipped to this range, but items are ranked by the unclipped ones.
@@ -62,14 +62,14 @@ class UserItems : public Predictor {
     }
   };
 
-  // Without `stars`, a score is the dot product of the two rows.
-  explicit UserItems(const ModelReader& model, std::optional<Stars> stars = {});
+  // Without `rating_scale`, a score is the dot product of the two rows.
+  explicit UserItems(const ModelReader& model, std::optional<RatingScale> rating_scale = {});
 
   // What the score is called in the output.
-  const char* score_name() const override { return stars_ ? "rating" : "score"; }
+  const char* score_name() const override { return rating_scale_ ? "rating" : "score"; }
   // `parts` is a user's name, optionally followed by an item's name. For a user, returns the `top`
   // best items. It leaves out those that the user has already rated or clicked, and also the item
-  // with the user's own name if is_same() takes the two for one person, as when recommending
+  // with the user's own name if is_same_person() takes the two for one person, as when recommending
   // friends. For a user and an item, returns their score. An unknown name is an error here, because
   // a person who asks a single question has probably mistyped.
   std::vector<Answer> answer(std::span<const std::string> parts, uint32_t top) override;
@@ -99,10 +99,10 @@ class UserItems : public Predictor {
   // model or in an earlier one that it continued. Always true if the model was saved without the
   // list of what each user rated or clicked.
   bool knows_user(uint32_t user) const {
-    return !known_.available() || known_.has_user(user) || user >= kept_users_;
+    return !known_.available() || known_.has_user(user) || user >= first_kept_user_;
   }
   bool knows_item(uint32_t item) const {
-    return !known_.available() || known_.has_item(item) || item >= kept_items_;
+    return !known_.available() || known_.has_item(item) || item >= first_kept_item_;
   }
   // Translates a file's ids to the model's, and counts lines with unknown names in `scored`.
   Ratings read(RatingsSplit file, ScoredFile& scored) const;
@@ -111,7 +111,7 @@ class UserItems : public Predictor {
   uint32_t item(const std::string& name) const;
   // Suggests a similar name, for the error message about an unknown one. `kind` is the prefix of
   // the row's name, "user " or "item ".
-  std::string near(const std::string& kind, const std::string& name) const;
+  std::string suggestions_for(const std::string& kind, const std::string& name) const;
   uint32_t known_user(const std::string& name) const;  // like user(), but throws Error if unknown
   // Computes the dot products of each user's row with the rows of all items.
   void products(std::span<float* const> users, std::span<float> out) const;
@@ -121,22 +121,22 @@ class UserItems : public Predictor {
                            std::span<const uint32_t> left_out);
   std::vector<uint32_t> items_left_out(const ItemFilter& filter) const;
   // Whether the user and the item with this name are taken to be the same person.
-  bool is_same(const std::string& name);
+  bool is_same_person(const std::string& name);
   // Guesses whether a numeric name, such as "7", means the same person as a user and as an item.
   bool users_are_items() const;
   // The length of a row without its bias.
-  size_t factors() const { return rows_.columns - (stars_ && stars_->biases); }
+  size_t factors() const { return rows_.columns - (rating_scale_ && rating_scale_->biases); }
   float score_of(uint32_t user, uint32_t item) const;
   // The predicted rating, given the dot product of the user's and the item's factors.
   float rating_of(uint32_t user, uint32_t item, float product) const;
 
-  const std::optional<Stars> stars_;
+  const std::optional<RatingScale> rating_scale_;
   const RowLabels labels_;  // the names of the rows
   const Matrix rows_;
   const KnownItems known_;
   const uint32_t users_;
   // Users and items from these ids on occur only in the data of an earlier run.
-  uint32_t kept_users_, kept_items_;
+  uint32_t first_kept_user_, first_kept_item_;
   std::vector<uint32_t> unknown_items_;  // items about which nothing was learnt
   // These two are computed on first use. item_choice_ estimates which items a user would choose.
   std::optional<ItemChoice> item_choice_;

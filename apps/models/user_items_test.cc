@@ -48,9 +48,9 @@ TEST_F(RatingAnswers, An_item_that_similar_users_chose_may_rank_above_a_higher_r
 }
 
 TEST_F(RatingAnswers, An_id_that_is_not_in_the_training_data_is_reported) {
-  EXPECT_EQ(refusal_of([&] { ask({.user = "1"}, {"1"}); }), "no user 1 in the training data");
-  EXPECT_EQ(refusal_of([&] { ask({.user = "9"}, {"9"}); }), "no user 9 in the training data");
-  EXPECT_EQ(refusal_of([&] {
+  EXPECT_EQ(error_message_of([&] { ask({.user = "1"}, {"1"}); }), "no user 1 in the training data");
+  EXPECT_EQ(error_message_of([&] { ask({.user = "9"}, {"9"}); }), "no user 9 in the training data");
+  EXPECT_EQ(error_message_of([&] {
               ask({.user = "0", .item = "3"}, {"0", "3"});
             }),
             "no item 3 in the training data");
@@ -60,8 +60,8 @@ TEST_F(RatingAnswers, Each_line_gets_a_prediction_and_the_rmse_covers_lines_with
   const ScoredFile scored = score("0 0 5\n2 2\n1 0 3\n0 3 1\n2 0 6\n");
   EXPECT_EQ(written_, "4\n2\n4\n3\n5\n") << "for an unknown id: the mean and the other bias";
   EXPECT_EQ(scored.unscored, 2U);
-  EXPECT_EQ(scored.why, "no user 1 in the training data");
-  EXPECT_EQ(scored.measured, 4U);
+  EXPECT_EQ(scored.first_unscored_reason, "no user 1 in the training data");
+  EXPECT_EQ(scored.evaluated, 4U);
   ASSERT_EQ(scored.quality.size(), 1U);
   EXPECT_EQ(scored.quality[0].name, "rmse");
   EXPECT_DOUBLE_EQ(scored.quality[0].value, std::sqrt((1 + 1 + 4 + 1) / 4.0));

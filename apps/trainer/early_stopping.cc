@@ -28,7 +28,7 @@ bool is_unsolved(const EpochRecord& epoch) {
   return to_gain(epoch) && !(to_gain(epoch)->value <= kSolvedTolerance);
 }
 
-const Metric& deciding(const std::vector<Metric>& metrics) {
+const Metric& deciding_metric(const std::vector<Metric>& metrics) {
   const auto find = [&](auto&& fits) { return std::find_if(metrics.begin(), metrics.end(), fits); };
   const auto valid = find([](const Metric& m) { return m.name.starts_with("valid_"); });
   if (valid != metrics.end()) return *valid;
@@ -56,7 +56,7 @@ EarlyStopping early_stopping_of(std::span<const EpochRecord> epochs) {
       result = {e.epoch, !is_unsolved(e)};
       continue;
     }
-    const double error = error_of(deciding(e.metrics));
+    const double error = error_of(deciding_metric(e.metrics));
     if (result.best == 0 || error < best) {
       result.best = e.epoch;
       best = error;
@@ -70,7 +70,7 @@ EarlyStopping early_stopping_of(std::span<const EpochRecord> epochs) {
     }
     const uint64_t epochs_for_examples = kPatienceExamples / std::max<uint64_t>(e.samples, 1);
     const auto patience = std::clamp<uint64_t>(epochs_for_examples, kMinPatience, kMaxPatience);
-    result.learnt =
+    result.should_stop =
         evaluations_since >= kPatienceEvaluations && e.epoch - improved_epoch >= patience;
   }
   return result;

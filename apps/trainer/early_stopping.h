@@ -11,14 +11,14 @@
 namespace hemiola {
 
 struct EarlyStopping {
-  uint32_t best = 0;    // the epoch with the best model, counted from 1; 0: none was evaluated
-  bool learnt = false;  // the last epochs brought no real improvement, so training should stop
+  uint32_t best = 0;         // the epoch with the best model, counted from 1; 0: none was evaluated
+  bool should_stop = false;  // the last epochs brought no real improvement
 };
 
 // The metric by which models are compared. It is the first metric of the validation data. Without
 // validation data it is `log_loss` if there is such a metric, and otherwise the first one.
 // REQUIRES: `metrics` is not empty.
-const Metric& deciding(const std::vector<Metric>& metrics);
+const Metric& deciding_metric(const std::vector<Metric>& metrics);
 // Converts the metric so that lower is always better: a loss or an RMSE stays as it is, and any
 // other value, such as an accuracy, is subtracted from 1.
 double error_of(const Metric& metric);

@@ -27,39 +27,39 @@ std::vector<EpochRecord> run(const std::string& metric, std::initializer_list<do
 TEST(EarlyStopping, Training_continues_while_the_metric_improves) {
   const auto s = early_stopping_of(run("rmse", {1, 0.95, 0.93, 0.925, 0.922}));
   EXPECT_EQ(s.best, 5u);
-  EXPECT_FALSE(s.learnt);
+  EXPECT_FALSE(s.should_stop);
 }
 
 TEST(EarlyStopping, Training_stops_after_three_epochs_without_improvement) {
-  EXPECT_FALSE(early_stopping_of(run("rmse", {1, 0.9, 0.91, 0.92})).learnt);
+  EXPECT_FALSE(early_stopping_of(run("rmse", {1, 0.9, 0.91, 0.92})).should_stop);
   const auto s = early_stopping_of(run("rmse", {1, 0.9, 0.91, 0.92, 0.93}));
   EXPECT_EQ(s.best, 2u);
-  EXPECT_TRUE(s.learnt);
+  EXPECT_TRUE(s.should_stop);
 }
 
 TEST(EarlyStopping, Tiny_improvements_update_the_best_epoch_but_do_not_prolong_training) {
   const auto s = early_stopping_of(run("log_loss", {0.5, 0.4, 0.39999, 0.39998, 0.39997}));
   EXPECT_EQ(s.best, 5u);
-  EXPECT_TRUE(s.learnt);
+  EXPECT_TRUE(s.should_stop);
 }
 
 TEST(EarlyStopping, Higher_accuracy_is_better) {
   const auto s = early_stopping_of(run("accuracy", {0.5, 0.9, 0.8, 0.8, 0.8}));
   EXPECT_EQ(s.best, 2u);
-  EXPECT_TRUE(s.learnt);
+  EXPECT_TRUE(s.should_stop);
 }
 
 TEST(EarlyStopping, Stopping_needs_two_evaluations_without_improvement_even_if_they_are_rare) {
-  EXPECT_FALSE(early_stopping_of(run("mrr", {0.3, 0.4, 0.4}, 5)).learnt);
-  EXPECT_TRUE(early_stopping_of(run("mrr", {0.3, 0.4, 0.4, 0.4}, 5)).learnt);
+  EXPECT_FALSE(early_stopping_of(run("mrr", {0.3, 0.4, 0.4}, 5)).should_stop);
+  EXPECT_TRUE(early_stopping_of(run("mrr", {0.3, 0.4, 0.4, 0.4}, 5)).should_stop);
 }
 
 TEST(EarlyStopping, Patience_is_longer_when_an_epoch_has_few_examples) {
   auto epochs = run("rmse", {1, 0.9, 0.91, 0.92, 0.93, 0.94});
   for (EpochRecord& e : epochs) e.samples = 7'500;
-  EXPECT_TRUE(early_stopping_of(epochs).learnt);
+  EXPECT_TRUE(early_stopping_of(epochs).should_stop);
   epochs.pop_back();
-  EXPECT_FALSE(early_stopping_of(epochs).learnt);
+  EXPECT_FALSE(early_stopping_of(epochs).should_stop);
 }
 
 TEST(EarlyStopping, Log_loss_takes_precedence_over_accuracy) {

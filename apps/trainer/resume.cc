@@ -54,7 +54,7 @@ void require_same_choices(const Manifest& manifest, const Job& job, const Loaded
 
 }  // namespace
 
-void require_fits(const Manifest& manifest, const Job& job) {
+void require_compatible(const Manifest& manifest, const Job& job) {
   if (manifest.sequence == 0) {
     if (manifest.model == job.model_name) return;
     throw Error(fmt::format("the saved model is of kind {}, from which one of kind {} cannot start",
@@ -81,7 +81,7 @@ ResumeChoice choose_how_to_resume(const Manifest& checkpoint, bool other_data, c
                                   const LoadedTask& loaded, const TrainingPlan& plan) {
   require_same_choices(checkpoint, job, loaded);
   const bool complete = checkpoint.epoch() >= plan.epochs ||
-                        (plan.stops_early && early_stopping_of(checkpoint.epochs).learnt);
+                        (plan.stops_early && early_stopping_of(checkpoint.epochs).should_stop);
   // Early stopping starts over on other data, because the best epoch may then be a different one.
   ResumeChoice choice{.start_over = other_data && (complete || plan.stops_early)};
   if (complete) {
@@ -91,7 +91,7 @@ ResumeChoice choose_how_to_resume(const Manifest& checkpoint, bool other_data, c
   return choice;
 }
 
-Learnt learnt_before(const std::string& checkpoint) {
+InheritedState read_inherited_state(const std::string& checkpoint) {
   if (checkpoint.empty()) return {};
   std::string path = checkpoint;
   if (!is_there(path)) {  // use a later checkpoint instead, which has the same rows
@@ -100,17 +100,17 @@ Learnt learnt_before(const std::string& checkpoint) {
     path = later->path;
   }
   const Manifest manifest = read_manifest(path);
-  Learnt learnt{.facts = manifest.facts, .settings = manifest.settings};
+  InheritedState inherited{.facts = manifest.facts, .settings = manifest.settings};
   // Only a checkpoint in a run's folder has a model beside it.
   const std::string checkpoints = folder_of(checkpoint);
   const std::string model = folder_of(checkpoints) + "/model";
   if (std::filesystem::path(checkpoints).filename() == "checkpoints" && !is_link(model)) {
-    learnt.model = model;
+    inherited.model = model;
   }
-  if (manifest.sequence == 0) learnt.model = path;
+  if (manifest.sequence == 0) inherited.model = path;
   for (const StoredTable& table : manifest.tables) {
     const Dictionary names = read_names(path, table);
-    Dictionary& row_names = learnt.names.emplace_back();
+    Dictionary& row_names = inherited.names.emplace_back();
     uint32_t row = 0;
     for (const RowKind& kind : table.kinds) {
       for (const uint32_t end = row + kind.rows; row < end && row < names.size(); ++row) {
@@ -118,7 +118,7 @@ Learnt learnt_before(const std::string& checkpoint) {
       }
     }
   }
-  return learnt;
+  return inherited;
 }
 
 }  // namespace hemiola

@@ -17,7 +17,7 @@ namespace hemiola {
 // epochs, the paths of the data, the L2 penalty, and the settings `sync.*`, which say how workers
 // synchronise. If `manifest` describes a saved model, only the kind of model (the setting
 // model.kind) must be the same.
-void require_fits(const Manifest& manifest, const Job& job);
+void require_compatible(const Manifest& manifest, const Job& job);
 
 // Decides whether a resumed training continues at the checkpoint's epoch or counts its epochs from
 // the beginning again. Hemiola's library asks for this decision through the callback
@@ -33,6 +33,6 @@ ResumeChoice choose_how_to_resume(const Manifest& checkpoint, bool other_data, c
 // Reads what a resumed training inherits from the checkpoint at this path: the names of the rows of
 // the model's parameter matrices (such as user ids), the statistics that the model has saved about
 // its data (such as the mean rating), and the settings. The result is empty if the path is empty.
-Learnt learnt_before(const std::string& checkpoint);
+InheritedState read_inherited_state(const std::string& checkpoint);
 
 }  // namespace hemiola

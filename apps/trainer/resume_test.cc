@@ -18,26 +18,27 @@ Manifest manifest_of(const Job& job) {
 
 TEST(Resume, A_checkpoint_with_different_settings_is_rejected_and_the_setting_is_named) {
   const Manifest m = manifest_of(job_of({"model.dim=8", "train.learning_rate=0.1"}));
-  require_fits(m, job_of({"model.dim=8", "train.learning_rate=0.1"}));
-  EXPECT_EQ(refusal_of([&] {
-              require_fits(m, job_of({"model.dim=8", "train.learning_rate=0.2"}));
+  require_compatible(m, job_of({"model.dim=8", "train.learning_rate=0.1"}));
+  EXPECT_EQ(error_message_of([&] {
+              require_compatible(m, job_of({"model.dim=8", "train.learning_rate=0.2"}));
             }),
             "the checkpoint is of a run with train.learning_rate = 0.1, but this job has 0.2; "
             "resume with "
             "the same, or start without --resume");
-  EXPECT_NE(
-      refusal_of([&] { require_fits(m, job_of({"train.learning_rate=0.1"})); }).find("model.dim"),
-      std::string::npos);
-  EXPECT_NE(refusal_of([&] {
-              require_fits(m, job_of({"data.generator=clicks", "model.kind=linear"}));
+  EXPECT_NE(error_message_of([&] {
+              require_compatible(m, job_of({"train.learning_rate=0.1"}));
+            }).find("model.dim"),
+            std::string::npos);
+  EXPECT_NE(error_message_of([&] {
+              require_compatible(m, job_of({"data.generator=clicks", "model.kind=linear"}));
             }).find("model.kind = mf"),
             std::string::npos);
 }
 
 TEST(Resume, The_cluster_size_the_scheme_and_the_number_of_epochs_may_differ) {
   const Manifest m = manifest_of(job_of({}));
-  require_fits(m, job_of({"cluster.nodes=4", "cluster.workers=2", "train.epochs=50",
-                          "train.evaluate_every=5", "job.name=other", "sync.scheme=ssp(2)"}));
+  require_compatible(m, job_of({"cluster.nodes=4", "cluster.workers=2", "train.epochs=50",
+                                "train.evaluate_every=5", "job.name=other", "sync.scheme=ssp(2)"}));
 }
 
 }  // namespace

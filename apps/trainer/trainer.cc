@@ -33,8 +33,8 @@ std::string scheme_and_scaling_text(const Job& job, const Task& task, const Trai
                     : engine.averages() ? "nodes take the mean of their models now and then"
                                         : "nodes share rows in tables";
   const std::string text =
-      fmt::format("{}: {}{}\n{}", engine.scheme(), how, notes.why_tables, steps);
-  if (!notes.on_one_machine || !notes.why_tables.empty()) return text;
+      fmt::format("{}: {}{}\n{}", engine.scheme(), how, notes.why_sharded, steps);
+  if (!notes.on_one_machine || !notes.why_sharded.empty()) return text;
   return text + fmt::format(
                     "all nodes are on this machine: one process would be faster, --nodes 1 "
                     "--workers {}\n",
@@ -67,9 +67,9 @@ Description description_of(const Job& job, const LoadedTask& loaded, const Train
   description.facts.insert(loaded.facts.begin(), loaded.facts.end());
   description.evaluated_on = [&job, &loaded, plan](std::span<const EpochRecord> records) {
     const bool test_data_decide = std::ranges::any_of(records, [](const EpochRecord& record) {
-      return !record.metrics.empty() && !deciding(record.metrics).name.starts_with("valid_");
+      return !record.metrics.empty() && !deciding_metric(record.metrics).name.starts_with("valid_");
     });
-    return test_data_decide && plan.stops_early && !loaded.solves
+    return test_data_decide && plan.stops_early && !loaded.solves_to_convergence
                ? evaluated_and_chosen_on(job, loaded, "the best epoch")
                : loaded.evaluated_on;
   };
@@ -151,8 +151,8 @@ struct NodeData {
     if (node.files) {
       remote = std::make_unique<RemoteCache>(
           node.files, job.data, [this, initial_job = job, from = node.resumed_from] {
-            load_task(initial_job, in_order, {.from_bytes = 0, .peers = remote.get()},
-                      learnt_before(from));
+            load_task(initial_job, run_sequentially, {.min_bytes = 0, .peers = remote.get()},
+                      read_inherited_state(from));
           });
     }
     const auto print_line = [events = node.events](const std::string& line) {
@@ -160,9 +160,9 @@ struct NodeData {
     };
     const auto load_job = [&] {
       loaded = {};
-      loaded =
-          load_task(job, thread_runner(job.engine.workers()),
-                    {.say = print_line, .peers = remote.get()}, learnt_before(node.resumed_from));
+      loaded = load_task(job, thread_runner(job.engine.workers()),
+                         {.on_progress = print_line, .peers = remote.get()},
+                         read_inherited_state(node.resumed_from));
     };
     load_job();
     // The model's size is known only after loading. A task is built for one scheme, so it must be
@@ -185,7 +185,7 @@ struct NodeData {
     Job partitioned = without_replicas(job);
     if (partitioned.engine.averages()) return false;
     job = std::move(partitioned);
-    notes.why_tables =
+    notes.why_sharded =
         fmt::format(", because replicas of the model ({}) would need {} on a node that has {}",
                     human_bytes(model_bytes), human_bytes(needed), human_bytes(memory));
     return true;
@@ -203,8 +203,8 @@ struct NodeData {
 
 TrainingPlan training_plan(const Job& job, const LoadedTask& loaded) {
   const TrainOptions& options = job.train;
-  const bool stops_early =
-      options.epochs == 0 && options.evaluate_every > 0 && (loaded.holds_out() || loaded.solves);
+  const bool stops_early = options.epochs == 0 && options.evaluate_every > 0 &&
+                           (loaded.holds_out() || loaded.solves_to_convergence);
   const uint32_t default_epochs = stops_early ? kMaxEpochs : kEpochsWithoutEvaluation;
   return {options.epochs > 0 ? options.epochs : default_epochs, stops_early,
           options.evaluate_every};
@@ -215,7 +215,7 @@ Config config_for(const Job& job, Config config) {
   config.frontend =
       Frontend{.settings = job.engine,
                .epochs = job.train.epochs,
-               .check_resume = [job](const Manifest& from) { require_fits(from, job); }};
+               .check_resume = [job](const Manifest& from) { require_compatible(from, job); }};
   return config;
 }
 
@@ -244,7 +244,7 @@ void train(Run& run, const Job& job, const LoadedTask& loaded, const TrainerNote
       const LossSum loss = task.train(block.work(), block.parameters());
       run.add(loss.sum);
       block.set_examples(loss.examples);
-      if (loaded.was_read) loaded.was_read(static_cast<uint64_t>(loss.examples));
+      if (loaded.on_examples_read) loaded.on_examples_read(static_cast<uint64_t>(loss.examples));
     });
     run.log({{"loss", totals.examples > 0 ? totals[0] / totals.examples : 0}});
     require_convergence(run, task, plan.is_last(epoch));
@@ -252,7 +252,7 @@ void train(Run& run, const Job& job, const LoadedTask& loaded, const TrainerNote
     if (!plan.stops_early) continue;
     const EarlyStopping progress = early_stopping_of(run.history());
     if (progress.best == epoch + 1) run.save();
-    if (progress.learnt) break;
+    if (progress.should_stop) break;
   }
   warn_of_poor_result(run, job, task, plan);
 }
@@ -263,8 +263,8 @@ Program training_program(const Job& job) {
           .work = [data](Run& run) { train(run, data->job, data->loaded, data->notes); },
           .revise_settings =
               [data] {
-                return data->notes.why_tables.empty() ? std::nullopt
-                                                      : std::optional(data->job.engine);
+                return data->notes.why_sharded.empty() ? std::nullopt
+                                                       : std::optional(data->job.engine);
               }};
 }
 

@@ -40,7 +40,7 @@ struct TrainerNotes {
   bool on_one_machine = false;  // all nodes share a machine, so one process would be faster
   // A clause that tells the user why the tables' rows are distributed over the nodes, instead of
   // each node having a replica of the whole model.
-  std::string why_tables = {};  // empty unless the model was too large for replicas
+  std::string why_sharded = {};  // empty unless the model was too large for replicas
 };
 
 // Declares the task's tables, and gives `run` a description of the model and the data for its

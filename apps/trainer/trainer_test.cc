@@ -51,16 +51,16 @@ TEST(TaskOfJob, Generated_data_become_a_task_of_the_requested_model) {
   for (const std::string generator : {"clicks", "sparse"}) {
     const Job job =
         small_job({"model.kind=linear", "data.features=500", "data.generator=" + generator});
-    const LoadedTask loaded = load_task(job, in_order);
+    const LoadedTask loaded = load_task(job, run_sequentially);
     EXPECT_EQ(examples_of(*loaded.task), 1800u) << generator;
     EXPECT_NE(loaded.description.find("200 to test"), std::string::npos) << loaded.description;
   }
   const LoadedTask lasso =
       load_task(small_job({"model.kind=linear", "data.features=500", "data.true_weights=20",
                            "data.generator=lasso", "model.loss=squared"}),
-                in_order);
+                run_sequentially);
   EXPECT_NE(lasso.description.find("planted model's rmse"), std::string::npos);
-  const LoadedTask mf = load_task(small_job({"data.users=50", "data.items=50"}), in_order);
+  const LoadedTask mf = load_task(small_job({"data.users=50", "data.items=50"}), run_sequentially);
   EXPECT_EQ(examples_of(*mf.task), 1800u);
   EXPECT_EQ(mf.task->tables()[0].rows, 100u);
 }
@@ -68,14 +68,14 @@ TEST(TaskOfJob, Generated_data_become_a_task_of_the_requested_model) {
 TEST(TaskOfJob, A_file_without_a_test_set_is_evaluated_on_itself) {
   const test::TempFolder folder;
   const std::string path = folder.write("ratings.txt", "1 1 5\n2 1 3\n2 2 4\n");
-  const LoadedTask loaded = load_task(make_job({"data.train=" + path}), in_order);
+  const LoadedTask loaded = load_task(make_job({"data.train=" + path}), run_sequentially);
   EXPECT_EQ(examples_of(*loaded.task), 3u);
   EXPECT_GT(loaded.task->evaluation_parts(), 0u);
 }
 
 TEST(TaskOfJob, The_error_for_a_missing_file_names_its_path) {
   try {
-    load_task(make_job({"data.train=/no/such"}), in_order);
+    load_task(make_job({"data.train=/no/such"}), run_sequentially);
     FAIL();
   } catch (const Error& e) {
     EXPECT_NE(std::string(e.what()).find("/no/such"), std::string::npos);
@@ -84,9 +84,9 @@ TEST(TaskOfJob, The_error_for_a_missing_file_names_its_path) {
 
 TEST(TaskOfJob, Tables_take_the_scheme_of_the_job_or_their_own) {
   const Job job = small_job({"sync.scheme=ssp(3)"});
-  const LoadedTask loaded = load_task(job, in_order);
+  const LoadedTask loaded = load_task(job, run_sequentially);
   EXPECT_EQ(table_options_of(job, loaded)[0].staleness.name(), "ssp(3)");
-  EXPECT_TRUE(table_options_of(job, loaded)[0].exact);
+  EXPECT_TRUE(table_options_of(job, loaded)[0].locks_rows);
   const Job own = small_job({"sync.scheme=ssp(3)", "sync.tables.factors=essp(1)"});
   EXPECT_EQ(table_options_of(own, loaded)[0].staleness.name(), "essp(1)");
   try {
@@ -101,7 +101,7 @@ TEST(TaskOfJob, Tables_take_the_scheme_of_the_job_or_their_own) {
 TEST(TaskOfJob, Partitions_hold_each_row_once_with_its_initial_value) {
   for (const char* items : {"data.items=5", "data.items=203"}) {
     const Job job = small_job({"cluster.nodes=3", "data.users=101", items});
-    const LoadedTask loaded = load_task(job, in_order);
+    const LoadedTask loaded = load_task(job, run_sequentially);
     const TableSpec spec = loaded.task->tables().at(0);
     std::vector<int> times(spec.rows);
     const auto check = [&](Key key, std::span<const float> row) {
@@ -123,7 +123,7 @@ TEST(TaskOfJob, Partitions_hold_each_row_once_with_its_initial_value) {
 
 TEST(TaskOfJob, Tables_take_the_placement_of_the_job_or_their_own) {
   const Job job = small_job({"sync.placement=nups(50)"});
-  const LoadedTask loaded = load_task(job, in_order);
+  const LoadedTask loaded = load_task(job, run_sequentially);
   EXPECT_EQ(table_options_of(job, loaded)[0].placement.name(), "nups(50)");
   const Job own = small_job({"sync.placements.factors=intent"});
   EXPECT_EQ(table_options_of(own, loaded)[0].placement.name(), "intent");
@@ -141,7 +141,7 @@ TEST(TaskOfJob, The_sampling_rule_is_taken_from_the_job_and_the_sampler_is_decla
   const std::string path = folder.write("train", "a\tlikes\tb\nb\tlikes\tc\nc\thates\td\n");
   const Job job = make_job({"data.kind=triples", "model.kind=kge", "model.dim=4",
                             "data.train=" + path, "sync.sampling=pool(4, 100)"});
-  const LoadedTask loaded = load_task(job, in_order);
+  const LoadedTask loaded = load_task(job, run_sequentially);
   EXPECT_EQ(job.engine.config().sync.sampling->name(), "pool(4, 100)");
   with_declarations(job, loaded, [](const runtime::Declarations& declared) {
     ASSERT_EQ(declared.samplers().size(), 1u);
@@ -151,7 +151,7 @@ TEST(TaskOfJob, The_sampling_rule_is_taken_from_the_job_and_the_sampler_is_decla
 
 TEST(TaskOfJob, Nodes_must_agree_on_training_settings_but_not_on_their_key_files) {
   const auto text = [](const JobText& job) {
-    return runtime::agreement_text(make_job(job).engine.config());
+    return runtime::shared_settings_text(make_job(job).engine.config());
   };
   const std::string before = text({});
   EXPECT_EQ(text({"cluster.key=mine.pem"}), before);

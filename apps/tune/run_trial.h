@@ -18,7 +18,7 @@ struct TrialRun {
   // The epoch whose model the command `hemiola train` would save: the best one if the job uses
   // early stopping, and otherwise the last one that was evaluated. Empty if there is none.
   std::optional<EpochRecord> result;
-  std::string failed;  // why training failed; empty if it did not
+  std::string error;  // why training failed; empty if it did not
 };
 
 // A callback that receives the epochs so far. It is called after each epoch and several times a

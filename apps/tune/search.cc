@@ -27,7 +27,7 @@ Point search(Point start, const std::function<double(const Point&)>& value) {
     Point candidate = best;
     candidate[i] = at;
     const double found = value(candidate);
-    if (is_less(found, best_value)) best_value = found, best = std::move(candidate);
+    if (is_clearly_less(found, best_value)) best_value = found, best = std::move(candidate);
     return found;
   };
   std::vector<double> steps(best.size(), kFirstStep);

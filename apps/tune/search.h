@@ -24,7 +24,7 @@ using Point = std::vector<double>;
 inline constexpr double kNoValue = std::numeric_limits<double>::infinity();
 
 // Whether `value` is lower than `than` by at least 0.05 %. A smaller difference counts as noise.
-inline bool is_less(double value, double than) {
+inline bool is_clearly_less(double value, double than) {
   return than == kNoValue ? value < than : value < than - 5e-4 * std::abs(than);
 }
 

@@ -68,19 +68,19 @@ std::string setting_text(const SearchRange& range, double at) {
 double least_error(std::span<const EpochRecord> epochs) {
   double least = kNoValue;
   for (const EpochRecord& e : epochs) {
-    if (!e.metrics.empty()) least = std::min(least, error_of(deciding(e.metrics)));
+    if (!e.metrics.empty()) least = std::min(least, error_of(deciding_metric(e.metrics)));
   }
   return least;
 }
 
 class Trials {
  public:
-  Trials(const JobText& text, const TimePassed& passed, EventStream& events)
-      : passed_(passed), events_(events) {
+  Trials(const JobText& text, const BudgetFractionUsed& budget_used, EventStream& events)
+      : budget_used_(budget_used), events_(events) {
     const Job job = make_job(text);
     text_ = trial_text(text, job);
     std::vector<std::string> set_by_user;
-    for (const SearchRange& range : job.model->searched()) {
+    for (const SearchRange& range : job.model->search_ranges()) {
       if (is_set_by_user(text, range.key)) {
         set_by_user.push_back(range.key);
         continue;
@@ -97,7 +97,7 @@ class Trials {
                           join_words(set_by_user, " and ") + "; leave out what to search");
   }
 
-  Tuned run() {
+  TuningResult run() {
     search(start_, [this](const Point& at) { return error(at); });
     if (!first_failure_.empty() && least_ == kNoValue) throw Error(first_failure_);
     if (least_ == kNoValue) {
@@ -112,7 +112,7 @@ class Trials {
     for (size_t i = 0; i < ranges_.size(); ++i) {
       if (at[i] != start_[i]) settings.push_back(setting_text(ranges_[i], at[i]));
     }
-    if (passed_() >= 1) return kNoValue;
+    if (budget_used_() >= 1) return kNoValue;
     const auto [known, is_new] = errors_.emplace(settings, kNoValue);
     if (is_new) known->second = run_one(settings);
     return known->second;
@@ -124,21 +124,21 @@ class Trials {
     const Job job = make_job(text);
     const auto print_line = [this](const std::string& line) { events_.text(line + "\n"); };
     const LoadedTask loaded =
-        load_task(job, thread_runner(job.engine.workers()), {.say = print_line});
+        load_task(job, thread_runner(job.engine.workers()), {.on_progress = print_line});
     if (tuned_.trials++ == 0) begin_search(loaded);
-    const double begun = passed_();
+    const double begun = budget_used_();
     TrialRun run = run_trial(
-        job, loaded, [&](auto epochs) { return should_continue(epochs, passed_() - begun); },
+        job, loaded, [&](auto epochs) { return should_continue(epochs, budget_used_() - begun); },
         events_);
-    if (!run.failed.empty() && first_failure_.empty()) first_failure_ = run.failed;
+    if (!run.error.empty() && first_failure_.empty()) first_failure_ = run.error;
     if (!run.result) {
       events_.emit(TrialFinished{tuned_.trials, settings, {}, false});
       return kNoValue;
     }
-    const Tuned::Trial trial{settings, deciding(run.result->metrics)};
+    const TuningResult::Trial trial{settings, deciding_metric(run.result->metrics)};
     if (settings.empty()) tuned_.first = trial;
     const double error = error_of(trial.quality);
-    const bool is_best = is_less(error, least_);
+    const bool is_best = is_clearly_less(error, least_);
     events_.emit(TrialFinished{tuned_.trials, settings, run.result->metrics, is_best});
     if (!is_best) return error;
     least_ = error;
@@ -163,7 +163,7 @@ class Trials {
     events_.text(loaded.description + "\ntries " + join_words(keys, ", ") + "\n");
   }
 
-  void print_trial(const Tuned::Trial& trial) const {
+  void print_trial(const TuningResult::Trial& trial) const {
     const std::string line =
         fmt::format("trial {:<3} {} {:<8.5g} {:>8}  ", tuned_.trials, trial.quality.name,
                     trial.quality.value, human_seconds(best_epochs_.back().elapsed));
@@ -173,7 +173,7 @@ class Trials {
 
   // `time_share` is the share of the time budget that this trial has used.
   bool should_continue(std::span<const EpochRecord> epochs, double time_share) {
-    if (passed_() >= 1) return false;
+    if (budget_used_() >= 1) return false;
     if (epochs.size() < kMinTrialEpochs) return true;
     const bool first = best_epochs_.empty();
     if (first && time_share > kFirstTrialTimeShare && least_error(epochs) < kNoValue) {
@@ -189,7 +189,7 @@ class Trials {
     return least_error(epochs) > least_error(best.first(std::min(best.size(), epochs.size() / 2)));
   }
 
-  const TimePassed& passed_;
+  const BudgetFractionUsed& budget_used_;
   EventStream& events_;
   JobText text_;
   std::vector<SearchRange> ranges_;
@@ -199,18 +199,20 @@ class Trials {
   double least_ = kNoValue;
   std::vector<EpochRecord> best_epochs_;
   std::string first_failure_;  // the error of the first trial that failed
-  Tuned tuned_;
+  TuningResult tuned_;
 };
 
 }  // namespace
 
-Tuned tune(const JobText& text, const TimePassed& passed, EventStream& events) {
-  return Trials(text, passed, events).run();
+TuningResult tune(const JobText& text, const BudgetFractionUsed& budget_used, EventStream& events) {
+  return Trials(text, budget_used, events).run();
 }
 
-std::string result_text(const Tuned& tuned) {
-  const Tuned::Trial &first = tuned.first, &best = tuned.best;
-  const auto quality = [](const Tuned::Trial& t) { return metrics_text({t.quality}).substr(2); };
+std::string result_text(const TuningResult& tuned) {
+  const TuningResult::Trial &first = tuned.first, &best = tuned.best;
+  const auto quality = [](const TuningResult::Trial& t) {
+    return metrics_text({t.quality}).substr(2);
+  };
   std::string text = "result:  " + quality(best);
   if (!tuned.evaluated_on.empty()) text += " on " + tuned.evaluated_on;
   if (tuned.trials == 1) return text + "; there was no time for a second trial\n";
@@ -220,7 +222,7 @@ std::string result_text(const Tuned& tuned) {
   return text + "; before: " + (first.quality.name.empty() ? "none" : quality(first)) + "\n";
 }
 
-std::string to_json(const Tuned& tuned, const std::string& job_file) {
+std::string to_json(const TuningResult& tuned, const std::string& job_file) {
   const auto quality = [](const Metric& m) {
     return m.name.empty() ? Json() : Json(Json::Object{{m.name, m.value}});
   };
@@ -234,7 +236,7 @@ std::string to_json(const Tuned& tuned, const std::string& job_file) {
          "\n";
 }
 
-Job tuned_job(JobText text, const Tuned& tuned) {
+Job tuned_job(JobText text, const TuningResult& tuned) {
   for (const std::string& setting : tuned.best.settings) text.set(setting);
   const Job job = make_job(text);
   if (job.data.valid.empty() || job.data.test.empty() ||

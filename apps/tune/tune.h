@@ -1,7 +1,7 @@
 // `hemiola tune`: hyperparameter search. Each built-in model lists the settings worth searching and
-// their ranges (Model::searched). A coordinate search (search.h) varies one setting at a time on a
-// logarithmic scale, and each trial trains the model and evaluates it on held-out data. Trials that
-// fall far behind the best one are stopped early.
+// their ranges (Model::search_ranges). A coordinate search (search.h) varies one setting at a time
+// on a logarithmic scale, and each trial trains the model and evaluates it on held-out data. Trials
+// that fall far behind the best one are stopped early.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +17,7 @@
 namespace hemiola {
 
 // The result of a search.
-struct Tuned {
+struct TuningResult {
   struct Trial {
     std::vector<std::string> settings;  // in addition to the job's: "train.learning_rate=0.12"
     // The metric on held-out data. Its name is empty if training failed.
@@ -31,21 +31,21 @@ struct Tuned {
 };
 
 // Returns the fraction of the time budget that has been used. The search ends at 1.
-using TimePassed = std::function<double()>;
+using BudgetFractionUsed = std::function<double()>;
 
 // `text` describes the training job as the user wrote it, as a list of settings. This searches the
 // settings that the user has not set. Trials run in this process, whatever the job says about
 // nodes. They write no files. Each emits a TrialFinished event to `events`, and each new best
 // result prints a line. Throws Error if there is nothing to search, no held-out data, or no trial
 // that succeeded.
-Tuned tune(const JobText& text, const TimePassed& passed, EventStream& events);
+TuningResult tune(const JobText& text, const BudgetFractionUsed& budget_used, EventStream& events);
 
 // The job that `text` describes, with the settings of the best trial added.
-Job tuned_job(JobText text, const Tuned& tuned);
+Job tuned_job(JobText text, const TuningResult& tuned);
 
-std::string result_text(const Tuned& tuned);  // for people: "result:  rmse 0.88 on ..."
+std::string result_text(const TuningResult& tuned);  // for people: "result:  rmse 0.88 on ..."
 // The result as JSON. It includes `job_file`, the path of the file in which the caller has saved
 // the tuned job.
-std::string to_json(const Tuned& tuned, const std::string& job_file);
+std::string to_json(const TuningResult& tuned, const std::string& job_file);
 
 }  // namespace hemiola

@@ -289,7 +289,7 @@ Throughput RecordedJob::simulate(const Scheme& scheme, const Machines& machines)
       throw Error(fmt::format("its data ({}) are too large to be read without a cache",
                               human_bytes(data_bytes_)));
     }
-    loaded = load_task(job, in_order);
+    loaded = load_task(job, run_sequentially);
     require_memory(job, *loaded.task, memory);
   };
   const auto work = [&](Run& run) {

@@ -291,7 +291,7 @@ RunProfile profile_of(const RunRecord& run) {
                       .bytes_per_example = steady.processes.bytes_sent / examples};
   profile.precision = precision_of(profile);
   if (whole.processes.cpu_seconds > 0 && whole.processes.bytes_sent > 0) {
-    profile.most_ns_per_byte = 1e9 * whole.processes.cpu_seconds / (2 * whole.processes.bytes_sent);
+    profile.max_ns_per_byte = 1e9 * whole.processes.cpu_seconds / (2 * whole.processes.bytes_sent);
   }
   return profile;
 }

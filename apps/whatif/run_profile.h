@@ -105,7 +105,7 @@ struct RunProfile {
   Throughput measured;
   // The processor time of all processes for each byte that they have sent or received, which is an
   // upper bound on the cost of a byte.
-  std::optional<double> most_ns_per_byte;
+  std::optional<double> max_ns_per_byte;
 
   // Whether the steady part includes the end of an epoch, which it does not in a run of one epoch.
   bool has_measured_epoch_ends() const { return epochs >= 2; }

@@ -78,7 +78,7 @@ double fitted_overhead(const RunProfile& profile, Costs costs) {
     costs.overhead = kOverheads[i];
     seconds_per_example[i] = 1 / replay_as_recorded(profile, costs).examples_per_second;
   }
-  const double max_overhead = profile.most_ns_per_byte.value_or(HUGE_VAL) / kTypicalNsPerByte;
+  const double max_overhead = profile.max_ns_per_byte.value_or(HUGE_VAL) / kTypicalNsPerByte;
   double best = kOverheads[0], least_penalty = HUGE_VAL;
   for (size_t i = 0; i + 1 < kOverheads.size(); ++i) {
     for (double overhead = kOverheads[i]; overhead < std::min(kOverheads[i + 1], max_overhead);

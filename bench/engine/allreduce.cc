@@ -201,7 +201,7 @@ Rounds allreduce(const Job& job, size_t bytes) {
         throw Error("the mean is wrong");
       }
       const Rounds rounds = time_rounds(bytes, round);
-      out[0] = rounds.median_us, out[1] = rounds.least_us, out[2] = rounds.cpu_us;
+      out[0] = rounds.median_us, out[1] = rounds.min_us, out[2] = rounds.cpu_us;
       Finish done;
       done.worker = port.worker();
       port.call(done);

@@ -41,7 +41,7 @@ void work(WorkerPort& port, TableSet& tables, int clocks, std::span<double> figu
   figures[0] = wall_seconds() - start;
   figures[1] = cpu_seconds() - cpu;
   figures[2] = client.stats()[0].staleness.mean();
-  use(sum);
+  do_not_optimize(sum);
 }
 
 void measure(const char* scheme, const char* name, const char* rate_budget,

@@ -52,24 +52,24 @@ void measure(const char* text, const std::vector<float>& x) {
          gigabytes_per_second(x.size(),
                               [&] {
                                 used = codec->encode(x, memory, random, message);
-                                use(message[0]);
+                                do_not_optimize(message[0]);
                               }),
          "GB/s", budget);
   const std::span<const std::byte> sent(message.data(), used);
   std::vector<float> out(x.size());
-  Refusal refused;
+  DecodeError refused;
   result("decode_" + name,
          gigabytes_per_second(x.size(),
                               [&] {
                                 refused = codec->decode(sent, out);
-                                use(out[0]);
+                                do_not_optimize(out[0]);
                               }),
          "GB/s", budget);
   result("decode_add_" + name,
          gigabytes_per_second(x.size(),
                               [&] {
                                 refused = codec->decode_add(sent, 1e-6f, out);
-                                use(out[0]);
+                                do_not_optimize(out[0]);
                               }),
          "GB/s", budget);
   result("ratio_" + name, 4.0 * static_cast<double>(x.size()) / static_cast<double>(used), "x");

@@ -48,7 +48,7 @@ double latency_ms(Client& client, const Scenario& scenario, const std::vector<Ke
     client.rows(kTable, keys, Access::read, rows);
   }
   for (const Key key : keys) {
-    while (!client.here(kTable, key) && wall_seconds() < start + kTimeoutSeconds) continue;
+    while (!client.is_available(kTable, key) && wall_seconds() < start + kTimeoutSeconds) continue;
   }
   return (wall_seconds() - start) * 1e3;
 }

@@ -30,10 +30,10 @@ double median_trip(Trip trip) {
   return median(times);
 }
 
-double bare_round_trip(Over over, Cores cores) {
+double bare_round_trip(Transport transport, Cores cores) {
   double result = 0;
   bare_pair(
-      over, cores,
+      transport, cores,
       [&](BareSocket& socket) {
         char buffer[kBytes] = {};
         result = median_trip([&] {
@@ -50,10 +50,10 @@ double bare_round_trip(Over over, Cores cores) {
 
 // With `far_busy`, the other node's worker is not waiting for a call, so that the thread of that
 // node's event loop answers.
-double node_round_trip(Over over, Cores cores, net::TlsSettings::Use tls, bool far_busy) {
+double node_round_trip(Transport transport, Cores cores, net::TlsSettings::Use tls, bool far_busy) {
   double result = 0;
   node_pair(
-      over, cores, tls,
+      transport, cores, tls,
       [&](WorkerPort& port) {
         net::ToyEcho::Echo echo;
         echo.peer = NodeId{1};
@@ -67,12 +67,12 @@ double node_round_trip(Over over, Cores cores, net::TlsSettings::Use tls, bool f
   return result;
 }
 
-void compare(const char* name, Over over, Cores cores, net::TlsSettings::Use tls) {
+void compare(const char* name, Transport transport, Cores cores, net::TlsSettings::Use tls) {
   std::vector<double> plain, waiting, busy;
   for (int i = 0; i < kRounds; ++i) {
-    plain.push_back(bare_round_trip(over, cores));
-    waiting.push_back(node_round_trip(over, cores, tls, false));
-    busy.push_back(node_round_trip(over, cores, tls, true));
+    plain.push_back(bare_round_trip(transport, cores));
+    waiting.push_back(node_round_trip(transport, cores, tls, false));
+    busy.push_back(node_round_trip(transport, cores, tls, true));
   }
   const double reference = median(plain);
   const double waiting_median = median(waiting), busy_median = median(busy);
@@ -88,8 +88,8 @@ void compare(const char* name, Over over, Cores cores, net::TlsSettings::Use tls
 int main() {
   using Use = hemiola::net::TlsSettings::Use;
   for (const Cores cores : {Cores::one, Cores::two}) {
-    compare("unix", Over::unix_sockets, cores, Use::never);
-    compare("tcp", Over::tcp, cores, Use::never);
-    compare("tls", Over::tcp, cores, Use::always);
+    compare("unix", Transport::unix_sockets, cores, Use::never);
+    compare("tcp", Transport::tcp, cores, Use::never);
+    compare("tls", Transport::tcp, cores, Use::always);
   }
 }

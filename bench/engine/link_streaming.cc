@@ -17,11 +17,11 @@ using namespace hemiola::bench;
 constexpr int kRounds = 5;
 
 // Bytes per second for `writes` writes of `size` bytes, until all have arrived.
-double bare_rate(Over over, size_t size, int writes) {
+double bare_rate(Transport transport, size_t size, int writes) {
   double rate = 0;
   const size_t total = size * static_cast<size_t>(writes);
   bare_pair(
-      over, Cores::two,
+      transport, Cores::two,
       [&](BareSocket& socket) {
         const std::vector<char> data(size);
         const double start = seconds_now();
@@ -40,11 +40,11 @@ double bare_rate(Over over, size_t size, int writes) {
 }
 
 // The same for `count` messages of 64 bytes, which begin with their length.
-double bare_batched_rate(Over over, int count) {
+double bare_batched_rate(Transport transport, int count) {
   constexpr size_t kMessage = 64, kBuffer = 1000 * kMessage;
   double rate = 0;
   bare_pair(
-      over, Cores::two,
+      transport, Cores::two,
       [&](BareSocket& socket) {
         std::vector<char> buffer(kBuffer);
         char message[kMessage] = {kMessage};
@@ -79,10 +79,11 @@ double bare_batched_rate(Over over, int count) {
 }
 
 // Returns the bytes per second between two nodes. `frame` is the size of a message on the wire.
-double node_rate(Over over, net::TlsSettings::Use tls, size_t frame, uint32_t copies, int calls) {
+double node_rate(Transport transport, net::TlsSettings::Use tls, size_t frame, uint32_t copies,
+                 int calls) {
   double rate = 0;
   node_pair(
-      over, Cores::two, tls,
+      transport, Cores::two, tls,
       [&](WorkerPort& port) {
         std::vector<net::ToyEcho::Echo> window(4);
         for (auto& echo : window) {
@@ -109,15 +110,15 @@ double best(const std::function<double()>& measure) {
   return highest;
 }
 
-void compare(const char* name, Over over, net::TlsSettings::Use tls) {
+void compare(const char* name, Transport transport, net::TlsSettings::Use tls) {
   constexpr double kMessages = 64e6, kMegabytes = 1e6;
-  const double small = best([&] { return bare_batched_rate(over, 2'000'000); });
-  const double ours = best([&] { return node_rate(over, tls, 64, 1'000, 2'000); });
+  const double small = best([&] { return bare_batched_rate(transport, 2'000'000); });
+  const double ours = best([&] { return node_rate(transport, tls, 64, 1'000, 2'000); });
   std::printf("streaming %-13s  64 B: bare %5.1f M/s  nodes %5.1f M/s  ratio %.2f\n", name,
               small / kMessages, ours / kMessages, ours / small);
   const size_t frame = size_t{1} << 20;
-  const double large = best([&] { return bare_rate(over, frame, 400); });
-  const double ours_large = best([&] { return node_rate(over, tls, frame, 20, 20); });
+  const double large = best([&] { return bare_rate(transport, frame, 400); });
+  const double ours_large = best([&] { return node_rate(transport, tls, frame, 20, 20); });
   std::printf("streaming %-13s  1 MB: bare %5.0f MB/s  nodes %5.0f MB/s  ratio %.2f\n", name,
               large / kMegabytes, ours_large / kMegabytes, ours_large / large);
 }
@@ -126,7 +127,7 @@ void compare(const char* name, Over over, net::TlsSettings::Use tls) {
 
 int main() {
   using Use = hemiola::net::TlsSettings::Use;
-  compare("unix", Over::unix_sockets, Use::never);
-  compare("tcp", Over::tcp, Use::never);
-  compare("tcp encrypted", Over::tcp, Use::always);
+  compare("unix", Transport::unix_sockets, Use::never);
+  compare("tcp", Transport::tcp, Use::never);
+  compare("tcp encrypted", Transport::tcp, Use::always);
 }

@@ -88,7 +88,7 @@ double plain_ns(const AccessPattern& access) {
       float* row = rows.data() + key.value * stride;
       access.push ? vec().add(row, buffer.data(), buffer.size())
                   : vec().copy(buffer.data(), row, buffer.size());
-      use(buffer[0]);
+      do_not_optimize(buffer[0]);
     }
     best = std::min(best, thread_seconds() - start);
     std::fill(buffer.begin(), buffer.end(), 1e-6f);
@@ -122,7 +122,7 @@ double make_local(Client& client, WorkerPort& port, Where where, uint32_t count)
   for (int tries = 0; tries < 2000 && arrived < count; ++tries) {
     port.sleep(milliseconds(5));
     arrived = 0;
-    for (const Key key : keys) arrived += client.here(kTable, key) ? 1 : 0;
+    for (const Key key : keys) arrived += client.is_available(kTable, key) ? 1 : 0;
   }
   return static_cast<double>(arrived) / count;
 }

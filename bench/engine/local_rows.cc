@@ -54,7 +54,7 @@ double plain_ns(float* base, const Keys& keys, const float* delta, bool prefetch
     }
     sum += read_and_add(base + size_t{keys.keys[i].value} * kDim, delta, kernels);
   }
-  use(sum);
+  do_not_optimize(sum);
   return (wall_seconds() - start) * 1e9 / static_cast<double>(keys.keys.size());
 }
 
@@ -75,7 +75,7 @@ double table_ns(Client& client, const Keys& keys, const float* delta) {
       sum += read_and_add(rows[i], delta, kernels);
     }
   }
-  use(sum);
+  do_not_optimize(sum);
   return (wall_seconds() - start) * 1e9 / static_cast<double>(keys.keys.size());
 }
 
@@ -83,7 +83,7 @@ TableOptions options(uint32_t rows, bool exact) {
   TableOptions table;
   table.spec = {"rows", rows, kDim, 0, {Initialiser::Kind::uniform, -1, 1, 0, 1}};
   table.staleness = parse_staleness("async");
-  table.exact = exact;
+  table.locks_rows = exact;
   return table;
 }
 

@@ -68,7 +68,7 @@ void work(WorkerPort& port, TableSet& tables, std::span<double> figures, const S
     if (stream.ahead > 0 && clock + stream.ahead < stream.clocks)
       declare_intent(clock + stream.ahead);
     keys_of(self, clock, keys);
-    for (const Key key : keys) local_rows += client.here(kTable, key) ? 1 : 0;
+    for (const Key key : keys) local_rows += client.is_available(kTable, key) ? 1 : 0;
     client.pull(kTable, keys, values);
     client.push(kTable, keys, deltas);
     client.tick();

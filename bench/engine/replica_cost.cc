@@ -49,7 +49,7 @@ double seconds_of_copy(size_t floats) {
   for (int turn = 0; turn < 3; ++turn) {
     const double began = wall_seconds();
     std::memcpy(to.data(), from.data(), floats * sizeof(float));
-    use(to[0]);
+    do_not_optimize(to[0]);
     best = std::min(best, wall_seconds() - began);
   }
   return best;

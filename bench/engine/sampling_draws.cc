@@ -41,7 +41,7 @@ double plain_ns(const Distribution& distribution) {
   const double start = cpu_seconds();
   for (uint32_t i = 0; i < kDraws; i += kDrawsPerCall) {
     for (Key& key : keys) key = distribution.draw(random);
-    use(keys[0]);
+    do_not_optimize(keys[0]);
   }
   return (cpu_seconds() - start) * 1e9 / kDraws;
 }
@@ -54,7 +54,7 @@ double draw_ns(Client& client) {
     const auto ticket = client.prepare_sample(0, kDrawsPerTicket, first, first + 1);
     for (uint32_t j = 0; j < kDrawsPerTicket; j += kDrawsPerCall) {
       client.sample(ticket, keys);
-      use(keys[0]);
+      do_not_optimize(keys[0]);
     }
   }
   return (cpu_seconds() - start) * 1e9 / kDraws;

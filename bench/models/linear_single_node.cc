@@ -73,7 +73,7 @@ double plain_epoch(const SparseExamples& data) {
     }
   }
   const double seconds = wall_seconds() - start;
-  use(weight);
+  do_not_optimize(weight);
   return seconds;
 }
 

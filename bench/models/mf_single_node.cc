@@ -130,7 +130,7 @@ double plain_epoch(const Ratings& r, uint32_t factors) {
     }
   }
   const double seconds = wall_seconds() - start;
-  use(p), use(q);
+  do_not_optimize(p), do_not_optimize(q);
   return seconds;
 }
 

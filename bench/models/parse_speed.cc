@@ -47,7 +47,7 @@ void compare(const char* name, const std::string& path, const std::function<void
   size_t lines = 0;
   const double reference = best_seconds([&] {
     lines = count_lines(text);
-    use(lines);
+    do_not_optimize(lines);
   });
   const double parsing = best_seconds(read);
   std::printf("%s: %.1f MB in %zu lines\n", name, megabytes, lines);

@@ -14,7 +14,7 @@ namespace hemiola::bench {
 // The time that one round takes, in microseconds.
 struct Rounds {
   double median_us = 0;  // median wall-clock time
-  double least_us = 0;   // wall-clock time of the fastest round
+  double min_us = 0;     // wall-clock time of the fastest round
   double cpu_us = 0;     // mean CPU time of this process
 };
 
@@ -52,8 +52,7 @@ Rounds time_rounds(size_t bytes, Round&& round) {
 
 // Prints one line of results, which the benchmark script bench/engine/allreduce.py parses.
 inline void print_rounds(size_t bytes, const Rounds& rounds) {
-  std::printf("ROUND %zu %.2f %.2f %.2f\n", bytes, rounds.median_us, rounds.least_us,
-              rounds.cpu_us);
+  std::printf("ROUND %zu %.2f %.2f %.2f\n", bytes, rounds.median_us, rounds.min_us, rounds.cpu_us);
   std::fflush(stdout);
 }
 

@@ -58,7 +58,7 @@ def main() -> int:
             part(report, args.quick)
         except (OSError, RuntimeError):
             report.fail(traceback.format_exc())
-        report.say(f"({time.monotonic() - began:.0f} s since the start)")
+        report.log(f"({time.monotonic() - began:.0f} s since the start)")
     return 0 if report.is_success else 1
 
 

@@ -22,21 +22,21 @@ def _time_ratio(report: Report, workers: int, block_steps: int, pairs: int, quic
         ratios = [pair["hemiola"] / pair["reference"] for pair in measured()]
         step = statistics.median(pair["reference"] for pair in measured()) / block_steps
     low, median, high = statistics.quantiles(ratios)
-    report.say(f"  a step of the reference takes {step:.2f} s, and Hemiola {median:.3f} times as "
+    report.log(f"  a step of the reference takes {step:.2f} s, and Hemiola {median:.3f} times as "
                f"long (quartiles of {len(ratios)} pairs: {low:.3f} and {high:.3f})")
     return median
 
 
 def equal(report: Report, quick: bool) -> None:
     """Compares the throughput of two workers, each on its own core, with that of DDP."""
-    report.say("\nTwo equal workers against DDP")
+    report.log("\nTwo equal workers against DDP")
     ratio = _time_ratio(report, workers=2, block_steps=2, pairs=8, quick=quick)
     report.result("equal_hemiola_to_ddp", 1 / ratio, "x", ">=0.95")
 
 
 def alone(report: Report, quick: bool) -> None:
     """Compares the CPU time of one worker with that of the plain loop."""
-    report.say("\nOne worker against the plain loop")
+    report.log("\nOne worker against the plain loop")
     ratio = _time_ratio(report, workers=1, block_steps=1, pairs=10, quick=quick)
     report.result("alone_time_to_plain", ratio, "x", "<=1.03")
 
@@ -48,7 +48,7 @@ def kill(report: Report, quick: bool) -> None:
     therefore includes the cost of finishing the step with only two workers. The quotas prevent
     those two from using the CPU time of the third.
     """
-    report.say("\nOne of three equal workers is killed")
+    report.log("\nOne of three equal workers is killed")
     for system in ("hemiola", "torchft"):
         with (Quotas([0.45] * 3) as quotas,
               Job(system, 3, model="tiny" if quick else "small", split=best_split([1] * 3)) as job):
@@ -68,7 +68,7 @@ def kill(report: Report, quick: bool) -> None:
         # If the step was almost committed, the failure affects only the next one.
         pause = max(after[0].time - last, after[1].time - after[0].time)
         lost = size * ((dropped + 1) * MICRO_BATCHES - after[0].micro_batches)
-        report.say(f"  {system}: a usual step takes {usual:.2f} s, and the longest pause is "
+        report.log(f"  {system}: a usual step takes {usual:.2f} s, and the longest pause is "
                    f"{pause:.2f} s; later steps have {size * after[1].micro_batches} of "
                    f"{size * MICRO_BATCHES} examples")
         is_ours = system == "hemiola"
@@ -84,7 +84,7 @@ def memory(report: Report, quick: bool) -> None:
         job.wait_for_steps(3)
         plain = job.events("step")[-1]["peak_bytes"]
         parameters = job.events("model")[0]["parameters"]
-    report.say(f"\nMemory for {parameters / 1e6:.1f} M parameters\n"
+    report.log(f"\nMemory for {parameters / 1e6:.1f} M parameters\n"
                f"  plain PyTorch: {plain / 1e6:.0f} MB")
 
     with Job("hemiola", 2, rejoins=True, **options) as job:
@@ -98,5 +98,5 @@ def memory(report: Report, quick: bool) -> None:
                  for event in job.events("step")}
     beyond = {name: (peak - plain) / (4 * parameters) for name, peak in peaks.items()}
     for name, peak in peaks.items():
-        report.say(f"  {name}: {peak / 1e6:.0f} MB, or {beyond[name]:.2f} x the parameters more")
+        report.log(f"  {name}: {peak / 1e6:.0f} MB, or {beyond[name]:.2f} x the parameters more")
     report.result("memory_beyond_plain", max(beyond.values()), "x", "<=3.5")

@@ -82,7 +82,7 @@ def measure_plain(report: Report, millions: int) -> Event:
     with Nodes(functools.partial(train_plain, millions), 1) as nodes:
         nodes.wait_for_end()
         plain, = nodes.events("done")
-    report.say(f"\n{plain['parameters'] / 1e6:.1f} M parameters, for which plain PyTorch needs "
+    report.log(f"\n{plain['parameters'] / 1e6:.1f} M parameters, for which plain PyTorch needs "
                f"{plain['peak_bytes'] / 1e6:.0f} MB")
     return plain
 
@@ -101,7 +101,7 @@ def survive(report: Report, millions: int, scheme: str, plain: Event) -> None:
         (survivor,), (replacement,) = (nodes.events("done", rank=rank) for rank in (0, 1))
         seconds = nodes.summary()["seconds"]
     are_equal = survivor["digest"] == replacement["digest"]
-    report.say(f"{scheme:16}{seconds:<9.0f}{survivor['first_loss']:5.2f} to "
+    report.log(f"{scheme:16}{seconds:<9.0f}{survivor['first_loss']:5.2f} to "
                f"{survivor['last_loss']:<7.2f}{'equal' if are_equal else 'DIFFER':8}"
                f"{before:<17.2f}{excess(plain, survivor):<10.2f}{excess(plain, replacement):.2f}")
     name = result_name("survival", scheme)
@@ -113,7 +113,7 @@ def survive(report: Report, millions: int, scheme: str, plain: Event) -> None:
 
 def survival(report: Report, schemes: list[str], millions: int = 124) -> None:
     plain = measure_plain(report, millions)
-    report.say(f"{'':49}memory beyond plain PyTorch\n{'scheme':16}{'seconds':9}{'loss':16}"
+    report.log(f"{'':49}memory beyond plain PyTorch\n{'scheme':16}{'seconds':9}{'loss':16}"
                f"{'models':8}{'before the kill':17}{'survivor':10}replacement")
     for scheme in schemes:
         with reporting_failure(report):
@@ -122,14 +122,14 @@ def survival(report: Report, schemes: list[str], millions: int = 124) -> None:
 
 def memory(report: Report, schemes: list[str], millions: int = 25) -> None:
     plain = measure_plain(report, millions)
-    report.say(f"{'scheme':16}{'compression':14}memory beyond plain PyTorch, without faults")
+    report.log(f"{'scheme':16}{'compression':14}memory beyond plain PyTorch, without faults")
     for scheme in schemes:
         for codec in ("none", "quantise(4)"):
             with (reporting_failure(report),
                   nodes_for(millions, scheme, MEMORY_STEPS, {"sync.compress": codec}) as nodes):
                 nodes.wait_for_end()
                 peaks = [excess(plain, event) for event in nodes.events("done")]
-                report.say(f"{scheme:16}{codec:14}{' and '.join(f'{peak:.2f}' for peak in peaks)}")
+                report.log(f"{scheme:16}{codec:14}{' and '.join(f'{peak:.2f}' for peak in peaks)}")
                 report.result(result_name("memory", scheme, codec), max(peaks), "x", "<=3")
 
 

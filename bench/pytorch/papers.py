@@ -37,7 +37,7 @@ from jobs import ROOT
 from nodes import DATA, Node, Nodes, Pace, reporting_failure, result_name
 from report import Report
 from reproduction import data
-from reproduction.lab import Failed
+from reproduction.lab import ExperimentError
 from torch import nn
 from torch.utils.data import TensorDataset
 from worker import log
@@ -148,11 +148,11 @@ def curve_of(task: Task, case: Case) -> list[Point]:
 
 
 def groups(report: Report, task: Task) -> None:
-    report.say(f"\nWorker groups on {task.name}\n{'scheme':12}{'disturbance':13}seconds  accuracy")
+    report.log(f"\nWorker groups on {task.name}\n{'scheme':12}{'disturbance':13}seconds  accuracy")
 
     def end_of(case: Case) -> Point:
         end = curve_of(task, case)[-1]
-        report.say(f"{case.scheme:12}{case.disturbance:13}{end.seconds:<9.2f}{end.accuracy:.4f}")
+        report.log(f"{case.scheme:12}{case.disturbance:13}{end.seconds:<9.2f}{end.accuracy:.4f}")
         return end
 
     undisturbed = end_of(Case("groups"))
@@ -178,13 +178,13 @@ def seconds_to(target: float, curve: list[Point]) -> float:
 
 def backup(report: Report, task: Task, seeds: list[int]) -> None:
     target = TARGETS[task.name]
-    report.say(f"\nBackup workers on {task.name}\n{'scheme':16}seed  {f'seconds to {target}':17}"
+    report.log(f"\nBackup workers on {task.name}\n{'scheme':16}seed  {f'seconds to {target}':17}"
                "seconds and accuracy after each epoch")
     times = {"consensus": [], "backup_workers": []}
     for scheme, seed in itertools.product(times, seeds):
         curve = curve_of(task, Case(scheme, "stalls", seed))
         times[scheme].append(seconds_to(target, curve))
-        report.say(f"{scheme:16}{seed:<6}{times[scheme][-1]:<17.2f}"
+        report.log(f"{scheme:16}{seed:<6}{times[scheme][-1]:<17.2f}"
                    + ", ".join(f"{point.seconds:.1f} {point.accuracy:.3f}" for point in curve))
     if math.inf in itertools.chain(*times.values()):
         report.fail(f"  a run has not reached the accuracy {target}")
@@ -211,8 +211,8 @@ def main() -> int:
     for name in args.images:
         try:
             parts = [read_images(args.data / name, name, is_test) for is_test in (False, True)]
-        except Failed as reason:
-            report.say(f"Skipped {name}, because {reason}.")
+        except ExperimentError as reason:
+            report.log(f"Skipped {name}, because {reason}.")
             continue
         task = Task(name, *parts, args.epochs, args.micro_batch_ms / 1000)
         for case in args.cases:

@@ -13,19 +13,19 @@ class Report:
         path.parent.mkdir(exist_ok=True)
         path.write_text("")
 
-    def say(self, text: str) -> None:
+    def log(self, text: str) -> None:
         print(text, flush=True)
         with open(self._path, "a") as file:
             print(text, file=file)
 
     def fail(self, text: str) -> None:
         self.is_success = False
-        self.say(text)
+        self.log(text)
 
     def result(self, name: str, value: float, unit: str, budget: str = "-") -> None:
         """Reports a figure. Its budget is `<=LIMIT`, `>=LIMIT`, or `-` for none."""
         budget = budget if self._has_budgets else "-"
-        self.say(f"RESULT {name} {value:.4g} {unit} {budget}")
+        self.log(f"RESULT {name} {value:.4g} {unit} {budget}")
         if budget != "-":
             limit = float(budget[2:])
             if not (value <= limit if budget.startswith("<=") else value >= limit):

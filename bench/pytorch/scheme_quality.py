@@ -175,7 +175,7 @@ def compare(report: Report, task: Task, scheme: str, speeds: str, seeds: list[in
     real = sum(outcome.speeds for outcome in outcomes)
     shares = sum(outcome.micro_batches for outcome in outcomes)
     traffic = fmean(outcome.bytes_to_allreduce for outcome in outcomes)
-    report.say(f"{scheme:16}{speeds:10}{':'.join(f'{s:.1f}' for s in real / real.min()):18}"
+    report.log(f"{scheme:16}{speeds:10}{':'.join(f'{s:.1f}' for s in real / real.min()):18}"
                f"{' '.join(f'{s:2.0f}' for s in 100 * shares / shares.sum()):14}{traffic:<8.3f}"
                f"{fmean(outcome.loss for outcome in outcomes):<8.4f}{fmean(excess):+.2f} "
                f"({', '.join(f'{percent:+.2f}' for percent in excess)})")
@@ -205,9 +205,9 @@ def main() -> int:
     report = Report(args.output, has_budgets=args.steps == parser.get_default("steps"))
     task = read_task(args.text, args.steps, args.step_ms / 1000)
     exact = exact_losses(task, args.seeds)
-    report.say(f"Exact steps reach the loss {', '.join(f'{loss:.4f}' for loss in exact)}.")
+    report.log(f"Exact steps reach the loss {', '.join(f'{loss:.4f}' for loss in exact)}.")
     report.result("quality_exact_loss", fmean(exact), "nats")
-    report.say(f"{'scheme':16}{'speeds':10}{'real speeds':18}{'shares, %':14}{'bytes':8}{'loss':8}"
+    report.log(f"{'scheme':16}{'speeds':10}{'real speeds':18}{'shares, %':14}{'bytes':8}{'loss':8}"
                "above exact steps, % (by seed)")
     for scheme in args.schemes:
         for speeds in args.speeds:

@@ -178,7 +178,7 @@ def steady_rounds(report: Report, system: str, millions: int, rounds: int) -> No
     first = ROUND + ROUND // 2
     with link("100mbit"), nodes_for(program, system) as nodes:
         rates = rates_between(nodes, first, first + rounds * ROUND)
-    report.say(f"\n{system}, {millions} M parameters at 100 Mbit/s: a step takes "
+    report.log(f"\n{system}, {millions} M parameters at 100 Mbit/s: a step takes "
                f"{rates.step_seconds:.3f} s, of which {rates.computing * rates.step_seconds:.3f} s "
                "are computing")
     report.result(f"slow_link_{system}_computing", 100 * rates.computing, "%",
@@ -199,24 +199,24 @@ def measure_link(report: Report, scheme: str, rate: str, seconds: float) -> Rate
     report.result(result_name("link", rate, scheme), rates.examples_per_second, "examples/s")
     if expects_advice:
         for event in advice:
-            report.say(f"  The run has communicated for {100 * event['share']:.0f} % of its time, "
+            report.log(f"  The run has communicated for {100 * event['share']:.0f} % of its time, "
                        f"and advises {event['scheme_to_try']}.")
         report.result("link_100mbit_exact_communication_bound", len(advice), "events", ">=1")
     return rates
 
 
 def links(report: Report, schemes: list[str], rates: list[str], seconds: float) -> None:
-    report.say(f"\nEach scheme on each link, for {min(SIZES)} M parameters")
+    report.log(f"\nEach scheme on each link, for {min(SIZES)} M parameters")
     cells = {}
     for scheme, rate in itertools.product(schemes, rates):
         with reporting_failure(report):
             found = measure_link(report, scheme, rate, seconds)
             cells[scheme, rate] = f"{found.examples_per_second:.1f} ({100 * found.computing:.0f} %)"
-    report.say(f"\n| examples per second (computing) | {' | '.join(rates)} |\n"
+    report.log(f"\n| examples per second (computing) | {' | '.join(rates)} |\n"
                + "|---" * (len(rates) + 1) + "|")
     for scheme in schemes:
         row = " | ".join(cells.get((scheme, rate), "failed") for rate in rates)
-        report.say(f"| `{scheme}` | {row} |")
+        report.log(f"| `{scheme}` | {row} |")
 
 
 def main() -> int:

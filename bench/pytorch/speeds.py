@@ -112,7 +112,7 @@ def _measure(job: Job, quotas: Quotas, cycles: dict[str, float]) -> dict[str, Th
 def _report_share(report: Report, name: str, measured: Throughput, solo_sum: Throughput,
                   budget: str = "-") -> float:
     share = 100 * measured.micro_batches / solo_sum.micro_batches
-    report.say(f"  {name}: {measured.micro_batches:.1f} of {solo_sum.micro_batches:.1f} "
+    report.log(f"  {name}: {measured.micro_batches:.1f} of {solo_sum.micro_batches:.1f} "
                f"micro-batches/s; {measured.cores / solo_sum.cores:.1%} by CPU time")
     report.result(name, share, "%", budget)
     return share
@@ -130,7 +130,7 @@ def compare(cases: Sequence[str], report: Report, quick: bool) -> None:
         workers = solo.measure("speeds", cycle / 2)
         speeds = [worker.micro_batches for worker in workers]
         split = best_split(speeds)
-        report.say(f"\nUnequal workers: {1000 * workers[0].cores / speeds[0]:.0f} ms of CPU for a "
+        report.log(f"\nUnequal workers: {1000 * workers[0].cores / speeds[0]:.0f} ms of CPU for a "
                    f"micro-batch, speeds {' : '.join(f'{s / speeds[-1]:.2f}' for s in speeds)}, "
                    f"hand-tuned split {split}")
         for case in cases:

@@ -4,7 +4,7 @@ from collections import namedtuple
 from statistics import median
 
 from . import data
-from .lab import curve, reaches, target_sort_key
+from .lab import curve, target_reached_at, target_sort_key
 from .picture import bars, lines, svg
 
 # The result of an experiment. Each of the `tables` is a list of rows, of which the first has the
@@ -94,7 +94,7 @@ def placement(lab):
             for n in counts[1:]}
         epoch_time[policy] = {n: median(e["seconds"] for e in run["epochs"])
                               for n, run in runs.items()}
-        target_time[policy] = {n: reaches(curve(run, "mrr"), target, True)
+        target_time[policy] = {n: target_reached_at(curve(run, "mrr"), target, True)
                                for n, run in runs.items()}
         curves[policy] = curve(runs[8], "mrr")
     curves["one node"] = curves.pop("one node")  # last, so that each placement keeps its colour
@@ -200,7 +200,7 @@ def backup(lab):
         args = [*data.images(lab, "fashion"), "sync.scheme=backup_workers", f"--nodes={n}"]
         losses[f"n = {n}"] = loss_by_round(lab.run_at_best_rate(
             "rounds", f"n = {n}", args, lambda s: target_sort_key(loss_by_round(s), TARGET_LOSS)))
-    rounds = [reaches(points, TARGET_LOSS) for points in losses.values()]
+    rounds = [target_reached_at(points, TARGET_LOSS) for points in losses.values()]
     panels = [lines("Fashion-MNIST, softmax: n workers", "rounds", "test loss", losses,
                     TARGET_LOSS, "x")]
     table = [["seconds to the accuracy", "`consensus`", "`backup_workers`", "speedup"]]
@@ -212,7 +212,8 @@ def backup(lab):
                 "backup", f"{name}, {scheme}", args,
                 lambda s, goal=target: target_sort_key(curve(s, "accuracy"), goal, True))
             curves[scheme] = curve(run, "accuracy")
-        consensus_time, backup_time = (reaches(points, target, True) for points in curves.values())
+        consensus_time, backup_time = (target_reached_at(points, target, True)
+                                       for points in curves.values())
         panels.append(lines(name, "seconds", "accuracy", curves, target))
         table.append([f"{name}, {target}", consensus_time, backup_time,
                       consensus_time / backup_time])
@@ -238,7 +239,7 @@ def tradeoff(lab):
                                    final_loss)
         sent[name] = run["bytes_sent"] / run["samples"]
         time[name], accuracies[name] = computing_and_waiting(run), accuracy(run)
-    layout = {"left": 100, "apart": 20}
+    layout = {"left": 100, "spacing": 20}
     panels = [bars("bytes per example", {n: [sent[n]] for n in sent},
                    number_format=".0f", **layout),
               bars("seconds for 4 epochs", time, ["computing", "waiting"], **layout),
@@ -254,4 +255,4 @@ def tradeoff(lab):
             2 * time["gossip"][1] < time["allreduce"][1] and is_accurate["gossip"]})
 
 
-WORKS = {work.__name__: work for work in (staleness, placement, groups, backup, tradeoff)}
+EXPERIMENTS = {work.__name__: work for work in (staleness, placement, groups, backup, tradeoff)}

@@ -11,7 +11,7 @@ import subprocess
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
-from .lab import Failed
+from .lab import ExperimentError
 
 FASHION = Path("/usr/share/datasets/fashion-mnist")
 # The numbers of images. They keep epochs short, because a curve has only one point per epoch.
@@ -21,8 +21,8 @@ TRAIN, TEST = 10_000, 2_000
 def find_file(folder, pattern):
     for path in sorted(folder.rglob(pattern)):
         return path
-    raise Failed(f"{folder} has no {pattern}; "
-                 "docs/reference/reproduction.md says which data are needed")
+    raise ExperimentError(f"{folder} has no {pattern}; "
+                          "docs/reference/reproduction.md says which data are needed")
 
 
 def blogs(lab):
@@ -57,7 +57,7 @@ def first_of_cifar(folder, name, count):
     if not picture.exists():
         return find_file(folder, name).read_bytes()[:3073 * count]
     if not shutil.which("dwebp"):
-        raise Failed(f"{picture} needs dwebp; install Debian's package webp")
+        raise ExperimentError(f"{picture} needs dwebp; install Debian's package webp")
     pixels = subprocess.check_output(["dwebp", "-quiet", "-ppm", picture, "-o", "-"])[-9600 * 3200:]
     batch = bytearray()
     for i, label in enumerate(picture.with_suffix(".labels").read_bytes()[:count]):

@@ -12,7 +12,7 @@ from statistics import median
 
 from . import data
 from .claims import Finding
-from .lab import Failed, target_sort_key
+from .lab import ExperimentError, target_sort_key
 from .picture import lines, svg
 
 EXAMPLES = 3200
@@ -38,7 +38,8 @@ class Experiment:
     def __init__(self, lab):
         self.lab, self.program = lab, lab.program.parent / "bench/reproduction/fixed_partitions"
         if not self.program.exists():
-            raise Failed(f"{self.program} is missing; run scripts/build.sh bench_fixed_partitions")
+            raise ExperimentError(
+                f"{self.program} is missing; run scripts/build.sh bench_fixed_partitions")
         self.version = hashlib.sha256(self.program.read_bytes()).hexdigest()
         self.examples = data.pooled_digits(lab, EXAMPLES)
         self.optimum = self.output(["optimum"])["optimum"]
@@ -49,7 +50,7 @@ class Experiment:
             done = subprocess.run([self.program, self.examples, *args], capture_output=True,
                                   check=False)
             if done.returncode != 0:
-                raise Failed(f"{' '.join(args)}: {done.stderr.decode().strip()}")
+                raise ExperimentError(f"{' '.join(args)}: {done.stderr.decode().strip()}")
             return done.stdout
 
         key = hashlib.sha256(repr((self.version, args)).encode()).hexdigest()[:16]

@@ -15,7 +15,7 @@ RATES = [2e-4, 5e-4, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.3, 0.5, 
 BEST_RATE_LINE = re.compile(r"^# best for (.+): train\.learning_rate=(\S+)\n", re.MULTILINE)
 
 
-class Failed(Exception):
+class ExperimentError(Exception):
     """A failure with a message for the user. If a run has failed, `codes` has its error codes."""
 
     def __init__(self, message, codes=()):
@@ -23,7 +23,7 @@ class Failed(Exception):
         self.codes = codes
 
 
-class Diverged(Failed):
+class Diverged(ExperimentError):
     """The run has diverged, because its learning rate was too high."""
 
 
@@ -44,7 +44,7 @@ def execute(command):
             _, status, usage = os.wait4(process.pid, 0)
         if status != 0:
             codes = failure_codes(events)
-            kind = Diverged if "diverged" in codes else Failed
+            kind = Diverged if "diverged" in codes else ExperimentError
             reason = errors.read_text(errors="replace").strip()
             raise kind(f"{shlex.join(command)}\n{reason}", codes)
         return json.loads(output.read_bytes()) | {"cpu_seconds": usage.ru_utime + usage.ru_stime,
@@ -56,7 +56,7 @@ def curve(summary, metric):
     return [(e["elapsed"], e["metrics"][metric]) for e in summary["epochs"] if e["metrics"]]
 
 
-def reaches(points, target, rises=False):
+def target_reached_at(points, target, rises=False):
     """Returns the x from which the curve meets the target and never misses it again, or infinity.
     It interpolates linearly between points. `rises` means that higher values are better."""
     misses = [i for i, (_, y) in enumerate(points) if not (y >= target if rises else y <= target)]
@@ -71,20 +71,20 @@ def reaches(points, target, rises=False):
 def target_sort_key(points, target, rises=False):
     """A sort key that orders curves by when they reach the target. Curves that miss the target
     are ordered by their final distance from it."""
-    return reaches(points, target, rises), abs(points[-1][1] - target)
+    return target_reached_at(points, target, rises), abs(points[-1][1] - target)
 
 
 class Lab:
     """Runs jobs with `program`, and caches their results in `folder`.
 
     `data` is the folder of the data sets. `short` asks the experiments for only their decisive
-    runs, and `search` for a new search of the learning rates. `without` is a pair (pattern,
+    runs, and `search` for a new search of the learning rates. `ablation` is a pair (pattern,
     replacement) that is applied to the arguments of each simulated run, to switch a mechanism
     off."""
 
-    def __init__(self, program, folder, data=None, short=False, search=False, without=None):
+    def __init__(self, program, folder, data=None, short=False, search=False, ablation=None):
         self.program, self.folder, self.data = Path(program).resolve(), Path(folder).resolve(), data
-        self.short, self.search, self.without = short, search, without
+        self.short, self.search, self.ablation = short, search, ablation
         self.version = hashlib.sha256(self.program.read_bytes()).hexdigest()
         self.folder.mkdir(parents=True, exist_ok=True)
 
@@ -101,8 +101,8 @@ class Lab:
         """Simulates a job and returns its summary. The simulator's flags come from the lines of the
         job file that begin with `# world:`."""
         flags = re.findall(r"^# world: (.+)", (HERE / f"{job}.toml").read_text(), re.MULTILINE)
-        if self.without:
-            args = filter(None, (re.sub(*self.without, arg) for arg in args))
+        if self.ablation:
+            args = filter(None, (re.sub(*self.ablation, arg) for arg in args))
         return self.summary("sim", job, [*" ".join(flags).split(), *args])
 
     def run_real(self, job, args):
@@ -145,10 +145,11 @@ class Lab:
             best[case] = RATES[min(walk(first, -1), walk(first, 1), key=cost_at)]
             path.write_text(BEST_RATE_LINE.sub("", text) + "".join(
                 f"# best for {name}: train.learning_rate={rate}\n" for name, rate in best.items()))
-        if self.without and re.sub(*self.without, case) in best:
-            case = re.sub(*self.without, case)
+        if self.ablation and re.sub(*self.ablation, case) in best:
+            case = re.sub(*self.ablation, case)
         if case not in best:
-            raise Failed(f"{path} has no best rate for {case}; run bench/reproduce.py --search")
+            raise ExperimentError(
+                f"{path} has no best rate for {case}; run bench/reproduce.py --search")
         return f"train.learning_rate={best[case]}"
 
     def best_rate_for_run(self, job, case, args, cost):

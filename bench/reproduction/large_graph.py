@@ -7,7 +7,7 @@ import itertools
 
 from . import data
 from .claims import Finding
-from .lab import Failed, reaches
+from .lab import ExperimentError, target_reached_at
 from .picture import lines, svg
 
 JOB = "large_graph"
@@ -28,7 +28,7 @@ def is_out_of_memory(lab, args):
     """Returns whether the job fails with the error out_of_memory."""
     try:
         lab.run(JOB, args)
-    except Failed as failure:
+    except ExperimentError as failure:
         if "out_of_memory" in failure.codes:
             return True
         raise
@@ -49,7 +49,7 @@ def large_graph(lab):
     real = {p: lab.run_real(JOB, sharded(p, REAL_NODES)) for p in PLACEMENTS}
 
     def seconds(run):
-        return reaches(training_curve(run), target, True)
+        return target_reached_at(training_curve(run), target, True)
 
     def row(name, run):
         total, mrr = training_curve(run)[-1]

@@ -66,16 +66,16 @@ def lines(title, x_label, y_label, curves, target=None, log="", top=math.inf):
     return parts
 
 
-def bars(title, rows, names=(), number_format=".3g", left=90, apart=29):
+def bars(title, rows, names=(), number_format=".3g", left=90, spacing=29):
     """Returns a panel with stacked horizontal bars. `rows` maps the name of each bar to the lengths
-    of its segments, and `names` labels the segments. `apart` is the distance between bars."""
+    of its segments, and `names` labels the segments. `spacing` is the distance between bars."""
     parts = title_and_legend(title, names, COLOURS[1::2])
     unit = (RIGHT - 28 - left) / max(map(sum, rows.values()))
     for i, (name, values) in enumerate(rows.items()):
-        x, y = left, TOP + i * apart
+        x, y = left, TOP + i * spacing
         parts.append(text(x - 6, y + 4, name, "end", size=11))
         for value, colour in zip(values, COLOURS[1::2]):
-            parts.append(box(x, y - apart / 3, value * unit, apart * 2 / 3, colour))
+            parts.append(box(x, y - spacing / 3, value * unit, spacing * 2 / 3, colour))
             x += value * unit
         parts.append(text(x + 4, y + 4, format(sum(values), number_format), "start", size=10))
     return parts

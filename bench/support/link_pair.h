@@ -22,7 +22,7 @@
 
 namespace hemiola::bench {
 
-using net::Over;  // the transport: Unix sockets or TCP
+using net::Transport;
 
 inline double seconds_now() {
   using namespace std::chrono;
@@ -91,9 +91,9 @@ class BareSocket {
   net::Fd epoll_;
 };
 
-// Creates the two ends of a connection `over` Unix sockets or TCP.
-inline void connected_pair(Over over, int (&ends)[2]) {
-  if (over == Over::unix_sockets) {
+// Creates the two ends of a connection over Unix sockets or TCP.
+inline void connected_pair(Transport transport, int (&ends)[2]) {
+  if (transport == Transport::unix_sockets) {
     HEMIOLA_CHECK(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends) == 0);
   } else {
     net::Listener listener = net::Listener::open("tcp:127.0.0.1:0");
@@ -108,14 +108,15 @@ inline void connected_pair(Over over, int (&ends)[2]) {
   }
   // Sets the socket options that nodes use. A TCP connection fails if the peer's machine has not
   // responded for 15,000 ms.
-  for (const int end : ends) net::tune(end, over == Over::tcp, 15'000);
+  for (const int end : ends) net::configure_connection(end, transport == Transport::tcp, 15'000);
 }
 
 // Runs `near` here and `far` in a child process, each with its end of a bare connection.
-inline void bare_pair(Over over, Cores cores, const std::function<void(BareSocket&)>& near,
+inline void bare_pair(Transport transport, Cores cores,
+                      const std::function<void(BareSocket&)>& near,
                       const std::function<void(BareSocket&)>& far) {
   int ends[2];
-  connected_pair(over, ends);
+  connected_pair(transport, ends);
   const pid_t child = ::fork();
   pin(cores, child == 0 ? 1 : 0);
   if (child == 0) {
@@ -138,13 +139,13 @@ inline void bare_pair(Over over, Cores cores, const std::function<void(BareSocke
 // WorkerPort is a worker's interface to its node. The nodes do not train. They run the minimal
 // state machines from net::toy_core(), which only connect, echo messages and end the job. `tls`
 // says whether to encrypt.
-inline void node_pair(Over over, Cores cores, net::TlsSettings::Use tls,
+inline void node_pair(Transport transport, Cores cores, net::TlsSettings::Use tls,
                       const std::function<void(WorkerPort&)>& near,
                       const std::function<void(WorkerPort&)>& far) {
   std::vector<net::Listener> listeners;
   net::Toy toy;  // describes the job: the address of each node, and one worker per node
   for (int i = 0; i < 2; ++i) {
-    listeners.push_back(net::Listener::open(net::toy_address(over, std::to_string(i))));
+    listeners.push_back(net::Listener::open(net::toy_address(transport, std::to_string(i))));
     toy.addresses.push_back(listeners.back().address());
   }
   const pid_t child = ::fork();

@@ -31,7 +31,7 @@ inline double cpu_seconds() {
 
 // Prevents the compiler from removing the computation of `value`.
 template <class T>
-void use(T& value) {
+void do_not_optimize(T& value) {
   asm volatile("" : "+m"(value)::"memory");
 }
 

@@ -18,7 +18,7 @@ class AverageLeaver : public StateMachine {
   // REQUIRES: this node is leaving, that is, replicas.place().leaves() is true.
   explicit AverageLeaver(ReplicaSet& replicas)
       : self_(replicas.place().self),
-        streams_(replicas.place().parties(), 0, Kind::average_acked),
+        streams_(replicas.place().participants(), 0, Kind::average_acked),
         mean_(replicas) {}
 
   // Handles an event, and adds the resulting messages to `out`. When this node has the mean, it
@@ -30,7 +30,7 @@ class AverageLeaver : public StateMachine {
  private:
   const NodeId self_;
   // Delivers messages reliably and in order, between all remaining and leaving nodes, whose number
-  // is parties(). The argument 0 is the number of messages exchanged so far, and
+  // is participants(). The argument 0 is the number of messages exchanged so far, and
   // Kind::average_acked is the message type of its acknowledgements.
   Streams streams_;
   MeanAtStart mean_;  // this node's part in computing the mean of all replicas

@@ -29,7 +29,7 @@ void unpack(const ReplicaLayout& layout, std::span<const float> values, float* r
 AverageStateMachine::AverageStateMachine(ReplicaSet& replicas, bool membership_changed)
     : replicas_(replicas),
       replica_group_(replicas),
-      streams_(replicas.place().parties(), 0, Kind::average_acked),
+      streams_(replicas.place().participants(), 0, Kind::average_acked),
       mean_(replicas.place(), kLaneOfMean, replicas.values(), nullptr, 0,
             replicas.options().chunking.values) {
   if (replicas.is_borrowed()) {
@@ -77,7 +77,7 @@ void AverageStateMachine::get_ready(Outbox& out) {
 
 void AverageStateMachine::end_of_mean_at_start(Outbox& out) {
   ready_ = true;
-  at_start_->give_to_replicas();
+  at_start_->apply_to_replicas();
   const std::span<const float> mean = at_start_->mean();
   unpack(replicas_.layout(), mean, replicas_.mean());
   replicas_.set_common_start(mean);

@@ -5,7 +5,7 @@
 #include <sstream>
 #include <string_view>
 
-#include "hemiola/cluster/why.h"
+#include "hemiola/cluster/log_text.h"
 
 namespace hemiola {
 namespace {

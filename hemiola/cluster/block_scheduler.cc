@@ -55,9 +55,9 @@ BlockScheduler::BlockScheduler(std::shared_ptr<const BlockPlan> plan, uint32_t w
   active_workers_ = grid && nodes_ > 1 ? std::max<size_t>(grid_->columns(), 4) : workers;
 }
 
-BlockScheduler::Left& BlockScheduler::left_of(uint32_t pass, uint64_t seed) {
+BlockScheduler::UnassignedBlocks& BlockScheduler::left_of(uint32_t pass, uint64_t seed) {
   auto [at, is_new] = left_.try_emplace(pass);
-  Left& left = at->second;
+  UnassignedBlocks& left = at->second;
   if (!is_new) return left;
   // A new pass begins, so no worker is using a block of an earlier pass any more.
   for (WorkerState& state : workers_) {
@@ -79,7 +79,7 @@ BlockScheduler::Left& BlockScheduler::left_of(uint32_t pass, uint64_t seed) {
   return left;
 }
 
-uint32_t BlockScheduler::Left::take(NodeId node) {
+uint32_t BlockScheduler::UnassignedBlocks::take(NodeId node) {
   auto& own = by_node[node.value % by_node.size()];
   if (own.empty()) {
     auto& longest =
@@ -91,11 +91,12 @@ uint32_t BlockScheduler::Left::take(NodeId node) {
   return block;
 }
 
-BlockScheduler::Left* BlockScheduler::begin_request(WorkerId worker, uint32_t pass, uint64_t seed,
-                                                    uint32_t holds) {
+BlockScheduler::UnassignedBlocks* BlockScheduler::begin_request(WorkerId worker, uint32_t pass,
+                                                                uint64_t seed,
+                                                                uint32_t unfinished) {
   HEMIOLA_CHECK(worker.value < workers_.size());
   WorkerState& state = workers_[worker.value];
-  for (; state.blocks.size() > holds; state.blocks.pop_front()) {
+  for (; state.blocks.size() > unfinished; state.blocks.pop_front()) {
     if (grid_) grid_->end_use(state.blocks.front());
   }
   if (pass < state.pass) return nullptr;
@@ -104,11 +105,12 @@ BlockScheduler::Left* BlockScheduler::begin_request(WorkerId worker, uint32_t pa
     state.over = false;
     forget_old_passes();
   }
-  Left& left = left_of(pass, seed);
+  UnassignedBlocks& left = left_of(pass, seed);
   return left.blocks > 0 && worker.value < active_workers_ ? &left : nullptr;
 }
 
-std::vector<uint32_t> BlockScheduler::next_stripe(WorkerId worker, Left& left, uint32_t blocks) {
+std::vector<uint32_t> BlockScheduler::next_stripe(WorkerId worker, UnassignedBlocks& left,
+                                                  uint32_t blocks) {
   WorkerState& state = workers_[worker.value];
   const NodeId as_node{worker.value};
   std::vector<uint32_t> stripe =
@@ -123,8 +125,8 @@ std::vector<uint32_t> BlockScheduler::next_stripe(WorkerId worker, Left& left, u
 }
 
 std::optional<uint32_t> BlockScheduler::next(WorkerId worker, uint32_t pass, uint64_t seed,
-                                             uint32_t holds) {
-  Left* const left = begin_request(worker, pass, seed, holds);
+                                             uint32_t unfinished) {
+  UnassignedBlocks* const left = begin_request(worker, pass, seed, unfinished);
   if (!left) return std::nullopt;
   const NodeId node{worker.value / workers_per_node_};
   WorkerState& state = workers_[worker.value];
@@ -147,26 +149,26 @@ std::optional<uint32_t> BlockScheduler::next(WorkerId worker, uint32_t pass, uin
   return state.last;
 }
 
-std::vector<uint32_t> BlockScheduler::several(WorkerId worker, uint32_t pass, uint64_t seed,
-                                              uint32_t holds, uint32_t most) {
+std::vector<uint32_t> BlockScheduler::assign_blocks(WorkerId worker, uint32_t pass, uint64_t seed,
+                                                    uint32_t unfinished, uint32_t max_blocks) {
   std::vector<uint32_t> blocks;
   if (plan_->workers_reserve_columns) {
-    Left* const left = begin_request(worker, pass, seed, holds);
-    return left ? next_stripe(worker, *left, most) : blocks;
+    UnassignedBlocks* const left = begin_request(worker, pass, seed, unfinished);
+    return left ? next_stripe(worker, *left, max_blocks) : blocks;
   }
-  while (const auto block = next(worker, pass, seed, holds++)) {
+  while (const auto block = next(worker, pass, seed, unfinished++)) {
     blocks.push_back(*block);
     // In a grid, the blocks that a worker holds keep other workers from using their rows, so fewer
     // blocks are handed out at once.
     const size_t left = left_.at(pass).blocks;
     const size_t spare = grid_ ? std::min(left / 2, grid_->rows()) : left;
-    // A worker that takes blocks from its own queue may still get most / 8 at the end of the pass,
-    // because waiting for a few short blocks costs less than another request.
+    // A worker that takes blocks from its own queue may still get max_blocks / 8 at the end of the
+    // pass, because waiting for a few short blocks costs less than another request.
     const auto& by_node = left_.at(pass).by_node;
     const bool has_own_blocks = by_node.size() == workers_.size() && !by_node[worker.value].empty();
     const size_t fair_share =
-        std::max<size_t>(spare / workers_.size() / 2, has_own_blocks ? most / 8 : 0);
-    if (blocks.size() >= std::min<size_t>(most, fair_share)) break;
+        std::max<size_t>(spare / workers_.size() / 2, has_own_blocks ? max_blocks / 8 : 0);
+    if (blocks.size() >= std::min<size_t>(max_blocks, fair_share)) break;
   }
   return blocks;
 }

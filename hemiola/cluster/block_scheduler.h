@@ -57,16 +57,17 @@ class BlockScheduler {
   uint64_t plan_hash() const { return plan_hash_; }
 
   // Returns nullopt if there is no block left for this worker in the pass. The worker has finished
-  // all blocks that it was given, except for the last `holds` of them. The pass is shuffled with
-  // the `seed` of its first request.
-  std::optional<uint32_t> next(WorkerId worker, uint32_t pass, uint64_t seed, uint32_t holds = 0);
-  // Calls next() up to `most` times. It returns fewer blocks towards the end of the pass, so that
-  // all workers finish at about the same time. If the workers agree among themselves on who uses
-  // which column of a grid (BlockPlan::workers_reserve_columns), it returns a *stripe* instead: the
-  // blocks in several columns of those grid rows that are assigned to the worker (grid.h). A stripe
-  // may be longer than `most`.
-  std::vector<uint32_t> several(WorkerId worker, uint32_t pass, uint64_t seed, uint32_t holds,
-                                uint32_t most);
+  // all blocks that it was given, except for the last `unfinished` of them. The pass is shuffled
+  // with the `seed` of its first request.
+  std::optional<uint32_t> next(WorkerId worker, uint32_t pass, uint64_t seed,
+                               uint32_t unfinished = 0);
+  // Calls next() up to `max_blocks` times. It returns fewer blocks towards the end of the pass, so
+  // that all workers finish at about the same time. If the workers agree among themselves on who
+  // uses which column of a grid (BlockPlan::workers_reserve_columns), it returns a *stripe*
+  // instead: the blocks in several columns of those grid rows that are assigned to the worker
+  // (grid.h). A stripe may be longer than `max_blocks`.
+  std::vector<uint32_t> assign_blocks(WorkerId worker, uint32_t pass, uint64_t seed,
+                                      uint32_t unfinished, uint32_t max_blocks);
   // Whether blocks are left. REQUIRES: not all workers have moved on to later passes.
   bool any_left(uint32_t pass) const;
 
@@ -77,11 +78,11 @@ class BlockScheduler {
     uint32_t pass = 0;             // the latest pass for which it has asked
     bool over = false;             // it was told that this pass is over
   };
-  // The blocks of a pass that are left.
-  struct Left {
+  // The state of one pass.
+  struct UnassignedBlocks {
     // Without a grid: a queue for each node if blocks belong to nodes, and otherwise one for all.
     std::vector<std::deque<uint32_t>> by_node;
-    std::optional<Grid::Left> in_grid;  // used instead if there is a grid
+    std::optional<Grid::UnassignedBlocks> in_grid;  // used instead if there is a grid
     size_t blocks = 0;
 
     // Removes and returns the first block of the node's queue, or else the last of the longest one.
@@ -89,12 +90,13 @@ class BlockScheduler {
   };
 
   // Notes which blocks the worker has finished. Returns nullptr if it can get none in this pass.
-  Left* begin_request(WorkerId worker, uint32_t pass, uint64_t seed, uint32_t holds);
+  UnassignedBlocks* begin_request(WorkerId worker, uint32_t pass, uint64_t seed,
+                                  uint32_t unfinished);
   // `blocks` is the desired number of blocks in the stripe.
-  std::vector<uint32_t> next_stripe(WorkerId worker, Left& left, uint32_t blocks);
+  std::vector<uint32_t> next_stripe(WorkerId worker, UnassignedBlocks& left, uint32_t blocks);
   // The nodes none of whose workers will take another block in this pass.
   NumberSet finished_nodes(uint32_t pass, uint32_t workers_per_node) const;
-  Left& left_of(uint32_t pass, uint64_t seed);
+  UnassignedBlocks& left_of(uint32_t pass, uint64_t seed);
   void forget_old_passes();
 
   std::shared_ptr<const BlockPlan> plan_;
@@ -103,8 +105,8 @@ class BlockScheduler {
   size_t active_workers_ = 0;  // only this many workers get blocks; all of them if there is no grid
   ProgressLog progress_log_;
   std::optional<Grid> grid_;
-  std::vector<WorkerState> workers_;  // by worker
-  std::map<uint32_t, Left> left_;     // by pass
+  std::vector<WorkerState> workers_;           // by worker
+  std::map<uint32_t, UnassignedBlocks> left_;  // by pass
 };
 
 }  // namespace hemiola

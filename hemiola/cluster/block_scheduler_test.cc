@@ -44,7 +44,7 @@ std::string first_violation_in_passes(const Assign& assign, uint32_t blocks, uin
       left -= ++p == passes;
       continue;
     }
-    const std::string violation = invariants.given(worker, p, *block);
+    const std::string violation = invariants.block_assigned(worker, p, *block);
     if (!violation.empty()) return violation;
   }
   for (uint32_t p = 0; p < passes; ++p) {
@@ -63,7 +63,8 @@ double requests_for_grid(uint32_t workers, bool workers_reserve_columns) {
   std::vector<int> assigned(plan.blocks.size());
   uint32_t requests = 0;
   for (; scheduler.any_left(0); ++requests) {
-    for (const uint32_t block : scheduler.several(WorkerId{requests % workers}, 0, 1, 0, 500)) {
+    for (const uint32_t block :
+         scheduler.assign_blocks(WorkerId{requests % workers}, 0, 1, 0, 500)) {
       ++assigned[block];
     }
   }
@@ -81,7 +82,7 @@ TEST(BlockScheduler, A_worker_gets_several_blocks_at_once_but_the_last_ones_sing
     BlockScheduler scheduler(plan, 2, 1);
     std::multiset<uint32_t> assigned;
     for (uint32_t turn = 0; scheduler.any_left(0); ++turn) {
-      const auto blocks = scheduler.several(WorkerId{turn % 2}, 0, 1, 0, 5);
+      const auto blocks = scheduler.assign_blocks(WorkerId{turn % 2}, 0, 1, 0, 5);
       EXPECT_GE(blocks.size(), assigned.size() < 300 ? 5U : 0U);
       EXPECT_LE(blocks.size(), assigned.size() < 394 ? 5U : 1U);
       assigned.insert(blocks.begin(), blocks.end());

@@ -50,18 +50,18 @@ struct NextBlock : ClusterCall {
   // How the data are divided into blocks. It must be the same on every node. The leader learns it
   // from its own workers.
   std::shared_ptr<const BlockPlan> plan;
-  uint32_t holds = 0;  // how many blocks of the pass the worker has but has not finished
-  uint32_t most = 1;   // the largest number of blocks that it takes at once
+  uint32_t unfinished = 0;  // how many blocks of the pass the worker has but has not finished
+  uint32_t max_blocks = 1;  // the largest number of blocks that it takes at once
   // The blocks that it has finished since its last call, each with results such as its loss.
   std::vector<BlockDone> done;
   // If this is set on the leader, no worker gets another block until all have called Reduce. The
   // pass then stays open and the workers may continue it, for example after a checkpoint.
-  bool pauses = false;
+  bool requests_pause = false;
 
   std::vector<uint32_t> blocks;  // out: the numbers of the assigned blocks
   // Out: the worker was refused a block although some are left, because the job is shutting down or
   // pausing.
-  bool cut = false;
+  bool blocks_withheld = false;
 };
 
 // Sums `values` over all workers of the job. The order of the additions depends only on the
@@ -70,13 +70,13 @@ struct NextBlock : ClusterCall {
 // membership.
 //
 // If `closes` is set, the call also closes that pass and returns its totals (the sums of its
-// blocks' results and of `values`), unless any worker was refused a block (`cut`); then the pass
-// stays open for all. REQUIRES: the worker has stopped working on that pass.
+// blocks' results and of `values`), unless any worker was refused a block (`blocks_withheld`); then
+// the pass stays open for all. REQUIRES: the worker has stopped working on that pass.
 struct Reduce : ClusterCall {
   Reduce() : ClusterCall(ClusterOp::reduce) {}
   uint32_t round = 0;
   std::optional<uint32_t> closes;  // in: the pass to close; out: empty if it stays open
-  bool cut = false;                // this worker was refused a block of the pass
+  bool blocks_withheld = false;    // this worker was refused a block of the pass
   std::vector<BlockDone> done;     // as in NextBlock
   std::vector<double> values;      // in: this worker's values; out: the sum
   // The restart points made since the previous pass. A restart point holds the variables of a loop
@@ -117,7 +117,7 @@ struct Fail : ClusterCall {
   Fail() : ClusterCall(ClusterOp::fail) {}
   std::string text;
   // If this is set and the other nodes can continue, only this node leaves the job.
-  bool alone = false;
+  bool node_only = false;
   ErrorCode code = ErrorCode::job_failed;  // the error code with which the job ends on all nodes
 };
 

@@ -5,14 +5,14 @@
 #include <algorithm>
 #include <utility>
 
+#include "hemiola/cluster/log_text.h"
 #include "hemiola/cluster/verdict.h"
-#include "hemiola/cluster/why.h"
 
 namespace hemiola {
 namespace {
 
 Failed protocol_error(NodeId from, std::string what) {
-  return {Failed::What::nonsense, from.value, std::move(what)};
+  return {Failed::What::invalid_message, from.value, std::move(what)};
 }
 
 }  // namespace
@@ -117,7 +117,7 @@ void Coordinator::on_ready(NodeId from, const Ready& ready, Instant now, Outbox&
     }
   }
   work_.on_ready(ready);
-  if (ready_.size() < membership_.parties()) return;
+  if (ready_.size() < membership_.participants()) return;
   if (membership_.begun && work_.log().history().empty()) {
     return end(Result::retryable,
                std::string(kModelIsLost) + "; continue from the last checkpoint with --resume", now,
@@ -144,8 +144,8 @@ void Coordinator::on_ready(NodeId from, const Ready& ready, Instant now, Outbox&
 void Coordinator::send_start(Instant now, Outbox& out) {
   const Bytes start =
       Start{.progress_log = work_.log(), .needs_leaving_nodes = !need_leavers_.empty()}.encode();
-  for (size_t i = 0; i < membership_.parties(); ++i) {
-    out.send(membership_.party(i).node, Kind::start, start);
+  for (size_t i = 0; i < membership_.participants(); ++i) {
+    out.send(membership_.participant(i).node, Kind::start, start);
   }
   if (need_leavers_.empty()) {
     for (const Member& m : std::exchange(membership_.leaving, {})) {
@@ -187,8 +187,8 @@ void Coordinator::on_failed(const Failed& failed, NodeId from, Instant now, Outb
     return end_after_early_failure(now, out);
   }
   const Result result = is_retryable(failed) ? Result::retryable : Result::failed;
-  if (verdict.gone && phase_ != Phase::gathering) {
-    return remove(*verdict.gone, verdict.reason, now, out, result, failed.code);
+  if (verdict.removable_node && phase_ != Phase::gathering) {
+    return remove(*verdict.removable_node, verdict.reason, now, out, result, failed.code);
   }
   end(result, verdict.reason, now, out, failed.code);
 }
@@ -267,7 +267,8 @@ void Coordinator::end(Result result, const std::string& reason, Instant now, Out
   end_message_ = End{ok, 0, reason, early, code}.encode();
   std::set<NodeId> recipients;
   for (const auto& [node, join] : planner_.joining()) recipients.insert(node);
-  for (size_t i = 0; i < membership_.parties(); ++i) recipients.insert(membership_.party(i).node);
+  for (size_t i = 0; i < membership_.participants(); ++i)
+    recipients.insert(membership_.participant(i).node);
   for (const NodeId node : recipients) {
     if (node == options_.self || disconnected_.contains(node)) continue;
     out.send(node, Kind::end, end_message_);

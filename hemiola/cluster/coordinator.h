@@ -103,7 +103,8 @@ class Coordinator {
   }
   // Interrupts the pass, for example for a checkpoint: no blocks are assigned until all workers
   // have finished those that they hold and met in the all-reduce that normally ends a pass. The
-  // pass can then continue. A worker of this node requests it with NextBlock::pauses (calls.h).
+  // pass can then continue. A worker of this node requests it with NextBlock::requests_pause
+  // (calls.h).
   void pause() { work_.pause(); }
 
   // While this is set, nodes that ask to leave have to wait.

@@ -6,8 +6,8 @@
 
 #include "hemiola/cluster/admission.h"
 #include "hemiola/cluster/coordinator.h"
+#include "hemiola/cluster/log_text.h"
 #include "hemiola/cluster/verdict.h"
-#include "hemiola/cluster/why.h"
 
 namespace hemiola {
 namespace {
@@ -175,7 +175,7 @@ void Coordinator::log_unready(const std::set<NodeId>& loading, Instant now, Outb
   if (std::ranges::any_of(unready_nodes, [&](NodeId n) { return loading.contains(n); })) {
     std::erase_if(unready_nodes, [&](NodeId n) { return !loading.contains(n); });
     // If all nodes are still loading, none is waiting for another.
-    if (unready_nodes.size() == membership_.parties()) return;
+    if (unready_nodes.size() == membership_.participants()) return;
     detail = unready_nodes.size() == 1 ? ", which still reads its data"
                                        : ", which still read their data";
   }
@@ -194,8 +194,8 @@ std::vector<NodeId> Coordinator::absent() const {
 
 std::vector<NodeId> Coordinator::unready() const {
   std::vector<NodeId> nodes;
-  for (size_t i = 0; i < membership_.parties(); ++i) {
-    const NodeId node = membership_.party(i).node;
+  for (size_t i = 0; i < membership_.participants(); ++i) {
+    const NodeId node = membership_.participant(i).node;
     if (!ready_.contains(node)) nodes.push_back(node);
   }
   return nodes;

@@ -237,7 +237,7 @@ TEST_F(ElasticJobTest, Rows_that_were_reset_end_the_job_unless_that_is_allowed) 
     EXPECT_EQ(ended(), !allowed);
   }
   const auto end = End::decode(out_.sends.back().body);
-  EXPECT_EQ(exit_status({.ok = end->ok, .early = end->early}), kAgainStatus);
+  EXPECT_EQ(exit_status({.ok = end->ok, .early = end->early}), kRetryStatus);
 }
 
 TEST_F(ElasticJobTest, A_node_that_may_wait_leaves_only_when_enough_others_stay) {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "hemiola/cluster/why.h"
+#include "hemiola/cluster/log_text.h"
 
 namespace hemiola {
 namespace {
@@ -78,7 +78,7 @@ FailureDetector::Findings FailureDetector::judge(Instant now) {
       history.expected_since = std::min(now, history.expected_since + findings.absence);
     }
     if (gap >= options_.silence_warn + options_.busy_allowance) {
-      findings.held_up = "this node was held up for " + text_of(gap);
+      findings.stall_warning = "this node was held up for " + text_of(gap);
     }
   }
   for (auto& [peer, history] : peers_) {

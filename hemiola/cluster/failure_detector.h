@@ -77,9 +77,9 @@ class FailureDetector {
     SilenceVerdict verdict;
   };
   struct Findings {
-    std::optional<std::string> held_up;  // a line for the log: this node was suspended or busy
-    Duration absence{};                  // for how long that was
-    std::vector<Finding> peers;          // peers that are silent for too long
+    std::optional<std::string> stall_warning;  // for the log: this node was suspended or busy
+    Duration absence{};                        // for how long that was
+    std::vector<Finding> peers;                // peers that are silent for too long
   };
   // REQUIRES: called about once per heartbeat period; a longer gap means that this node was
   // suspended or busy.

@@ -97,7 +97,7 @@ TEST(FailureDetector, A_pause_of_this_node_does_not_count_as_silence_of_its_peer
   detector.watch(kPeer, at(0));
   EXPECT_FALSE(watch(detector, 0, 1));
   const auto findings = detector.judge(at(61));
-  EXPECT_EQ(findings.held_up, "this node was held up for 60 s");
+  EXPECT_EQ(findings.stall_warning, "this node was held up for 60 s");
   EXPECT_TRUE(findings.peers.empty());
   const auto found = watch(detector, 61.25, 70);
   ASSERT_TRUE(found);

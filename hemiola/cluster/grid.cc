@@ -26,7 +26,7 @@ constexpr size_t kMinColumnsInStripe = 3, kMinStripesInPass = 16;
 Grid::Grid(const BlockPlan& plan, uint32_t nodes, uint32_t workers_per_node)
     : kept_side_(nodes > 1 ? kColumns : kRows),
       changing_side_(1 - kept_side_),
-      least_to_move_(plan.min_examples_to_move),
+      min_examples_to_move_(plan.min_examples_to_move),
       cells_(plan.blocks.size()),
       taken_by_node_(size_t{nodes} * workers_per_node),
       backoffs_(taken_by_node_.size()) {
@@ -81,7 +81,7 @@ void Grid::Side::move(uint32_t group, uint32_t to) {
   at[to].add(group);
 }
 
-Grid::Left Grid::begin(const std::vector<uint32_t>& blocks, uint64_t seed) {
+Grid::UnassignedBlocks Grid::begin(const std::vector<uint32_t>& blocks, uint64_t seed) {
   const bool knows_speeds = some_node_ran_out_ && is_whole_pass_;
   if (knows_speeds) rebalance_rows();
   for (uint32_t n = 0; n < backoffs_.size(); ++n) {
@@ -97,7 +97,7 @@ Grid::Left Grid::begin(const std::vector<uint32_t>& blocks, uint64_t seed) {
   some_node_ran_out_ = false;
   is_whole_pass_ = blocks.size() == cells_.size();
   taken_by_node_.assign(taken_by_node_.size(), 0);
-  Left left;
+  UnassignedBlocks left;
   for (const uint32_t b : blocks) left.all_ += examples_[b];
   Random random(seed);
   for (const uint32_t side : {kRows, kColumns}) {
@@ -119,7 +119,7 @@ Grid::Left Grid::begin(const std::vector<uint32_t>& blocks, uint64_t seed) {
 // Among the free groups in `near` that have a block left with `group`, returns the one with the
 // most examples left. That spreads out the last blocks of a pass, so that workers do not conflict
 // there.
-std::optional<uint32_t> Grid::fullest(const Left& left, uint32_t group,
+std::optional<uint32_t> Grid::fullest(const UnassignedBlocks& left, uint32_t group,
                                       const NumberSet& near) const {
   const auto& examples = left.examples_[changing_side_];
   const auto& priority = left.priority_[changing_side_];
@@ -133,14 +133,15 @@ std::optional<uint32_t> Grid::fullest(const Left& left, uint32_t group,
   return best;
 }
 
-bool Grid::needed_where_it_is(const Left& left, uint32_t group) const {
+bool Grid::needed_where_it_is(const UnassignedBlocks& left, uint32_t group) const {
   const Side& others = sides_[changing_side_];
   return NumberSet::any_in_all(left.across_[kept_side_][group],
                                others.at[sides_[kept_side_].node[group]], others.all,
                                [](uint32_t) { return true; });
 }
 
-std::optional<Grid::Cell> Grid::choose_free(const Left& left, NodeId node, const NumberSet& near,
+std::optional<Grid::Cell> Grid::choose_free(const UnassignedBlocks& left, NodeId node,
+                                            const NumberSet& near,
                                             std::optional<uint32_t> last) const {
   const Side& kept = sides_[kept_side_];
   const auto cell = [&](uint32_t kept_group, uint32_t changing_group) {
@@ -195,7 +196,7 @@ void Grid::rebalance_rows() {
     const double examples = rows.examples[row];
     const uint32_t to =
         std::ranges::min(nodes, {}, [&](uint32_t n) { return finish_time(n, examples); });
-    if (kPassesPerMove * examples < least_to_move_ ||
+    if (kPassesPerMove * examples < min_examples_to_move_ ||
         finish_time(to, examples) >= finish_time(from, 0))
       return;
     rows.move(row, to);
@@ -205,7 +206,7 @@ void Grid::rebalance_rows() {
 
 // A node that is still working keeps its rows if it has only a few examples left, because moving
 // rows does not pay for the last few blocks.
-NumberSet Grid::rows_to_take(const Left& left, const NumberSet& away, double own,
+NumberSet Grid::rows_to_take(const UnassignedBlocks& left, const NumberSet& away, double own,
                              double slower_than) const {
   const Side& rows = sides_[kRows];
   const double few_examples = std::accumulate(rows.examples.begin(), rows.examples.end(), 0.0) /
@@ -218,7 +219,8 @@ NumberSet Grid::rows_to_take(const Left& left, const NumberSet& away, double own
     const double slowdown =
         own == 0 ? kPassesPerMove : std::max(1.0, own / (taken_by_node_[n] + 1e-9));
     rows.at[n].each([&](uint32_t row) {
-      if (away.has(n) || slowdown * left.examples_[kRows][row] >= least_to_move_) takeable.add(row);
+      if (away.has(n) || slowdown * left.examples_[kRows][row] >= min_examples_to_move_)
+        takeable.add(row);
     });
   }
   return takeable;
@@ -226,7 +228,8 @@ NumberSet Grid::rows_to_take(const Left& left, const NumberSet& away, double own
 
 // Every block that is left in these rows has a group in use. A block with only one group in use is
 // preferred to one whose row and column are both in use.
-std::optional<Grid::Cell> Grid::choose_shared(const Left& left, const NumberSet& near) const {
+std::optional<Grid::Cell> Grid::choose_shared(const UnassignedBlocks& left,
+                                              const NumberSet& near) const {
   std::optional<Cell> best;
   bool row_is_free = false;
   near.each([&](uint32_t row) {
@@ -243,8 +246,8 @@ std::optional<Grid::Cell> Grid::choose_shared(const Left& left, const NumberSet&
   return best;
 }
 
-std::optional<Grid::Cell> Grid::choose(const Left& left, NodeId node, std::optional<uint32_t> last,
-                                       const NumberSet& away) {
+std::optional<Grid::Cell> Grid::choose(const UnassignedBlocks& left, NodeId node,
+                                       std::optional<uint32_t> last, const NumberSet& away) {
   const NumberSet& own_rows = sides_[kRows].at[node.value];
   if (const auto cell = choose_free(left, node, sides_[changing_side_].at[node.value], last))
     return cell;
@@ -258,7 +261,7 @@ std::optional<Grid::Cell> Grid::choose(const Left& left, NodeId node, std::optio
 // A slow node takes rows from a much faster one only if it has had no work in this pass and is not
 // backing off, so that its speed can be measured again. A fast node may even take a row that a
 // slower one is using.
-Grid::SpareRows Grid::on_ran_out(const Left& left, NodeId node, const NumberSet& away) {
+Grid::SpareRows Grid::on_ran_out(const UnassignedBlocks& left, NodeId node, const NumberSet& away) {
   const double own = taken_by_node_[node.value];
   some_node_ran_out_ = some_node_ran_out_ || own > 0;
   const bool is_on_trial = own == 0 && backoffs_[node.value].left == 0;
@@ -266,14 +269,15 @@ Grid::SpareRows Grid::on_ran_out(const Left& left, NodeId node, const NumberSet&
           rows_to_take(left, away, own, 0.8 * own)};
 }
 
-std::optional<uint32_t> Grid::take(Left& left, NodeId node, std::optional<uint32_t> last,
-                                   const NumberSet& away) {
+std::optional<uint32_t> Grid::take(UnassignedBlocks& left, NodeId node,
+                                   std::optional<uint32_t> last, const NumberSet& away) {
   const auto cell = choose(left, node, last, away);
   if (!cell) return std::nullopt;
   return take_cell(left, node, *cell);
 }
 
-std::vector<uint32_t> Grid::rows_of_stripe(const Left& left, NodeId node, const NumberSet& away) {
+std::vector<uint32_t> Grid::rows_of_stripe(const UnassignedBlocks& left, NodeId node,
+                                           const NumberSet& away) {
   const std::vector<double>& examples = left.examples_[kRows];
   std::vector<uint32_t> rows;
   const auto add_if_unfinished = [&](uint32_t row) {
@@ -291,7 +295,7 @@ std::vector<uint32_t> Grid::rows_of_stripe(const Left& left, NodeId node, const 
 }
 
 // All nodes go through the columns in the same cyclic order, from evenly spaced starting points.
-std::vector<uint32_t> Grid::take_stripe(Left& left, NodeId node, uint32_t blocks,
+std::vector<uint32_t> Grid::take_stripe(UnassignedBlocks& left, NodeId node, uint32_t blocks,
                                         const NumberSet& away) {
   const std::vector<uint32_t> rows = rows_of_stripe(left, node, away);
   if (rows.empty()) return {};
@@ -312,7 +316,7 @@ std::vector<uint32_t> Grid::take_stripe(Left& left, NodeId node, uint32_t blocks
   return stripe;
 }
 
-uint32_t Grid::take_cell(Left& left, NodeId node, Cell cell) {
+uint32_t Grid::take_cell(UnassignedBlocks& left, NodeId node, Cell cell) {
   const uint32_t block = block_at_[cell[kRows] * sides_[kColumns].node.size() + cell[kColumns]];
   if (!some_node_ran_out_) taken_by_node_[node.value] += examples_[block];
   left.all_ -= examples_[block];

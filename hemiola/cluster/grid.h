@@ -82,8 +82,8 @@ class Grid {
   size_t rows() const { return sides_[kRows].node.size(); }
   size_t columns() const { return sides_[kColumns].node.size(); }
 
-  // The blocks of a pass that are not assigned yet.
-  class Left {
+  // The state of one pass.
+  class UnassignedBlocks {
     friend class Grid;
     // For each row, the columns in which it has a block left, and for each column, those rows.
     BySide<std::vector<NumberSet>> across_;
@@ -92,16 +92,16 @@ class Grid {
     BySide<std::vector<uint32_t>> priority_;  // by group: breaks ties
   };
   // Begins a pass in which these blocks are to be assigned. `seed` is for breaking ties.
-  Left begin(const std::vector<uint32_t>& blocks, uint64_t seed);
+  UnassignedBlocks begin(const std::vector<uint32_t>& blocks, uint64_t seed);
 
   // Takes the best block for a worker of `node` whose previous block was `last`. Returns nullopt if
   // no blocks are left, or only a few that are the own blocks of another node, which will reach
   // them soon. `away` holds the nodes that will take no more blocks in this pass.
-  std::optional<uint32_t> take(Left& left, NodeId node, std::optional<uint32_t> last,
+  std::optional<uint32_t> take(UnassignedBlocks& left, NodeId node, std::optional<uint32_t> last,
                                const NumberSet& away);
   // The same for a stripe, whose columns other workers may be using. It has about `blocks` blocks,
   // within limits on its number of columns. The blocks of a column are consecutive.
-  std::vector<uint32_t> take_stripe(Left& left, NodeId node, uint32_t blocks,
+  std::vector<uint32_t> take_stripe(UnassignedBlocks& left, NodeId node, uint32_t blocks,
                                     const NumberSet& away);
 
   // A worker of the node begins or ceases to use the groups of the block.
@@ -123,44 +123,45 @@ class Grid {
   // Considers the free groups in `near` that share an unassigned block with `group`, and returns
   // the one with the most examples left. `group` is of kept_side_. Here and in choose_free(),
   // `near` holds the groups of changing_side_ among which the worker may choose.
-  std::optional<uint32_t> fullest(const Left& left, uint32_t group, const NumberSet& near) const;
+  std::optional<uint32_t> fullest(const UnassignedBlocks& left, uint32_t group,
+                                  const NumberSet& near) const;
   // Redistributes the rows among the nodes in proportion to their measured speeds.
   void rebalance_rows();
   // Removes the cell from `left`, counts it as work of the node, and returns its block.
-  uint32_t take_cell(Left& left, NodeId node, Cell cell);
+  uint32_t take_cell(UnassignedBlocks& left, NodeId node, Cell cell);
   // The node's rows that have blocks left, or else one that it takes from another node.
-  std::vector<uint32_t> rows_of_stripe(const Left& left, NodeId node, const NumberSet& away);
+  std::vector<uint32_t> rows_of_stripe(const UnassignedBlocks& left, NodeId node,
+                                       const NumberSet& away);
   // The rows that a node may take from other nodes: those that it may take only while no worker
   // uses them, and those that it may take in any case.
   struct SpareRows {
     NumberSet if_free, even_if_in_use;
   };
   // Notes that the node has no blocks of its own left, and returns the rows that it may take.
-  SpareRows on_ran_out(const Left& left, NodeId node, const NumberSet& away);
+  SpareRows on_ran_out(const UnassignedBlocks& left, NodeId node, const NumberSet& away);
   // Finds the cell for take().
-  std::optional<Cell> choose(const Left& left, NodeId node, std::optional<uint32_t> last,
-                             const NumberSet& away);
+  std::optional<Cell> choose(const UnassignedBlocks& left, NodeId node,
+                             std::optional<uint32_t> last, const NumberSet& away);
   // Looks for a block whose groups are both free.
-  std::optional<Cell> choose_free(const Left& left, NodeId node, const NumberSet& near,
+  std::optional<Cell> choose_free(const UnassignedBlocks& left, NodeId node, const NumberSet& near,
                                   std::optional<uint32_t> last) const;
   // The rows that a node may take from other nodes: from those in `away`, and from those that have
   // much left and whose speed (see taken_by_node_) is below `slower_than`. `own` is the speed of
   // the taking node. A row is worth taking only if it has enough examples left, and that threshold
   // is lower if its node is slower than the taking one.
-  NumberSet rows_to_take(const Left& left, const NumberSet& away, double own,
+  NumberSet rows_to_take(const UnassignedBlocks& left, const NumberSet& away, double own,
                          double slower_than) const;
   // Looks for a block although one or both of its groups are in use. Here `near` holds the rows
   // among which the worker may choose.
-  std::optional<Cell> choose_shared(const Left& left, const NumberSet& near) const;
+  std::optional<Cell> choose_shared(const UnassignedBlocks& left, const NumberSet& near) const;
   // Whether this group of kept_side_ has a block left whose other group is at the same node.
-  bool needed_where_it_is(const Left& left, uint32_t group) const;
+  bool needed_where_it_is(const UnassignedBlocks& left, uint32_t group) const;
 
   // From one block to the next, a worker keeps its group on one side (rows or columns), and changes
   // its group on the other.
   const uint32_t kept_side_, changing_side_;
-  // The cost of moving a row to another node, expressed in examples
-  // (BlockPlan::min_examples_to_move).
-  const uint32_t least_to_move_;
+  // The cost of moving a row to another node, expressed in examples.
+  const uint32_t min_examples_to_move_;
   std::vector<Cell> cells_;         // by block
   std::vector<double> examples_;    // by block
   std::vector<uint32_t> block_at_;  // by row and column

@@ -1,6 +1,6 @@
 #include "hemiola/cluster/harness_test.h"
 
-#include "hemiola/cluster/why.h"
+#include "hemiola/cluster/log_text.h"
 #include "hemiola/core/check.h"
 
 namespace hemiola {
@@ -77,14 +77,14 @@ std::string describe(Kind kind, const Bytes& body) {
     case Kind::give_block: {
       const auto m = GiveBlock::decode(body).value();
       return "give_block worker " + number(m.worker.value) + " pass " + number(m.pass) + ": " +
-             (!m.blocks.empty() ? "block " + number(m.blocks[0])
-              : m.cut           ? "none: the job is to end"
-                                : "none");
+             (!m.blocks.empty()   ? "block " + number(m.blocks[0])
+              : m.blocks_withheld ? "none: the job is to end"
+                                  : "none");
     }
     case Kind::reduce_part: {
       const auto m = ReducePart::decode(body).value();
       return "reduce_part " + number(m.round) + " worker " + number(m.worker.value) + ":" +
-             text(m.values) + (m.cut ? " cut" : "");
+             text(m.values) + (m.blocks_withheld ? " cut" : "");
     }
     case Kind::ask_leave:
       return AskLeave::decode(body)->whole_job ? "ask_leave whole job" : "ask_leave";
@@ -117,7 +117,7 @@ void Harness::note(const std::string& line) {
   log_ += rest + "\n";
 }
 
-std::string Invariants::viewed(NodeId node, const Membership& membership) {
+std::string Invariants::membership_adopted(NodeId node, const Membership& membership) {
   informed_.insert(node);
   const Bytes bytes = encode_membership(membership);
   const auto [at, first] = memberships_.emplace(membership.generation, bytes);
@@ -140,7 +140,7 @@ std::string Invariants::ended(NodeId node, const JobOver&) {
   return ended_.insert(node).second ? "" : name_of(node) + " was told twice that the job is over";
 }
 
-std::string Invariants::given(WorkerId worker, uint32_t pass, uint32_t block) {
+std::string Invariants::block_assigned(WorkerId worker, uint32_t pass, uint32_t block) {
   if (assigned_[pass].insert(block).second) return "";
   return "block " + number(block) + " of pass " + number(pass) + " was given again, to worker " +
          number(worker.value);
@@ -152,7 +152,7 @@ std::string Invariants::summed(uint32_t round, const std::vector<double>& sum) {
 }
 
 Harness::Harness(uint32_t nodes, uint32_t workers_per_node)
-    : options_(nodes), nodes_(nodes), lives_(nodes) {
+    : options_(nodes), nodes_(nodes), incarnations_(nodes) {
   for (uint32_t n = 0; n < nodes; ++n) {
     options_[n].self = NodeId{n};
     options_[n].nodes = nodes;
@@ -178,11 +178,11 @@ uint32_t Harness::node_of_worker(WorkerId worker) const {
 
 void Harness::start(uint32_t node) {
   nodes_[node] = {};
-  invariants_.born(NodeId{node});
+  invariants_.process_started(NodeId{node});
   nodes_[node].core = std::make_unique<NodeCore>(NodeId{node});
   nodes_[node].core->add(StateMachineId::cluster,
                          std::make_unique<ClusterStateMachine>(options_[node]));
-  ++lives_[node];
+  ++incarnations_[node];
   run(node, TimerFired{StateMachineId::cluster, 0});
 }
 
@@ -214,25 +214,25 @@ void Harness::carry_out(uint32_t node, Outbox& out) {
     queues_[{node, send.to.value}].push_back(MessageArrived{std::move(e)});
   }
   for (const auto& wake : out.wakes) {
-    timers_.insert({wake.when, order_++, node, wake.target, wake.tag, lives_[node]});
+    timers_.insert({wake.when, order_++, node, wake.target, wake.tag, incarnations_[node]});
   }
   for (Call* call : out.completions) completed_call(*call);
-  for (const Notice& notice : out.notices) told(node, notice);
+  for (const Notice& notice : out.notices) on_notice(node, notice);
   for (const auto& d : out.dials) dial(node, d.peer.value);
   if (n.over) close(node, "closed the connection");
 }
 
-void Harness::told(uint32_t node, const Notice& notice) {
+void Harness::on_notice(uint32_t node, const Notice& notice) {
   Node& n = nodes_[node];
   const std::string who = number(node) + " ";
   if (const auto* membership = std::get_if<MembershipChanged>(&notice)) {
     note(who + "has the membership " + text(membership->membership));
-    check(invariants_.viewed(NodeId{node}, membership->membership));
+    check(invariants_.membership_adopted(NodeId{node}, membership->membership));
   } else if (std::get_if<JobStarted>(&notice)) {
     n.started = true;
     note(who + "starts");
     const ClusterOptions& o = options_[node];
-    const bool on_demand = node != 0 && o.survives_failures && o.nodes > o.most_nodes_always_alert;
+    const bool on_demand = node != 0 && o.survives_failures && o.nodes > o.max_nodes_always_alert;
     check(invariants_.started(NodeId{node}, n.ever_linked.size(), on_demand));
   } else if (const auto* over = std::get_if<JobOver>(&notice)) {
     n.over = *over;
@@ -251,7 +251,8 @@ void Harness::completed_call(Call& call) {
   } else if (cluster.op == ClusterOp::next_block) {
     const auto& next = static_cast<NextBlock&>(call);
     line += next.blocks.empty() ? "gets no block" : "gets block " + number(next.blocks[0]);
-    for (const uint32_t b : next.blocks) check(invariants_.given(call.worker, next.pass, b));
+    for (const uint32_t b : next.blocks)
+      check(invariants_.block_assigned(call.worker, next.pass, b));
   } else if (cluster.op == ClusterOp::reduce) {
     const auto& reduce = static_cast<Reduce&>(call);
     line += "gets the sum" + text(reduce.values);
@@ -356,7 +357,7 @@ void Harness::advance(Duration d) {
     const Timer timer = *next;
     timers_.erase(next);
     now_ = std::max(now_, timer.when);
-    if (!nodes_[timer.node].core || lives_[timer.node] != timer.life) continue;
+    if (!nodes_[timer.node].core || incarnations_[timer.node] != timer.incarnation) continue;
     run(timer.node, TimerFired{timer.target, timer.tag});
     deliver_all();
   }
@@ -372,7 +373,7 @@ bool Harness::fire_next_timer() {
     const Timer timer = *next;
     next = timers_.erase(next);
     now_ = std::max(now_, timer.when);
-    if (!nodes_[timer.node].core || lives_[timer.node] != timer.life) continue;
+    if (!nodes_[timer.node].core || incarnations_[timer.node] != timer.incarnation) continue;
     run(timer.node, TimerFired{timer.target, timer.tag});
     return true;
   }

@@ -26,17 +26,16 @@ std::string describe(Kind kind, const Bytes& body);
 // report what has happened. Those that return a string describe the first violation, or return "".
 class Invariants {
  public:
-  // The node's process has started.
-  void born(NodeId node) { ended_.erase(node); }
+  void process_started(NodeId node) { ended_.erase(node); }
   // The node has adopted a membership (the list of the job's nodes).
-  std::string viewed(NodeId node, const Membership& membership);
+  std::string membership_adopted(NodeId node, const Membership& membership);
   // The node's workers have started, after it has connected to `links` peers. These must be all
   // other nodes. With `on_demand` one is enough, because further connections are opened as needed.
   std::string started(NodeId node, size_t links, bool on_demand);
   // The node has learnt that the job is over.
   std::string ended(NodeId node, const JobOver& over);
   // The worker has been assigned a block (a part of the data) in this pass over the data.
-  std::string given(WorkerId worker, uint32_t pass, uint32_t block);
+  std::string block_assigned(WorkerId worker, uint32_t pass, uint32_t block);
   // A worker has got the result of the all-reduce with the number `round`.
   std::string summed(uint32_t round, const std::vector<double>& sum);
 
@@ -130,7 +129,7 @@ class Harness {
     uint32_t node;
     StateMachineId target;  // the state machine that has set the timer
     uint64_t tag;           // that state machine's own label for the timer
-    uint64_t life;  // how often the node had been started; tells its successive processes apart
+    uint64_t incarnation;   // how often the node had been started
 
     auto operator<=>(const Timer& o) const {
       return std::pair(when, order) <=> std::pair(o.when, o.order);
@@ -142,7 +141,7 @@ class Harness {
   // Gives the event to the node's state machines, and carries out the effects that they ask for.
   void run(uint32_t node, Event event);
   void carry_out(uint32_t node, Outbox& out);
-  void told(uint32_t node, const Notice& notice);  // logs and checks a notice
+  void on_notice(uint32_t node, const Notice& notice);  // logs and checks a notice
   // Marks a worker's request as complete, and logs and checks its result.
   void completed_call(Call& call);
   void dial(uint32_t from, uint32_t to);              // opens a connection
@@ -155,7 +154,7 @@ class Harness {
 
   std::vector<ClusterOptions> options_;
   std::vector<Node> nodes_;
-  std::vector<uint64_t> lives_;  // by node: the current Timer::life
+  std::vector<uint64_t> incarnations_;  // by node: the current Timer::incarnation
   std::map<Queue, std::deque<Event>> queues_;
   std::set<std::pair<uint32_t, uint32_t>> blocked_;
   std::set<Timer> timers_;

@@ -38,11 +38,12 @@ class HeartbeatPlan {
   // `options` must outlive this.
   explicit HeartbeatPlan(const ClusterOptions& options) : options_(options) {}
 
-  // Whether a job with this membership is ever calm. Membership::parties() counts the members and
-  // the nodes that are in the process of leaving the job. A job that is not configured to survive
-  // failures of nodes is always on alert.
+  // Whether a job with this membership is ever calm. Membership::participants() counts the members
+  // and the nodes that are in the process of leaving the job. A job that is not configured to
+  // survive failures of nodes is always on alert.
   bool is_large(const Membership& membership) const {
-    return options_.survives_failures && membership.parties() > options_.most_nodes_always_alert;
+    return options_.survives_failures &&
+           membership.participants() > options_.max_nodes_always_alert;
   }
 
   // On the leader: some link is overdue or has failed. The alert outlasts that, because a node that
@@ -66,11 +67,11 @@ class HeartbeatPlan {
   // members: those that follow it in the membership, wrapping around at the end. The leader is not
   // probed.
   std::vector<NodeId> next_probes(const Membership& membership) {
-    const size_t own = *membership.position_of(options_.self), half = membership.parties() / 2;
+    const size_t own = *membership.position_of(options_.self), half = membership.participants() / 2;
     std::vector<NodeId> probes;
     for (size_t i = 0; i < std::min(kProbes, half); ++i) {
-      const size_t position = (own + 1 + probes_so_far_++ % half) % membership.parties();
-      if (position != 0) probes.push_back(membership.party(position).node);
+      const size_t position = (own + 1 + probes_so_far_++ % half) % membership.participants();
+      if (position != 0) probes.push_back(membership.participant(position).node);
     }
     return probes;
   }

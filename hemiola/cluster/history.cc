@@ -5,7 +5,7 @@
 
 namespace hemiola {
 
-void History::begun(const Membership& membership, double paused, uint64_t blocks_again,
+void History::begun(const Membership& membership, double paused, uint64_t blocks_reassigned,
                     const RowsRecovered& rows) {
   const bool is_first_start = working_.empty();
   const auto is_among = [](const std::vector<Member>& members, const Process& p) {
@@ -26,11 +26,11 @@ void History::begun(const Membership& membership, double paused, uint64_t blocks
   counts_.joined += static_cast<uint32_t>(membership.nodes()) - stayed;
   counts_.paused += paused;
   counts_.longest_pause = std::max(counts_.longest_pause, paused);
-  counts_.blocks_again += blocks_again;
+  counts_.blocks_reassigned += blocks_reassigned;
   counts_.rows += rows;
 }
 
-void History::went_before_work(uint32_t lost, uint32_t left) {
+void History::add_departures_before_work(uint32_t lost, uint32_t left) {
   if (lost + left > 0) ++counts_.changes;
   counts_.lost += lost;
   counts_.left += left;

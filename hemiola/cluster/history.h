@@ -27,7 +27,7 @@ class History {
     double longest_pause = 0;
     // Blocks (parts of the training data) that were unfinished when a membership ended, and were
     // assigned again. If the leader has failed, only the blocks of the surviving nodes are counted.
-    uint64_t blocks_again = 0;
+    uint64_t blocks_reassigned = 0;
     // How many rows of failed nodes were restored from backups or from a checkpoint, or were reset
     // to their initial values.
     RowsRecovered rows;
@@ -38,12 +38,12 @@ class History {
 
   // Records that the nodes of `membership` begin to work. The other arguments are added to the
   // Counts of the same names, except in the first call, which ignores them.
-  void begun(const Membership& membership, double paused, uint64_t blocks_again,
+  void begun(const Membership& membership, double paused, uint64_t blocks_reassigned,
              const RowsRecovered& rows);
 
   // Records the nodes that were members when the initial nodes had all connected, but failed or
   // left before the work first began.
-  void went_before_work(uint32_t lost, uint32_t left);
+  void add_departures_before_work(uint32_t lost, uint32_t left);
 
   // Sets the counts of the rows that were recovered before the job resumed from a checkpoint.
   void resume_with(const RowsRecovered& rows) { counts_.rows = rows; }

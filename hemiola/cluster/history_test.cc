@@ -29,7 +29,7 @@ TEST(History, Lost_nodes_departures_joins_and_pauses_are_counted_separately) {
   EXPECT_EQ(history.counts().lost, 1u) << "another process answers for node 2";
   EXPECT_EQ(history.counts().left, 1u);
   EXPECT_EQ(history.counts().joined, 2u);
-  EXPECT_EQ(history.counts().blocks_again, 4u);
+  EXPECT_EQ(history.counts().blocks_reassigned, 4u);
   EXPECT_EQ(history.counts().rows.initial, 2u);
 
   history.begun(membership_of({{0, 10}, {3, 13}}), 0.25, 1, {1, 5, 0});

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "hemiola/cluster/why.h"
+#include "hemiola/cluster/log_text.h"
 
 namespace hemiola {
 namespace {
@@ -24,8 +24,8 @@ std::set<NodeId> failed_peers_in(const LinkReport& report, const Membership& mem
 
 NodeId LinkMonitor::most_senior_reachable() const {
   size_t first = 0;
-  while (failed_peers_.contains(membership_.party(first).node)) ++first;
-  return membership_.party(first).node;
+  while (failed_peers_.contains(membership_.participant(first).node)) ++first;
+  return membership_.participant(first).node;
 }
 
 void LinkMonitor::change_membership(const Membership& next, const std::set<NodeId>& connected,
@@ -40,8 +40,8 @@ bool LinkMonitor::take_report(NodeId from, Generation generation, const Heartbea
   LinkReport report = heartbeat.links;
   // A peer under another membership may not know all members of this one, so a link that it does
   // not mention cannot be assumed to be good.
-  for (size_t i = 0; generation != membership_.generation && i < membership_.parties(); ++i) {
-    const NodeId node = membership_.party(i).node;
+  for (size_t i = 0; generation != membership_.generation && i < membership_.participants(); ++i) {
+    const NodeId node = membership_.participant(i).node;
     const bool listed = state_in(report, node).worst() != Reception::good;
     if (!listed && node != from && node != options_.self) {
       report.push_back({node, Reception::connecting});

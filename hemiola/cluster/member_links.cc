@@ -16,7 +16,7 @@ LinkState state_in(const LinkReport& report, NodeId peer) {
 }
 
 bool opens_on_demand(const Membership& membership, bool is_large_job, NodeId a, NodeId b) {
-  const NodeId leader = membership.party(0).node;
+  const NodeId leader = membership.participant(0).node;
   return is_large_job && a != leader && b != leader;
 }
 
@@ -25,8 +25,8 @@ void MemberLinks::change_membership(const Membership& from, const Membership& to
                                     Instant now) {
   std::map<NodeId, Loss> losses;
   const std::set<NodeId> was_unopened = std::exchange(unopened_, {});
-  for (size_t i = 0; i < to.parties(); ++i) {
-    const Member& m = to.party(i);
+  for (size_t i = 0; i < to.participants(); ++i) {
+    const Member& m = to.participant(i);
     if (m.node == options_.self || connected.contains(m.node)) continue;
     const bool was_member = from.has(m.node, m.instance);
     if (const Loss* known = was_member ? loss_of(m.node) : nullptr) {
@@ -86,7 +86,7 @@ std::optional<NodeId> MemberLinks::first_lost() const {
 Reception MemberLinks::inbound(NodeId member, Instant now) const {
   const Loss* loss = loss_of(member);
   if (!loss) return detector_.is_overdue(member, now) ? Reception::overdue : Reception::good;
-  if (loss->cause > Cause::never_connected || now - loss->since >= options_.connect_patience) {
+  if (loss->cause > Cause::never_connected || now - loss->since >= options_.connect_timeout) {
     return Reception::failed;
   }
   return loss->cause == Cause::not_opened ? Reception::opening : Reception::connecting;
@@ -125,8 +125,8 @@ bool MemberLinks::any_in_doubt(const LinkReport& own) const {
 LinkReport MemberLinks::report(const Membership& membership, Instant now) const {
   LinkReport own;
   const std::set<NodeId> accused = unopened_.empty() ? std::set<NodeId>() : accused_by_peers();
-  for (size_t i = 0; i < membership.parties(); ++i) {
-    const NodeId peer = membership.party(i).node;
+  for (size_t i = 0; i < membership.participants(); ++i) {
+    const NodeId peer = membership.participant(i).node;
     if (peer == options_.self) continue;
     LinkState link = state_of(peer, now);
     if (accused.contains(peer) && unopened_.contains(peer)) link.inbound = Reception::opening;

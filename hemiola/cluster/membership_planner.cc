@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "hemiola/cluster/why.h"
+#include "hemiola/cluster/log_text.h"
 
 namespace hemiola {
 namespace {
@@ -57,8 +57,8 @@ Membership MembershipPlanner::next_membership(Stage stage) const {
   next.generation = Generation{membership_.generation.value + 1};
   next.begun = membership_.begun || stage == Stage::running;
   next.run = membership_.generation == Generation{0} ? options_.run : membership_.run;
-  for (size_t i = 0; i < membership_.parties(); ++i) {
-    const Member& m = membership_.party(i);
+  for (size_t i = 0; i < membership_.participants(); ++i) {
+    const Member& m = membership_.participant(i);
     if (removed_.contains(m.node)) continue;
     const bool leaves =
         membership_.leaves(m.node) || (takes_requests && approved_to_leave_.contains(m.node));
@@ -104,9 +104,10 @@ void MembershipPlanner::submit(Membership next, Instant now, Outbox& out) {
     return;
   }
   const Bytes body = encode_membership(next);
-  for (size_t i = 0; i < next.parties(); ++i) out.send(next.party(i).node, Kind::membership, body);
-  for (size_t i = 0; i < membership_.parties(); ++i) {
-    const NodeId node = membership_.party(i).node;
+  for (size_t i = 0; i < next.participants(); ++i)
+    out.send(next.participant(i).node, Kind::membership, body);
+  for (size_t i = 0; i < membership_.participants(); ++i) {
+    const NodeId node = membership_.participant(i).node;
     if (!next.has(node)) out.send(node, Kind::membership, body);
   }
 }

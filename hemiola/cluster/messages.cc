@@ -46,7 +46,7 @@ void get(Reader& in, ErrorCode& code) {
 }
 void get(Reader& in, Failed::What& what) {
   what = in.get<Failed::What>();
-  if (what > Failed::What::alone) in.fail();
+  if (what > Failed::What::node_only) in.fail();
 }
 
 // Encodes and decodes a message as the sequence of the listed members.
@@ -79,7 +79,7 @@ std::optional<Join> Join::decode(const Bytes& body) {
   return JoinFormat::read(body);
 }
 
-using ReadyFormat = WireFormat<Ready, &Ready::progress_log, &Ready::blocks_again, &Ready::rows,
+using ReadyFormat = WireFormat<Ready, &Ready::progress_log, &Ready::blocks_reassigned, &Ready::rows,
                                &Ready::data, &Ready::needs_leaving_nodes>;
 Bytes Ready::encode() const { return ReadyFormat::write(*this); }
 std::optional<Ready> Ready::decode(const Bytes& body) { return ReadyFormat::read(body); }
@@ -118,16 +118,16 @@ using AskLeaveFormat = WireFormat<AskLeave, &AskLeave::whole_job, &AskLeave::may
 Bytes AskLeave::encode() const { return AskLeaveFormat::write(*this); }
 std::optional<AskLeave> AskLeave::decode(const Bytes& body) { return AskLeaveFormat::read(body); }
 
-using WantBlockFormat =
-    WireFormat<WantBlock, &WantBlock::worker, &WantBlock::pass, &WantBlock::seed,
-               &WantBlock::blocks, &WantBlock::plan_hash, &WantBlock::holds, &WantBlock::most>;
+using WantBlockFormat = WireFormat<WantBlock, &WantBlock::worker, &WantBlock::pass,
+                                   &WantBlock::seed, &WantBlock::blocks, &WantBlock::plan_hash,
+                                   &WantBlock::unfinished, &WantBlock::max_blocks>;
 Bytes WantBlock::encode() const { return WantBlockFormat::write(*this); }
 std::optional<WantBlock> WantBlock::decode(const Bytes& body) {
   return WantBlockFormat::read(body);
 }
 
 using GiveBlockFormat = WireFormat<GiveBlock, &GiveBlock::worker, &GiveBlock::pass,
-                                   &GiveBlock::blocks, &GiveBlock::cut>;
+                                   &GiveBlock::blocks, &GiveBlock::blocks_withheld>;
 Bytes GiveBlock::encode() const { return GiveBlockFormat::write(*this); }
 std::optional<GiveBlock> GiveBlock::decode(const Bytes& body) {
   return GiveBlockFormat::read(body);
@@ -135,7 +135,7 @@ std::optional<GiveBlock> GiveBlock::decode(const Bytes& body) {
 
 using ReducePartFormat =
     WireFormat<ReducePart, &ReducePart::worker, &ReducePart::round, &ReducePart::closes,
-               &ReducePart::values, &ReducePart::cut, &ReducePart::restart_points,
+               &ReducePart::values, &ReducePart::blocks_withheld, &ReducePart::restart_points,
                &ReducePart::workers, &ReducePart::block_reports, &ReducePart::resent>;
 Bytes ReducePart::encode() const { return ReducePartFormat::write(*this); }
 std::optional<ReducePart> ReducePart::decode(const Bytes& body) {

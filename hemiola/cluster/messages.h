@@ -69,12 +69,12 @@ struct Join {
 
 // node → leader: the node has the links that it needs, and workers can use the parameters that it
 // stores. The message carries its record of finished work (`progress_log`), the number of blocks
-// that its workers had received but not finished when the membership changed (`blocks_again`), and
-// how many of the failed nodes' rows of parameters it has recovered (`rows`).
+// that its workers had received but not finished when the membership changed (`blocks_reassigned`),
+// and how many of the failed nodes' rows of parameters it has recovered (`rows`).
 // leader → all (as Start): all nodes are ready, and work continues from this progress log.
 struct Ready {
   ProgressLog progress_log;
-  uint64_t blocks_again = 0;
+  uint64_t blocks_reassigned = 0;
   RowsRecovered rows;
   DataFingerprint data;
   // Rows of parameters are still being copied from nodes that are leaving the job. The message is
@@ -141,19 +141,19 @@ struct Heartbeat {
 // node → leader: a failure that may end the job.
 struct Failed {
   enum class What : uint8_t {
-    worker,       // subject: the failed worker, or kNoWorker for the node as a whole
-    lost,         // subject: the node whose link broke
-    silent,       // subject: the silent node
-    unreachable,  // subject: the node that cannot be connected to
-    nonsense,     // subject: the node that sent an invalid message
-    alone,        // subject: a failed worker; the job can continue without its node
+    worker,           // subject: the failed worker, or kNoWorker for the node as a whole
+    lost,             // subject: the node whose link broke
+    silent,           // subject: the silent node
+    unreachable,      // subject: the node that cannot be connected to
+    invalid_message,  // subject: the node that sent an invalid message
+    node_only,        // subject: a failed worker; the job can continue without its node
   };
   What what{};
   uint32_t subject = 0;  // the number of a worker or a node, depending on `what`
   std::string text;      // describes the failure to the user
   ErrorCode code = ErrorCode::job_failed;
 
-  bool of_worker() const { return what == What::worker || what == What::alone; }
+  bool of_worker() const { return what == What::worker || what == What::node_only; }
 
   Bytes encode() const;
   static std::optional<Failed> decode(const Bytes& body);
@@ -204,11 +204,11 @@ struct AskLeave {
 struct WantBlock {
   WorkerId worker;
   uint32_t pass = 0;
-  uint64_t seed = 0;       // determines the order in which blocks are assigned
-  uint32_t blocks = 0;     // in the asker's plan
-  uint64_t plan_hash = 0;  // of the asker's plan
-  uint32_t holds = 0;      // blocks that it was given and has not done
-  uint32_t most = 1;       // the largest number of blocks that it takes at once
+  uint64_t seed = 0;        // determines the order in which blocks are assigned
+  uint32_t blocks = 0;      // in the asker's plan
+  uint64_t plan_hash = 0;   // of the asker's plan
+  uint32_t unfinished = 0;  // blocks that it still has to finish
+  uint32_t max_blocks = 1;  // the largest number of blocks that it takes at once
 
   Bytes encode() const;
   static std::optional<WantBlock> decode(const Bytes& body);
@@ -221,7 +221,7 @@ struct GiveBlock {
   std::vector<uint32_t> blocks;
   // No block is given although some are left, because the job is shutting down, or is pausing, for
   // example to write a checkpoint.
-  bool cut = false;
+  bool blocks_withheld = false;
 
   Bytes encode() const;
   static std::optional<GiveBlock> decode(const Bytes& body);
@@ -235,7 +235,7 @@ struct ReducePart {
   uint32_t round = 0;
   std::optional<uint32_t> closes;  // the pass that it ends
   std::vector<double> values;
-  bool cut = false;  // a worker was refused a block (GiveBlock::cut), so the pass stays open
+  bool blocks_withheld = false;  // a worker was refused a block, so the pass stays open
   // Snapshots of the variables of the user's training loops, from which a new process can continue
   // these loops (progress_log.h).
   std::vector<RestartPoint> restart_points;  // only from worker 0, and only if `closes` is set

@@ -21,15 +21,15 @@ enum class MembershipStorage : uint8_t { leader, store };
 
 // Deliberate defects, which tests enable to show that their checks would detect them. Blocks are
 // the parts of the training data that workers are assigned, and a link is a connection between two
-// nodes. A *large* job has more nodes than ClusterOptions::most_nodes_always_alert, whose comment
+// nodes. A *large* job has more nodes than ClusterOptions::max_nodes_always_alert, whose comment
 // also explains "on alert".
 enum class ClusterSabotage : uint8_t {
   none,
-  assigns_again,        // after a membership change, finished blocks of data are assigned again
-  deputy_forgets,       // the leader's successor ignores reports of finished blocks
-  leaves_at_once,       // a leaving node does not hand its state over to the others
-  deaf_until_it_leads,  // a new leader drops requests that came before it knew that it leads
-  ignores_quorum,       // any side of a network partition removes the others, however small it is
+  reassigns_finished_blocks,  // after a membership change
+  successor_ignores_blocks,   // the leader's successor ignores reports of finished blocks
+  leaves_at_once,             // a leaving node does not hand its state over to the others
+  drops_early_requests,       // those that came before a new leader knew that it leads
+  ignores_quorum,  // any side of a network partition removes the others, however small it is
   // The leader ends a pass over the data while reports of finished blocks are still in flight.
   closes_pass_early,
   never_opens_all,  // a large job chooses whom to remove without testing its unopened links
@@ -70,7 +70,7 @@ struct ClusterOptions {
   // the job is on alert only while something is wrong, such as a failed link or an unanswered
   // probe (ping). At other times each node exchanges heartbeats with the leader, and probes a few
   // other nodes in turn (heartbeat_plan.h).
-  uint32_t most_nodes_always_alert = 8;
+  uint32_t max_nodes_always_alert = 8;
   Duration silence_warn = seconds(3);     // log a peer's silence after this,
   Duration silence_repeat = seconds(10);  // and log it again after this
   OnSilence on_silence = OnSilence::wait;
@@ -92,8 +92,8 @@ struct ClusterOptions {
   Duration patience = seconds(600);
   TimeLimit time_limit;  // the job shuts down gracefully this long after it began or resumed
   // How long a failed link may take to recover if both its ends are running.
-  Duration link_patience = seconds(1);
-  Duration connect_patience = seconds(10);  // how long the first connection to a peer may take
+  Duration link_recovery_timeout = seconds(1);
+  Duration connect_timeout = seconds(10);  // how long the first connection to a peer may take
   // How many of this node's other state machines, such as that of the parameter server, hold
   // parameters of the model. Before work starts, each must report that workers can use its
   // parameters.

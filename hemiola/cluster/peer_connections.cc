@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "hemiola/cluster/why.h"
+#include "hemiola/cluster/log_text.h"
 
 namespace hemiola {
 namespace {

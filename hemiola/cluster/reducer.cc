@@ -15,7 +15,7 @@ ReducePart sum_of(std::map<WorkerId, ReducePart> parts) {
   sum.resent = false;
   for (const auto& [worker, part] : parts) {
     for (size_t i = 0; i < sum.values.size(); ++i) sum.values[i] += part.values[i];
-    sum.cut = sum.cut || part.cut;
+    sum.blocks_withheld = sum.blocks_withheld || part.blocks_withheld;
     sum.workers += part.workers;
     sum.block_reports += part.block_reports;
   }

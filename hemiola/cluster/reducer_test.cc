@@ -63,7 +63,7 @@ TEST(Reducer, A_part_may_stand_for_several_workers_and_counts_once_if_it_is_rese
   ReducePart three = part_of(11, 0, {6});
   three.workers = 3;
   three.block_reports = 2;
-  three.cut = true;
+  three.blocks_withheld = true;
   EXPECT_FALSE(reducer.add(three, {}).sum);
   EXPECT_EQ(reducer.waiting()->missing, std::vector{WorkerId{10}});
   three.resent = true;
@@ -73,7 +73,7 @@ TEST(Reducer, A_part_may_stand_for_several_workers_and_counts_once_if_it_is_rese
   EXPECT_EQ(sum.workers, 4u);
   EXPECT_EQ(sum.values, std::vector{7.0});
   EXPECT_EQ(sum.block_reports, 2u);
-  EXPECT_TRUE(sum.cut);
+  EXPECT_TRUE(sum.blocks_withheld);
   three.workers = 4;
   EXPECT_FALSE(reducer.covers(three));
   EXPECT_FALSE(reducer.covers(part_of(9, 0, {})));

@@ -30,7 +30,7 @@ bool is_known_to_have_ended(const MemberLinks& links, NodeId member, bool has_st
          (trusts_closed_connection && was_lost_by(links, member, LossCause::closed));
 }
 
-// Waiting for such a link is bounded: after ClusterOptions::connect_patience it either works or
+// Waiting for such a link is bounded: after ClusterOptions::connect_timeout it either works or
 // counts as failed.
 bool has_link_being_opened(const Connectivity& known) {
   return std::ranges::any_of(known.reports, [](const auto& entry) {
@@ -90,8 +90,8 @@ std::optional<Connectivity> RollCall::gather(const LinkReport& own, bool has_sta
   Connectivity known{.self = options_.self, .self_must_stay = leader_stores_membership};
   known.recent_rings = links_.recent_rings();
   known.reports[options_.self] = own;
-  for (size_t i = 0; i < membership_.parties(); ++i) {
-    const NodeId peer = membership_.party(i).node;
+  for (size_t i = 0; i < membership_.participants(); ++i) {
+    const NodeId peer = membership_.participant(i).node;
     if (peer == options_.self) continue;
     const LinkState link = state_in(own, peer);
     if (link.worst() != Reception::failed) {
@@ -146,15 +146,15 @@ Duration RollCall::time_to_wait(const Survivors& survivors, const Connectivity& 
            !lacks_second_witness(known, node);
   });
   const bool is_clear_case = survivors.only_unreachable_removed && confirmed_failed &&
-                             !recovering_ && !survivors.follows_its_neighbour;
-  return is_clear_case ? Duration{} : options_.link_patience;
+                             !recovering_ && !survivors.removes_former_neighbour;
+  return is_clear_case ? Duration{} : options_.link_recovery_timeout;
 }
 
 bool is_in_minority(const Membership& membership, const MemberLinks& links, const LinkReport& own) {
   std::set<NodeId> unreachable;
   std::set<NodeId> ended;
-  for (size_t i = 0; i < membership.parties(); ++i) {
-    const NodeId node = membership.party(i).node;
+  for (size_t i = 0; i < membership.participants(); ++i) {
+    const NodeId node = membership.participant(i).node;
     if (state_in(own, node).worst() == Reception::failed) unreachable.insert(node);
     if (is_known_to_have_ended(links, node, true, true)) ended.insert(node);
   }

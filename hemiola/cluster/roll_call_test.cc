@@ -57,7 +57,7 @@ TEST_F(RollCallTest, A_node_that_others_still_reach_is_removed_only_after_a_whil
   lose(3, Cause::closed);
   answer(1, {}), answer(2, {});
   EXPECT_EQ(result(), "undecided");
-  EXPECT_EQ(result(options_.link_patience), "without 3");
+  EXPECT_EQ(result(options_.link_recovery_timeout), "without 3");
 }
 
 TEST_F(RollCallTest, A_node_without_the_model_gives_the_others_time_to_propose_first) {
@@ -94,7 +94,7 @@ TEST_F(RollCallTest, The_neighbour_of_a_node_that_has_just_gone_is_removed_only_
   lose(3, Cause::closed);
   answer(1, {3}), answer(2, {3});
   EXPECT_EQ(result(), "undecided");
-  EXPECT_EQ(result(options_.link_patience), "without 3");
+  EXPECT_EQ(result(options_.link_recovery_timeout), "without 3");
 }
 
 TEST_F(RollCallTest, Nobody_is_removed_while_the_links_of_other_nodes_are_returning) {
@@ -104,7 +104,7 @@ TEST_F(RollCallTest, Nobody_is_removed_while_the_links_of_other_nodes_are_return
   EXPECT_EQ(result(seconds(5)), "undecided");
   answer(1, {});
   EXPECT_EQ(result(), "undecided");
-  EXPECT_EQ(result(options_.link_patience), "without 0");
+  EXPECT_EQ(result(options_.link_recovery_timeout), "without 0");
 }
 
 TEST_F(RollCallTest, A_node_that_hears_nobody_removes_nobody) {

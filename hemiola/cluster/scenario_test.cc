@@ -162,7 +162,7 @@ class Scenario {
       auto reduce = std::make_unique<Reduce>();
       reduce->round = read_word<uint32_t>(words);
       reduce->closes = read_word<uint32_t>(words);
-      reduce->cut = command == "close_cut";
+      reduce->blocks_withheld = command == "close_cut";
       h.post(std::move(reduce), worker);
     } else if (command == "finish") {
       h.post(std::make_unique<Finish>(), worker);

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "hemiola/cluster/why.h"
+#include "hemiola/cluster/log_text.h"
 
 namespace hemiola {
 namespace {
@@ -73,7 +73,7 @@ void ClusterStateMachine::on(Event& event, Instant now, Outbox& out) {
     on_prepared(*prepared, now, out);
   } else if (auto* failed = std::get_if<StateFailed>(&event)) {
     report_failure({Failed::What::worker, kNoWorker.value, failed->why, failed->code}, now, out);
-  } else if (phase_ == Phase::parting) {  // the event is WorkersStopped
+  } else if (phase_ == Phase::stopping_workers) {  // the event is WorkersStopped
     workers_run_ = false;
     adopt(*std::exchange(next_membership_, std::nullopt), now, out);
   }
@@ -167,8 +167,8 @@ bool ClusterStateMachine::is_on_alert(Instant now) const {
 std::vector<NodeId> ClusterStateMachine::choose_heartbeat_peers(Instant now) {
   std::set<NodeId> skipped_peers;
   if (!is_on_alert(now)) {
-    for (size_t position = 1; position < membership_.parties(); ++position) {
-      skipped_peers.insert(membership_.party(position).node);
+    for (size_t position = 1; position < membership_.participants(); ++position) {
+      skipped_peers.insert(membership_.participant(position).node);
     }
   }
   std::vector<NodeId> peers;
@@ -221,7 +221,7 @@ void ClusterStateMachine::on_heartbeat(NodeId from, Generation generation, Heart
 
 void ClusterStateMachine::check_silent_peers(Instant now, Outbox& out) {
   FailureDetector::Findings findings = detector_.judge(now);
-  if (findings.held_up) out.log(Level::warning, *findings.held_up);
+  if (findings.stall_warning) out.log(Level::warning, *findings.stall_warning);
   store_.discount(findings.absence, now);
   if (blocked_) blocked_->since = std::min(now, blocked_->since + findings.absence);
   for (const auto& [peer, verdict] : findings.peers) {
@@ -305,7 +305,7 @@ void ClusterStateMachine::on_peer_lost(const PeerLost& lost, Instant now, Outbox
 void ClusterStateMachine::on_call(ClusterCall& call, Instant now, Outbox& out) {
   if (call.op == ClusterOp::fail) {
     auto& fail = static_cast<Fail&>(call);
-    const auto what = fail.alone ? Failed::What::alone : Failed::What::worker;
+    const auto what = fail.node_only ? Failed::What::node_only : Failed::What::worker;
     report_failure({what, call.worker.value, fail.text, fail.code}, now, out);
     if (phase_ != Phase::over) out.complete(call);
   } else if (phase_ != Phase::running) {
@@ -321,7 +321,7 @@ void ClusterStateMachine::on_call(ClusterCall& call, Instant now, Outbox& out) {
       return calls_.take_fixed_block(next, status_.leader_status().shutting_down, out);
     calls_.request_blocks(next, now, out);
     if (!coordinates()) return;
-    if (next.pauses) coordinator_->pause();
+    if (next.requests_pause) coordinator_->pause();
     coordinator_->on_plan(next.pass, next.plan, now, out);
   } else if (call.op == ClusterOp::reduce) {
     add_to_sum(calls_.reduce(static_cast<Reduce&>(call), now, out), now, out);
@@ -383,7 +383,7 @@ void ClusterStateMachine::on_message(const Envelope& message, Instant now, Outbo
     const bool is_request = message.kind == Kind::join || message.kind == Kind::ask_leave;
     if (coordinates()) {
       coordinator_->on_message(message, now, out);
-    } else if (is_request && options_.sabotage != ClusterSabotage::deaf_until_it_leads) {
+    } else if (is_request && options_.sabotage != ClusterSabotage::drops_early_requests) {
       deferred_requests_.insert_or_assign({message.from, message.kind}, message);
     }
     return;
@@ -401,7 +401,8 @@ void ClusterStateMachine::on_message(const Envelope& message, Instant now, Outbo
   } else if (message.kind == Kind::blocks_done) {
     const auto done = BlocksDone::decode(message.body);
     valid = done.has_value();
-    if (valid && options_.sabotage != ClusterSabotage::deputy_forgets) calls_.on_blocks_done(*done);
+    if (valid && options_.sabotage != ClusterSabotage::successor_ignores_blocks)
+      calls_.on_blocks_done(*done);
     if (valid && coordinates()) coordinator_->on_blocks_done(*done, now, out);
   } else if (is_part_of_child) {
     valid = on_part_of_child(message, now, out);
@@ -411,8 +412,9 @@ void ClusterStateMachine::on_message(const Envelope& message, Instant now, Outbo
     valid = on_leader_message(message, now, out);
   }
   if (!valid) {
-    report_failure({Failed::What::nonsense, message.from.value, "a message that makes no sense"},
-                   now, out);
+    report_failure(
+        {Failed::What::invalid_message, message.from.value, "a message that makes no sense"}, now,
+        out);
   }
 }
 

@@ -123,9 +123,9 @@ class ClusterStateMachine : public StateMachine {
 
  private:
   // The node is `idle` before the first event, `joining` until it is in a membership, and
-  // `connecting` until work starts under that membership. In the phase `parting` the workers are
-  // being stopped for a new membership.
-  enum class Phase : uint8_t { idle, joining, connecting, running, parting, over };
+  // `connecting` until work starts under that membership. It is `stopping_workers` before it adopts
+  // a new membership.
+  enum class Phase : uint8_t { idle, joining, connecting, running, stopping_workers, over };
   // The kinds of timer: the start, the periodic tick for heartbeats and timeouts, the next attempt
   // to connect, and the end of the wait for the leader's answer to a reported failure.
   enum class Tag : uint64_t { begin = 0, tick = 1, dial = 2, end_wait = 3 };
@@ -184,7 +184,7 @@ class ClusterStateMachine : public StateMachine {
   Heartbeat next_heartbeat(Instant now);
   // Whether this node now exchanges heartbeats with all others. That is always so, except in a
   // *large* job: one that survives failures and has more than
-  // ClusterOptions::most_nodes_always_alert nodes. There, nodes other than the leader do it only
+  // ClusterOptions::max_nodes_always_alert nodes. There, nodes other than the leader do it only
   // outside the phase `running`, or while some link has failed or the heartbeats on it are late.
   bool is_on_alert(Instant now) const;
   // Tells the failure detector from whom to expect heartbeats, and returns those peers.

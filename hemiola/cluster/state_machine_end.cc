@@ -2,15 +2,15 @@
 
 #include <algorithm>
 
+#include "hemiola/cluster/log_text.h"
 #include "hemiola/cluster/state_machine.h"
 #include "hemiola/cluster/verdict.h"
-#include "hemiola/cluster/why.h"
 
 namespace hemiola {
 
 void ClusterStateMachine::report_failure(Failed failed, Instant now, Outbox& out) {
   if (phase_ == Phase::over) return;
-  if (coordinates() && failed.what == Failed::What::alone && others_can_continue()) {
+  if (coordinates() && failed.what == Failed::What::node_only && others_can_continue()) {
     return end_with(outcome_of(failed, true), out);
   }
   if (coordinates()) return coordinator_->on_failed(failed, options_.self, now, out);
@@ -55,7 +55,7 @@ bool ClusterStateMachine::others_can_continue() const {
 
 JobOver ClusterStateMachine::outcome_of(const Failed& cause, bool others_continue) const {
   JobOver outcome{false, judge_failure(cause, options_.self, options_.self).reason};
-  outcome.alone = cause.what == Failed::What::alone && others_continue;
+  outcome.node_only_failure = cause.what == Failed::What::node_only && others_continue;
   outcome.early = is_retryable(cause);
   outcome.code = cause.code;
   return outcome;

@@ -4,9 +4,9 @@
 
 #include <utility>
 
+#include "hemiola/cluster/log_text.h"
 #include "hemiola/cluster/state_machine.h"
 #include "hemiola/cluster/verdict.h"
-#include "hemiola/cluster/why.h"
 
 namespace hemiola {
 namespace {
@@ -35,7 +35,8 @@ void ClusterStateMachine::on_member_lost(NodeId peer, MemberLinks::Cause cause,
 
 void ClusterStateMachine::redial_member(NodeId peer, Instant now, Outbox& out) {
   if (connections_.is_connected(peer) || connections_.is_dialling(peer)) return;
-  connections_.dial(peer, membership_.party(*membership_.position_of(peer)).address, now, out);
+  connections_.dial(peer, membership_.participant(*membership_.position_of(peer)).address, now,
+                    out);
 }
 
 void ClusterStateMachine::on_link_report(NodeId from, Generation generation,

@@ -4,8 +4,8 @@
 
 #include <utility>
 
+#include "hemiola/cluster/log_text.h"
 #include "hemiola/cluster/state_machine.h"
-#include "hemiola/cluster/why.h"
 
 namespace hemiola {
 namespace {
@@ -107,8 +107,8 @@ void ClusterStateMachine::on_membership(Membership membership, Instant now, Outb
   }
   if (!workers_run_) return adopt(std::move(membership), now, out);
   next_membership_ = std::move(membership);
-  if (phase_ == Phase::parting) return;
-  phase_ = Phase::parting;
+  if (phase_ == Phase::stopping_workers) return;
+  phase_ = Phase::stopping_workers;
   calls_.drop_pending();
   out.notify(StopWorkers{});
 }
@@ -116,8 +116,8 @@ void ClusterStateMachine::on_membership(Membership membership, Instant now, Outb
 // Makes `membership` the current one. REQUIRES: no worker runs.
 void ClusterStateMachine::adopt(Membership membership, Instant now, Outbox& out) {
   const Duration elapsed = status_.elapsed(now);
-  for (size_t i = 0; i < membership_.parties(); ++i) {
-    const NodeId node = membership_.party(i).node;
+  for (size_t i = 0; i < membership_.participants(); ++i) {
+    const NodeId node = membership_.participant(i).node;
     if (membership.has(node) || node == options_.self) continue;
     // The connection may already belong to a process that wants to take the node's place.
     if (coordinates() && coordinator_->wants_to_join(node)) continue;
@@ -156,8 +156,8 @@ void ClusterStateMachine::adopt(Membership membership, Instant now, Outbox& out)
 void ClusterStateMachine::connect_to_members(Instant now, Outbox& out) {
   MemberLinks& links = link_monitor_.links();
   MembershipChanged changed{membership_};
-  for (size_t i = 0; i < membership_.parties(); ++i) {
-    const Member& m = membership_.party(i);
+  for (size_t i = 0; i < membership_.participants(); ++i) {
+    const Member& m = membership_.participant(i);
     if (m.node == options_.self || connections_.is_connected(m.node)) continue;
     const bool is_dialling = connections_.is_dialling(m.node);
     if (links.unopened().contains(m.node)) {
@@ -179,7 +179,7 @@ void ClusterStateMachine::connect_to_members(Instant now, Outbox& out) {
 void ClusterStateMachine::open_link(NodeId peer, Instant now, Outbox& out) {
   if (!link_monitor_.links().unopened().contains(peer)) return;
   link_monitor_.links().begin_opening(peer, now);
-  const Member& member = membership_.party(*membership_.position_of(peer));
+  const Member& member = membership_.participant(*membership_.position_of(peer));
   connections_.dial(peer, member.address, now, out, /*has_listened=*/true);
 }
 
@@ -190,8 +190,8 @@ void ClusterStateMachine::open_all_links(Instant now, Outbox& out) {
 
 // A node is ready when it has the links that it needs, its data, and its state.
 void ClusterStateMachine::send_ready_if_due(Outbox& out) {
-  for (size_t i = 0; i < membership_.parties(); ++i) {
-    const NodeId node = membership_.party(i).node;
+  for (size_t i = 0; i < membership_.participants(); ++i) {
+    const NodeId node = membership_.participant(i).node;
     if (node == options_.self || link_monitor_.links().unopened().contains(node)) continue;
     if (!connections_.is_connected(node)) return;
   }
@@ -201,7 +201,7 @@ void ClusterStateMachine::send_ready_if_due(Outbox& out) {
   if (readiness_.sent || status_.is_loading() || !has_state) return;
   readiness_.sent = true;
   readiness_.message.progress_log = calls_.log();
-  readiness_.message.blocks_again = calls_.unfinished_blocks();
+  readiness_.message.blocks_reassigned = calls_.unfinished_blocks();
   readiness_.message.data = data_;
   out.send(leader(), Kind::ready, readiness_.message.encode());
 }
@@ -249,7 +249,8 @@ void ClusterStateMachine::on_stored(const Membership& membership, Instant now, O
   }
   if (phase_ != Phase::joining) {
     // The membership of another run with the same name must not be overwritten.
-    const bool is_ours = membership.parties() == 0 || membership_.meets(membership);
+    const bool is_ours =
+        membership.participants() == 0 || membership_.shares_process_with(membership);
     const bool is_older = membership.generation < membership_.generation;
     store_.set_belongs_to_other_run(!is_ours && is_older);
     if (is_ours && is_older) restore_membership(membership.generation, out);

@@ -254,7 +254,7 @@ TEST_F(ClusterMembership,
   wait(seconds(5), {});
   EXPECT_TRUE(out_.proposals.empty());
   ASSERT_NE(find_job_over(out_), nullptr);
-  EXPECT_EQ(exit_status(*find_job_over(out_)), kAgainStatus);
+  EXPECT_EQ(exit_status(*find_job_over(out_)), kRetryStatus);
 }
 
 TEST_F(ClusterMembership, The_successor_of_a_failed_leader_may_end_the_job) {
@@ -267,7 +267,7 @@ TEST_F(ClusterMembership, The_successor_of_a_failed_leader_may_end_the_job) {
   receive(1, Kind::end, end.encode());
   ASSERT_NE(find_job_over(out_), nullptr);
   EXPECT_EQ(find_job_over(out_)->reason, end.reason);
-  EXPECT_EQ(exit_status(*find_job_over(out_)), kAgainStatus);
+  EXPECT_EQ(exit_status(*find_job_over(out_)), kRetryStatus);
   EXPECT_EQ(out_.sends.back().kind, Kind::finished);
   EXPECT_EQ(out_.sends.back().to, NodeId{1});
 }
@@ -279,7 +279,7 @@ TEST_F(ClusterMembership, A_node_that_is_preempted_does_not_wait_long_for_a_quor
   on(LeaveAsked{});
   wait(seconds(15), {});
   ASSERT_NE(find_job_over(out_), nullptr);
-  EXPECT_EQ(exit_status(*find_job_over(out_)), kAgainStatus);
+  EXPECT_EQ(exit_status(*find_job_over(out_)), kRetryStatus);
 }
 
 TEST_F(ClusterMembership,
@@ -448,7 +448,7 @@ TEST_F(ClusterMembership, A_node_that_missed_the_end_of_the_job_ends_without_wri
       on(MembershipStored{Membership{.generation = Generation{5}, .finished = finished}});
       ASSERT_NE(find_job_over(out_), nullptr) << self;
       EXPECT_TRUE(find_job_over(out_)->left);
-      EXPECT_EQ(exit_status(*find_job_over(out_)), finished ? kDoneStatus : kEarlyStatus);
+      EXPECT_EQ(exit_status(*find_job_over(out_)), finished ? kDoneStatus : kStoppedEarlyStatus);
       EXPECT_TRUE(out_.proposals.empty());
     }
   }
@@ -484,7 +484,7 @@ struct WorkerFailureCall : Fail {
   WorkerFailureCall(uint32_t worker_id, bool fails_alone) {
     worker = WorkerId{worker_id};
     text = "boom";
-    alone = fails_alone;
+    node_only = fails_alone;
   }
 };
 
@@ -509,7 +509,7 @@ TEST_F(ClusterMembership, A_leader_whose_worker_fails_alone_exits_without_ending
     EXPECT_EQ(sent_end, !alone);
     if (!alone) continue;
     ASSERT_NE(find_job_over(out_), nullptr);
-    EXPECT_TRUE(find_job_over(out_)->alone);
+    EXPECT_TRUE(find_job_over(out_)->node_only_failure);
     EXPECT_EQ(find_job_over(out_)->reason, "node 0, worker 0: boom");
   }
 }
@@ -523,13 +523,13 @@ TEST_F(ClusterMembership,
   ASSERT_FALSE(out_.sends.empty());
   const auto report = Failed::decode(out_.sends.back().body);
   ASSERT_TRUE(report);
-  EXPECT_EQ(report->what, Failed::What::alone);
+  EXPECT_EQ(report->what, Failed::What::node_only);
   EXPECT_EQ(find_job_over(out_), nullptr);
   Membership membership = three_members(Generation{2});
   membership.members.pop_back();
   on(MembershipStored{membership});
   ASSERT_NE(find_job_over(out_), nullptr);
-  EXPECT_TRUE(find_job_over(out_)->alone);
+  EXPECT_TRUE(find_job_over(out_)->node_only_failure);
   EXPECT_EQ(find_job_over(out_)->reason, "node 2, worker 2: boom");
 }
 
@@ -537,7 +537,7 @@ TEST_F(ClusterMembership, A_leader_continues_without_a_node_whose_worker_failed_
   start_node(0);
   link({1, 2});
   receive(2, Kind::failed,
-          Failed{Failed::What::alone, 7, "boom"}.encode());  // 7 is a worker, not a node
+          Failed{Failed::What::node_only, 7, "boom"}.encode());  // 7 is a worker, not a node
   EXPECT_EQ(proposed_members(), "0.10 1.11");
   EXPECT_TRUE(logged("node 2, worker 7: boom"));
 }

@@ -116,7 +116,7 @@ TEST(ClusterStateMachine, Restart_points_of_worker_0_reach_every_log_unless_the_
       auto reduce = std::make_shared<Reduce>();
       reduce->round = round;
       reduce->closes = 0;
-      reduce->cut = round == 0 && w == 1;
+      reduce->blocks_withheld = round == 0 && w == 1;
       reduce->restart_points = {{3, 0, "of worker " + std::to_string(w), "record"}};
       h.post(reduce, WorkerId{w});
     }

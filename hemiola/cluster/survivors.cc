@@ -24,8 +24,8 @@ class CoverSearch {
  public:
   CoverSearch(const Membership& membership, const Connectivity& known)
       : membership_(membership), known_(known) {
-    for (size_t i = 0; i < membership.parties(); ++i) {
-      const NodeId node = membership.party(i).node;
+    for (size_t i = 0; i < membership.participants(); ++i) {
+      const NodeId node = membership.participant(i).node;
       const auto reaches = [&](const auto& report) {
         return state_in(report.second, node).worst() == Reception::good;
       };
@@ -51,7 +51,8 @@ class CoverSearch {
       survivors.waiting_may_save_rows |= node != next && !both_ended;
     }
     survivors.waiting_may_save_rows |= relies_on_unseen_link(best_);
-    survivors.follows_its_neighbour = has_former_neighbours(best_) && neighbours_in(best_).empty();
+    survivors.removes_former_neighbour =
+        has_former_neighbours(best_) && neighbours_in(best_).empty();
     return survivors;
   }
 
@@ -174,9 +175,9 @@ class CoverSearch {
 Survivors count_survivors(const Membership& membership, const std::set<NodeId>& removed,
                           const std::set<NodeId>& ended) {
   Survivors survivors{removed};
-  for (size_t i = 0; i < membership.parties(); ++i) {
+  for (size_t i = 0; i < membership.participants(); ++i) {
     if (i == membership.nodes() && survivors.has_quorum()) break;
-    const NodeId node = membership.party(i).node;
+    const NodeId node = membership.participant(i).node;
     if (!removed.contains(node)) ++survivors.staying;
     if (!ended.contains(node)) ++survivors.possibly_running;
   }

@@ -64,7 +64,7 @@ struct Survivors {
   // True if a removed node was, in an earlier membership, the neighbour of a node that is removed
   // too or has gone since the members last trained. That also loses rows. False if two current
   // neighbours are removed.
-  bool follows_its_neighbour = false;
+  bool removes_former_neighbour = false;
   uint32_t staying = 0;           // members that are not removed
   uint32_t possibly_running = 0;  // members that are not known to have ended
 

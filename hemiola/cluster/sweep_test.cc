@@ -73,7 +73,7 @@ void advance_worker(Job& job, WorkerId worker) {
   auto next = std::make_unique<NextBlock>();
   next->pass = step.pass;
   next->seed = 3;
-  next->most = 1 + (worker.value + step.pass) % 3;
+  next->max_blocks = 1 + (worker.value + step.pass) % 3;
   next->fixed = job.fixed;
   next->plan = job.plan;
   job.harness.post(std::move(next), worker);

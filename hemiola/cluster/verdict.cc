@@ -2,7 +2,7 @@
 
 #include <fmt/core.h>
 
-#include "hemiola/cluster/why.h"
+#include "hemiola/cluster/log_text.h"
 
 namespace hemiola {
 
@@ -12,12 +12,12 @@ Verdict judge_failure(const Failed& failed, NodeId from, NodeId judge) {
   const std::string witness = from == judge ? "" : " (seen by " + name_of(from) + ")";
   switch (failed.what) {
     case Failed::What::worker:
-    case Failed::What::alone: {
+    case Failed::What::node_only: {
       const bool is_whole_node = failed.subject == kNoWorker.value;
       const std::string worker = is_whole_node ? "" : fmt::format(", worker {}", failed.subject);
-      const bool alone = failed.what == Failed::What::alone;
+      const bool node_only = failed.what == Failed::What::node_only;
       return {name_of(from) + worker + ": " + failed.text,
-              alone ? std::optional(from) : std::nullopt};
+              node_only ? std::optional(from) : std::nullopt};
     }
     case Failed::What::lost:
       return {subject + " was lost: " + failed.text + witness};
@@ -25,14 +25,14 @@ Verdict judge_failure(const Failed& failed, NodeId from, NodeId judge) {
       return {failed.text + witness};
     case Failed::What::unreachable:
       return {name_of(from) + " cannot reach " + subject + " " + failed.text};
-    case Failed::What::nonsense:
+    case Failed::What::invalid_message:
       return {subject + " sent " + failed.text + witness};
   }
   return {name_of(from) + " failed: " + failed.text};
 }
 
 bool is_retryable(const Failed& failed) {
-  return !failed.of_worker() && failed.what != Failed::What::nonsense;
+  return !failed.of_worker() && failed.what != Failed::What::invalid_message;
 }
 
 std::string judge_data(NodeId node, const DataFingerprint& there, NodeId self,

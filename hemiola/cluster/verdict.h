@@ -21,13 +21,13 @@ inline constexpr const char* kModelIsLost = "all nodes that had the trained mode
 // with the rest, and cannot know whether the rest continue without them.
 inline constexpr const char* kCutOff = "this side is cut off: ";
 
-// The decision about a failure. If `gone` is not set, the failure ends the job. Otherwise a job
-// that is configured to survive failures may continue without the node `gone`. In such a job,
-// failed links (connections between two nodes) are not judged here but by asking all nodes which of
-// their links work (roll_call.h).
+// The decision about a failure. If `removable_node` is not set, the failure ends the job. Otherwise
+// a job that is configured to survive failures may continue without the node `removable_node`. In
+// such a job, failed links (connections between two nodes) are not judged here but by asking all
+// nodes which of their links work (roll_call.h).
 struct Verdict {
   std::string reason;
-  std::optional<NodeId> gone = std::nullopt;
+  std::optional<NodeId> removable_node = std::nullopt;
 };
 
 // The node `from` reports the failure in the message `failed`, and the node `judge` decides. If a

@@ -13,16 +13,17 @@ TEST(Verdict, Each_kind_of_failure_is_described_in_the_reason) {
     return verdict.reason;
   };
   EXPECT_EQ(reason({What::worker, 5, "no memory"}, 2), "node 2, worker 5: no memory");
-  EXPECT_EQ(reason({What::alone, 5, "no memory"}, 2), "node 2, worker 5: no memory");
-  EXPECT_EQ(judge_failure({What::alone, 5, "no memory"}, NodeId{2}, NodeId{0}).gone, NodeId{2});
-  EXPECT_FALSE(judge_failure({What::worker, 5, "no memory"}, NodeId{2}, NodeId{0}).gone);
+  EXPECT_EQ(reason({What::node_only, 5, "no memory"}, 2), "node 2, worker 5: no memory");
+  EXPECT_EQ(judge_failure({What::node_only, 5, "no memory"}, NodeId{2}, NodeId{0}).removable_node,
+            NodeId{2});
+  EXPECT_FALSE(judge_failure({What::worker, 5, "no memory"}, NodeId{2}, NodeId{0}).removable_node);
   EXPECT_EQ(reason({What::worker, kNoWorker.value, "interrupted"}, 2), "node 2: interrupted");
   EXPECT_EQ(reason({What::lost, 2, "reset"}, 0), "node 2 was lost: reset");
   EXPECT_EQ(reason({What::lost, 2, "reset"}, 1), "node 2 was lost: reset (seen by node 1)");
   EXPECT_EQ(reason({What::silent, 2, "node 2 is silent for 30 s"}, 0), "node 2 is silent for 30 s");
   EXPECT_EQ(reason({What::unreachable, 1, "at tcp:b:1: refused"}, 2),
             "node 2 cannot reach node 1 at tcp:b:1: refused");
-  EXPECT_EQ(reason({What::nonsense, 1, "a message that makes no sense"}, 0),
+  EXPECT_EQ(reason({What::invalid_message, 1, "a message that makes no sense"}, 0),
             "node 1 sent a message that makes no sense");
 }
 

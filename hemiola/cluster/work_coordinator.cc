@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "hemiola/cluster/why.h"
+#include "hemiola/cluster/log_text.h"
 
 namespace hemiola {
 namespace {
@@ -48,7 +48,7 @@ void WorkCoordinator::on_membership_changed(Instant now) {
 
 void WorkCoordinator::on_ready(const Ready& ready) {
   log_.merge(ready.progress_log);
-  unfinished_reported_ += ready.blocks_again;
+  unfinished_reported_ += ready.blocks_reassigned;
   rows_recovered_ += ready.rows;
 }
 
@@ -63,9 +63,10 @@ void WorkCoordinator::start(Instant now) {
     for (NodeId node{0}; node.value < options_.nodes; ++node.value) {
       if (!membership_.has(node)) ++(left_before_work_.contains(node) ? left : lost);
     }
-    log_.history().went_before_work(lost, left);
+    log_.history().add_departures_before_work(lost, left);
   }
-  log_at_start_ = options_.sabotage == ClusterSabotage::assigns_again ? ProgressLog{} : log_;
+  log_at_start_ =
+      options_.sabotage == ClusterSabotage::reassigns_finished_blocks ? ProgressLog{} : log_;
   // A leader that assigned the blocks itself also knows those of the nodes that have failed.
   log_.history().begun(membership_, (now - *interrupted_since_).seconds(),
                        std::max(unfinished_reported_, unfinished_assigned_), rows_recovered_);
@@ -111,16 +112,17 @@ std::string WorkCoordinator::on_want_block(const WantBlock& want, Outbox& out) {
         name_of(node), want.blocks, name_of(options_.self), blocks,
         want.blocks == blocks ? " others" : "");
   }
-  const auto given = scheduler().several(want.worker, want.pass, want.seed, want.holds, want.most);
+  const auto given = scheduler().assign_blocks(want.worker, want.pass, want.seed, want.unfinished,
+                                               want.max_blocks);
   assigned_.insert(given.begin(), given.end());
   out.send(node, Kind::give_block, GiveBlock{want.worker, want.pass, given}.encode());
   return {};
 }
 
 void WorkCoordinator::refuse_block(const WantBlock& want, Outbox& out) {
-  const bool cut = !knows_plan_of(want.pass) || scheduler().any_left(want.pass);
+  const bool blocks_withheld = !knows_plan_of(want.pass) || scheduler().any_left(want.pass);
   out.send(node_of(want.worker, membership_), Kind::give_block,
-           GiveBlock{want.worker, want.pass, {}, cut}.encode());
+           GiveBlock{want.worker, want.pass, {}, blocks_withheld}.encode());
 }
 
 void WorkCoordinator::stop(Outbox& out) {
@@ -152,7 +154,7 @@ void WorkCoordinator::announce_sum_if_due(Instant now, Outbox& out) {
       block_reports_missing_ > 0 && options_.sabotage != ClusterSabotage::closes_pass_early;
   if (!complete_sum_ || waits_for_reports) return;
   ReducePart total = *std::exchange(complete_sum_, std::nullopt);
-  ReduceSum sum{total.round, total.cut ? std::nullopt : total.closes, {}, stopping_};
+  ReduceSum sum{total.round, total.blocks_withheld ? std::nullopt : total.closes, {}, stopping_};
   if (total.closes) paused_ = false;
   if (sum.closes && *sum.closes == log_.pass()) {
     sum.totals = log_.close(std::move(total.values), elapsed(now).seconds(),

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "hemiola/cluster/block_scheduler.h"
-#include "hemiola/cluster/why.h"
+#include "hemiola/cluster/log_text.h"
 #include "hemiola/core/check.h"
 
 namespace hemiola {
@@ -76,7 +76,7 @@ void WorkerCalls::report_done(uint32_t pass, std::vector<BlockDone>& done, Outbo
 void WorkerCalls::request_blocks(NextBlock& call, Instant now, Outbox& out) {
   HEMIOLA_CHECK(call.plan);
   call.blocks.clear();
-  call.cut = false;
+  call.blocks_withheld = false;
   report_done(call.pass, call.done, out);
   if (plan_ != call.plan) {
     plan_ = call.plan;
@@ -84,15 +84,15 @@ void WorkerCalls::request_blocks(NextBlock& call, Instant now, Outbox& out) {
   }
   pending_.push_back({&call, now});
   const auto blocks = static_cast<uint32_t>(plan_->blocks.size());
-  const WantBlock want{call.worker, call.pass,  call.seed, blocks,
-                       plan_hash_,  call.holds, call.most};
+  const WantBlock want{call.worker, call.pass,       call.seed,      blocks,
+                       plan_hash_,  call.unfinished, call.max_blocks};
   out.send(leader(), Kind::want_block, want.encode());
 }
 
 void WorkerCalls::take_fixed_block(NextBlock& call, bool job_is_stopping, Outbox& out) {
   HEMIOLA_CHECK(call.plan);
   call.blocks.clear();
-  call.cut = false;
+  call.blocks_withheld = false;
   report_done(call.pass, call.done, out);
   const auto blocks = static_cast<uint32_t>(call.plan->blocks.size());
   const auto [found, is_first] = fixed_shares_.try_emplace(call.worker);
@@ -103,8 +103,8 @@ void WorkerCalls::take_fixed_block(NextBlock& call, bool job_is_stopping, Outbox
                          call.plan->in_order, log_at_start_)};
   }
   if (share.next < share.blocks.size()) {
-    call.cut = job_is_stopping;
-    if (!call.cut) call.blocks = {share.blocks[share.next++]};
+    call.blocks_withheld = job_is_stopping;
+    if (!call.blocks_withheld) call.blocks = {share.blocks[share.next++]};
     unfinished_blocks_.insert(call.blocks.begin(), call.blocks.end());
   }
   out.complete(call);
@@ -113,7 +113,7 @@ void WorkerCalls::take_fixed_block(NextBlock& call, bool job_is_stopping, Outbox
 ReducePart WorkerCalls::reduce(Reduce& call, Instant now, Outbox& out) {
   if (call.closes) report_done(*call.closes, call.done, out);
   pending_.push_back({&call, now});
-  ReducePart part{call.worker, call.round, call.closes, call.values, call.cut, {}};
+  ReducePart part{call.worker, call.round, call.closes, call.values, call.blocks_withheld, {}};
   if (call.closes && call.worker == WorkerId{0}) part.restart_points = call.restart_points;
   part.block_reports = std::exchange(block_reports_, 0);
   return part;
@@ -135,7 +135,7 @@ void WorkerCalls::on_give_block(const GiveBlock& give, Outbox& out) {
   if (request == pending_.end()) return;
   auto& call = static_cast<NextBlock&>(*request->call);
   call.blocks = give.blocks;
-  call.cut = give.cut;
+  call.blocks_withheld = give.blocks_withheld;
   unfinished_blocks_.insert(give.blocks.begin(), give.blocks.end());
   pending_.erase(request);
   out.complete(call);

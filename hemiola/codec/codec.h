@@ -17,7 +17,7 @@
 //   const auto codec = make_codec("quantise(4)");
 //   std::vector<std::byte> message(codec->bytes_for(x.size()));
 //   message.resize(codec->encode(x, memory, random, message));
-//   const Refusal refusal = codec->decode(message, y);  // empty on success
+//   const DecodeError refusal = codec->decode(message, y);  // empty on success
 //
 // Guarantees:
 // - For a given seed, all machines write the same bytes and decode the same floats, whatever their
@@ -48,7 +48,7 @@ struct CodecMemory {
 };
 
 // Why a message was refused; empty when it was not.
-using Refusal = std::string_view;
+using DecodeError = std::string_view;
 
 // The name and parameters of a codec. A string such as "quantise(4)" converts to it, and the
 // conversion throws Error for an unknown codec.
@@ -79,19 +79,19 @@ class Codec {
                         std::span<std::byte> out) const = 0;
 
   // Decodes the message into `out`, which has the length of the vector.
-  [[nodiscard]] Refusal decode(std::span<const std::byte> message, std::span<float> out) const {
+  [[nodiscard]] DecodeError decode(std::span<const std::byte> message, std::span<float> out) const {
     return decode_into(message, out.size(), {out.data()});
   }
   // Adds `weight` times the decoded vector to `out`. The result is exactly the same as if the
   // vector had first been obtained from decode().
-  [[nodiscard]] Refusal decode_add(std::span<const std::byte> message, float weight,
-                                   std::span<float> out) const {
+  [[nodiscard]] DecodeError decode_add(std::span<const std::byte> message, float weight,
+                                       std::span<float> out) const {
     return decode_into(message, out.size(), {out.data(), true, weight});
   }
   // Implements both of the above, for a vector of n values. `into` has the destination, whether to
   // add to it, and the weight.
-  [[nodiscard]] virtual Refusal decode_into(std::span<const std::byte> message, size_t n,
-                                            const DecodeInto& into) const = 0;
+  [[nodiscard]] virtual DecodeError decode_into(std::span<const std::byte> message, size_t n,
+                                                const DecodeInto& into) const = 0;
 
   // The largest size in bytes of a message for a vector of n values.
   virtual size_t bytes_for(size_t n) const = 0;

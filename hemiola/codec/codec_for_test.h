@@ -43,8 +43,8 @@ inline Message encoded(const Codec& codec, std::span<const float> x, uint64_t se
 }
 
 inline std::vector<float> decoded(const Codec& codec, const Message& message, size_t n) {
-  std::vector<float> out(n, 7.0f);                     // 7 is arbitrary; decode() overwrites it
-  const Refusal refused = codec.decode(message, out);  // an error text; empty on success
+  std::vector<float> out(n, 7.0f);                         // 7 is arbitrary; decode() overwrites it
+  const DecodeError refused = codec.decode(message, out);  // an error text; empty on success
   if (!refused.empty()) throw std::runtime_error(std::string(refused));
   return out;
 }

@@ -185,8 +185,8 @@ void expect_decoding_in_bounds(const Codec& codec, const Message& message, size_
   if (!message.empty()) std::memcpy(bytes.get(), message.data(), message.size());
   std::vector<float> out(n + 128, 5.0f);
   const std::span<float> inner(out.data() + 64, n);
-  const Refusal first = codec.decode({bytes.get(), message.size()}, inner);
-  const Refusal second = codec.decode_add({bytes.get(), message.size()}, 0.5f, inner);
+  const DecodeError first = codec.decode({bytes.get(), message.size()}, inner);
+  const DecodeError second = codec.decode_add({bytes.get(), message.size()}, 0.5f, inner);
   EXPECT_EQ(first, second);
   for (size_t i = 0; i < 64; ++i) {
     ASSERT_EQ(out[i], 5.0f);

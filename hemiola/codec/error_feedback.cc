@@ -11,7 +11,7 @@ size_t ErrorFeedback::encode(std::span<const float> x, Random& random, std::span
   before_ = residual_;
   vec().add(residual_.data(), x.data(), x.size());
   const size_t used = codec_->encode(residual_, memory_, random, out);
-  const Refusal refused = codec_->decode_add(out.first(used), -1.0f, residual_);
+  const DecodeError refused = codec_->decode_add(out.first(used), -1.0f, residual_);
   HEMIOLA_CHECK(refused.empty());
   return used;
 }

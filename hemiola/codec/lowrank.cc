@@ -79,8 +79,8 @@ class LowrankCodec final : public Codec {
     return static_cast<size_t>(at - out.data());
   }
 
-  Refusal decode_into(std::span<const std::byte> message, size_t n,
-                      const DecodeInto& into) const override {
+  DecodeError decode_into(std::span<const std::byte> message, size_t n,
+                          const DecodeInto& into) const override {
     if (message.size() != bytes_for(n)) {
       return "a lowrank message must have two factors for each matrix";
     }

@@ -24,8 +24,8 @@ class BitsCodec final : public Codec {
     return bytes_for(x.size());
   }
 
-  Refusal decode_into(std::span<const std::byte> message, size_t n,
-                      const DecodeInto& into) const override {
+  DecodeError decode_into(std::span<const std::byte> message, size_t n,
+                          const DecodeInto& into) const override {
     if (message.size() != bytes_for(n)) {
       return "a message must have a float for each bucket and the bits of each value";
     }

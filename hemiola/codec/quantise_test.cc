@@ -28,7 +28,8 @@ class NearestCodec final : public Codec {
     }
     return none_->encode(rounded, memory, random, out);
   }
-  Refusal decode_into(std::span<const std::byte> m, size_t n, const DecodeInto& to) const override {
+  DecodeError decode_into(std::span<const std::byte> m, size_t n,
+                          const DecodeInto& to) const override {
     return none_->decode_into(m, n, to);
   }
   size_t bytes_for(size_t n) const override { return 4 * n; }

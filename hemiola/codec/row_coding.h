@@ -32,7 +32,7 @@ struct RowCoding {
   bool lossy() const { return kind != Kind::floats; }
   // Given that updates use this coding, returns the coding of fetched rows. It is the same, except
   // that `quantise` always has 8 bits.
-  RowCoding of_reads() const { return {kind, bits == 0 ? 0u : 8u}; }
+  RowCoding for_fetches() const { return {kind, bits == 0 ? 0u : 8u}; }
 };
 
 // Parses none (for Kind::floats), bf16, quantise(2), quantise(4) or quantise(8). Otherwise throws

@@ -149,9 +149,9 @@ TEST(RowCoding, Zeros_are_exact_and_tiny_and_huge_values_have_a_bounded_error) {
 }
 
 TEST(RowCoding, Fetched_rows_have_at_least_eight_bits_per_value) {
-  EXPECT_EQ(parse_row_coding("quantise(2)").of_reads().bits, 8u);
-  EXPECT_EQ(parse_row_coding("bf16").of_reads().bits, 0u);
-  EXPECT_FALSE(parse_row_coding("none").of_reads().lossy());
+  EXPECT_EQ(parse_row_coding("quantise(2)").for_fetches().bits, 8u);
+  EXPECT_EQ(parse_row_coding("bf16").for_fetches().bits, 0u);
+  EXPECT_FALSE(parse_row_coding("none").for_fetches().lossy());
 }
 
 TEST(RowCoding, An_unsupported_codec_is_rejected_with_its_name_and_the_valid_choices) {

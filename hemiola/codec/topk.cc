@@ -118,9 +118,9 @@ class TopkCodec final : public Codec {
     return static_cast<size_t>(gap - out.data());
   }
 
-  Refusal decode_into(std::span<const std::byte> message, size_t n,
-                      const DecodeInto& into) const override {
-    if (const Refusal refused = check(message, n); !refused.empty()) return refused;
+  DecodeError decode_into(std::span<const std::byte> message, size_t n,
+                          const DecodeInto& into) const override {
+    if (const DecodeError refused = check(message, n); !refused.empty()) return refused;
     if (!into.add) std::fill_n(into.out, n, 0.0f);
     for_each(message, n, [&](size_t index, float value) {
       into.out[index] = into.add ? into.out[index] + into.weight * value : value;
@@ -148,7 +148,7 @@ class TopkCodec final : public Codec {
     return std::min(n, static_cast<size_t>(std::ceil(exact * (1 - 1e-12))));
   }
 
-  Refusal check(std::span<const std::byte> message, size_t n) const {
+  DecodeError check(std::span<const std::byte> message, size_t n) const {
     const size_t k = count_of(n);
     if (message.size() < k * sizeof(float)) return "a topk message is too short for its values";
     GapReader gaps(message.subspan(k * sizeof(float)));
@@ -158,7 +158,7 @@ class TopkCodec final : public Codec {
       next += gap + 1;
       if (next > n) return "a topk message has a place behind the end of the vector";
     }
-    return gaps.finished() ? Refusal() : "a topk message goes on behind its last place";
+    return gaps.finished() ? DecodeError() : "a topk message goes on behind its last place";
   }
 
   template <class Take>

@@ -70,7 +70,7 @@ void refuse_two_stores(const ConnectionOptions& connections) {
 bool asks_for_tables(const std::vector<NamedSetting>& named, const Workload& workload) {
   return std::ranges::any_of(named, [&](const NamedSetting& setting) {
     const bool fits_rotation = setting.key == "sync.copies" && workload.has_partitions;
-    return is_of_tables(setting.key) && setting.text != "auto" && !fits_rotation;
+    return is_table_setting(setting.key) && setting.text != "auto" && !fits_rotation;
   });
 }
 
@@ -164,7 +164,7 @@ void EngineSettings::complete(const Workload& workload) {
   hemiola::complete(config_->sync,
                     {.workload = workload,
                      .nodes = nodes(),
-                     .may_lose = survives(),
+                     .may_lose_nodes = survives(),
                      .asks_for_tables = asks_for_tables(named(), workload),
                      .is_given = [this](std::string_view key) { return has_named(key); }});
   refuse_tls_without_etcd(config_->connections.etcd);

@@ -10,7 +10,7 @@ std::string Scheme::name() const {
 
 Scheme parse_scheme(std::string_view text) {
   // An averaging scheme uses tables only at the end, to receive the finished model.
-  if (names_average(text)) return {false, parse_staleness("async"), parse_average(text)};
+  if (is_averaging_scheme(text)) return {false, parse_staleness("async"), parse_average(text)};
   if (text == "rotate") return {false, parse_staleness("async"), {}, true};
   try {
     return {text == "shared", parse_staleness(text), {}};

@@ -216,7 +216,7 @@ std::string default_scheme(const SyncOptions& o, const SyncContext& context) {
 
 }  // namespace
 
-bool is_of_tables(std::string_view key) {
+bool is_table_setting(std::string_view key) {
   return std::any_of(std::begin(kTableKeys), std::end(kTableKeys), [&](std::string_view name) {
     return key == name || (key.starts_with(name) && key[name.size()] == '.');
   });
@@ -224,7 +224,7 @@ bool is_of_tables(std::string_view key) {
 
 void complete(SyncOptions& o, const SyncContext& context) {
   if (!o.scheme) o.scheme = parse_scheme(default_scheme(o, context));
-  if (o.copies == 0) o.copies = !o.averages() && context.may_lose ? 2 : 1;
+  if (o.copies == 0) o.copies = !o.averages() && context.may_lose_nodes ? 2 : 1;
   if (o.averages()) {
     complete_average(o, context);
   } else {

@@ -63,15 +63,15 @@ void declare(Settings& s, SyncOptions& o);
 struct SyncContext {
   Workload workload;  // properties of the model that decide which schemes fit it
   uint32_t nodes = 1;
-  bool may_lose = false;         // nodes may be lost or join while the job runs
-  bool asks_for_tables = false;  // the user has written a setting for which is_of_tables() holds
+  bool may_lose_nodes = false;   // nodes may be lost or join while the job runs
+  bool asks_for_tables = false;  // is_table_setting() holds for a setting of the user
   // Whether the user has written the setting with this key.
   std::function<bool(std::string_view)> is_given = [](std::string_view) { return false; };
 };
 
 // Whether the setting with this key applies only to schemes that share rows of tables instead of
 // averaging replicas.
-bool is_of_tables(std::string_view key);
+bool is_table_setting(std::string_view key);
 
 // Chooses what the user left open. Throws Error for settings that contradict each other.
 void complete(SyncOptions& o, const SyncContext& context);

@@ -21,14 +21,14 @@ int exit_code(ErrorCode code) {
       return kDoneStatus;
     case ErrorCode::interrupted:
     case ErrorCode::left:
-      return kEarlyStatus;
+      return kStoppedEarlyStatus;
     case ErrorCode::disk_full:
     case ErrorCode::unavailable:
     case ErrorCode::cut_off:
     case ErrorCode::state_lost:
     case ErrorCode::rows_lost:
     case ErrorCode::removed:
-      return kAgainStatus;
+      return kRetryStatus;
     case ErrorCode::invalid_input:
     case ErrorCode::incompatible:
     case ErrorCode::diverged:

@@ -6,8 +6,8 @@
 //
 // A node's state machines report the end of a job as a JobOver (core/state_machine.h). Its flag
 // `ok` is set unless something failed, and `early` is set if the job is unfinished but can be
-// resumed. The flags `fenced`, `left` and `alone` say that only this node ends, for the reasons
-// given at kFencedStatus, kLeftStatus and kAloneStatus below.
+// resumed. The flags `fenced`, `left` and `node_only_failure` say that only this node ends, for the
+// reasons given at kFencedStatus, kLeftStatus and kNodeOnlyFailureStatus below.
 //
 // A report of complete success can be trusted, because:
 //  - workers check the model and save it before they report that they have finished;
@@ -25,15 +25,15 @@
 namespace hemiola {
 
 inline constexpr int kDoneStatus = 0;
-inline constexpr int kFailedStatus = 1;   // another try cannot help
-inline constexpr int kAgainStatus = 75;   // retry: machines, links or a disk failed (EX_TEMPFAIL)
-inline constexpr int kEarlyStatus = 130;  // unfinished, because somebody asked it to stop
+inline constexpr int kFailedStatus = 1;  // another try cannot help
+inline constexpr int kRetryStatus = 75;  // retry: machines, links or a disk failed (EX_TEMPFAIL)
+inline constexpr int kStoppedEarlyStatus = 130;  // unfinished, because somebody asked it to stop
 
 // Only for a node's report to Hemiola's own launcher (the supervisor process that starts the
 // nodes), which decides whether to replace the node.
 inline constexpr int kFencedStatus = 3;  // the other nodes removed it from the job, and continue
 inline constexpr int kLeftStatus = 4;    // it left gracefully; the job continues
-inline constexpr int kAloneStatus = 5;   // one of its workers failed; the others continue
+inline constexpr int kNodeOnlyFailureStatus = 5;  // one of its workers failed; the others continue
 
 inline bool job_finished(const JobOver& over) { return over.ok && !over.early; }
 
@@ -50,16 +50,16 @@ inline ErrorCode code_of(const JobOver& over) {
 // The exit code of a process that a user or an external launcher, such as Slurm, has started.
 // exit_code() is from hemiola/error.h, and gives the exit code for each ErrorCode.
 inline int exit_status(const JobOver& over) {
-  if (over.ok) return job_finished(over) ? kDoneStatus : kEarlyStatus;
-  const bool again = over.early || over.fenced || exit_code(over.code) == kAgainStatus;
-  return again ? kAgainStatus : kFailedStatus;
+  if (over.ok) return job_finished(over) ? kDoneStatus : kStoppedEarlyStatus;
+  const bool again = over.early || over.fenced || exit_code(over.code) == kRetryStatus;
+  return again ? kRetryStatus : kFailedStatus;
 }
 
 // The exit code of a node that Hemiola's own launcher has started. The launcher itself exits with 0
 // only if a node did.
 inline int exit_status_for_launcher(const JobOver& over) {
   if (over.left) return kLeftStatus;
-  if (!over.ok && over.alone) return kAloneStatus;
+  if (!over.ok && over.node_only_failure) return kNodeOnlyFailureStatus;
   if (!over.ok && over.fenced) return kFencedStatus;
   return exit_status(over);
 }

@@ -8,8 +8,11 @@ namespace {
 TEST(ExitStatus, Only_a_job_that_ended_as_planned_and_not_early_gives_zero) {
   for (unsigned bits = 0; bits < 32; ++bits) {
     const auto bit = [&](int n) { return (bits >> n & 1) != 0; };
-    const JobOver over{
-        .ok = bit(0), .fenced = bit(1), .early = bit(2), .left = bit(3), .alone = bit(4)};
+    const JobOver over{.ok = bit(0),
+                       .fenced = bit(1),
+                       .early = bit(2),
+                       .left = bit(3),
+                       .node_only_failure = bit(4)};
     const bool done = over.ok && !over.early;
     EXPECT_EQ(exit_status(over) == 0, done) << bits;
     EXPECT_EQ(exit_status_for_launcher(over) == 0, done && !over.left) << bits;

@@ -27,7 +27,7 @@ Member decode_member(Reader& in) {
 }  // namespace
 
 Bytes encode_membership(const Membership& membership) {
-  Writer out(64 + 64 * membership.parties());
+  Writer out(64 + 64 * membership.participants());
   out.put(membership.generation);
   encode(out, membership.members);
   encode(out, membership.leaving);

@@ -11,9 +11,9 @@
 // A node that leaves gracefully stays in `leaving` until the members have started the new
 // generation, so that it can hand over its state. It is no longer responsible for any of the
 // model's parameters, and its workers have stopped. Members and leaving nodes together are the
-// participants (`parties` in the code). A participant's position is its rank if it is a member, and
-// the leaving nodes follow. For example, if node 1 of the nodes 0 to 3 leaves, then nodes 0, 2 and
-// 3 have the ranks 0, 1 and 2, and node 1 follows them at position 3.
+// participants. A participant's position is its rank if it is a member, and the leaving nodes
+// follow. For example, if node 1 of the nodes 0 to 3 leaves, then nodes 0, 2 and 3 have the ranks
+// 0, 1 and 2, and node 1 follows them at position 3.
 #pragma once
 
 #include <optional>
@@ -57,13 +57,13 @@ struct Membership {
     return position && *position < members.size() ? position : std::nullopt;
   }
 
-  size_t parties() const { return members.size() + leaving.size(); }
-  const Member& party(size_t position) const {
+  size_t participants() const { return members.size() + leaving.size(); }
+  const Member& participant(size_t position) const {
     return position < members.size() ? members[position] : leaving[position - members.size()];
   }
   std::optional<uint32_t> position_of(NodeId node) const {
-    for (size_t position = 0; position < parties(); ++position) {
-      if (party(position).node == node) return static_cast<uint32_t>(position);
+    for (size_t position = 0; position < participants(); ++position) {
+      if (participant(position).node == node) return static_cast<uint32_t>(position);
     }
     return std::nullopt;
   }
@@ -71,19 +71,19 @@ struct Membership {
   // Whether this very process takes part, rather than another one with the same NodeId.
   bool has(NodeId node, uint64_t instance) const {
     const auto position = position_of(node);
-    return position && party(*position).instance == instance;
+    return position && participant(*position).instance == instance;
   }
   bool leaves(NodeId node) const { return has(node) && !rank_of(node); }
   // Whether any process takes part in both memberships.
-  bool meets(const Membership& other) const {
-    for (size_t position = 0; position < parties(); ++position) {
-      if (other.has(party(position).node, party(position).instance)) return true;
+  bool shares_process_with(const Membership& other) const {
+    for (size_t position = 0; position < participants(); ++position) {
+      if (other.has(participant(position).node, participant(position).instance)) return true;
     }
     return false;
   }
   // Whether the job has shut down gracefully. The membership store (the service that records the
   // current membership) then holds an empty one.
-  bool over() const { return generation > Generation{0} && parties() == 0; }
+  bool over() const { return generation > Generation{0} && participants() == 0; }
 };
 
 // The encoding in messages and in the membership store. Decoding fails if a node occurs twice, or

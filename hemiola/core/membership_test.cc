@@ -26,8 +26,9 @@ TEST(Membership, Processes_with_the_same_node_id_are_distinguished_by_their_inst
   Membership later, another;
   later.members.push_back({NodeId{5}, "tcp:a:2", 1, WorkerId{0}, 8});
   another.members.push_back({NodeId{5}, "tcp:a:2", 1, WorkerId{0}, 9});
-  EXPECT_TRUE(membership.meets(later));
-  EXPECT_FALSE(membership.meets(another) || membership.meets(Membership{}));
+  EXPECT_TRUE(membership.shares_process_with(later));
+  EXPECT_FALSE(membership.shares_process_with(another) ||
+               membership.shares_process_with(Membership{}));
 }
 
 TEST(Membership, A_membership_survives_encoding_and_decoding) {

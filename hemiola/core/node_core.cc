@@ -64,15 +64,15 @@ void NodeCore::handle(Event& event, Instant now, Outbox& out) {
 }
 
 void NodeCore::notice(const Notice& notice, Instant now, Outbox& out) {
-  if (std::holds_alternative<StopWorkers>(notice)) parting_ = true;
+  if (std::holds_alternative<StopWorkers>(notice)) stopping_workers_ = true;
   const auto* changed = std::get_if<MembershipChanged>(&notice);
   if (changed) {
     membership_ = changed->membership;
     renumbers_ = false;
-    for (uint32_t position = 0; position < membership_.parties(); ++position) {
-      renumbers_ |= membership_.party(position).node != NodeId{position};
+    for (uint32_t position = 0; position < membership_.participants(); ++position) {
+      renumbers_ |= membership_.participant(position).node != NodeId{position};
     }
-    parting_ = false;
+    stopping_workers_ = false;
     held_events_.clear();
     unopened_links_.reset(changed->unopened_links);
     if (prepared_ && !state_failed_ && renew_ && membership_.has(self_)) renew_(membership_);
@@ -142,7 +142,7 @@ void NodeCore::dispatch(StateMachineId target, Event& event, Instant now, Outbox
     return;
   }
   if (!is_shared_state(target)) return machines_[slot]->on(event, now, out);
-  if (parting_ || state_failed_) return;
+  if (stopping_workers_ || state_failed_) return;
   const size_t sends_before = out.sends.size();
   try {
     dispatch_to_shared_state(*machines_[slot], event, now, out);
@@ -180,8 +180,8 @@ void NodeCore::dispatch_to_shared_state(StateMachine& machine, Event& event, Ins
   const size_t before = out.sends.size();
   machine.on(event, now, out);
   for (size_t i = before; i < out.sends.size(); ++i) {
-    HEMIOLA_CHECK(out.sends[i].to.value < membership_.parties());
-    out.sends[i].to = membership_.party(out.sends[i].to.value).node;
+    HEMIOLA_CHECK(out.sends[i].to.value < membership_.participants());
+    out.sends[i].to = membership_.participant(out.sends[i].to.value).node;
   }
 }
 

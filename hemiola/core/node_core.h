@@ -103,7 +103,7 @@ class NodeCore {
   // Whether the position of any node in the membership differs from its NodeId.
   bool renumbers_ = false;
   // True from StopWorkers until the next generation begins.
-  bool parting_ = false;
+  bool stopping_workers_ = false;
   bool prepared_ = true;  // false from await_prepared() until Prepared
   // Set when a state machine of shared state has found a NaN or an infinity. These state machines
   // then get no more events and are not replaced.

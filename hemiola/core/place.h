@@ -20,8 +20,8 @@ struct Place {
   // members. They are numbered after the members.
   uint32_t leaving = 0;
 
-  uint32_t parties() const { return nodes + leaving; }  // members and leaving nodes
-  bool leaves() const { return self.value >= nodes; }   // this node is leaving
+  uint32_t participants() const { return nodes + leaving; }  // members and leaving nodes
+  bool leaves() const { return self.value >= nodes; }        // this node is leaving
 
   // Workers are numbered across the job, node by node. Returns the first one of this node.
   WorkerId first_worker() const { return WorkerId{self.value * workers_per_node}; }

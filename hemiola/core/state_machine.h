@@ -201,7 +201,7 @@ struct JobOver {
   // Only this node ends. It has shut down gracefully and has handed over its state.
   bool left = false;
   // Only this node ends, because one of its workers has failed. The others continue.
-  bool alone = false;
+  bool node_only_failure = false;
   // If not ok: the specific cause, if one is known. Read it with code_of() in core/exit_status.h.
   ErrorCode code = ErrorCode::job_failed;
 };

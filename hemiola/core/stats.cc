@@ -34,7 +34,7 @@ TableStats& TableStats::operator+=(const TableStats& other) {
   wait_rows = wait_rows + other.wait_rows;
   wait_clock = wait_clock + other.wait_clock;
   for (uint32_t node = 0; node < other.waited_for.size(); ++node) {
-    blame(NodeId{node}, other.waited_for[node]);
+    add_wait_for(NodeId{node}, other.waited_for[node]);
   }
   return *this;
 }
@@ -104,7 +104,7 @@ WorkerStats StatsSum::unpack(std::span<const double> sums) const {
     table.staleness.sum_ = count();
     table.wait_rows = time();
     table.wait_clock = time();
-    for (uint32_t node = 0; node < nodes_; ++node) table.blame(NodeId{node}, time());
+    for (uint32_t node = 0; node < nodes_; ++node) table.add_wait_for(NodeId{node}, time());
     for (size_t w = 0; w < workers_; ++w) {
       table.staleness.max_ = std::max(table.staleness.max_, count());
     }

@@ -68,7 +68,7 @@ struct TableStats {
   std::vector<Duration> waited_for;
 
   // Records that the worker has waited this long for `node`.
-  void blame(NodeId node, Duration time) {
+  void add_wait_for(NodeId node, Duration time) {
     if (node.value >= waited_for.size()) waited_for.resize(node.value + 1);
     waited_for[node.value] = waited_for[node.value] + time;
   }

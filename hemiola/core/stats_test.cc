@@ -49,9 +49,9 @@ TEST(StalenessHistogram, Adding_zero_reads_changes_nothing) {
 
 TEST(TableStats, Waiting_time_is_summed_per_node_that_caused_it) {
   TableStats stats;
-  stats.blame(NodeId{2}, milliseconds(5));
-  stats.blame(NodeId{0}, milliseconds(1));
-  stats.blame(NodeId{2}, milliseconds(2));
+  stats.add_wait_for(NodeId{2}, milliseconds(5));
+  stats.add_wait_for(NodeId{0}, milliseconds(1));
+  stats.add_wait_for(NodeId{2}, milliseconds(2));
   const std::vector<Duration> expected = {milliseconds(1), {}, milliseconds(7)};
   EXPECT_EQ(stats.waited_for, expected);
 }
@@ -69,7 +69,7 @@ WorkerStats some_stats(uint64_t seed) {
     table.staleness.add(1);
     table.wait_rows = microseconds(static_cast<int64_t>(seed));
     table.wait_clock = milliseconds(static_cast<int64_t>(seed));
-    table.blame(NodeId{static_cast<uint32_t>(seed % 3)}, milliseconds(3));
+    table.add_wait_for(NodeId{static_cast<uint32_t>(seed % 3)}, milliseconds(3));
     seed += 5;
   }
   return stats;

@@ -24,7 +24,7 @@ void Streams::send_all(NodeId self, size_t first, Outbox& out) {
     Peer& peer = peers_[send.to.value];
     send.stream = next_head(peer);
     peer.unacked.push_back(
-        {.number = peer.sent, .kind = send.kind, .body = send.body, .beside = send.stream});
+        {.number = peer.sent, .kind = send.kind, .body = send.body, .envelope_head = send.stream});
     peer.unacked_bytes += send.body.size();
   }
 }
@@ -85,7 +85,7 @@ void Streams::acknowledge(NodeId to, bool now, Outbox& out) {
 
 void Streams::resend_unacked(NodeId node, Outbox& out) {
   for (const Sent& sent : peers_[node.value].unacked) {
-    out.sends.push_back({node, sent.kind, sent.body, sent.beside});
+    out.sends.push_back({node, sent.kind, sent.body, sent.envelope_head});
   }
   // Our last acknowledgement may have been lost too, so this forces a new one.
   peers_[node.value].last_ack_sent = peers_[node.value].received - 1;

@@ -36,7 +36,7 @@ class Streams {
     Kind kind{};
     Bytes body;
     // The StreamHead, if it travels in the envelope and not in the body. Used only by send_all().
-    StreamHead beside{};
+    StreamHead envelope_head{};
   };
 
   // Starts as if `before` messages had been exchanged with each peer in each direction. `acked` is

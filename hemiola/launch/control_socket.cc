@@ -41,7 +41,7 @@ std::optional<ControlRequest> parse_request(const std::string& text) {
 }  // namespace
 
 ControlSocket::ControlSocket(const std::string& socket, const std::string& run_folder)
-    : questions_(socket), address_file_(address_file_in(run_folder)) {
+    : server_(socket), address_file_(address_file_in(run_folder)) {
   std::error_code ignored;
   std::filesystem::create_directories(run_folder, ignored);
   std::filesystem::create_directory_symlink(std::filesystem::absolute(run_folder),
@@ -55,7 +55,7 @@ ControlSocket::~ControlSocket() {
 }
 
 void ControlSocket::serve(const std::function<ControlResponse(const ControlRequest&)>& answer) {
-  questions_.serve([&](const std::string& question) -> std::string {
+  server_.serve([&](const std::string& question) -> std::string {
     const auto request = parse_request(question);
     if (!request) return "";
     const ControlResponse response = answer(*request);
@@ -74,7 +74,7 @@ std::optional<ControlResponse> ask_supervisor(const std::string& run_folder,
       !std::filesystem::equivalent(link_to_run(path), run_folder, missing)) {
     return std::nullopt;
   }
-  const auto response = net::ask(path, request_text(request));
+  const auto response = net::send_request(path, request_text(request));
   if (!response) return std::nullopt;  // a killed supervisor has left the file behind
   const size_t line = response->find('\n');
   if (line == std::string::npos) {

@@ -13,7 +13,7 @@
 #include <string>
 
 #include "hemiola/launch.h"
-#include "hemiola/net/membership/questions.h"
+#include "hemiola/net/membership/request_server.h"
 
 namespace hemiola {
 
@@ -26,12 +26,12 @@ class ControlSocket {
   ControlSocket(const ControlSocket&) = delete;
   ControlSocket& operator=(const ControlSocket&) = delete;
 
-  int fd() const { return questions_.fd(); }  // readable when a request is waiting
+  int fd() const { return server_.fd(); }  // readable when a request is waiting
   // Passes each waiting request to `answer`, and sends the result to the client.
   void serve(const std::function<ControlResponse(const ControlRequest&)>& answer);
 
  private:
-  net::Questions questions_;        // the server side of the request-response protocol
+  net::RequestServer server_;       // the server side of the request-response protocol
   const std::string address_file_;  // the path of the file `launcher`
 };
 

@@ -21,7 +21,7 @@ Environment environment() {
   return all;
 }
 
-std::vector<NamedSetting> settings_in(const Environment& environment) {
+std::vector<NamedSetting> settings_from_environment(const Environment& environment) {
   const std::string variable = "HEMIOLA_SETTINGS";
   std::vector<NamedSetting> settings;
   std::istringstream words(environment.contains(variable) ? environment.at(variable) : "");
@@ -38,7 +38,7 @@ std::vector<NamedSetting> settings_in(const Environment& environment) {
 
 void check_connection_options(const EngineConfig& config, bool launched) {
   const std::string& at = config.connections.rendezvous;
-  if (!config.connections.secret_file.empty()) secret_in(config.connections.secret_file);
+  if (!config.connections.secret_file.empty()) read_secret_file(config.connections.secret_file);
   if (at.empty()) return;
   if (!at.starts_with("tcp:") || net::Address::parse(at).port == 0) {
     throw Error("`cluster.rendezvous` is " + at + " and must be tcp:HOST:PORT");
@@ -54,13 +54,13 @@ NodePlace external_place(const LaunchPlace& launched, const EngineConfig& config
                          EventStream& events) {
   NodePlace place;
   place.self = NodeId{launched.rank};
-  place.comes_later = launched.later;
+  place.joins_later = launched.later;
   if (launched.rendezvous.empty()) return place;
   const net::Address rendezvous = net::Address::parse(launched.rendezvous);
   const net::SocketAddress at = net::resolve(rendezvous).front();
   const bool local = at.is_local();
   if (!config.connections.secret_file.empty()) {
-    place.secret = secret_in(config.connections.secret_file);
+    place.secret = read_secret_file(config.connections.secret_file);
   } else if (local) {
     place.secret = secret_of_user();
   } else {

@@ -25,7 +25,7 @@ void check_connection_options(const EngineConfig& config, bool launched);
 // and are separated by spaces. External launchers pass on nothing but the environment, so this is
 // how a batch script configures a user's training program without changing that program. Throws
 // Error.
-std::vector<NamedSetting> settings_in(const Environment& environment);
+std::vector<NamedSetting> settings_from_environment(const Environment& environment);
 
 // Builds this process's NodePlace from what the launcher has told it. The secret is read from
 // `cluster.secret_file`. Without that setting, all nodes must be on one machine, where they share a

@@ -13,12 +13,14 @@
 namespace hemiola {
 namespace {
 
-bool affects_result(const NodeProcess& p) { return !p.killed_by_supervisor() && !p.excused(); }
+bool affects_result(const NodeProcess& p) {
+  return !p.killed_by_supervisor() && !p.failure_ignored();
+}
 
 RunFailed failure_of(const NodeProcess& p) {
   ErrorCode code = p.error_code();
   if (code == ErrorCode::job_failed && failed_transiently(p)) code = ErrorCode::unavailable;
-  return {code, p.end_sentence()};
+  return {code, p.end_message()};
 }
 
 // If nodes were killed, only they are listed, because that explains all other failures. Otherwise
@@ -56,9 +58,9 @@ void print_exit_table(const JobResult& result, const NodeProcesses& processes) {
   for (const auto& p : processes) {
     const std::chrono::duration<double> after = p->end_time() - result.start_time;
     ends.push_back(
-        {p->node(), p->pid(), p->host(), p->end_phrase(), after.count(), restarts[p->node()]++});
+        {p->node(), p->pid(), p->host(), p->end_summary(), after.count(), restarts[p->node()]++});
     const bool killed = p->killed() && !p->killed_by_supervisor();
-    notable = notable || killed || ends.back().restarts > 0 || p->excused();
+    notable = notable || killed || ends.back().restarts > 0 || p->failure_ignored();
   }
   if (notable) std::fputs(exit_table(std::move(ends)).c_str(), stderr);
 }
@@ -67,7 +69,7 @@ void print_exit_table(const JobResult& result, const NodeProcesses& processes) {
 // it does not use Hemiola at all.
 std::optional<int> exit_code_of_program(const JobResult& result, const NodeProcesses& processes) {
   const auto failed_by_itself = [](const NodeProcess& p) {
-    return affects_result(p) && p.judged_by_exit() && !p.ended_gracefully() &&
+    return affects_result(p) && p.exit_status_decides() && !p.ended_gracefully() &&
            !(p.remote() && p.killed());
   };
   if (const NodeProcess* cause = result.first_failed) {
@@ -89,26 +91,26 @@ std::optional<int> exit_code_of_program(const JobResult& result, const NodeProce
 int exit_code_of_job(const JobResult& result, const NodeProcesses& processes) {
   const NodeProcess* first = result.first_failed;
   if (first && !failed_transiently(*first)) return kFailedStatus;
-  if (result.done) return result.stopped_early ? kEarlyStatus : kDoneStatus;
-  // kEarlyStatus promises that the work done so far is saved.
+  if (result.done) return result.stopped_early ? kStoppedEarlyStatus : kDoneStatus;
+  // kStoppedEarlyStatus promises that the work done so far is saved.
   const bool unsaved =
-      first && (first->ended_as(kAgainStatus) || first->reported(ErrorCode::disk_full));
-  if (result.interrupt_signal != 0 && !unsaved) return kEarlyStatus;
+      first && (first->ended_as(kRetryStatus) || first->reported(ErrorCode::disk_full));
+  if (result.interrupt_signal != 0 && !unsaved) return kStoppedEarlyStatus;
   // The first exit that we saw may only be a consequence of another node's failure.
   const auto failed = [](const auto& p) {
     return affects_result(*p) && p->ended_as(kFailedStatus);
   };
-  return std::ranges::any_of(processes, failed) ? kFailedStatus : kAgainStatus;
+  return std::ranges::any_of(processes, failed) ? kFailedStatus : kRetryStatus;
 }
 
 }  // namespace
 
 bool failed_transiently(const NodeProcess& process) {
-  return process.killed() || process.ended_as(kFencedStatus) || process.ended_as(kAgainStatus);
+  return process.killed() || process.ended_as(kFencedStatus) || process.ended_as(kRetryStatus);
 }
 
-int conclude(const JobResult& result, const NodeProcesses& processes,
-             const EventListener& on_failure) {
+int report_job_result(const JobResult& result, const NodeProcesses& processes,
+                      const EventListener& on_failure) {
   if (result.interrupt_signal != 0)
     std::fputs("hemiola: interrupted; all nodes have ended\n", stderr);
   if (result.first_failed) report_distinct(failures(result, processes), on_failure);

@@ -3,7 +3,7 @@
 //
 // When a job fails, most of its processes end with an error, but usually one of them is the cause
 // and the others only follow. The supervisor fills in a JobResult while the job runs. Once all
-// processes have ended, conclude() finds the cause and reports each distinct reason once.
+// processes have ended, report_job_result() finds the cause and reports each distinct reason once.
 #pragma once
 
 #include <string>
@@ -32,8 +32,8 @@ bool failed_transiently(const NodeProcess& process);
 // Returns the job's exit code (core/exit_status.h). If the job has failed, `on_failure` gets a
 // RunFailed event for each distinct reason.
 // REQUIRES: all processes have ended.
-int conclude(const JobResult& result, const NodeProcesses& processes,
-             const EventListener& on_failure);
+int report_job_result(const JobResult& result, const NodeProcesses& processes,
+                      const EventListener& on_failure);
 
 // Prints "hemiola: LINE" on standard error.
 void print_notice(const std::string& line);

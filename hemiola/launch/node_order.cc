@@ -38,7 +38,7 @@ Bytes encode(const NodeOrder& order) {
   w.put(f.faults);
   const NodePlace& p = order.place;
   w.put(p.self).put_text(p.listen).put_text(p.host).put_text(p.rendezvous).put_text(p.secret);
-  w.put_text(p.store_socket).put(p.comes_later).put(p.instance);
+  w.put_text(p.store_socket).put(p.joins_later).put(p.instance);
   w.put_text(order.name).put(order.nodes).put(order.user_program);
   w.put(static_cast<uint32_t>(order.environment.size()));
   for (const auto& [name, value] : order.environment) w.put_text(name).put_text(value);
@@ -69,7 +69,7 @@ NodeOrder decode_order(const Bytes& bytes) {
   order.place.rendezvous = r.get_text();
   order.place.secret = r.get_text();
   order.place.store_socket = r.get_text();
-  order.place.comes_later = r.get<bool>();
+  order.place.joins_later = r.get<bool>();
   order.place.instance = r.get<uint64_t>();
   order.name = r.get_text();
   order.nodes = r.get<uint32_t>();

@@ -16,8 +16,9 @@ constexpr size_t kOutcomeHeaderBytes = 3 + sizeof(uint32_t);
 constexpr size_t kMaxReasonBytes = 1 << 15;
 
 // Wrapper code kFirstWrapperCode + i stands for status i of this list.
-constexpr std::array kWrappedStatuses = {kFailedStatus, kDoneStatus,  kEarlyStatus, kLeftStatus,
-                                         kFencedStatus, kAloneStatus, kAgainStatus};
+constexpr std::array kWrappedStatuses = {kFailedStatus, kDoneStatus,   kStoppedEarlyStatus,
+                                         kLeftStatus,   kFencedStatus, kNodeOnlyFailureStatus,
+                                         kRetryStatus};
 constexpr int kJobOverWrapperCode = kFirstWrapperCode + static_cast<int>(kWrappedStatuses.size());
 
 }  // namespace

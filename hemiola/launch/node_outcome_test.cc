@@ -6,7 +6,7 @@ namespace hemiola {
 namespace {
 
 TEST(NodeReports, Messages_may_arrive_byte_by_byte_and_only_the_first_outcome_counts) {
-  const std::string first = encode_outcome({kEarlyStatus, ErrorCode::cut_off, "r, j and f"});
+  const std::string first = encode_outcome({kStoppedEarlyStatus, ErrorCode::cut_off, "r, j and f"});
   NodeReports reports;
   reports.append("j");
   EXPECT_TRUE(reports.joined());
@@ -16,14 +16,14 @@ TEST(NodeReports, Messages_may_arrive_byte_by_byte_and_only_the_first_outcome_co
   }
   reports.append(encode_outcome({}));
   ASSERT_TRUE(reports.outcome());
-  EXPECT_EQ(reports.outcome()->status, kEarlyStatus);
+  EXPECT_EQ(reports.outcome()->status, kStoppedEarlyStatus);
   EXPECT_EQ(reports.outcome()->code, ErrorCode::cut_off);
   EXPECT_EQ(reports.outcome()->reason, "r, j and f");
 }
 
 TEST(NodeOutcome, Every_status_survives_the_exit_code_of_the_remote_wrapper) {
-  for (const int status : {kDoneStatus, kFailedStatus, kAgainStatus, kEarlyStatus, kFencedStatus,
-                           kLeftStatus, kAloneStatus}) {
+  for (const int status : {kDoneStatus, kFailedStatus, kRetryStatus, kStoppedEarlyStatus,
+                           kFencedStatus, kLeftStatus, kNodeOnlyFailureStatus}) {
     EXPECT_EQ(outcome_of_wrapper_code(wrapper_code_of({.status = status})).value().status, status);
     EXPECT_FALSE(outcome_of_wrapper_code(status));
   }
@@ -32,7 +32,7 @@ TEST(NodeOutcome, Every_status_survives_the_exit_code_of_the_remote_wrapper) {
 
 TEST(NodeOutcome, An_error_says_whether_another_attempt_may_succeed) {
   EXPECT_EQ(node_outcome(Error("wrong")).status, kFailedStatus);
-  EXPECT_EQ(node_outcome(Error("no etcd", ErrorCode::unavailable)).status, kAgainStatus);
+  EXPECT_EQ(node_outcome(Error("no etcd", ErrorCode::unavailable)).status, kRetryStatus);
   EXPECT_EQ(node_outcome(Error("silent", ErrorCode::removed)).status, kFencedStatus);
 }
 

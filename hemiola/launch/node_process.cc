@@ -97,7 +97,7 @@ net::Fd intercept_stop_signals() {
 NodeProcess::NodeProcess(const NodeOrder& order, const NodeCommand& command)
     : node_(order.place.self.value),
       instance_(order.place.instance),
-      came_later_(order.place.comes_later),
+      joined_later_(order.place.joins_later),
       user_program_(order.user_program),
       remote_(!command.host.empty()),
       host_(remote_ ? command.host : "here") {
@@ -258,7 +258,7 @@ bool NodeProcess::killed() const {
   return !outcome() && (exit_code() == 128 + SIGKILL || exit_code() == 128 + SIGTERM);
 }
 
-bool NodeProcess::judged_by_exit() const {
+bool NodeProcess::exit_status_decides() const {
   if (!outcome()) return true;
   const bool did_the_job = outcome()->status == kDoneStatus && !reported(ErrorCode::job_over);
   return did_the_job && !remote_ && exit_code() != 0;
@@ -270,7 +270,7 @@ bool NodeProcess::succeeded_without_job() const {
 
 int NodeProcess::status() const {
   if (killed()) return -1;
-  if (!judged_by_exit()) return outcome()->status;
+  if (!exit_status_decides()) return outcome()->status;
   if (!user_program_ && !remote_ && !outcome()) return exit_code();
   return succeeded_without_job() ? kDoneStatus : kFailedStatus;
 }
@@ -280,36 +280,36 @@ ErrorCode NodeProcess::error_code() const {
 }
 
 bool NodeProcess::ended_gracefully() const {
-  return ended_as(kDoneStatus) || ended_as(kEarlyStatus) || ended_as(kLeftStatus);
+  return ended_as(kDoneStatus) || ended_as(kStoppedEarlyStatus) || ended_as(kLeftStatus);
 }
 
-std::string NodeProcess::end_sentence() const {
+std::string NodeProcess::end_message() const {
   std::string name = fmt::format("node {}", node_);
   if (remote_) name += " on " + host_;
-  if (WIFSIGNALED(wait_status_) && (killed() || judged_by_exit())) {
-    return fmt::format("{} (process {}) was ended by {}", name, pid_, end_phrase());
+  if (WIFSIGNALED(wait_status_) && (killed() || exit_status_decides())) {
+    return fmt::format("{} (process {}) was ended by {}", name, pid_, end_summary());
   }
-  if (!judged_by_exit() && !outcome()->reason.empty()) return outcome()->reason;
+  if (!exit_status_decides() && !outcome()->reason.empty()) return outcome()->reason;
   if (killed() && remote_) return name + " was lost: it was killed, or ssh cannot reach it";
-  const bool in_job = judged_by_exit() && exit_code() == 0 && ended_as(kFailedStatus);
-  return fmt::format("{} ended with {}{}", name, end_phrase(),
+  const bool in_job = exit_status_decides() && exit_code() == 0 && ended_as(kFailedStatus);
+  return fmt::format("{} ended with {}{}", name, end_summary(),
                      in_job ? " in the middle of the job" : "");
 }
 
-std::string NodeProcess::end_phrase() const {
+std::string NodeProcess::end_summary() const {
   if (running_) return "runs";
   if (killed_by_supervisor_) return "ended by the launcher";
-  if (WIFSIGNALED(wait_status_) && (killed() || judged_by_exit())) {
+  if (WIFSIGNALED(wait_status_) && (killed() || exit_status_decides())) {
     const int signal = WTERMSIG(wait_status_);
     return fmt::format("signal {} ({})", signal, ::strsignal(signal));
   }
   if (ended_as(kDoneStatus)) return "done";
-  if (ended_as(kEarlyStatus)) return "stopped gracefully";
+  if (ended_as(kStoppedEarlyStatus)) return "stopped gracefully";
   if (ended_as(kLeftStatus)) return "left";
   if (ended_as(kFencedStatus)) return "removed while unresponsive";
-  if (ended_as(kAloneStatus)) return "failed";
+  if (ended_as(kNodeOnlyFailureStatus)) return "failed";
   if (killed() && remote_) return "lost";
-  if (!judged_by_exit()) return fmt::format("status {}", status());
+  if (!exit_status_decides()) return fmt::format("status {}", status());
   return fmt::format("{} {}", user_program_ ? "exit code" : "status", exit_code());
 }
 

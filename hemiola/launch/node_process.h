@@ -58,7 +58,7 @@ class NodeProcess {
   uint32_t node() const { return node_; }
   // Distinguishes successive processes of the same node.
   uint64_t instance() const { return instance_; }
-  bool came_later() const { return came_later_; }  // it was started after the job's first nodes
+  bool joined_later() const { return joined_later_; }  // it was started after the job's first nodes
   pid_t pid() const { return pid_; }
   const std::string& host() const { return host_; }
   bool remote() const { return remote_; }
@@ -108,9 +108,9 @@ class NodeProcess {
   void send_membership(const Membership& membership);
   void keep_link_alive();
 
-  // An excused process has ended without success, but that does not affect the job's result.
-  void excuse() { excused_ = true; }
-  bool excused() const { return excused_; }
+  // Keeps the failure of this process from affecting the job's result.
+  void ignore_failure() { failure_ignored_ = true; }
+  bool failure_ignored() const { return failure_ignored_; }
 
   // ---- REQUIRES for all below: the process has ended.
 
@@ -125,12 +125,12 @@ class NodeProcess {
   bool ended_as(int wanted) const { return status() == wanted; }
   bool ended_gracefully() const;  // the job is done or was ended early, or this node has left
   // True if the exit status decides how the node has ended, and not a reported outcome.
-  bool judged_by_exit() const;
+  bool exit_status_decides() const;
   // True for a user program that has exited with 0 and has never joined the job.
   bool succeeded_without_job() const;
 
-  std::string end_sentence() const;  // a message that names the node
-  std::string end_phrase() const;    // a few words, for a list of how all processes ended
+  std::string end_message() const;  // a message that names the node
+  std::string end_summary() const;  // a few words, for a list of how all processes ended
 
  private:
   [[noreturn]] void exec_in_child(int control, pid_t parent, const NodeOrder& order,
@@ -144,7 +144,7 @@ class NodeProcess {
 
   const uint32_t node_;
   const uint64_t instance_;
-  const bool came_later_, user_program_, remote_;
+  const bool joined_later_, user_program_, remote_;
   const std::string host_;
   pid_t pid_ = -1;
   net::Fd control_;  // carries the order and requests out, and reports in
@@ -160,7 +160,7 @@ class NodeProcess {
   bool may_report_ = false;  // the other end of the control connection is open
   bool got_signal_ = false;
   bool killed_by_supervisor_ = false;
-  bool excused_ = false;
+  bool failure_ignored_ = false;
   Clock::time_point start_time_, end_time_;
 };
 

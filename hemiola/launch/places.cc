@@ -54,7 +54,7 @@ LaunchPlaces::LaunchPlaces(const EngineConfig& config, const Flags& flags,
     net::check_etcd_access(config.connections.etcd);
   }
   if (hosts.empty()) {
-    place.rendezvous = by_tcp() ? free_loopback_address() : "unix:" + folder() + "/node0";
+    place.rendezvous = uses_tcp() ? free_loopback_address() : "unix:" + folder() + "/node0";
   } else {
     for (const std::string& name : hosts) {
       const net::Address address = net::Address::parse("tcp:" + name + ":1");
@@ -99,7 +99,7 @@ NodeOrder LaunchPlaces::order_for(uint32_t node, bool later, uint32_t restarts) 
   NodeOrder order = common_;
   NodePlace& place = order.place;
   place.self = NodeId{node};
-  place.comes_later = later;
+  place.joins_later = later;
   place.instance = random_value<uint64_t>() | 1;  // never 0, which means "not assigned"
   // Until there is a membership, the other nodes know only the rendezvous address.
   const bool at_rendezvous = node == 0 && (!later || !job_has_begun());
@@ -111,7 +111,7 @@ NodeOrder LaunchPlaces::order_for(uint32_t node, bool later, uint32_t restarts) 
   } else if (at_rendezvous) {
     place.listen = place.rendezvous;
   } else {
-    place.listen = by_tcp() ? "tcp:127.0.0.1:0" : next_unix_address(node);
+    place.listen = uses_tcp() ? "tcp:127.0.0.1:0" : next_unix_address(node);
   }
   if (order.user_program) add_rank_variables(order, restarts);
   return order;

@@ -57,7 +57,7 @@ class LaunchPlaces {
 
  private:
   const std::string& host(uint32_t node) const;
-  bool by_tcp() const { return !options_.hosts.empty() || config_.connections.tcp; }
+  bool uses_tcp() const { return !options_.hosts.empty() || config_.connections.tcp; }
   std::string next_unix_address(uint32_t node);
   // Adds environment variables that PyTorch's launcher torchrun would set, such as RANK.
   void add_rank_variables(NodeOrder& order, uint32_t restarts) const;

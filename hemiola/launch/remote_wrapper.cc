@@ -31,12 +31,12 @@ namespace {
 int exit_code_for_supervisor(const NodeProcess& process, bool user_program) {
   if (process.killed()) return kLostOverSsh;
   if (process.succeeded_without_job()) return 0;
-  const bool reported = !process.judged_by_exit();
+  const bool reported = !process.exit_status_decides();
   // A program's own exit code is passed on, unless the supervisor would take it for a wrapper code.
   const int code = process.exit_code();
   if (user_program && !reported && code != 0 && code < kFirstWrapperCode) return code;
   if (!process.ended_gracefully() && !process.reported(ErrorCode::job_over)) {
-    std::fprintf(stderr, "hemiola: %s\n", process.end_sentence().c_str());
+    std::fprintf(stderr, "hemiola: %s\n", process.end_message().c_str());
   }
   return wrapper_code_of(reported ? *process.outcome() : NodeOutcome{.status = process.status()});
 }

@@ -9,6 +9,7 @@
 #include <cerrno>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/text/failure_text.h"
 #include "hemiola/io/file_store.h"
 #include "hemiola/net/socket.h"
 
@@ -24,7 +25,7 @@ constexpr size_t kSecretBytes = 32;
 // Refuses a symbolic link or a folder that others can access, because they could know the secret.
 net::Fd private_folder(const std::string& path) {
   if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) {
-    refuse("cannot make the folder " + path + " for the job's secret: " + net::system_text(errno));
+    refuse("cannot make the folder " + path + " for the job's secret: " + errno_text(errno));
   }
   net::Fd folder(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
   struct stat info {};
@@ -39,13 +40,13 @@ net::Fd private_folder(const std::string& path) {
 std::string random_secret() {
   std::string secret(kSecretBytes, '\0');
   if (::getrandom(secret.data(), kSecretBytes, 0) == ssize_t{kSecretBytes}) return secret;
-  throw Error("cannot draw a secret for the job: " + net::system_text(errno));
+  throw Error("cannot draw a secret for the job: " + errno_text(errno));
 }
 
-std::string secret_in(const std::string& file) {
+std::string read_secret_file(const std::string& file) {
   struct stat info {};
   if (::stat(file.c_str(), &info) != 0) {
-    throw Error("cannot open the `cluster.secret_file` " + file + ": " + net::system_text(errno));
+    throw Error("cannot open the `cluster.secret_file` " + file + ": " + errno_text(errno));
   }
   if ((info.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
     throw Error("others may read the `cluster.secret_file` " + file + "; run chmod 600 on it");
@@ -71,7 +72,7 @@ std::string secret_of_user(const std::string& folder) {
     if (::pwrite(file.get(), secret.data(), kSecretBytes, 0) == ssize_t{kSecretBytes})
       return secret;
   }
-  refuse("cannot keep the job's secret in " + folder + ": " + net::system_text(errno));
+  refuse("cannot keep the job's secret in " + folder + ": " + errno_text(errno));
 }
 
 std::string secret_of_user() {

@@ -16,7 +16,7 @@ std::string random_secret();
 
 // Reads the secret from `file`, which the user has named in the setting `cluster.secret_file`. Only
 // its owner may have access to that file. Throws Error.
-std::string secret_in(const std::string& file);
+std::string read_secret_file(const std::string& file);
 
 // The secret of the user who runs this process, for jobs on one machine. The first caller writes it
 // to a file in `folder`, and the others read it. The file stays for later jobs, so nodes may start

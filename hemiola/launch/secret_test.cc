@@ -80,12 +80,12 @@ TEST(Secret, A_user_supplied_secret_file_must_be_long_enough_and_private) {
   const test::TempFolder folder;
   const std::string file = folder.write("secret", "0123456789abcdef\n");
   ::chmod(file.c_str(), 0644);
-  expect_error_containing("chmod 600", [&] { secret_in(file); });
+  expect_error_containing("chmod 600", [&] { read_secret_file(file); });
   ::chmod(file.c_str(), 0600);
-  EXPECT_EQ(secret_in(file), "0123456789abcdef");
+  EXPECT_EQ(read_secret_file(file), "0123456789abcdef");
   folder.write("secret", "short");
-  expect_error_containing("shorter than 16", [&] { secret_in(file); });
-  expect_error_containing("/no/such/file", [&] { secret_in("/no/such/file"); });
+  expect_error_containing("shorter than 16", [&] { read_secret_file(file); });
+  expect_error_containing("/no/such/file", [&] { read_secret_file("/no/such/file"); });
 }
 
 }  // namespace

@@ -82,7 +82,7 @@ class Supervisor {
     }
     if (!killed_on_request_) output_.drain();
     if (state_lost_) return std::nullopt;
-    return conclude(result_, processes_, listener_);
+    return report_job_result(result_, processes_, listener_);
   }
 
  private:
@@ -131,7 +131,7 @@ class Supervisor {
     return std::ranges::none_of(processes_, [&](const auto& p) {
       return p->running() && (membership->generation > Generation{0}
                                   ? membership->has(NodeId{p->node()}, p->instance())
-                                  : !p->came_later());
+                                  : !p->joined_later());
     });
   }
 
@@ -186,7 +186,7 @@ class Supervisor {
       if (!output_.full()) output_.write(p->take_output());
       for (const Outbox::Proposal& proposal : p->take_proposals()) {
         if (!held) break;
-        const bool accepted = net::replaces(proposal, *held);
+        const bool accepted = net::may_replace(proposal, *held);
         if (accepted) held = proposal.membership;
         for (const auto& other : processes_) {
           if (held->has(NodeId{other->node()}, other->instance())) admitted_.insert(other.get());
@@ -213,12 +213,12 @@ class Supervisor {
   void on_signals() {
     signalfd_siginfo info;
     while (::read(signals_.get(), &info, sizeof info) == sizeof info) {
-      const auto signal_kind = signal_times_.heard(Clock::now());
-      if (signal_kind == net::SignalTimes::Is::second) {
+      const auto signal_kind = signal_times_.classify(Clock::now());
+      if (signal_kind == net::SignalTimes::Occurrence::second) {
         killed_on_request_ = true;
         kill_all();
       }
-      if (signal_kind != net::SignalTimes::Is::first) continue;
+      if (signal_kind != net::SignalTimes::Occurrence::first) continue;
       result_.interrupt_signal = static_cast<int>(info.ssi_signo);
       std::fputs(
           "\nhemiola: shutting down gracefully and keeping what is done; a second signal ends it "
@@ -296,17 +296,18 @@ class Supervisor {
     if (signal > 0 && signal < NSIG) listener_(NodeKilled{p.node(), signal});
     if (result_.user_program && handle_program_end(p)) return;
     if (p.ended_as(kLeftStatus)) return on_left(p);
-    if (p.ended_gracefully()) return on_job_done(p.ended_as(kEarlyStatus));
-    if (result_.done && (failed_transiently(p) || p.came_later())) {
-      p.excuse();
-      return print_notice(p.end_sentence() + "; the job was over by then");
+    if (p.ended_gracefully()) return on_job_done(p.ended_as(kStoppedEarlyStatus));
+    if (result_.done && (failed_transiently(p) || p.joined_later())) {
+      p.ignore_failure();
+      return print_notice(p.end_message() + "; the job was over by then");
     }
     const bool lost = p.killed() || p.ended_as(kFencedStatus);
     // If the last member ends with an error of its own, the job has failed and is not tried again.
-    const bool was_last = p.ended_as(kAloneStatus) && config_.survives() && no_member_runs();
+    const bool was_last =
+        p.ended_as(kNodeOnlyFailureStatus) && config_.survives() && no_member_runs();
     if (config_.survives() && !is_ending() &&
         (lost ? no_member_runs() : p.reported(ErrorCode::state_lost))) {
-      print_notice(p.end_sentence());
+      print_notice(p.end_message());
       return abandon_attempt();
     }
     const bool may_continue = config_.survives() && !deadline_ && any_running() && !was_last;
@@ -314,9 +315,9 @@ class Supervisor {
     // A node that fails to join, or is refused, does not end the job. If the job itself has failed,
     // the other nodes will end by themselves.
     if (may_continue && !p.reported(ErrorCode::cut_off) && !is_needed_to_begin(p) &&
-        (p.came_later() || p.ended_as(kAloneStatus))) {
-      p.excuse();
-      return print_notice(p.end_sentence() + "; it is not restarted");
+        (p.joined_later() || p.ended_as(kNodeOnlyFailureStatus))) {
+      p.ignore_failure();
+      return print_notice(p.end_message() + "; it is not restarted");
     }
     if (!result_.first_failed) result_.first_failed = &p;
     // If the process was killed, the cause is known and we need not wait for the others' reports.
@@ -328,8 +329,8 @@ class Supervisor {
   bool handle_program_end(NodeProcess& p) {
     if (p.succeeded_without_job()) return true;
     const bool too_late = p.reported(ErrorCode::job_over) && !p.ended_gracefully();
-    if (too_late || (p.got_signal() && p.judged_by_exit() && !p.ended_gracefully())) {
-      p.excuse();
+    if (too_late || (p.got_signal() && p.exit_status_decides() && !p.ended_gracefully())) {
+      p.ignore_failure();
       return true;
     }
     if (p.killed()) {
@@ -341,8 +342,8 @@ class Supervisor {
       if (independent) replace(p);
       return independent;
     }
-    if (!p.judged_by_exit() || p.ended_gracefully()) return false;
-    if (result_.done && p.came_later() && !p.outcome() && !p.remote()) return false;
+    if (!p.exit_status_decides() || p.ended_gracefully()) return false;
+    if (result_.done && p.joined_later() && !p.outcome() && !p.remote()) return false;
     fail_program(p);
     return true;
   }
@@ -364,7 +365,7 @@ class Supervisor {
   // The job continues. Restarts the node, unless it was asked to leave or keeps failing early.
   void replace(NodeProcess& p) {
     const uint32_t node = p.node();
-    const std::string cause = p.end_sentence();
+    const std::string cause = p.end_message();
     int& early_failures = early_failures_[node];
     early_failures = p.end_time() - p.start_time() < kEarlyFailureWindow ? early_failures + 1 : 0;
     if (interrupted() || asked_to_leave_.contains(node)) {
@@ -378,7 +379,7 @@ class Supervisor {
       print_notice(fmt::format("{}; it has failed early {} times in a row and is not restarted",
                                cause, kMaxEarlyFailures));
     }
-    p.excuse();
+    p.ignore_failure();
   }
 
   // ---- When the job ends
@@ -387,7 +388,8 @@ class Supervisor {
   void notice_reported_success() {
     for (const auto& p : processes_) {
       const int status = p->outcome() ? p->outcome()->status : kFailedStatus;
-      if (status == kDoneStatus || status == kEarlyStatus) on_job_done(status == kEarlyStatus);
+      if (status == kDoneStatus || status == kStoppedEarlyStatus)
+        on_job_done(status == kStoppedEarlyStatus);
     }
   }
 
@@ -429,11 +431,11 @@ class Supervisor {
   // that are frozen or have never joined.
   bool deserves_more_time(const NodeProcess& p) {
     if (program_failed_) return false;
-    // After kAgainStatus the other nodes may be writing an emergency checkpoint.
+    // After kRetryStatus the other nodes may be writing an emergency checkpoint.
     const NodeProcess* failed = result_.first_failed;
-    if (failed && !result_.done && !failed->ended_as(kAgainStatus)) return false;
+    if (failed && !result_.done && !failed->ended_as(kRetryStatus)) return false;
     if (result_.user_program && result_.done) {
-      return p.outcome() || (!p.stopped() && (p.finishing() || p.remote() || !p.came_later()));
+      return p.outcome() || (!p.stopped() && (p.finishing() || p.remote() || !p.joined_later()));
     }
     return !p.stopped() && (p.finishing() || (p.remote() && waits_[&p] < kRemoteWaits));
   }
@@ -507,7 +509,7 @@ int supervise(const EngineConfig& config, const Flags& flags, const LaunchOption
           ErrorCode::state_lost,
           fmt::format("the job ends: all nodes have failed {} times without a new checkpoint",
                       kMaxAttemptsWithoutProgress)});
-      return kAgainStatus;
+      return kRetryStatus;
     }
     const std::string how = next ? "resumes from " + next.path
                                  : "starts from the beginning: there is no checkpoint yet";

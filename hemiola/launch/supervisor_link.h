@@ -7,13 +7,13 @@
 // the connection while the node runs:
 //
 //   if (SupervisorLink* link = SupervisorLink::of_this_process()) {
-//     net::LeaveRequests requests(net::LeaveRequests::From::launcher, link->fd());
+//     net::LeaveRequests requests(net::LeaveRequests::StartedBy::launcher, link->fd());
 //     link->report(run_the_node(link->order(), requests));
 //   }
 //
-// `From::launcher` says that a supervisor has started the process. Such a process takes part in
-// one job. It receives one *order*, the supervisor's message with the job's settings, and only its
-// first call of report() counts.
+// `StartedBy::launcher` says that a supervisor has started the process. Such a process takes part
+// in one job. It receives one *order*, the supervisor's message with the job's settings, and only
+// its first call of report() counts.
 #pragma once
 
 #include <exception>

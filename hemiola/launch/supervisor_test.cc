@@ -117,10 +117,10 @@ TEST_F(Supervise, Built_in_nodes_that_report_nothing_are_judged_by_their_exit_st
 }
 
 TEST_F(Supervise, A_reported_failure_decides_the_result_and_is_printed_once) {
-  prepare("failed", {kAgainStatus, ErrorCode::unavailable, "etcd is down"});
-  EXPECT_EQ(run_built_in("send failed; exit 1"), kAgainStatus);
+  prepare("failed", {kRetryStatus, ErrorCode::unavailable, "etcd is down"});
+  EXPECT_EQ(run_built_in("send failed; exit 1"), kRetryStatus);
   EXPECT_EQ(printed_, "hemiola: etcd is down\n");
-  EXPECT_EQ(run_program("send failed; exit 0"), kAgainStatus);
+  EXPECT_EQ(run_program("send failed; exit 0"), kRetryStatus);
 }
 
 TEST_F(Supervise, A_program_without_Hemiola_gets_its_rank_and_runs_to_its_end) {
@@ -170,15 +170,15 @@ TEST_F(Supervise, A_killed_program_is_restarted_without_restarting_the_others) {
 }
 
 TEST_F(Supervise, A_job_that_loses_its_state_is_restarted_a_few_times) {
-  prepare("lost", {kAgainStatus, ErrorCode::state_lost, "any words"});
-  EXPECT_EQ(run_built_in("send lost"), kAgainStatus);
+  prepare("lost", {kRetryStatus, ErrorCode::state_lost, "any words"});
+  EXPECT_EQ(run_built_in("send lost"), kRetryStatus);
   EXPECT_EQ(checkpoint_searches_, 3);
 }
 
 // Whether another process is still running when the last member fails is a matter of timing, so it
 // must not affect the result.
 TEST_F(Supervise, An_error_in_the_last_member_fails_the_job_although_another_process_runs) {
-  prepare("alone", {kAloneStatus, ErrorCode::job_failed, "any words"});
+  prepare("alone", {kNodeOnlyFailureStatus, ErrorCode::job_failed, "any words"});
   EXPECT_EQ(run_built_in(R"(
     if mkdir first 2>/dev/null; then await replaced; send alone; exit 5; fi
     if mkdir second 2>/dev/null; then kill -KILL $$; fi
@@ -214,7 +214,7 @@ TEST_F(Supervise, A_signal_is_forwarded_to_a_program_that_has_not_joined_the_job
 }
 
 TEST_F(Supervise, A_signal_becomes_a_request_for_a_program_that_has_joined_the_job) {
-  prepare("stopped", {.status = kEarlyStatus});
+  prepare("stopped", {.status = kStoppedEarlyStatus});
   config_.cluster.nodes = 1;
   EXPECT_EQ(run_program(R"(
     size=$(dd bs=4 count=1 status=none <&$HEMIOLA_CONTROL_FD | od -An -tu4)
@@ -222,7 +222,7 @@ TEST_F(Supervise, A_signal_becomes_a_request_for_a_program_that_has_joined_the_j
     send joined; kill -TERM $PPID
     dd bs=1 count=1 status=none of=request <&$HEMIOLA_CONTROL_FD
     send stopped)"),
-            kEarlyStatus);
+            kStoppedEarlyStatus);
   EXPECT_EQ(folder_.read("request"), "e");
 }
 

@@ -17,8 +17,7 @@
 
 namespace hemiola::net {
 
-// Whether etcd is installed.
-inline bool etcd_is_here() { return ::access("/usr/bin/etcd", X_OK) == 0; }
+inline bool etcd_is_installed() { return ::access("/usr/bin/etcd", X_OK) == 0; }
 
 class EtcdForTest {
  public:
@@ -91,6 +90,6 @@ class EtcdForTest {
 };
 
 #define SKIP_WITHOUT_ETCD() \
-  if (!etcd_is_here()) GTEST_SKIP() << "/usr/bin/etcd is not here: apt-get install etcd-server"
+  if (!etcd_is_installed()) GTEST_SKIP() << "/usr/bin/etcd not found: apt-get install etcd-server"
 
 }  // namespace hemiola::net

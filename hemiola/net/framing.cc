@@ -63,7 +63,7 @@ std::array<std::byte, kFrameHeaderBytes> encode_header(Kind kind, NodeId from,
 
 // True if no slice of the block is alive. Reads of slices in other threads must happen before the
 // block is overwritten, so the pointer is copied, which has acquire semantics.
-bool FrameParser::block_is_ours() const {
+bool FrameParser::can_reuse_block() const {
   if (block_.use_count() != 1) return false;
   const auto acquire = block_;
   return true;
@@ -73,11 +73,11 @@ std::array<std::span<std::byte>, 2> FrameParser::space() {
   HEMIOLA_CHECK(error_.empty());
   if (!block_) block_ = std::make_shared_for_overwrite<std::byte[]>(kBlockBytes);
   const size_t waiting = end_ - begin_;
-  if (waiting == 0 && end_ > 0 && block_is_ours()) begin_ = end_ = 0;
+  if (waiting == 0 && end_ > 0 && can_reuse_block()) begin_ = end_ = 0;
   if (kBlockBytes - end_ < kMinRead) {
     // The waiting bytes are part of one frame below kDirectBytes, so they fit easily.
     auto fresh =
-        block_is_ours() ? block_ : std::make_shared_for_overwrite<std::byte[]>(kBlockBytes);
+        can_reuse_block() ? block_ : std::make_shared_for_overwrite<std::byte[]>(kBlockBytes);
     std::memmove(fresh.get(), block_.get() + begin_, waiting);
     block_ = std::move(fresh);
     begin_ = 0;

@@ -82,7 +82,7 @@ class FrameParser {
   // Verifies the body's checksum and builds the message.
   std::optional<Envelope> finish(const FrameHeader& header, Bytes body);
   bool parse_header(const std::byte* at, FrameHeader& header);
-  bool block_is_ours() const;  // no slice of the block is alive, so it can be reused
+  bool can_reuse_block() const;  // true if no slice of the block is alive
   void fail(std::string why) { error_ = std::move(why); }
 
   NodeId peer_;

@@ -65,7 +65,7 @@ Block Handshake::block(Block::Step step) const {
   return block;
 }
 
-std::array<uint8_t, 32> Handshake::seal(const char* purpose) const {
+std::array<uint8_t, 32> Handshake::compute_hmac(const char* purpose) const {
   std::string text = purpose;
   text += '\n' + identity_->job + '\n';
   const Block& first = dialled_ ? mine_ : theirs_;
@@ -81,9 +81,9 @@ std::array<uint8_t, 32> Handshake::seal(const char* purpose) const {
   return code;
 }
 
-std::array<uint8_t, 32> Handshake::session_key() const { return seal("hemiola session"); }
+std::array<uint8_t, 32> Handshake::session_key() const { return compute_hmac("hemiola session"); }
 
-Refusal Handshake::judge(const Block& hello) const {
+Refusal Handshake::check_hello(const Block& hello) const {
   if (hello.version != mine_.version) return Refusal::version;
   if (hello.job != mine_.job) return Refusal::job;
   if (hello.nodes != mine_.nodes) return Refusal::nodes;
@@ -95,7 +95,7 @@ Refusal Handshake::judge(const Block& hello) const {
   return Refusal::none;
 }
 
-std::string Handshake::sentence(Refusal refusal, const Block& theirs, bool by_them) const {
+std::string Handshake::refusal_text(Refusal refusal, const Block& theirs, bool by_them) const {
   const std::string peer_name = name(theirs.from);
   const std::string prefix =
       by_them ? peer_name + " refused this node: " : "refused " + peer_name + ": ";
@@ -133,7 +133,7 @@ Handshake::Outcome Handshake::refuse(Refusal refusal, const Block& theirs) const
   outcome.failed = true;
   outcome.retry = refusal == Refusal::busy;
   outcome.other_job = refusal == Refusal::job;
-  outcome.why = sentence(refusal, theirs, false);
+  outcome.why = refusal_text(refusal, theirs, false);
   outcome.reply = block(Block::Step::refuse);
   outcome.reply->refusal = refusal;
   outcome.reply->to = theirs.from;
@@ -151,7 +151,7 @@ Handshake::Outcome Handshake::on(const Block& block, bool taken) {
     outcome.failed = true;
     outcome.retry = block.refusal == Refusal::busy;
     outcome.other_job = block.refusal == Refusal::job;
-    outcome.why = sentence(block.refusal, block, true);
+    outcome.why = refusal_text(block.refusal, block, true);
     return outcome;
   }
   if (block.version != mine_.version) return refuse(Refusal::version, block);
@@ -167,7 +167,7 @@ Handshake::Outcome Handshake::on(const Block& block, bool taken) {
 }
 
 Handshake::Outcome Handshake::on_hello(const Block& hello) {
-  if (const Refusal refusal = judge(hello); refusal != Refusal::none) {
+  if (const Refusal refusal = check_hello(hello); refusal != Refusal::none) {
     return refuse(refusal, hello);
   }
   theirs_ = hello;
@@ -175,7 +175,7 @@ Handshake::Outcome Handshake::on_hello(const Block& hello) {
   Outcome outcome;
   if (dialled_) {
     outcome.reply = block(Block::Step::proof);
-    outcome.reply->data = seal("hemiola dialler");
+    outcome.reply->data = compute_hmac("hemiola dialler");
   } else {
     peer_ = NodeId{hello.from};
     mine_.to = hello.from;
@@ -185,18 +185,18 @@ Handshake::Outcome Handshake::on_hello(const Block& hello) {
 }
 
 Handshake::Outcome Handshake::on_proof(const Block& proof, bool taken) {
-  const auto expected_proof = seal(dialled_ ? "hemiola acceptor" : "hemiola dialler");
+  const auto expected_proof = compute_hmac(dialled_ ? "hemiola acceptor" : "hemiola dialler");
   if (CRYPTO_memcmp(expected_proof.data(), proof.data.data(), expected_proof.size()) != 0) {
     return refuse(Refusal::secret, theirs_);
   }
-  if (i_decide() && taken) return refuse(Refusal::busy, theirs_);
+  if (has_lower_id() && taken) return refuse(Refusal::busy, theirs_);
   Outcome outcome;
-  outcome.done = dialled_ || i_decide();
+  outcome.done = dialled_ || has_lower_id();
   expected_ = Block::Step::commit;
   if (!dialled_) {
     outcome.reply = block(Block::Step::proof);
-    outcome.reply->data = seal("hemiola acceptor");
-  } else if (i_decide()) {
+    outcome.reply->data = compute_hmac("hemiola acceptor");
+  } else if (has_lower_id()) {
     outcome.reply = block(Block::Step::commit);
   }
   return outcome;

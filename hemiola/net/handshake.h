@@ -101,14 +101,14 @@ class Handshake {
   Outcome on_proof(const Block& block, bool taken);
   Outcome refuse(Refusal refusal, const Block& theirs) const;
   // Why the peer's hello must be refused, or Refusal::none.
-  Refusal judge(const Block& hello) const;
+  Refusal check_hello(const Block& hello) const;
   // The text for Outcome::why. `by_them` is set if it is the peer that has refused.
-  std::string sentence(Refusal refusal, const Block& theirs, bool by_them) const;
+  std::string refusal_text(Refusal refusal, const Block& theirs, bool by_them) const;
   // The HMAC of `purpose`, the job's name and both hellos. `purpose` is a label that makes the two
   // proofs and the session key differ.
-  std::array<uint8_t, 32> seal(const char* purpose) const;
+  std::array<uint8_t, 32> compute_hmac(const char* purpose) const;
   Block block(Block::Step step) const;
-  bool i_decide() const { return identity_->self < peer_; }
+  bool has_lower_id() const { return identity_->self < peer_; }
 
   const Identity* identity_;
   NodeId peer_;

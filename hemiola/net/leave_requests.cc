@@ -25,8 +25,8 @@ void print(std::string_view text) {
 
 }  // namespace
 
-LeaveRequests::LeaveRequests(From from, int control)
-    : from_(from), control_(control), stop_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
+LeaveRequests::LeaveRequests(StartedBy started_by, int control)
+    : started_by_(started_by), control_(control), stop_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
   if (!stop_) throw Error("cannot wait for signals: " + errno_text(errno));
   signals_.emplace();
   thread_ = std::thread([this] { watch(); });
@@ -72,22 +72,22 @@ void LeaveRequests::read_commands(bool& open) {
   if (n < 0 && (errno == EINTR || errno == EAGAIN)) return;
   if (n <= 0) ::_exit(1);
   open = command == 'l' || command == 'p' || command == 'e';
-  if (open) asked(command == 'e', command == 'l');
+  if (open) request_leave(command == 'e', command == 'l');
 }
 
 void LeaveRequests::signalled(int signal) {
-  const auto occurrence = times_.heard(SignalTimes::Clock::now());
-  if (occurrence == SignalTimes::Is::second && from_ == From::user) {
+  const auto occurrence = times_.classify(SignalTimes::Clock::now());
+  if (occurrence == SignalTimes::Occurrence::second && started_by_ == StartedBy::user) {
     print("\nhemiola: interrupted\n");
     ::_exit(kInterruptedExitCode);
   }
-  if (occurrence == SignalTimes::Is::same && from_ == From::user) return;
-  asked(from_ == From::launcher && signal != SIGTERM);
+  if (occurrence == SignalTimes::Occurrence::repeated && started_by_ == StartedBy::user) return;
+  request_leave(started_by_ == StartedBy::launcher && signal != SIGTERM);
 }
 
-bool LeaveRequests::asked(bool whole_job, bool may_wait) {
+bool LeaveRequests::request_leave(bool whole_job, bool may_wait) {
   const std::lock_guard lock(mutex_);
-  if (!listener_ && from_ == From::launcher) {
+  if (!listener_ && started_by_ == StartedBy::launcher) {
     waiting_ = {whole_job || (waiting_ && waiting_->whole_job),
                 may_wait && (!waiting_ || waiting_->may_wait)};
     return false;
@@ -96,7 +96,7 @@ bool LeaveRequests::asked(bool whole_job, bool may_wait) {
     print("\nhemiola: interrupted\n");
     ::_exit(kInterruptedExitCode);
   }
-  if (from_ == From::user) {
+  if (started_by_ == StartedBy::user) {
     print(
         "\nhemiola: shutting down gracefully and keeping what is done; a second signal ends it "
         "now\n");

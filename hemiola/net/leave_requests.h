@@ -22,15 +22,16 @@ namespace hemiola::net {
 class SignalTimes {
  public:
   using Clock = std::chrono::steady_clock;
-  enum class Is : uint8_t { first, same, second };
+  enum class Occurrence : uint8_t { first, repeated, second };
 
   // Says whether a signal is the first request, a repetition of it, or a second request.
-  Is heard(Clock::time_point now) {
+  Occurrence classify(Clock::time_point now) {
     if (!first_) {
       first_ = now;
-      return Is::first;
+      return Occurrence::first;
     }
-    return now - *first_ < std::chrono::milliseconds(800) ? Is::same : Is::second;
+    return now - *first_ < std::chrono::milliseconds(800) ? Occurrence::repeated
+                                                          : Occurrence::second;
   }
 
  private:
@@ -40,8 +41,7 @@ class SignalTimes {
 // Thread safety: a thread of its own waits for the signals and calls the listener.
 class LeaveRequests {
  public:
-  // Who has started the process.
-  enum class From : uint8_t {
+  enum class StartedBy : uint8_t {
     // Started by a user, or by an external system such as Slurm: any of the signals asks this node
     // to leave, and a second one ends the process at once.
     user,
@@ -54,23 +54,23 @@ class LeaveRequests {
   // enough nodes without this one), 'p' (leave in any case, because the machine is being preempted)
   // or 'e' (end the job). When it closes, the launcher is gone and this process ends at once. Pass
   // -1 if there is no launcher.
-  explicit LeaveRequests(From from, int control = -1);
+  explicit LeaveRequests(StartedBy started_by, int control = -1);
   // For a node that is embedded in an application's process. The application handles the signals
-  // itself, and calls asked().
-  LeaveRequests() : from_(From::launcher), control_(-1) {}
+  // itself, and calls request_leave().
+  LeaveRequests() : started_by_(StartedBy::launcher), control_(-1) {}
   ~LeaveRequests();
   LeaveRequests(const LeaveRequests&) = delete;
   LeaveRequests& operator=(const LeaveRequests&) = delete;
 
   // Sets the listener, the function that receives each request. A LeaveAsked holds `whole_job` and
-  // `may_wait`, as in asked(). While there is no listener, a signal ends a From::user process at
-  // once, because there is nothing to shut down yet. A From::launcher process keeps the request for
-  // the listener.
+  // `may_wait`, as in request_leave(). While there is no listener, a signal ends a StartedBy::user
+  // process at once, because there is nothing to shut down yet. A StartedBy::launcher process keeps
+  // the request for the listener.
   void set_handler(std::function<void(LeaveAsked)> to);
   // Makes a request that this node leaves, or that the whole job ends. With `may_wait` the node
   // stays for as long as the job would have too few nodes without it. Returns false if there is no
   // listener yet and the request is kept for it.
-  bool asked(bool whole_job, bool may_wait = false);
+  bool request_leave(bool whole_job, bool may_wait = false);
   // Call this when the node has seen the end of its job. The process is then shutting down anyway,
   // so later requests are ignored and the launcher is told to wait for its exit.
   void finish();
@@ -81,7 +81,7 @@ class LeaveRequests {
   void read_commands(bool& open);  // clears `open` if control_ should not be read again
   void signalled(int signal);
 
-  const From from_;
+  const StartedBy started_by_;
   const int control_;
   std::optional<StopSignals> signals_;  // catches the signals while it exists
   Fd stop_;                             // becomes readable when the thread should end

@@ -12,12 +12,12 @@
 namespace hemiola::net {
 namespace {
 
-using From = LeaveRequests::From;
+using StartedBy = LeaveRequests::StartedBy;
 
 // Sends `signal` to this process, which must be the child of a death test. Returns the exit status
 // for the resulting request: 1 for leaving, 2 for ending the whole job, and 3 if none arrives.
-int request_after_signal(From from, int signal) {
-  LeaveRequests requests(from);
+int request_after_signal(StartedBy started_by, int signal) {
+  LeaveRequests requests(started_by);
   auto received = std::make_shared<std::promise<bool>>();
   requests.set_handler([received](LeaveAsked asked) { received->set_value(asked.whole_job); });
   ::kill(::getpid(), signal);
@@ -40,21 +40,21 @@ class LeaveRequestsTest : public testing::Test {
 
 TEST_F(LeaveRequestsTest, The_first_signal_of_a_user_asks_this_node_to_leave) {
   for (const int signal : {SIGINT, SIGTERM, SIGHUP}) {
-    EXPECT_EXIT(::_exit(request_after_signal(From::user, signal)), testing::ExitedWithCode(1),
+    EXPECT_EXIT(::_exit(request_after_signal(StartedBy::user, signal)), testing::ExitedWithCode(1),
                 "a second signal ends it now");
   }
 }
 
 TEST_F(LeaveRequestsTest, The_launcher_asks_a_node_to_leave_or_the_job_to_end) {
-  EXPECT_EXIT(::_exit(request_after_signal(From::launcher, SIGTERM)), testing::ExitedWithCode(1),
-              "^$");
-  EXPECT_EXIT(::_exit(request_after_signal(From::launcher, SIGINT)), testing::ExitedWithCode(2),
-              "^$");
+  EXPECT_EXIT(::_exit(request_after_signal(StartedBy::launcher, SIGTERM)),
+              testing::ExitedWithCode(1), "^$");
+  EXPECT_EXIT(::_exit(request_after_signal(StartedBy::launcher, SIGINT)),
+              testing::ExitedWithCode(2), "^$");
 }
 
 TEST_F(LeaveRequestsTest, A_users_signal_ends_the_process_if_no_handler_is_set_yet) {
   const auto begin = [] {
-    LeaveRequests requests(From::user);
+    LeaveRequests requests(StartedBy::user);
     signal_and_wait(SIGTERM);
   };
   EXPECT_EXIT(begin(), testing::ExitedWithCode(130), "interrupted");
@@ -62,7 +62,7 @@ TEST_F(LeaveRequestsTest, A_users_signal_ends_the_process_if_no_handler_is_set_y
 
 TEST_F(LeaveRequestsTest, An_early_request_of_the_launcher_is_kept_until_a_handler_is_set) {
   const auto ask = [] {
-    LeaveRequests requests(From::launcher);
+    LeaveRequests requests(StartedBy::launcher);
     ::kill(::getpid(), SIGTERM);
     ::usleep(100'000);
     requests.set_handler([](LeaveAsked asked) { ::_exit(asked.whole_job ? 2 : 1); });
@@ -75,23 +75,23 @@ TEST_F(LeaveRequestsTest, An_early_request_of_the_launcher_is_kept_until_a_handl
 TEST_F(LeaveRequestsTest, A_signal_is_received_even_if_other_threads_were_started_earlier) {
   const auto with_thread = [] {
     std::thread([] { std::this_thread::sleep_for(std::chrono::seconds(30)); }).detach();
-    ::_exit(request_after_signal(From::launcher, SIGTERM));
+    ::_exit(request_after_signal(StartedBy::launcher, SIGTERM));
   };
   EXPECT_EXIT(with_thread(), testing::ExitedWithCode(1), "^$");
 }
 
 TEST(SignalTimes, Signals_within_a_moment_of_the_first_one_are_the_same_request) {
-  using Is = SignalTimes::Is;
+  using Occurrence = SignalTimes::Occurrence;
   SignalTimes times;
   const SignalTimes::Clock::time_point start;
-  EXPECT_EQ(times.heard(start), Is::first);
-  EXPECT_EQ(times.heard(start + std::chrono::milliseconds(100)), Is::same);
-  EXPECT_EQ(times.heard(start + std::chrono::seconds(1)), Is::second);
+  EXPECT_EQ(times.classify(start), Occurrence::first);
+  EXPECT_EQ(times.classify(start + std::chrono::milliseconds(100)), Occurrence::repeated);
+  EXPECT_EQ(times.classify(start + std::chrono::seconds(1)), Occurrence::second);
 }
 
 TEST_F(LeaveRequestsTest, A_second_signal_of_a_user_ends_the_process) {
   const auto twice = [] {
-    LeaveRequests requests(From::user);
+    LeaveRequests requests(StartedBy::user);
     std::promise<void> received;
     requests.set_handler([&received](LeaveAsked) { received.set_value(); });
     ::kill(::getpid(), SIGINT);

@@ -6,6 +6,7 @@
 #include <array>
 #include <cerrno>
 
+#include "hemiola/core/text/failure_text.h"
 #include "hemiola/net/socket.h"
 
 namespace hemiola::net {
@@ -86,7 +87,7 @@ bool Link::flush_records() {
 
 void Link::flush_tls() {
   if (!tls_->ready()) {
-    if (tls_->shake() == TlsSession::Status::broken) fail(tls_->error());
+    if (tls_->continue_handshake() == TlsSession::Status::broken) fail(tls_->error());
     flush_records();
     if (!tls_->ready()) return;
   }
@@ -184,7 +185,7 @@ void Link::fail_by_peer(std::string why) {
 
 void Link::fail_with_error(int error) {
   if (error == ECONNRESET || error == EPIPE) return fail_by_peer("the connection was reset");
-  fail("the connection failed: " + system_text(error));
+  fail("the connection failed: " + errno_text(error));
 }
 
 void Link::fail_in_tls() {

@@ -7,6 +7,7 @@
 #include <cerrno>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/text/failure_text.h"
 #include "hemiola/net/eviction.h"
 
 namespace hemiola::net {
@@ -104,7 +105,7 @@ bool Links::wants_tls(const SocketAddress& other) const {
 
 Links::Connection& Links::open(Fd fd, bool tcp, Handshake handshake, std::string where,
                                Instant now) {
-  tune(fd.get(), tcp, options_.silence_ms);
+  configure_connection(fd.get(), tcp, options_.silence_ms);
   const uint64_t token = next_token_++;
   const Instant deadline = now + milliseconds(options_.hello_ms);
   want_tick(deadline);
@@ -121,7 +122,7 @@ void Links::accept_waiting(Instant now) {
     if (!fd) {
       if (errno == EINTR || errno == ECONNABORTED) continue;
       if (errno == EAGAIN) return;
-      sink_.log(Level::warning, "cannot accept a connection: " + system_text(errno));
+      sink_.log(Level::warning, "cannot accept a connection: " + errno_text(errno));
       return want_tick(now + milliseconds(100));
     }
     if (!make_room_for_stranger(now)) continue;  // closes `fd`; a real peer will dial again
@@ -138,7 +139,7 @@ void Links::accept_waiting(Instant now) {
 bool Links::make_room_for_stranger(Instant now) {
   const size_t unlinked_peers = std::ranges::count(peers_, nullptr, &Peer::connection) - 1;
   while (strangers_ >= options_.max_strangers + unlinked_peers) {
-    if (settle(now)) continue;
+    if (remove_broken_connections(now)) continue;
     std::vector<Connection*> evictable;
     std::vector<EvictionCandidate> candidates;
     for (const auto& [token, connection] : connections_) {
@@ -173,7 +174,7 @@ void Links::dial(const Outbox::Dial& request, Instant now) {
   want_tick(now);
 }
 
-void Links::attempt(NodeId to, Instant now) {
+void Links::try_connect(NodeId to, Instant now) {
   Peer& peer = peers_[to.value];
   try {
     const auto resolved = resolve(Address::parse(peer.address));
@@ -209,10 +210,10 @@ void Links::on_connect_failed(NodeId to, int error, Instant now) {
   Peer& peer = peers_[to.value];
   peer.refusals = error == ECONNREFUSED || error == ENOENT ? peer.refusals + 1 : 0;
   if (!peer.has_listened || peer.refusals < peer.addresses) {
-    return retry_dial(to, system_text(error), now);
+    return retry_dial(to, errno_text(error), now);
   }
   peer.dialling = false;
-  lost({.peer = to, .why = node_text(to) + ": " + system_text(error), .closed = true});
+  report_lost({.peer = to, .why = node_text(to) + ": " + errno_text(error), .closed = true});
 }
 
 void Links::retry_dial(NodeId to, std::string why, Instant now) {
@@ -228,8 +229,8 @@ void Links::end_dial(NodeId to, const std::string& why, std::optional<ErrorCode>
   Peer& peer = peers_[to.value];
   if (!peer.dialling) return;
   peer.dialling = false;
-  if (refusal) return lost({.peer = to, .why = why, .final = true, .code = *refusal});
-  lost({to, node_text(to) + " at " + peer.address + " cannot be used: " + why});
+  if (refusal) return report_lost({.peer = to, .why = why, .final = true, .code = *refusal});
+  report_lost({to, node_text(to) + " at " + peer.address + " cannot be used: " + why});
 }
 
 void Links::connected(Connection& connection) {
@@ -237,13 +238,13 @@ void Links::connected(Connection& connection) {
   socklen_t size = sizeof(error);
   ::getsockopt(connection.fd.get(), SOL_SOCKET, SO_ERROR, &error, &size);
   connection.connect_error = error;
-  if (error != 0) return fail(connection, system_text(error), true);
+  if (error != 0) return fail(connection, errno_text(error), true);
   connection.connecting = false;
   peers_[connection.handshake.peer().value].refusals = 0;
   poller_.change(connection.fd.get(), connection.token, kReadEvents);
   const Block first = connection.handshake.opening();
   if (::send(connection.fd.get(), &first, sizeof(first), MSG_NOSIGNAL) != sizeof(first)) {
-    fail(connection, system_text(errno), true);
+    fail(connection, errno_text(errno), true);
   }
 }
 
@@ -299,7 +300,7 @@ void Links::commit(Connection& connection, Instant now) {
   // The peer has the lower NodeId and has already dropped the old connection.
   if (Connection* old = peer.connection) {
     fail(*old, "it has connected again", true);
-    settle(now);
+    remove_broken_connections(now);
   }
   std::unique_ptr<TlsSession> tls;
   if (connection.handshake.opening().encrypted) {
@@ -309,14 +310,14 @@ void Links::commit(Connection& connection, Instant now) {
   connection.link = std::make_unique<Link>(connection.fd.get(), options_.identity.self, node,
                                            options_.max_frame_bytes, std::move(tls));
   peer.connection = &connection;
-  if (connection.link->ready()) return up(connection, now);
+  if (connection.link->ready()) return on_link_up(connection, now);
   flush(connection);
 }
 
-void Links::up(Connection& connection, Instant) {
+void Links::on_link_up(Connection& connection, Instant) {
   const NodeId node = connection.handshake.peer();
   Peer& peer = peers_[node.value];
-  if (peer.grace_deadline) lost({.peer = node, .why = peer.goodbye_reason, .closed = true});
+  if (peer.grace_deadline) report_lost({.peer = node, .why = peer.goodbye_reason, .closed = true});
   peer.up = true;
   peer.dialling = false;
   for (auto& message : take_waiting(peer)) {
@@ -417,14 +418,14 @@ void Links::receive(Connection& connection, bool to_the_end, Instant now) {
   Link& link = *connection.link;
   const bool was_ready = link.ready();
   const auto sink = [this, &connection, now](Envelope&& envelope) {
-    if (!peers_[envelope.from.value].up) up(connection, now);
+    if (!peers_[envelope.from.value].up) on_link_up(connection, now);
     if (envelope.kind == Kind::heartbeat) connection.last_heartbeat = now;
-    arrived(connection, std::move(envelope));
+    on_message(connection, std::move(envelope));
   };
   const bool more = link.receive(to_the_end, sink);
   if (connection.failed) return;
   if (!was_ready && link.ready() && !peers_[connection.handshake.peer().value].up) {
-    up(connection, now);
+    on_link_up(connection, now);
     flush(connection);
   } else if (!was_ready) {
     flush(connection);
@@ -446,7 +447,7 @@ void Links::stand_in_for_heartbeat(Connection& connection, Instant now) {
       {connection.handshake.peer(), options_.identity.self, Generation{0}, Kind::heartbeat, {}});
 }
 
-void Links::arrived(Connection& connection, Envelope&& envelope) {
+void Links::on_message(Connection& connection, Envelope&& envelope) {
   stats_.bytes_received += kFrameHeaderBytes + envelope.body.size();
   ++stats_.messages_received;
   if (machine_of(envelope.kind) != StateMachineId::link) return sink_.message(std::move(envelope));
@@ -455,7 +456,7 @@ void Links::arrived(Connection& connection, Envelope&& envelope) {
   connection.goodbye.assign(reinterpret_cast<const char*>(envelope.body.data()), size);
 }
 
-void Links::read_on(Instant now) {
+void Links::continue_reading(Instant now) {
   for (Connection* connection : std::exchange(reading_, {})) {
     connection->reading = false;
     receive(*connection, true, now);
@@ -470,7 +471,7 @@ void Links::fail(Connection& connection, std::string why, bool retry) {
   broken_.push_back(&connection);
 }
 
-bool Links::settle(Instant now) {
+bool Links::remove_broken_connections(Instant now) {
   const bool any = !broken_.empty();
   while (!broken_.empty()) {
     Connection& connection = *broken_.back();
@@ -500,9 +501,9 @@ void Links::remove_connection(Connection& connection, Instant now) {
     peer.up = false;
     peer.lost_before = true;
     if (connection.goodbye.empty()) {
-      return lost({.peer = node,
-                   .why = node_text(node) + ": " + connection.why,
-                   .closed = connection.link->closed_by_peer()});
+      return report_lost({.peer = node,
+                          .why = node_text(node) + ": " + connection.why,
+                          .closed = connection.link->closed_by_peer()});
     }
     // The peer's job is over, so this node should learn of the end of the job within
     // kGoodbyeGracePeriod. If it does not, the peer counts as lost.
@@ -533,7 +534,7 @@ void Links::stranger_failed(const Connection& connection) {
   sink_.log(level, "refused a connection from " + connection.where + ": " + connection.why);
 }
 
-void Links::lost(PeerLost loss) {
+void Links::report_lost(PeerLost loss) {
   Peer& peer = peers_[loss.peer.value];
   peer.grace_deadline.reset();
   take_waiting(peer);
@@ -557,14 +558,14 @@ void Links::tick(Instant now) {
     Peer& peer = peers_[i];
     const NodeId node{i};
     if (peer.grace_deadline && *peer.grace_deadline <= now)
-      lost({.peer = node, .why = peer.goodbye_reason, .closed = true});
+      report_lost({.peer = node, .why = peer.goodbye_reason, .closed = true});
     if (peer.grace_deadline) want_tick(*peer.grace_deadline);
     if (!peer.dialling || peer.connection) continue;
     if (peer.deadline <= now) {
       if (peer.attempt) fail(*peer.attempt, peer.last_why, false);
       end_dial(node, fmt::format("gave up after {} ms ({})", options_.join_ms, peer.last_why));
     } else if (!peer.attempt) {
-      if (peer.next_try <= now) attempt(node, now);
+      if (peer.next_try <= now) try_connect(node, now);
       want_tick(peer.dialling && !peer.attempt ? peer.next_try : peer.deadline);
     } else {
       want_tick(peer.deadline);

@@ -10,7 +10,8 @@
 //
 // Thread safety: only the thread that is running the node's event loop (loop_lock.h) may use it.
 // The LinkSink, which is told of arriving messages and of links that come up or break, is called
-// only from ready(), read_on(), tick() and settle(), and may itself call send() and dial().
+// only from ready(), continue_reading(), tick() and remove_broken_connections(), and may itself
+// call send() and dial().
 #pragma once
 
 #include <functional>
@@ -83,13 +84,13 @@ class Links {
   void ready(uint64_t token, uint32_t events, Instant now);
   // Continues to read from the sockets that had more data than one iteration of the event loop may
   // read.
-  void read_on(Instant now);
-  bool has_more() const { return !reading_.empty(); }  // whether read_on() has work to do
+  void continue_reading(Instant now);
+  bool has_more() const { return !reading_.empty(); }  // whether continue_reading() has work to do
 
   // Writes the queued messages to the sockets.
   void flush();
   // Closes broken connections and tells the sink. Returns true if there were any.
-  bool settle(Instant now);
+  bool remove_broken_connections(Instant now);
   // Handles retries and deadlines. Call it at next_tick().
   void tick(Instant now);
   Instant next_tick() const { return next_tick_; }
@@ -117,7 +118,7 @@ class Links {
   // Evicts strangers until there is room for another. Returns false if none may be evicted.
   bool make_room_for_stranger(Instant now);
   // Makes one attempt to connect to the peer.
-  void attempt(NodeId peer, Instant now);
+  void try_connect(NodeId peer, Instant now);
   // A non-blocking connect() has ended. If it has succeeded, this begins the handshake.
   void connected(Connection& connection);
   void read_handshake(Connection& connection, Instant now);
@@ -126,11 +127,11 @@ class Links {
   // The handshake has succeeded: makes this connection the peer's link, replacing an older one.
   void commit(Connection& connection, Instant now);
   // The link can carry messages: sends those that have waited, and tells the sink.
-  void up(Connection& connection, Instant now);
-  // Reads messages and passes each to arrived(). `to_the_end` says that the socket has reported a
-  // hang-up, so reading continues even after a short read.
+  void on_link_up(Connection& connection, Instant now);
+  // Reads messages and passes each to on_message(). `to_the_end` says that the socket has reported
+  // a hang-up, so reading continues even after a short read.
   void receive(Connection& connection, bool to_the_end, Instant now);
-  void arrived(Connection& connection, Envelope&& envelope);
+  void on_message(Connection& connection, Envelope&& envelope);
   // Gives the sink an empty heartbeat from the peer when a large message that is still arriving has
   // delayed the real one, so that the peer is not taken for failed.
   void stand_in_for_heartbeat(Connection& connection, Instant now);
@@ -138,11 +139,12 @@ class Links {
   std::vector<WaitingMessage> take_waiting(Peer& peer);
   void flush(Connection& connection);
   void update_backlog(Connection& connection);
-  // Marks the connection as broken, for settle(). `retry` says that dialling again may help.
+  // Marks the connection as broken, for remove_broken_connections(). `retry` says that dialling
+  // again may help.
   void fail(Connection& connection, std::string why, bool retry);
   void remove_connection(Connection& connection, Instant now);
   // Drops the messages that wait for the peer, and tells the sink that the peer is lost.
-  void lost(PeerLost loss);
+  void report_lost(PeerLost loss);
   // connect() has failed with the system's error number `error`.
   void on_connect_failed(NodeId peer, int error, Instant now);
   void retry_dial(NodeId peer, std::string why, Instant now);
@@ -169,8 +171,8 @@ class Links {
   uint64_t strangers_refused_ = 0;
   bool leaving_ = false;
   std::vector<Connection*> dirty_;    // have queued bytes since the last flush
-  std::vector<Connection*> reading_;  // have data left for read_on()
-  std::vector<Connection*> broken_;   // settle() removes them
+  std::vector<Connection*> reading_;  // have data left for continue_reading()
+  std::vector<Connection*> broken_;   // remove_broken_connections() removes them
   size_t backlog_ = 0;
   Instant next_tick_ = kNever;
   LinkStats stats_;

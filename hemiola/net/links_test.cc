@@ -72,9 +72,9 @@ class SingleNode {
  public:
   using Adjust = std::function<void(NodeOptions&)>;
 
-  explicit SingleNode(Over over = Over::unix_sockets, const Adjust& adjust = {},
+  explicit SingleNode(Transport transport = Transport::unix_sockets, const Adjust& adjust = {},
                       const std::string& peer = "") {
-    auto listener = Listener::open(toy_address(over, "lonely"));
+    auto listener = Listener::open(toy_address(transport, "lonely"));
     address = listener.address();
     NodeOptions options{.self = NodeId{0}, .nodes = 2, .job = "toy", .secret = "shared"};
     options.hello_ms = 300;
@@ -200,8 +200,8 @@ TEST(Links, A_peer_that_reconnects_is_reported_as_up_again) {
 }
 
 TEST(Links, A_closed_connection_is_detected_without_waiting_for_the_silence_limit) {
-  for (const Over over : {Over::unix_sockets, Over::tcp}) {
-    SingleNode single(over);
+  for (const Transport transport : {Transport::unix_sockets, Transport::tcp}) {
+    SingleNode single(transport);
     auto peer = std::make_unique<FakePeer>(single.address);
     ASSERT_TRUE(peer->authenticate(node_1()));
     peer->send(frame_from("last words"));
@@ -258,7 +258,7 @@ TEST(Links, A_wrong_version_job_or_secret_is_refused_with_a_reason_on_both_sides
 }
 
 TEST(Links, Garbage_connections_neither_exhaust_memory_nor_break_an_existing_link) {
-  SingleNode single(Over::tcp);
+  SingleNode single(Transport::tcp);
   FakePeer peer(single.address);
   ASSERT_TRUE(peer.authenticate(node_1()));
   Random random(3);
@@ -279,7 +279,7 @@ TEST(Links, Garbage_connections_neither_exhaust_memory_nor_break_an_existing_lin
 }
 
 TEST(Links, Idle_strangers_are_disconnected_and_a_peer_can_still_connect) {
-  SingleNode single(Over::unix_sockets, [](NodeOptions& o) { o.max_strangers = 8; });
+  SingleNode single(Transport::unix_sockets, [](NodeOptions& o) { o.max_strangers = 8; });
   std::vector<FakePeer> strangers;
   for (int i = 0; i < 20; ++i) strangers.emplace_back(single.address);
   EXPECT_TRUE(strangers.front().closed());  // at once: too many strangers
@@ -290,7 +290,7 @@ TEST(Links, Idle_strangers_are_disconnected_and_a_peer_can_still_connect) {
 }
 
 TEST(Links, An_unreachable_peer_is_reported_lost_with_the_reason_after_the_join_timeout) {
-  SingleNode single(Over::unix_sockets, {}, "unix:/tmp/hemiola-nobody");
+  SingleNode single(Transport::unix_sockets, {}, "unix:/tmp/hemiola-nobody");
   const std::string why = single.node_log.await("lost");
   EXPECT_NE(why.find("node 1 at unix:/tmp/hemiola-nobody"), std::string::npos) << why;
   EXPECT_NE(why.find("gave up after 400 ms (No such file or directory)"), std::string::npos);
@@ -299,7 +299,7 @@ TEST(Links, An_unreachable_peer_is_reported_lost_with_the_reason_after_the_join_
 TEST(Links, A_dialler_with_a_wrong_version_or_secret_fails_at_once_without_retrying) {
   for (const bool wrong_version : {true, false}) {
     // Node 1 listens; node 0 dials it with something wrong.
-    auto listener = Listener::open(toy_address(Over::unix_sockets, "other"));
+    auto listener = Listener::open(toy_address(Transport::unix_sockets, "other"));
     const std::string address = listener.address();
     NodeLog node_log;
     auto core = std::make_unique<NodeCore>(NodeId{1});
@@ -311,7 +311,7 @@ TEST(Links, A_dialler_with_a_wrong_version_or_secret_fails_at_once_without_retry
     {
       const auto start = std::chrono::steady_clock::now();
       SingleNode single(
-          Over::unix_sockets,
+          Transport::unix_sockets,
           [&](NodeOptions& o) {
             o.join_ms = 60'000;
             wrong_version ? o.wire_version = 77 : (o.secret = "wrong", 0);
@@ -348,7 +348,7 @@ struct FloodingCluster : ToyCluster {
 };
 
 TEST(Links, A_peer_that_does_not_read_blocks_the_workers_and_the_backlog_stays_bounded) {
-  auto listener = Listener::open(toy_address(Over::unix_sockets, "flood"));
+  auto listener = Listener::open(toy_address(Transport::unix_sockets, "flood"));
   const std::string address = listener.address();
   auto core = std::make_unique<NodeCore>(NodeId{0});
   core->add(StateMachineId::cluster,
@@ -401,8 +401,8 @@ struct SteppedLinks final : LinkSink {
     for (const epoll_event& event : std::span(events).first(poller.wait(events, 0))) {
       links.ready(event.data.u64, event.events, now);
     }
-    links.read_on(now);
-    links.settle(now);
+    links.continue_reading(now);
+    links.remove_broken_connections(now);
     links.flush();
   }
 
@@ -422,8 +422,8 @@ struct SteppedLinks final : LinkSink {
 
 TEST(Links, Two_nodes_that_dial_each_other_keep_one_connection_and_log_nothing) {
   for (uint64_t seed = 0; seed < 100; ++seed) {
-    Listener listeners[] = {Listener::open(toy_address(Over::unix_sockets, "both0")),
-                            Listener::open(toy_address(Over::unix_sockets, "both1"))};
+    Listener listeners[] = {Listener::open(toy_address(Transport::unix_sockets, "both0")),
+                            Listener::open(toy_address(Transport::unix_sockets, "both1"))};
     const std::string addresses[] = {listeners[0].address(), listeners[1].address()};
     SteppedLinks nodes[] = {{0, std::move(listeners[0])}, {1, std::move(listeners[1])}};
     for (const uint32_t n : {0u, 1u})
@@ -458,7 +458,7 @@ class LinksWithStrangers : public testing::Test {
     EXPECT_TRUE(dialler_.losses.empty() && acceptor_.losses.empty());
   }
 
-  Listener listener_ = Listener::open(toy_address(Over::unix_sockets, "crowded"));
+  Listener listener_ = Listener::open(toy_address(Transport::unix_sockets, "crowded"));
   const std::string address_ = listener_.address();
   SteppedLinks dialler_{0, Listener::none()}, acceptor_{1, std::move(listener_)};
   std::vector<FakePeer> strangers_;
@@ -495,7 +495,7 @@ TEST_F(LinksWithStrangers, A_peer_that_has_proved_the_secret_is_not_evicted) {
 
 TEST(Links, All_peers_of_a_large_job_can_authenticate_at_once) {
   constexpr uint32_t kNodes = 256;
-  Listener listener = Listener::open(toy_address(Over::unix_sockets, "all"));
+  Listener listener = Listener::open(toy_address(Transport::unix_sockets, "all"));
   const std::string address = listener.address();
   SteppedLinks node(0, std::move(listener), kNodes);
   std::vector<FakePeer> peers;
@@ -520,8 +520,8 @@ TEST(Links, All_peers_of_a_large_job_can_authenticate_at_once) {
 }
 
 TEST(Links, A_refused_connection_means_a_lost_peer_only_if_the_peer_has_listened_before) {
-  for (const Over over : {Over::unix_sockets, Over::tcp}) {
-    const std::string address = Listener::open(toy_address(over, "ended")).address();
+  for (const Transport transport : {Transport::unix_sockets, Transport::tcp}) {
+    const std::string address = Listener::open(toy_address(transport, "ended")).address();
     for (const bool has_listened : {false, true}) {
       SteppedLinks node(0, Listener::none());
       node.links.dial({NodeId{1}, address, has_listened}, {});
@@ -534,7 +534,7 @@ TEST(Links, A_refused_connection_means_a_lost_peer_only_if_the_peer_has_listened
 }
 
 TEST(Links, Slowly_arriving_model_data_count_as_heartbeats) {
-  Listener listener = Listener::open(toy_address(Over::unix_sockets, "trickle"));
+  Listener listener = Listener::open(toy_address(Transport::unix_sockets, "trickle"));
   const std::string address = listener.address();
   SteppedLinks sender(0, Listener::none()), receiver(1, std::move(listener));
   Instant now;

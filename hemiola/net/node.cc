@@ -80,8 +80,8 @@ JobOver Node::run() {
   handle(TimerFired{StateMachineId::cluster, 0});
   for (;;) {
     process();
-    if (parting_ && live_workers_ == 0) {
-      end_parting();
+    if (stopping_workers_ && live_workers_ == 0) {
+      finish_stopping_workers();
       continue;
     }
     if (over_) break;
@@ -127,7 +127,7 @@ void Node::take_events(std::span<const epoll_event> events) {
 
 void Node::process() {
   now_ = poller_.now();
-  if (links_.has_more()) links_.read_on(now_);
+  if (links_.has_more()) links_.continue_reading(now_);
   for (bool more = true; more && !over_;) {
     more = false;
     process_once(more);
@@ -151,7 +151,7 @@ void Node::process_once(bool& more) {
   if (timer_due_) fire_timers();
   more = take_calls();
   links_.flush();
-  if (links_.settle(now_)) more = true;
+  if (links_.remove_broken_connections(now_)) more = true;
   const bool has_pending_calls = taken_first_ < taken_.size() || posted_.load() != nullptr;
   if (throttled_ && has_pending_calls && links_.backlog() <= options_.high_water_bytes / 2)
     more = true;
@@ -160,7 +160,7 @@ void Node::process_once(bool& more) {
 // While the workers are being stopped, their calls are dropped, because a worker that ends may
 // destroy its call at any time.
 bool Node::take_calls() {
-  if (parting_) {
+  if (stopping_workers_) {
     posted_.exchange(nullptr);
     taken_.clear();
     taken_first_ = 0;
@@ -218,14 +218,14 @@ void Node::handle(Event event) {
   if (over_) return;
   try {
     core_->on(std::move(event), now_, out_);
-    carry_out();
+    apply_effects();
   } catch (const std::exception& error) {
     job_over({false, fmt::format("node {}: {}", options_.self.value, exception_text(error))});
   }
   out_.clear();
 }
 
-void Node::carry_out() {
+void Node::apply_effects() {
   for (auto& send : out_.sends) {
     links_.send(send.to, send.kind, core_->generation(), std::move(send.body), send.stream,
                 send.trace);
@@ -296,7 +296,7 @@ void Node::forget_timers_of_shared_state() {
 void Node::stop_workers() {
   {
     const std::lock_guard lock(mutex_);
-    parting_ = true;
+    stopping_workers_ = true;
   }
   over_changed_.notify_all();
   for (auto& worker_thread : worker_threads_) worker_thread->wake();
@@ -305,13 +305,13 @@ void Node::stop_workers() {
 }
 
 // Runs in the loop's thread when the last worker has ended.
-void Node::end_parting() {
+void Node::finish_stopping_workers() {
   for (auto& worker_thread : worker_threads_) worker_thread->thread.join();
   worker_threads_.clear();
   driver_ = nullptr;
   take_calls();
   throttled_ = false;
-  parting_ = false;
+  stopping_workers_ = false;
   handle(WorkersStopped{});
 }
 
@@ -424,7 +424,7 @@ void Node::wait(WorkerThread& worker_thread, Call& call) {
   // over_ must be read before `done`, so that a call that was completed by the job's last event
   // counts as successful.
   const bool over = over_;
-  const bool halted_now = over || parting_;
+  const bool halted_now = over || stopping_workers_;
   if (!done()) {
     HEMIOLA_CHECK(halted_now);
     throw JobEnded(over ? result_.reason : "the membership changes");
@@ -448,7 +448,7 @@ size_t Node::spin_for_events(std::span<epoll_event> events) {
     count = poller_.wait(events, 0);
     if (count == 0) std::this_thread::yield();
   } while (count == 0 && poller_.now() < end);
-  spin_policy_.tried(count > 0);
+  spin_policy_.record_spin(count > 0);
   return count;
 }
 
@@ -484,9 +484,9 @@ void Node::shut_down() {
     poller_.wait_at_gate(20);
     loop_lock_.lock();
     poll_events();
-    links_.read_on(now_);
+    links_.continue_reading(now_);
     links_.flush();
-    links_.settle(now_);
+    links_.remove_broken_connections(now_);
   }
   publish_stats();
   loop_lock_.unlock();

@@ -104,7 +104,7 @@ class Node final : private LinkSink {
   void call(Call& call);
   // Runs `work` in a separate thread, which may use call() and must return when that throws
   // JobEnded. Call this before run(), which joins the thread.
-  void beside(std::function<void()> work);
+  void run_in_background(std::function<void()> work);
 
   const NodeStats& stats() const { return stats_; }
   // The current time on the clock that the state machines see. From any thread.
@@ -131,20 +131,20 @@ class Node final : private LinkSink {
 
   // These require the loop lock.
   void handle(Event event);
-  void carry_out();           // performs the effects that the state machines have put into out_
+  void apply_effects();       // performs the effects that the state machines have put into out_
   void complete(Call& call);  // marks the call as done, and wakes the thread that waits for it
   // A Notice is an event that a state machine emits for its own node, such as JobStarted.
   void on_notice(const Notice& notice);
   void start_workers();
   void stop_workers();
   // Joins the workers that stop_workers() has told to stop, and tells the state machines that they
-  // have stopped. *Parting* is the stopping of the workers for a change of the membership.
-  void end_parting();
+  // have stopped.
+  void finish_stopping_workers();
   // Cancels the timers that must not outlive a membership (see keeps_timers() in core/message.h),
   // such as those of the state machines that synchronise the model (the *shared state*).
   void forget_timers_of_shared_state();
   void take_external_events();
-  bool halted() const { return over_ || parting_; }
+  bool halted() const { return over_ || stopping_workers_; }
   void job_over(JobOver how);
   void process();                 // does all work that is pending, by repeating process_once()
   void process_once(bool& more);  // sets `more` if it should be called again
@@ -199,12 +199,12 @@ class Node final : private LinkSink {
   std::atomic<Call*> posted_{nullptr};  // a stack: the last call comes first
   std::atomic<bool> throttled_{false};  // back pressure is on; see NodeOptions::high_water_bytes
   std::atomic<bool> over_{false};       // the job has ended on this node
-  std::atomic<bool> parting_{false};    // the workers must stop, because the membership changes
+  std::atomic<bool> stopping_workers_{false};  // because the membership changes
   std::atomic<uint32_t> live_workers_{0};
   std::atomic<bool> interrupted_{false};
   std::atomic<bool> stop_requested_{false};
-  // Guards stop_reason_, external_events_, writes of over_ and parting_, and the completion of
-  // calls from threads that are not workers.
+  // Guards stop_reason_, external_events_, writes of over_ and stopping_workers_, and the
+  // completion of calls from threads that are not workers.
   std::mutex mutex_;
   std::condition_variable over_changed_;
   std::string stop_reason_;

@@ -36,7 +36,7 @@ void Node::call(Call& call) {
   if (!call.error.empty()) throw Error(call.error, call.error_code);
 }
 
-void Node::beside(std::function<void()> work) {
+void Node::run_in_background(std::function<void()> work) {
   other_threads_.emplace_back([work = std::move(work)] {
     try {
       work();

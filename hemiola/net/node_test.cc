@@ -55,31 +55,33 @@ void expect_graceful_shutdown(const std::vector<JobOver>& ends) {
 }
 
 TEST(Node, Three_nodes_echo_over_unix_sockets) {
-  ToyNodes nodes(3, Over::unix_sockets, 2, [](WorkerPort& p) { echo_random_bodies(p, 3, 200); });
+  ToyNodes nodes(3, Transport::unix_sockets, 2,
+                 [](WorkerPort& p) { echo_random_bodies(p, 3, 200); });
   expect_graceful_shutdown(nodes.run());
   EXPECT_GT(nodes[0].stats().bytes_sent, 100'000u);
   EXPECT_GT(nodes[0].stats().messages_sent, 100u);
 }
 
 TEST(Node, Three_nodes_echo_over_tcp) {
-  ToyNodes nodes(3, Over::tcp, 2, [](WorkerPort& p) { echo_random_bodies(p, 3, 200); });
+  ToyNodes nodes(3, Transport::tcp, 2, [](WorkerPort& p) { echo_random_bodies(p, 3, 200); });
   expect_graceful_shutdown(nodes.run());
 }
 
 TEST(Node, Three_nodes_echo_encrypted) {
   ToyNodes nodes(
-      3, Over::tcp, 2, [](WorkerPort& p) { echo_random_bodies(p, 3, 200); },
+      3, Transport::tcp, 2, [](WorkerPort& p) { echo_random_bodies(p, 3, 200); },
       [](NodeOptions& o) { o.tls.use = TlsSettings::Use::always; });
   expect_graceful_shutdown(nodes.run());
 }
 
 TEST(Node, A_single_node_runs_without_peers) {
-  ToyNodes nodes(1, Over::unix_sockets, 3, [](WorkerPort& p) { echo_random_bodies(p, 1, 50); });
+  ToyNodes nodes(1, Transport::unix_sockets, 3,
+                 [](WorkerPort& p) { echo_random_bodies(p, 1, 50); });
   expect_graceful_shutdown(nodes.run());
 }
 
 TEST(Node, Many_calls_may_be_under_way_at_once) {
-  ToyNodes nodes(2, Over::unix_sockets, 2, [](WorkerPort& port) {
+  ToyNodes nodes(2, Transport::unix_sockets, 2, [](WorkerPort& port) {
     std::vector<ToyEcho::Echo> echoes(500);
     for (int round = 0; round < 20; ++round) {
       for (auto& echo : echoes) {
@@ -117,11 +119,11 @@ TEST(Node, Two_nodes_that_dial_each_other_keep_one_link) {
     std::atomic<int>& peer_up_events_;
   };
   for (int round = 0; round < 30; ++round) {
-    const Over over = round % 2 ? Over::tcp : Over::unix_sockets;
+    const Transport transport = round % 2 ? Transport::tcp : Transport::unix_sockets;
     std::vector<Listener> listeners;
     Toy toy;
     for (int i = 0; i < 2; ++i) {
-      listeners.push_back(Listener::open(toy_address(over, "both" + std::to_string(i))));
+      listeners.push_back(Listener::open(toy_address(transport, "both" + std::to_string(i))));
       toy.addresses.push_back(listeners.back().address());
     }
     std::atomic<int> peer_up_events{0};
@@ -164,7 +166,7 @@ TEST(Node, A_timer_that_is_set_in_the_event_that_changes_the_membership_fires) {
     Call* call_ = nullptr;
     uint64_t fired_ = 0;
   };
-  Listener listener = Listener::open(toy_address(Over::unix_sockets, "timer"));
+  Listener listener = Listener::open(toy_address(Transport::unix_sockets, "timer"));
   const Toy toy{{listener.address()}};
   auto core = std::make_unique<NodeCore>(NodeId{0});
   core->add(StateMachineId::cluster, std::make_unique<ToyCluster>(NodeId{0}, toy));
@@ -180,7 +182,7 @@ TEST(Node, A_timer_that_is_set_in_the_event_that_changes_the_membership_fires) {
 
 TEST(Node, The_error_of_a_failed_peer_reaches_the_workers_of_the_other_node) {
   std::atomic<bool> saw_job_end{false};
-  ToyNodes nodes(2, Over::tcp, 1, [&](WorkerPort& port) {
+  ToyNodes nodes(2, Transport::tcp, 1, [&](WorkerPort& port) {
     if (port.worker().value == 1) throw std::runtime_error("disk on fire");
     ToyEcho::Echo echo;
     echo.peer = NodeId{1};
@@ -203,7 +205,7 @@ TEST(Node, The_error_of_a_failed_peer_reaches_the_workers_of_the_other_node) {
 TEST(Node, Stop_releases_waiting_and_sleeping_workers) {
   for (const bool interrupt : {false, true}) {
     std::atomic<int> started_workers{0};
-    ToyNodes nodes(1, Over::unix_sockets, 3, [&](WorkerPort& port) {
+    ToyNodes nodes(1, Transport::unix_sockets, 3, [&](WorkerPort& port) {
       ++started_workers;
       if (port.worker().value == 0) port.sleep(seconds(1000));
       ToyCluster::Finish never_completed;
@@ -222,7 +224,7 @@ TEST(Node, Stop_releases_waiting_and_sleeping_workers) {
 
 TEST(Node, An_idle_node_uses_almost_no_processor_time) {
   std::latch started(4), measured(1);  // these exclude start-up and shutdown
-  ToyNodes nodes(2, Over::unix_sockets, 2, [&](WorkerPort& port) {
+  ToyNodes nodes(2, Transport::unix_sockets, 2, [&](WorkerPort& port) {
     started.count_down();
     if (port.worker().value == 0) {
       port.sleep(seconds(1.2));
@@ -267,7 +269,7 @@ TEST(Node, Timers_fire_in_order_and_on_time) {
   std::vector<uint64_t> seen;
   auto core = std::make_unique<NodeCore>(NodeId{0});
   core->add(StateMachineId::cluster, std::make_unique<Ticking>(seen));
-  Node node({.self = NodeId{0}}, Listener::open(toy_address(Over::unix_sockets, "timer")),
+  Node node({.self = NodeId{0}}, Listener::open(toy_address(Transport::unix_sockets, "timer")),
             std::move(core), [](WorkerPort&) {});
   EXPECT_TRUE(node.run().ok);
   EXPECT_EQ(seen, (std::vector<uint64_t>{10, 20, 30}));
@@ -287,7 +289,7 @@ TEST(Node, A_failed_call_is_an_error_of_the_worker_and_not_of_the_job) {
   auto core = std::make_unique<NodeCore>(NodeId{0});
   core->add(StateMachineId::cluster, std::make_unique<FailsFirstCall>(NodeId{0}, toy));
   std::string error;
-  Node node({.self = NodeId{0}}, Listener::open(toy_address(Over::unix_sockets, "refuse")),
+  Node node({.self = NodeId{0}}, Listener::open(toy_address(Transport::unix_sockets, "refuse")),
             std::move(core), [&](WorkerPort& port) {
               ToyCluster::Finish call;
               try {
@@ -303,7 +305,7 @@ TEST(Node, A_failed_call_is_an_error_of_the_worker_and_not_of_the_job) {
 
 TEST(Node, An_oversized_message_ends_the_job_with_an_error_that_names_size_and_limit) {
   ToyNodes nodes(
-      2, Over::unix_sockets, 1,
+      2, Transport::unix_sockets, 1,
       [](WorkerPort& port) {
         ToyEcho::Echo echo;
         echo.peer = NodeId{1 - port.worker().value};

@@ -10,6 +10,7 @@
 #include <cerrno>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/text/failure_text.h"
 
 namespace hemiola::net {
 namespace {
@@ -39,31 +40,31 @@ int64_t monotonic_ns() {
 
 Poller::Poller()
     : start_ns_(monotonic_ns()),
-      inside_(::epoll_create1(EPOLL_CLOEXEC)),
+      inner_epoll_(::epoll_create1(EPOLL_CLOEXEC)),
       gate_(::epoll_create1(EPOLL_CLOEXEC)),
       loop_kick_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
       driver_kick_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
       timer_(::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK)) {
-  if (!inside_ || !gate_ || !loop_kick_ || !driver_kick_ || !timer_) {
-    throw Error("cannot open more files: " + system_text(errno));
+  if (!inner_epoll_ || !gate_ || !loop_kick_ || !driver_kick_ || !timer_) {
+    throw Error("cannot open more files: " + errno_text(errno));
   }
   add(driver_kick_.get(), kKick, EPOLLIN);
   add(timer_.get(), kTimer, EPOLLIN);
   update_epoll(gate_, EPOLL_CTL_ADD, loop_kick_.get(), kKick, EPOLLIN | EPOLLET);
-  update_epoll(gate_, EPOLL_CTL_ADD, inside_.get(), 0, EPOLLIN);
+  update_epoll(gate_, EPOLL_CTL_ADD, inner_epoll_.get(), 0, EPOLLIN);
 }
 
 void Poller::add(int fd, uint64_t token, uint32_t events) {
-  update_epoll(inside_, EPOLL_CTL_ADD, fd, token, events | EPOLLET);
+  update_epoll(inner_epoll_, EPOLL_CTL_ADD, fd, token, events | EPOLLET);
 }
 
 void Poller::change(int fd, uint64_t token, uint32_t events) {
-  update_epoll(inside_, EPOLL_CTL_MOD, fd, token, events | EPOLLET);
+  update_epoll(inner_epoll_, EPOLL_CTL_MOD, fd, token, events | EPOLLET);
 }
 
 size_t Poller::wait(std::span<epoll_event> events, int timeout_ms) {
   const int count =
-      ::epoll_wait(inside_.get(), events.data(), static_cast<int>(events.size()), timeout_ms);
+      ::epoll_wait(inner_epoll_.get(), events.data(), static_cast<int>(events.size()), timeout_ms);
   return count > 0 ? static_cast<size_t>(count) : 0;
 }
 
@@ -75,7 +76,7 @@ void Poller::wait_at_gate(int timeout_ms) {
 void Poller::open_gate(bool open) {
   if (open == open_) return;
   open_ = open;
-  update_epoll(gate_, EPOLL_CTL_MOD, inside_.get(), 0, open ? EPOLLIN : 0u);
+  update_epoll(gate_, EPOLL_CTL_MOD, inner_epoll_.get(), 0, open ? EPOLLIN : 0u);
 }
 
 void Poller::kick_loop() const { signal_eventfd(loop_kick_); }

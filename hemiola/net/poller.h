@@ -60,10 +60,10 @@ class Poller {
 
  private:
   int64_t start_ns_;  // the monotonic clock when the poller was created
-  Fd inside_;         // the inner epoll instance
-  Fd gate_;           // the outer one
-  Fd loop_kick_;      // the eventfd of kick_loop()
-  Fd driver_kick_;    // the eventfd of kick_driver()
+  Fd inner_epoll_;
+  Fd gate_;         // the outer epoll instance
+  Fd loop_kick_;    // the eventfd of kick_loop()
+  Fd driver_kick_;  // the eventfd of kick_driver()
   Fd timer_;
   bool open_ = true;  // whether the gate is open
 };

@@ -10,7 +10,7 @@ namespace hemiola::net {
 void SendQueue::add(std::span<const std::byte> header, const Bytes& body) {
   gather(header);
   if (body.empty()) return;
-  if (body.size() < kShareFrom) {
+  if (body.size() < kMinZeroCopyBytes) {
     gather(body.span());
   } else {
     segments_.push_back({body, body.data(), body.size()});

@@ -17,7 +17,7 @@ class SendQueue {
  public:
   static constexpr size_t kChunkBytes = 64 << 10;  // the size of a buffer for small messages
   // A body of this size or more is not copied, because keeping a reference to it costs less.
-  static constexpr size_t kShareFrom = 4 << 10;
+  static constexpr size_t kMinZeroCopyBytes = 4 << 10;
 
   // Appends a message, which consists of a header and a body. `Bytes` is reference-counted.
   void add(std::span<const std::byte> header, const Bytes& body);

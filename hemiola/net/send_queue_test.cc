@@ -40,7 +40,7 @@ TEST(SendQueue, The_byte_stream_is_preserved_when_the_socket_accepts_only_parts_
   std::string in, out;
   for (int step = 0; step < 5000; ++step) {
     if (random.chance(0.5)) {
-      const size_t sizes[] = {0, 10, 200, SendQueue::kShareFrom, 30'000};
+      const size_t sizes[] = {0, 10, 200, SendQueue::kMinZeroCopyBytes, 30'000};
       std::string body(sizes[random.below(5)], static_cast<char>('a' + step % 26));
       queue.add(bytes("head"), Bytes::copy_of(body));
       in += "head" + body;

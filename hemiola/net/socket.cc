@@ -38,7 +38,7 @@ bool is_stale(const SocketAddress& at) {
     throw Error("cannot listen on " + address +
                 ": it is in use by another program; choose another port or path");
   }
-  throw Error("cannot listen on " + address + ": " + system_text(error));
+  throw Error("cannot listen on " + address + ": " + errno_text(error));
 }
 
 }  // namespace
@@ -73,8 +73,6 @@ void Fd::reset() {
   if (fd_ >= 0) ::close(fd_);
   fd_ = -1;
 }
-
-std::string system_text(int error) { return errno_text(error); }
 
 namespace {
 
@@ -118,7 +116,7 @@ Fd start_connect(const SocketAddress& to) {
   return fd;
 }
 
-void tune(int fd, bool tcp, int silence_ms) {
+void configure_connection(int fd, bool tcp, int silence_ms) {
   note_socket(fd, true);
   if (!tcp) {
     set_int_option(fd, SOL_SOCKET, SO_SNDBUF, 1 << 20);

@@ -30,9 +30,6 @@ class Fd {
   int fd_ = -1;
 };
 
-// The system's description of an errno value.
-std::string system_text(int error);
-
 // The numeric address of the interface through which this machine reaches `host`. Sends no packet.
 // Throws Error if there is no route.
 std::string own_host_towards(const std::string& host);
@@ -43,7 +40,7 @@ Fd start_connect(const SocketAddress& to);
 
 // For TCP, disables Nagle's algorithm and makes the connection fail when the peer's machine has not
 // responded for `silence_ms`, whether or not data are in flight.
-void tune(int fd, bool tcp, int silence_ms);
+void configure_connection(int fd, bool tcp, int silence_ms);
 
 // Makes a TCP socket refuse further bytes while it holds about `bytes` that it has not yet sent. It
 // does nothing to a Unix socket, whose bytes reach the receiver as soon as they are written.

@@ -16,7 +16,7 @@ class SpinPolicy {
   // Call this before each wait.
   bool should_spin() { return failures_ < kMaxFailures || ++skipped_ % kRetryEvery == 0; }
   // Call this after polling. `succeeded` says whether the answer arrived during it.
-  void tried(bool succeeded) { failures_ = succeeded ? 0 : failures_ + 1; }
+  void record_spin(bool succeeded) { failures_ = succeeded ? 0 : failures_ + 1; }
 
  private:
   static constexpr uint32_t kMaxFailures = 4;

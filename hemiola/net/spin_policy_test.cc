@@ -11,7 +11,7 @@ int count_spins(SpinPolicy& policy, int waits, bool answered) {
   for (int i = 0; i < waits; ++i) {
     if (!policy.should_spin()) continue;
     ++spins;
-    policy.tried(answered);
+    policy.record_spin(answered);
   }
   return spins;
 }
@@ -32,7 +32,7 @@ TEST(SpinPolicy, One_success_makes_a_worker_spin_at_every_wait_again) {
   count_spins(policy, 1000, false);
   while (!policy.should_spin()) {
   }
-  policy.tried(true);
+  policy.record_spin(true);
   EXPECT_EQ(count_spins(policy, 100, true), 100);
 }
 

@@ -161,7 +161,7 @@ void TlsSession::sent(size_t bytes) {
   out_begin_ = 0;
 }
 
-TlsSession::Status TlsSession::judge(int result, const char* doing) {
+TlsSession::Status TlsSession::to_status(int result, const char* doing) {
   const int error = SSL_get_error(ssl_, result);
   if (error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE) return Status::blocked;
   if (error != SSL_ERROR_ZERO_RETURN) {
@@ -170,10 +170,10 @@ TlsSession::Status TlsSession::judge(int result, const char* doing) {
   return Status::broken;
 }
 
-TlsSession::Status TlsSession::shake() {
+TlsSession::Status TlsSession::continue_handshake() {
   ERR_clear_error();
   const int result = SSL_do_handshake(ssl_);
-  if (result != 1) return judge(result, "agreeing on keys");
+  if (result != 1) return to_status(result, "agreeing on keys");
   ready_ = true;
   return Status::done;
 }
@@ -185,7 +185,7 @@ TlsSession::Status TlsSession::write(std::span<const std::byte> plain, size_t& t
     ERR_clear_error();
     size_t part = 0;
     const int result = SSL_write_ex(ssl_, plain.data() + taken, plain.size() - taken, &part);
-    if (result != 1) return judge(result, "sending");
+    if (result != 1) return to_status(result, "sending");
     taken += part;
   }
   return Status::done;
@@ -197,7 +197,7 @@ TlsSession::Status TlsSession::read(std::span<std::byte> plain, size_t& given) {
     ERR_clear_error();
     size_t part = 0;
     const int result = SSL_read_ex(ssl_, plain.data() + given, plain.size() - given, &part);
-    if (result != 1) return judge(result, "receiving");
+    if (result != 1) return to_status(result, "receiving");
     given += part;
   }
   return Status::done;

@@ -69,7 +69,7 @@ class TlsSession {
   enum class Status : uint8_t { done, blocked, broken };
   // Continues the TLS handshake. `blocked` means that more bytes must be sent or received first.
   // ready() is true once the handshake is complete.
-  Status shake();
+  Status continue_handshake();
   bool ready() const { return ready_; }
 
   // Encrypts the beginning of `plain`, and sets `taken` to the number of bytes consumed. `blocked`
@@ -85,7 +85,7 @@ class TlsSession {
  private:
   friend struct TlsPipe;  // OpenSSL's callbacks, which access the buffers and the key
   // Converts the result of an OpenSSL call. `doing` describes the call for the error message.
-  Status judge(int result, const char* doing);
+  Status to_status(int result, const char* doing);
 
   static constexpr size_t kBufferBytes = 64 << 10;
 

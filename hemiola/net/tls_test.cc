@@ -33,9 +33,9 @@ void deliver_ciphertext(TlsSession& from, TlsSession& to) {
 
 bool complete_handshake(TlsSession& a, TlsSession& b) {
   for (int i = 0; i < 10 && !(a.ready() && b.ready()); ++i) {
-    if (!a.ready() && a.shake() == Status::broken) return false;
+    if (!a.ready() && a.continue_handshake() == Status::broken) return false;
     deliver_ciphertext(a, b);
-    if (!b.ready() && b.shake() == Status::broken) return false;
+    if (!b.ready() && b.continue_handshake() == Status::broken) return false;
     deliver_ciphertext(b, a);
   }
   return a.ready() && b.ready();

@@ -43,9 +43,9 @@ class ToyCluster : public StateMachine {
     const auto nodes = static_cast<uint32_t>(toy_.addresses.size());
     if (std::holds_alternative<TimerFired>(event)) {
       for (uint32_t i = 0; i < self_.value; ++i) out.dial(NodeId{i}, toy_.addresses[i]);
-      if (nodes == 1) enter(out);
+      if (nodes == 1) adopt_membership(out);
     } else if (std::holds_alternative<PeerUp>(event)) {
-      if (++up_ + 1 == nodes) enter(out);
+      if (++peers_connected_ + 1 == nodes) adopt_membership(out);
     } else if (auto* lost = std::get_if<PeerLost>(&event)) {
       out.notify(JobOver{false, lost->why});
     } else if (auto* posted = std::get_if<CallPosted>(&event)) {
@@ -65,7 +65,7 @@ class ToyCluster : public StateMachine {
   // Adopts the list of all nodes as the job's membership (its set of nodes), with the generation
   // (version number) 1. Workers start only when all nodes have done so, because messages of another
   // generation are dropped.
-  void enter(Outbox& out) {
+  void adopt_membership(Outbox& out) {
     Membership membership{Generation{1}, {}};
     for (uint32_t i = 0; i < toy_.addresses.size(); ++i) {
       // The node, its address, its number of workers, and the id of its first worker.
@@ -83,7 +83,7 @@ class ToyCluster : public StateMachine {
 
   NodeId self_;
   Toy toy_;
-  uint32_t up_ = 0;  // how many peers are connected
+  uint32_t peers_connected_ = 0;
   uint32_t nodes_ready_ = 0;
   uint32_t nodes_finished_ = 0;
   std::vector<Call*> finished_;
@@ -142,11 +142,10 @@ inline std::unique_ptr<NodeCore> toy_core(NodeId self, const Toy& toy) {
   return core;
 }
 
-// The transport over which the nodes communicate.
-enum class Over { unix_sockets, tcp };
+enum class Transport { unix_sockets, tcp };
 
-inline std::string toy_address(Over over, const std::string& name) {
-  if (over == Over::tcp) return "tcp:127.0.0.1:0";
+inline std::string toy_address(Transport transport, const std::string& name) {
+  if (transport == Transport::tcp) return "tcp:127.0.0.1:0";
   return "unix:/tmp/hemiola-toy-" + std::to_string(::getpid()) + "-" + name;
 }
 
@@ -157,13 +156,13 @@ class ToyNodes {
   using Main = std::function<void(WorkerPort&)>;
   using Adjust = std::function<void(NodeOptions&)>;
 
-  ToyNodes(uint32_t nodes, Over over, uint32_t workers, const Main& main,
+  ToyNodes(uint32_t nodes, Transport transport, uint32_t workers, const Main& main,
            const Adjust& adjust = {}) {
     std::vector<Listener> listeners;
     Toy toy;
     toy.workers = workers;
     for (uint32_t i = 0; i < nodes; ++i) {
-      listeners.push_back(Listener::open(toy_address(over, std::to_string(i))));
+      listeners.push_back(Listener::open(toy_address(transport, std::to_string(i))));
       toy.addresses.push_back(listeners.back().address());
     }
     for (uint32_t i = 0; i < nodes; ++i) {

@@ -179,20 +179,20 @@ Instant NodeRecorder::take_start_of_pause(Instant stopped_at) {
   return std::min(latest, stopped_at);
 }
 
-NodeRecorder::Texts NodeRecorder::take_texts(bool wants_whole, bool wants_update) {
+NodeRecorder::Serialized NodeRecorder::take_serialized(bool wants_whole, bool wants_update) {
   const std::lock_guard lock(mutex_);
   if (!own_.has_begun()) return {};
   const ProcessRecord& process = own_.process();
   const ProcessRecorder::Changes changes = own_.take_changes();
-  Texts texts;
-  texts.update_is_whole = changes.first_interval <= process.first_interval;
-  if (wants_whole || (wants_update && texts.update_is_whole)) {
-    texts.whole = compact_text(to_json(process));
+  Serialized serialized;
+  serialized.update_is_whole = changes.first_interval <= process.first_interval;
+  if (wants_whole || (wants_update && serialized.update_is_whole)) {
+    serialized.whole = compact_text(to_json(process));
   }
-  if (wants_update && !texts.update_is_whole) {
-    texts.update = compact_text(to_json(process, changes.first_interval, changes.incidents));
+  if (wants_update && !serialized.update_is_whole) {
+    serialized.update = compact_text(to_json(process, changes.first_interval, changes.incidents));
   }
-  return texts;
+  return serialized;
 }
 
 }  // namespace hemiola::record

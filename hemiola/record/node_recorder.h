@@ -97,11 +97,11 @@ class NodeRecorder {
   // The record of this process as JSON: `whole` is all of it, and `update` is what has changed
   // since the last call. Each is left empty unless it is wanted, or if nothing has been measured
   // yet.
-  struct Texts {
+  struct Serialized {
     std::string whole, update;
     bool update_is_whole = false;  // everything has changed, so `whole` also serves as the update
   };
-  Texts take_texts(bool wants_whole, bool wants_update);
+  Serialized take_serialized(bool wants_whole, bool wants_update);
   // The time for which this node's workers have communicated or waited, averaged over the workers,
   // as of the last measure().
   Duration blocked() const { return blocked_; }

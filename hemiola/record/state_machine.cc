@@ -83,14 +83,14 @@ void RecordStateMachine::on_job_started(Instant now, Outbox& out) {
   recorder_.start(now);
   // Workers may have waited for a silent node long before it was removed.
   if (paused_at_)
-    paused_at_ = std::max(recorder_.take_start_of_pause(*paused_at_), first_silence());
+    paused_at_ = std::max(recorder_.take_start_of_pause(*paused_at_), earliest_failure_time());
   if (leads()) {
     recorder_.choose_origin(now);
     recorder_.measure(now, false);
     note_changed_members(now);
   }
   ask_for_time(now, out);
-  working_ = membership_.members;
+  training_members_ = membership_.members;
   leaving_.clear();
   paused_at_.reset();
   if (started_at_) return;
@@ -101,9 +101,9 @@ void RecordStateMachine::on_job_started(Instant now, Outbox& out) {
 
 // Returns the earliest time at which the last message of a failed member arrived. If no member has
 // failed, returns the time at which the workers were stopped.
-Instant RecordStateMachine::first_silence() const {
+Instant RecordStateMachine::earliest_failure_time() const {
   Instant first = *paused_at_;
-  for (const Member& member : working_) {
+  for (const Member& member : training_members_) {
     if (has_process(membership_.members, member) || has_process(leaving_, member)) continue;
     const auto last_message = last_heard_.find(member.node);
     if (last_message != last_heard_.end()) first = std::min(first, last_message->second);
@@ -117,12 +117,12 @@ void RecordStateMachine::note_changed_members(Instant now) {
     recorder_.add_incident({kind, std::max(recorder_.seconds_at(*paused_at_), 0.0),
                             member.node.value, (now - *paused_at_).seconds()});
   };
-  for (const Member& member : working_) {
+  for (const Member& member : training_members_) {
     if (has_process(membership_.members, member)) continue;
     note(has_process(leaving_, member) ? Incident::Kind::left : Incident::Kind::failed, member);
   }
   for (const Member& member : membership_.members) {
-    if (!has_process(working_, member)) note(Incident::Kind::joined, member);
+    if (!has_process(training_members_, member)) note(Incident::Kind::joined, member);
   }
 }
 
@@ -154,14 +154,14 @@ void RecordStateMachine::send_records(Instant now, Outbox& out) {
   for (const Collector& collector : collectors_) {
     if (collector.node != options_.self) (collector.has_record ? wants_update : wants_whole) = true;
   }
-  const NodeRecorder::Texts texts = recorder_.take_texts(wants_whole, wants_update);
-  if (texts.whole.empty() && texts.update.empty()) return;
+  const NodeRecorder::Serialized serialized = recorder_.take_serialized(wants_whole, wants_update);
+  if (serialized.whole.empty() && serialized.update.empty()) return;
   for (Collector& collector : collectors_) {
     if (collector.node == options_.self) continue;
-    if (std::exchange(collector.has_record, true) && !texts.update_is_whole) {
-      out.send(collector.node, Kind::record_update, body_of(texts.update));
+    if (std::exchange(collector.has_record, true) && !serialized.update_is_whole) {
+      out.send(collector.node, Kind::record_update, body_of(serialized.update));
     } else {
-      out.send(collector.node, Kind::process_record, body_of(texts.whole));
+      out.send(collector.node, Kind::process_record, body_of(serialized.whole));
     }
     if (std::exchange(collector.has_others, true)) continue;
     if (options_.sabotage == RecordSabotage::nothing_passed_on) continue;

@@ -79,7 +79,7 @@ class RecordStateMachine final : public StateMachine {
   void ask_for_time(Instant now, Outbox& out);
   // The earliest time in last_heard_ of a member that has failed. Returns paused_at_ if no member
   // has failed.
-  Instant first_silence() const;
+  Instant earliest_failure_time() const;
   // Adds to the record which nodes have failed, left and joined since paused_at_.
   void note_changed_members(Instant now);
   Duration period(Instant now) const;
@@ -93,8 +93,8 @@ class RecordStateMachine final : public StateMachine {
   Instant next_sending_;
 
   // About the change of the membership that is under way.
-  std::vector<Member> working_;  // the members when training last started or resumed
-  std::vector<Member> leaving_;  // those that have asked to leave since
+  std::vector<Member> training_members_;  // the members when training last started or resumed
+  std::vector<Member> leaving_;           // those that have asked to leave since
   // When the workers were stopped for the change.
   std::optional<Instant> paused_at_;
   // For each node, the arrival time of its last message before the workers were stopped.

@@ -31,7 +31,8 @@ void WorkerMeter::close_span() {
   open_ = {counted_until_, counted_until_};
 }
 
-void WorkerMeter::book(Instant begin, Instant end, Activity activity, std::optional<NodeId> cause) {
+void WorkerMeter::add_time(Instant begin, Instant end, Activity activity,
+                           std::optional<NodeId> cause) {
   if (end <= begin) return;
   const Duration length = end - begin;
   if (length >= resolution() || begin != open_.end || open_.end - open_.begin >= resolution()) {
@@ -54,7 +55,7 @@ void WorkerMeter::advance(Instant now) {
       step_.longest_end = now;
     }
   }
-  book(counted_until_, now, activity_);
+  add_time(counted_until_, now, activity_);
   activity_began_ = now;
 }
 
@@ -83,7 +84,7 @@ void WorkerMeter::abort_call(Instant now) {
   const std::lock_guard lock(mutex_);
   if (!std::exchange(is_in_call_, false)) return;
   aborted_call_began_ = activity_began_;
-  book(withdraw_call(), std::max(now, counted_until_), Activity::paused);
+  add_time(withdraw_call(), std::max(now, counted_until_), Activity::paused);
   activity_began_ = counted_until_;
 }
 
@@ -98,8 +99,8 @@ Duration WorkerMeter::end_call(Instant now, const std::optional<Cause>& cause) {
   now = std::max(now, counted_until_);
   const Instant began = withdraw_call();
   const Instant released = cause ? std::clamp(cause->time, began, now) : began;
-  if (cause) book(began, released, Activity::waiting, cause->node);
-  book(released, now, Activity::communicating);
+  if (cause) add_time(began, released, Activity::waiting, cause->node);
+  add_time(released, now, Activity::communicating);
   reading_.blocked = reading_.blocked + (now - began);
   activity_began_ = counted_until_ = now;
   return now - began;
@@ -197,7 +198,7 @@ void WorkerMeter::add_blocking_row(const BlockingRow& row) {
 
 WorkerMeter::Reading WorkerMeter::take(Instant now) {
   const std::lock_guard lock(mutex_);
-  if (is_running_) book(counted_until_, now, is_in_call_ ? Activity::waiting : activity_);
+  if (is_running_) add_time(counted_until_, now, is_in_call_ ? Activity::waiting : activity_);
   close_span();
   std::vector<Span> spans = std::exchange(reading_.spans, {});
   Reading reading = reading_;

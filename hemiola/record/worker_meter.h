@@ -106,7 +106,7 @@ class WorkerMeter {
   // Counts the current activity up to `now`.
   void advance(Instant now);
   // Adds this time to the activity in the open span. `cause` is the node that was waited for.
-  void book(Instant begin, Instant end, Activity activity, std::optional<NodeId> cause = {});
+  void add_time(Instant begin, Instant end, Activity activity, std::optional<NodeId> cause = {});
   void close_span();
   // Cancels the time that take() has already reported for the current call, and returns when the
   // call began.

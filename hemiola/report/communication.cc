@@ -24,21 +24,21 @@ std::optional<double> CommunicationDetector::observe(const Waited& waited, Insta
   return has_reported_ ? std::optional(share) : std::nullopt;
 }
 
-CommunicationBound advise_on_communication(double share, const SharingOfModel& sharing) {
-  const std::optional<AverageRule>& average = sharing.average;
+CommunicationBound advise_on_communication(double share, const SyncMethod& sync_method) {
+  const std::optional<AverageRule>& average = sync_method.average;
   if (average && average->kind == AverageRule::Kind::diloco) {
     AverageRule longer = *average;
     longer.every *= 4;
     return {share, longer.name(),
             fmt::format("try the scheme {}, which has longer rounds{}", longer.name(),
-                        sharing.has_exact_steps
+                        sync_method.has_exact_steps
                             ? ", or a lower sync.warm_start if this is still the warm start"
                             : "")};
   }
-  if (average ? !average->merges() : sharing.has_exact_steps) {
+  if (average ? !average->merges() : sync_method.has_exact_steps) {
     return {share, "diloco", "try the scheme diloco, which sends far fewer bytes"};
   }
-  if (!average && sharing.bounds_staleness) {
+  if (!average && sync_method.bounds_staleness) {
     return {share, "async", "try the scheme async, under which fewer reads wait, or larger steps"};
   }
   return {share, "", "try larger steps, or fewer nodes"};

@@ -3,7 +3,7 @@
 //
 // A worker waits either for a slower node or for messages that are under way. The slowest node
 // waits only for the second reason, so the shortest waiting time of any node is a lower bound on
-// the time that communication costs. Slow nodes are reported by stalls.h.
+// the time that communication costs. Slow nodes are reported by straggler_detector.h.
 #pragma once
 
 #include <map>
@@ -33,7 +33,7 @@ class CommunicationDetector {
 };
 
 // How the workers synchronise the model, as far as the advice depends on it.
-struct SharingOfModel {
+struct SyncMethod {
   // The job declares synchronous steps, in which all nodes sum the gradients of one batch.
   bool has_exact_steps = false;
   // If each worker trains its own copy of the model: how and how often the copies are averaged.
@@ -44,6 +44,6 @@ struct SharingOfModel {
 
 // Returns the event that tells the user that communication limits the job, and what to try instead.
 // `share` is the result of observe().
-CommunicationBound advise_on_communication(double share, const SharingOfModel& sharing);
+CommunicationBound advise_on_communication(double share, const SyncMethod& sync_method);
 
 }  // namespace hemiola

@@ -35,8 +35,8 @@ TEST(Communication, Is_not_blamed_for_a_slow_node_or_a_minor_share_or_in_a_job_o
 }
 
 TEST(Communication, The_advice_names_a_scheme_that_sends_less) {
-  const auto advice = [](SharingOfModel sharing) {
-    return advise_on_communication(0.8, sharing).scheme_to_try;
+  const auto advice = [](SyncMethod sync_method) {
+    return advise_on_communication(0.8, sync_method).scheme_to_try;
   };
   EXPECT_EQ(advice({.has_exact_steps = true, .bounds_staleness = true}), "diloco");
   EXPECT_EQ(advice({.average = parse_average("backup_workers")}), "diloco");

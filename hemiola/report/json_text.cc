@@ -49,7 +49,7 @@ Json::Object table_json(const std::string& name, const TableStats& stats) {
 
 Json::Object checkpoints_json(const CheckpointTotals& c) {
   return {{"written", c.written},         {"failed", c.failed},
-          {"left_out", c.left_out},       {"bytes", c.bytes},
+          {"left_out", c.skipped},        {"bytes", c.bytes},
           {"seconds_blocked", c.blocked}, {"longest_blocked", c.longest_blocked}};
 }
 
@@ -60,7 +60,7 @@ Json::Object survived_json(const Summary& s) {
           {"nodes_joined", h.joined},
           {"seconds_paused", h.paused},
           {"longest_pause", h.longest_pause},
-          {"blocks_again", h.blocks_again},
+          {"blocks_again", h.blocks_reassigned},
           {"rows_from_backups", h.rows.from_backups},
           {"rows_from_checkpoint", h.rows.from_checkpoint},
           {"rows_reset", h.rows.initial},
@@ -71,7 +71,7 @@ Json::Object survived_json(const Summary& s) {
 Json::Object final_json(const Summary& s) {
   const Json loss = s.epochs.empty() ? Json() : Json(s.final_loss());
   Json::Object json = {{"loss", loss}, {"metrics", metrics_json(s.final_metrics())}};
-  if (s.kept > 0) json.emplace_back("epoch", s.kept);
+  if (s.kept_epoch > 0) json.emplace_back("epoch", s.kept_epoch);
   return json;
 }
 
@@ -241,7 +241,7 @@ std::string to_json(const Summary& s) {
   json.emplace_back("rounds", Json::Object(s.totals.rounds.begin(), s.totals.rounds.end()));
   json.emplace_back("delays", delays_json(s.totals.delays));
   if (s.totals.ended_early) json.emplace_back("ended_early", true);
-  if (s.totals.ended_early) json.emplace_back("share_of_next_epoch", s.totals.beyond.share);
+  if (s.totals.ended_early) json.emplace_back("share_of_next_epoch", s.totals.partial_epoch.share);
   Json::Array tables, epochs;
   for (size_t t = 0; t < s.totals.tables.tables.size(); ++t) {
     const std::string name = t < s.table_names.size() ? s.table_names[t] : "";

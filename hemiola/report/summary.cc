@@ -39,30 +39,30 @@ void WorkerTotals::add_earlier(const WorkerTotals& earlier) {
 
 const EpochRecord* Summary::result() const {
   if (epochs.empty()) return nullptr;
-  return kept > 0 ? &epochs[kept - 1] : &epochs.back();
+  return kept_epoch > 0 ? &epochs[kept_epoch - 1] : &epochs.back();
 }
 
 double Summary::final_loss() const {
   double loss = 0;
   for (const EpochRecord& e : epochs) {
     loss = e.loss;
-    if (e.epoch == kept) break;
+    if (e.epoch == kept_epoch) break;
   }
   return loss;
 }
 
 std::vector<Metric> Summary::final_metrics() const {
-  if (totals.beyond.saved) return totals.beyond.metrics;
+  if (totals.partial_epoch.saved) return totals.partial_epoch.metrics;
   std::vector<Metric> metrics;
   for (const EpochRecord& e : epochs) {
     if (!e.metrics.empty()) metrics = e.metrics;
-    if (e.epoch == kept) break;
+    if (e.epoch == kept_epoch) break;
   }
   return metrics;
 }
 
 bool Summary::has_replicas() const {
-  return sync == "merge" || averages_programs_memory || (!epochs.empty() && epochs.back().spread);
+  return sync == "merge" || has_borrowed_replicas || (!epochs.empty() && epochs.back().spread);
 }
 
 uint32_t Summary::replicas_lost() const {

@@ -62,7 +62,7 @@ struct PartialEpoch {
   double share = 0;
   double seconds = 0;  // that this work took
   // The last checkpoint excludes this work, so a resumed run repeats it and stays bit-identical.
-  bool again = false;
+  bool is_repeated_on_resume = false;
   // The saved model includes this work.
   bool saved = false;
   // The metrics of the saved model; empty if evaluating it would have taken too long.
@@ -82,7 +82,7 @@ struct RunTotals {
   History::Counts history;  // how many nodes and table rows were lost, and similar counts
   // The run was asked to stop and has shut down gracefully.
   bool ended_early = false;
-  PartialEpoch beyond;  // the work after the last complete epoch
+  PartialEpoch partial_epoch;  // the work after the last complete epoch
   WorkerStats tables;
   DelayHistogram delays;                   // as in WorkerTotals
   std::map<std::string, uint64_t> rounds;  // as in WorkerTotals, for the leader's node only
@@ -92,7 +92,7 @@ struct RunTotals {
 struct CheckpointTotals {
   uint64_t written = 0;
   uint64_t failed = 0;         // a disk failed, or a node did not answer
-  uint64_t left_out = 0;       // skipped, because the previous one was still being written
+  uint64_t skipped = 0;        // because the previous one was still being written
   uint64_t bytes = 0;          // of those written
   double blocked = 0;          // seconds that training was stopped for them
   double longest_blocked = 0;  // for one of them
@@ -122,9 +122,9 @@ struct Summary {
   std::vector<std::string> table_names;  // in order of TableId
   std::vector<EpochRecord> epochs;
   // The averaged replicas were arrays in the user's training program, and not in Hemiola's memory.
-  bool averages_programs_memory = false;
+  bool has_borrowed_replicas = false;
   // The epoch with the best model, if that model was kept instead of the last; otherwise 0.
-  uint32_t kept = 0;
+  uint32_t kept_epoch = 0;
   // The data that the metrics refer to, such as "9.9 k held-out ratings".
   std::string evaluated_on;
   // Empty if checkpoints were turned off.
@@ -132,8 +132,8 @@ struct Summary {
   // If set, the totals count from that checkpoint.
   std::optional<ResumedFrom> resumed;
 
-  // The epoch whose model the run delivers: the `kept` one, or else the last. Null if there is
-  // none. Its metrics may be empty.
+  // The epoch whose model the run delivers: `kept_epoch`, or else the last. Null if there is none.
+  // Its metrics may be empty.
   const EpochRecord* result() const;
   // The loss of that epoch, or 0 if there is none.
   double final_loss() const;

@@ -85,8 +85,8 @@ TEST(WorkerTotals, Earlier_generations_are_added_without_their_waiting_times_by_
   WorkerTotals now, earlier;
   now.tables.tables.resize(1);
   earlier.tables.tables.resize(1);
-  now.tables.tables[0].blame(NodeId{1}, seconds(2));
-  earlier.tables.tables[0].blame(NodeId{3}, seconds(5));
+  now.tables.tables[0].add_wait_for(NodeId{1}, seconds(2));
+  earlier.tables.tables[0].add_wait_for(NodeId{3}, seconds(5));
   earlier.tables.tables[0].wait_rows = seconds(5);
   earlier.tables.tables[0].local_rows = 9;
   now.time.compute = 1;

@@ -69,7 +69,7 @@ std::string survived_line(const Summary& s) {
   add(h.left, "left");
   add(h.joined, "joined");
   text += " paused for " + human_seconds(h.paused) + ", " + human_seconds(h.longest_pause) +
-          " at most; " + counted(h.blocks_again, "block") + " done again";
+          " at most; " + counted(h.blocks_reassigned, "block") + " done again";
   if (s.replicas_lost() > 0) {
     text += "; updates that the lost nodes had not averaged are lost (" +
             counted(s.replicas_lost(), "replica") + ")";
@@ -88,7 +88,7 @@ std::string epoch_text(uint32_t epoch, uint32_t epochs) {
 
 // For a run that has ended early: how far it got, and whether it can be resumed.
 std::string early_lines(const Summary& s) {
-  const PartialEpoch& partial_epoch = s.totals.beyond;
+  const PartialEpoch& partial_epoch = s.totals.partial_epoch;
   std::string text = "\nended early";
   // The epochs are left out if the program has barely begun, or does not count its work in epochs.
   if (!s.epochs.empty() || partial_epoch.share > 0)
@@ -98,7 +98,7 @@ std::string early_lines(const Summary& s) {
   if (partial_epoch.saved && partial_epoch.metrics.empty())
     text += "; the saved model is not measured";
   if (!s.checkpoints || !s.checkpoints->has_last) return text + "; no checkpoint has this state";
-  if (!partial_epoch.again) return text + "; --resume goes on from there";
+  if (!partial_epoch.is_repeated_on_resume) return text + "; --resume goes on from there";
   return text + "; to stay equal bit by bit --resume does that part again, which took " +
          human_seconds(partial_epoch.seconds);
 }
@@ -168,8 +168,9 @@ std::string result_lines(const Summary& s, const std::string& folder) {
   const std::vector<Metric> metrics = s.final_metrics();
   text += metrics_text(metrics);
   if (!metrics.empty() && !s.evaluated_on.empty()) text += " on " + s.evaluated_on;
-  if (s.kept > 0 && !s.totals.beyond.saved) {
-    text += fmt::format("\nepochs:  {}; the result is that of epoch {}", s.epochs.size(), s.kept);
+  if (s.kept_epoch > 0 && !s.totals.partial_epoch.saved) {
+    text +=
+        fmt::format("\nepochs:  {}; the result is that of epoch {}", s.epochs.size(), s.kept_epoch);
   }
   if (s.totals.ended_early) text += early_lines(s);
   const bool counts_samples = s.totals.samples > 0 || !s.epochs.empty();

@@ -27,7 +27,7 @@ constexpr size_t kColumnsToChooseFrom = 16;
 bool should_reserve_columns(const BlockPlan& plan, const TableSet& tables) {
   // Under a staleness bound, a worker that holds a column could wait for one that needs it.
   const bool rotates_without_bound =
-      tables.size() >= 2 && tables.rotated() && tables.ticks_unheard();
+      tables.size() >= 2 && tables.rotated() && tables.ticks_send_no_messages();
   if (!rotates_without_bound || tables.place().nodes < kLeastNodesToReserveColumns) return false;
   if (plan.blocks.empty() || plan.blocks.front().row_group == BlockSpec::kNoGroup) return false;
   const auto [first, last] = std::ranges::minmax(plan.blocks, {}, &BlockSpec::column_group);
@@ -61,11 +61,11 @@ void BlockClient::request() {
   call_.plan = pass_.plan;
   call_.seed = pass_.seed;
   call_.fixed = pass_.fixed;
-  call_.most = pass_.batches ? batch_ : 1;
-  call_.holds = static_cast<uint32_t>(queue_.size());
-  call_.pauses = asks_for_pause;
+  call_.max_blocks = pass_.batches ? batch_ : 1;
+  call_.unfinished = static_cast<uint32_t>(queue_.size());
+  call_.requests_pause = asks_for_pause;
   call_.done.clear();
-  const uint64_t safe = state_.secured();
+  const uint64_t safe = state_.safe_point();
   for (const FinishedBlock& finished : *finished_) {
     if (finished.safe_point > safe) break;
     call_.done.push_back(finished.block);
@@ -82,7 +82,7 @@ void BlockClient::receive() {
   in_flight_ = false;
   idle_ = idle_ + (port_.now() - start);
   finished_->erase(finished_->begin(), finished_->begin() + static_cast<ptrdiff_t>(reported_));
-  was_refused_ = was_refused_ || call_.cut;
+  was_refused_ = was_refused_ || call_.blocks_withheld;
   last_answer_ = call_.blocks.size();
   for (const uint32_t block : std::exchange(call_.blocks, {})) {
     if (held_pass != pass_.number || !held.contains(block)) queue_.push_back(block);
@@ -105,7 +105,7 @@ std::optional<Work> BlockClient::next_in_order() {
   if (queue_.empty()) return std::nullopt;
   const bool runs_out =
       last_answer_ > 0 && !in_flight_ && queue_.size() <= wanted + last_answer_ / 2;
-  if (runs_out && (pass_.always_early || (pass_.batches && blocks_are_short_))) request();
+  if (runs_out && (pass_.always_requests_ahead || (pass_.batches && blocks_are_short_))) request();
   Work work{.block = queue_.front(), .last_known = queue_.back()};
   queue_.pop_front();
   if (!queue_.empty()) work.next = queue_.front();
@@ -159,9 +159,9 @@ void BlockClient::adapt(Duration took, Duration busy, bool has_examples, const P
   batch_ =
       static_cast<uint32_t>(std::clamp<int64_t>(blocks_that_fit, 1, scale * kMaxBlocksPerRequest));
   // Under the scheme "merge", a node takes its whole share of a short pass at once. The scheduler
-  // may grant only an eighth of a request (BlockScheduler::several()), so the request is eight
-  // times as large. The next request is not sent early, because it would take the blocks of nodes
-  // that have not asked yet.
+  // may grant only an eighth of a request (BlockScheduler::assign_blocks()), so the request is
+  // eight times as large. The next request is not sent early, because it would take the blocks of
+  // nodes that have not asked yet.
   if (merges && pass_.plan->blocks.size() <= batch_ / 2 * place.workers()) {
     batch_ *= 8;
     blocks_are_short_ = false;
@@ -171,7 +171,7 @@ void BlockClient::adapt(Duration took, Duration busy, bool has_examples, const P
 std::vector<BlockDone> BlockClient::all_finished() {
   std::vector<BlockDone> blocks;
   if (finished_->empty()) return blocks;
-  state_.secure(true);
+  state_.request_safe_point(true);
   for (const FinishedBlock& finished : *finished_) blocks.push_back(finished.block);
   return blocks;
 }

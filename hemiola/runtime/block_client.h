@@ -34,7 +34,7 @@ namespace hemiola::runtime {
 // A block that this worker has finished, and whose report the leader has not confirmed yet.
 struct FinishedBlock {
   BlockDone block;
-  // Its updates are on two nodes once the counter SharedState::secured() reaches this.
+  // Its updates are on two nodes once the counter SharedState::safe_point() reaches this.
   uint64_t safe_point = 0;
 };
 using FinishedBlocks = std::deque<FinishedBlock>;
@@ -49,10 +49,11 @@ class BlockClient {
   struct Pass {
     uint32_t number = 0;
     std::shared_ptr<const BlockPlan> plan;
-    uint64_t seed = 0;           // of the order of the blocks
-    bool fixed = false;          // each worker always gets the same blocks
-    size_t look_ahead = 0;       // how many blocks beyond the current one the worker wants to know
-    bool always_early = false;   // sends the next request in advance even if blocks are slow
+    uint64_t seed = 0;      // of the order of the blocks
+    bool fixed = false;     // each worker always gets the same blocks
+    size_t look_ahead = 0;  // how many blocks beyond the current one the worker wants to know
+    // Sends the next request in advance even if blocks are slow.
+    bool always_requests_ahead = false;
     bool batches = true;         // may ask for several blocks at once if they take little time
     bool one_at_a_time = false;  // each block is reported before the next begins
   };

@@ -53,16 +53,16 @@ void BlockLoops::begin_generation(WorkerGeneration& generation) {
   if (!std::exchange(has_had_generation_, true) && !generation.node.first_pass) {
     joined_in_pass_ = generation.log().pass();
   }
-  if (kind_ != Kind::copying) in_hand_.reset();
+  if (kind_ != Kind::copying) current_block_.reset();
   if (kind_ != Kind::copying || generation.catching_up()) finished_.clear();
   if (generation.node.first_pass || generation.was_concluded) return;
   share_held_blocks(generation);
   if (!finished_.empty()) {
-    const uint64_t point = generation.state->secure(false);
+    const uint64_t point = generation.state->request_safe_point(false);
     for (FinishedBlock& finished : finished_) finished.safe_point = point;
   }
-  if (!in_hand_) return;
-  in_hand_->timed = false;
+  if (!current_block_) return;
+  current_block_->timed = false;
   // The scheduler learns the plan from a request of the leader's worker. That worker may be busy
   // with a long block, so the request is sent now.
   if (!generation.is_leader()) return;
@@ -73,7 +73,7 @@ void BlockLoops::begin_generation(WorkerGeneration& generation) {
 void BlockLoops::share_held_blocks(WorkerGeneration& generation) {
   std::vector<double> own;
   for (const FinishedBlock& finished : finished_) own.push_back(finished.block.block);
-  if (in_hand_) own.push_back(in_hand_->work.block);
+  if (current_block_) own.push_back(current_block_->work.block);
   // A first sum tells each worker where its blocks end in the combined list of all workers' blocks.
   // A second sum then fills that list.
   const uint32_t self = generation.port.worker().value;
@@ -151,7 +151,7 @@ void BlockLoops::open_pass(WorkerGeneration& generation) {
                                         : rotates           ? 2U
                                         : plan_.looks_ahead ? 1U
                                                             : 0U,
-                          .always_early = evaluates || rotates,
+                          .always_requests_ahead = evaluates || rotates,
                           .batches = !evaluates && !uses_stamps,
                           .one_at_a_time = uses_stamps},
                          finished_);
@@ -185,18 +185,18 @@ std::optional<Work> BlockLoops::ask_for_block(WorkerGeneration& generation) {
   if (kind_ != Kind::copying || !declared_.has_stamps()) return generation.blocks.next();
   const bool on_leader = generation.place().self == NodeId{0};
   if (joined_in_pass_ == position_.pass && !on_leader) return std::nullopt;
-  if (!finished_.empty()) generation.state->secure(true);
+  if (!finished_.empty()) generation.state->request_safe_point(true);
   const auto work = generation.blocks.next();
   // The leader's own report of a finished block survives a failure only once its successor has
   // received it. A later round trip on the same link confirms that.
-  if (work && on_leader) generation.state->secure(true);
+  if (work && on_leader) generation.state->request_safe_point(true);
   return work;
 }
 
 bool BlockLoops::take_block(WorkerGeneration& generation) {
   std::optional<PassTotals> totals = operations_.recorded(generation, loop_name());
   if (!totals && !generation.blocks.is_open(position_.pass)) {
-    if (kind_ != Kind::copying) operations_.heed_stop(generation);
+    if (kind_ != Kind::copying) operations_.stop_if_requested(generation);
     discard_blocks_of_other_plan(generation);
     if (kind_ != Kind::evaluation) files_.take_snapshot(generation);
     open_pass(generation);
@@ -204,7 +204,7 @@ bool BlockLoops::take_block(WorkerGeneration& generation) {
   while (!totals) {
     if (auto work = ask_for_block(generation)) {
       work->epoch = position_.epoch ? position_.epoch->index : position_.counters.block_loops;
-      in_hand_ = {*work, generation.port.now(), generation.blocked()};
+      current_block_ = {*work, generation.port.now(), generation.blocked()};
       added_.clear();
       stepped_in_block_ = false;
       position_.changed = position_.changed || kind_ == Kind::zero_copy;
@@ -213,7 +213,7 @@ bool BlockLoops::take_block(WorkerGeneration& generation) {
     }
     totals = try_to_close(generation);
     if (totals) break;
-    operations_.heed_stop(generation);
+    operations_.stop_if_requested(generation);
     files_.checkpoint_within_pass(generation);
     open_pass(generation);
   }
@@ -222,17 +222,17 @@ bool BlockLoops::take_block(WorkerGeneration& generation) {
 }
 
 void BlockLoops::finish_block(WorkerGeneration& generation, double examples) {
-  const InHand block = *std::exchange(in_hand_, std::nullopt);
+  const CurrentBlock block = *std::exchange(current_block_, std::nullopt);
   rows_.end_block();
   std::vector<double> values{plan_hash_, examples};
   values.insert(values.end(), added_.begin(), added_.end());
   // The block is added to the list before any call that could abort the attempt. A training block
   // may be reported only when its updates are backed up, so its safe point is UINT64_MAX until
-  // secure() returns the real one.
+  // request_safe_point() returns the real one.
   finished_.push_back({{block.work.block, std::move(values)}, 0});
   if (kind_ == Kind::evaluation) return;
   finished_.back().safe_point = UINT64_MAX;
-  finished_.back().safe_point = generation.state->secure(false);
+  finished_.back().safe_point = generation.state->request_safe_point(false);
   generation.watch_memory();
   if (examples > 0) generation.meter.count_block();
   own_totals_.examples += examples;
@@ -243,7 +243,7 @@ void BlockLoops::finish_block(WorkerGeneration& generation, double examples) {
   const ReplicaSet* replicas = generation.node.replicas;
   generation.blocks.adapt(took, busy, examples > 0, generation.place(),
                           replicas && replicas->shared());
-  if (examples > 0) files_.note_cost(static_cast<double>(busy.ns) / examples);
+  if (examples > 0) files_.record_block_cost(static_cast<double>(busy.ns) / examples);
   if (const Checkpoints* checkpoints = generation.node.checkpoints;
       checkpoints && generation.is_leader()) {
     generation.blocks.asks_for_pause = checkpoints->is_overdue(
@@ -256,7 +256,7 @@ std::optional<PassTotals> BlockLoops::try_to_close(WorkerGeneration& generation)
   if (kind_ == Kind::copying) {
     trains_ = operations_.synchronise(generation, loop_name()) || trains_;
   } else if (kind_ == Kind::zero_copy) {
-    rows_.take_changes(generation);
+    rows_.push_changes(generation);
     replicas_.end_exchanges(generation);
     state.end_pass();
     replicas_.average(generation);
@@ -321,15 +321,15 @@ void BlockLoops::open_examples(size_t count, size_t size, Purpose purpose) {
 }
 
 std::optional<Examples> BlockLoops::next_examples() {
-  if (in_hand_ && !stepped_in_block_) step(0);
+  if (current_block_ && !stepped_in_block_) step(0);
   slot_.until_done([&](WorkerGeneration& generation) {
     rows_.push_edits(generation);
-    if (in_hand_) finish_block(generation, plan_.blocks[in_hand_->work.block].examples);
+    if (current_block_) finish_block(generation, plan_.blocks[current_block_->work.block].examples);
     take_block(generation);
   });
-  slot_.until_done([&](WorkerGeneration& generation) { rows_.show_replicas(generation); });
-  if (!in_hand_) return std::nullopt;
-  const size_t first = in_hand_->work.block * block_size_;
+  slot_.until_done([&](WorkerGeneration& generation) { rows_.refresh_replicas(generation); });
+  if (!current_block_) return std::nullopt;
+  const size_t first = current_block_->work.block * block_size_;
   return Examples(first, std::min(example_count_, first + block_size_));
 }
 
@@ -343,15 +343,15 @@ void BlockLoops::for_each_block(const BlockPlan& plan, const std::function<void(
   open(Kind::zero_copy, plan, Purpose::training);
   slot_.until_done([&](WorkerGeneration& generation) {
     while (take_block(generation)) {
-      rows_.show_replicas(generation);
-      const Work& work = in_hand_->work;
+      rows_.refresh_replicas(generation);
+      const Work& work = current_block_->work;
       Block block(*this, generation.state->training(), work, plan_.blocks[work.block].examples);
       body(block);
       rows_.push_edits(generation);
       finish_block(generation, block.examples_);
     }
   });
-  slot_.until_done([&](WorkerGeneration& generation) { rows_.show_replicas(generation); });
+  slot_.until_done([&](WorkerGeneration& generation) { rows_.refresh_replicas(generation); });
 }
 
 PartitionRows BlockLoops::partition(const Block& block, TableId table) {
@@ -397,7 +397,7 @@ void BlockLoops::evaluate_parts(WorkerGeneration& generation, const Evaluation& 
     generation.state->evaluation().release_rows();
     generation.evaluating =
         generation.evaluating + (generation.port.now() - start) - (generation.blocked() - blocked);
-    in_hand_ = {Work{.block = part}};
+    current_block_ = {Work{.block = part}};
     finish_block(generation, 1);
   };
   // Each part is evaluated on the node that has its partition. If some parts may have been done in
@@ -408,11 +408,11 @@ void BlockLoops::evaluate_parts(WorkerGeneration& generation, const Evaluation& 
     for (const uint32_t part : local_parts(generation, evaluation)) evaluate_part(part);
     return end_loop(generation, *try_to_close(generation));
   }
-  while (take_block(generation)) evaluate_part(in_hand_->work.block);
+  while (take_block(generation)) evaluate_part(current_block_->work.block);
 }
 
 std::vector<Metric> BlockLoops::evaluate(const Evaluation& evaluation) {
-  operations_.require_quiet_tables("evaluate()");
+  operations_.ensure_updates_applied("evaluate()");
   BlockPlan plan;
   plan.blocks.assign(evaluation.parts, BlockSpec{.examples = 1});
   open(Kind::evaluation, std::move(plan), Purpose::evaluation);
@@ -424,7 +424,7 @@ std::vector<Metric> BlockLoops::evaluate(const Evaluation& evaluation) {
 }
 
 void BlockLoops::add(double value, size_t which) {
-  if (!in_hand_) throw Error("add() is for a loop over blocks; outside of one use sum()");
+  if (!current_block_) throw Error("add() is for a loop over blocks; outside of one use sum()");
   if (which >= kMaxSums) {
     throw Error(fmt::format("add() has {} sums, and no number {}; use a table", kMaxSums, which));
   }
@@ -434,18 +434,19 @@ void BlockLoops::add(double value, size_t which) {
 
 void BlockLoops::step(size_t examples) {
   stepped_in_block_ = true;
-  if (examples == 0) examples = in_hand_ ? plan_.blocks[in_hand_->work.block].examples : 1;
+  if (examples == 0)
+    examples = current_block_ ? plan_.blocks[current_block_->work.block].examples : 1;
   // An aborted step is not repeated, because clocks and rounds restart in each generation.
   bool begun = false;
   slot_.until_done([&](WorkerGeneration& generation) {
-    rows_.take_changes_for_step(generation);
+    rows_.push_changes_for_step(generation);
     const bool has_averaged = replicas_.resume_exchanges(generation);
     if (!std::exchange(begun, true) && !generation.catching_up()) {
       position_.stepped = true;
       generation.state->training().step(examples);
       if (!generation.node.steps && !has_averaged) replicas_.step(generation, examples);
     }
-    rows_.show_replicas(generation);
+    rows_.refresh_replicas(generation);
   });
 }
 

@@ -85,8 +85,7 @@ class BlockLoops {
  private:
   enum class Kind : uint8_t { copying, zero_copy, evaluation };
 
-  // The block that the program is working on.
-  struct InHand {
+  struct CurrentBlock {
     Work work;  // its number and epoch, and the worker's next block
     Instant began;
     // The worker's total time spent waiting for other workers or in deliberately injected stalls,
@@ -103,8 +102,8 @@ class BlockLoops {
   // Restarts the pass if the run has resumed from a checkpoint in the middle of it, and the data
   // are now cut into different blocks.
   void discard_blocks_of_other_plan(WorkerGeneration& generation);
-  // Gets the next block into in_hand_. When all blocks are done, it ends the loop and returns
-  // false.
+  // Gets the next block into current_block_. When all blocks are done, it ends the loop and
+  // returns false.
   bool take_block(WorkerGeneration& generation);
   std::optional<Work> ask_for_block(WorkerGeneration& generation);
   void finish_block(WorkerGeneration& generation, double examples);
@@ -133,7 +132,7 @@ class BlockLoops {
   double plan_hash_ = 0;
   uint64_t plan_examples_ = 0;
   size_t example_count_ = 0, block_size_ = 0;  // the arguments of blocks()
-  std::optional<InHand> in_hand_;
+  std::optional<CurrentBlock> current_block_;
   bool stepped_in_block_ = false;
   std::vector<double> added_;  // the sums of add() in the current block
   FinishedBlocks finished_;    // finished here, but not yet confirmed by the leader

@@ -100,7 +100,8 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
                     "the new data together",
                     checkpoint.changes()));
   }
-  if (!checkpoint.same_rows() && plan.what == Resuming::all) plan.what = Resuming::replicas;
+  if (!checkpoint.same_rows() && plan.scope == RestoreScope::all)
+    plan.scope = RestoreScope::replicas;
   std::string text = checkpoint.changes();
   if (text.empty() && other_data && is_checkpoint) text = "other data, but no new rows";
   if (!text.empty()) text = "resumes with " + text + (choice.note.empty() ? "" : "; ");
@@ -114,33 +115,34 @@ ResumePlan resume_plan(const Manifest& manifest, const EngineConfig& config,
                          ? ""
                          : counted(manifest.nodes, "node") + " wrote it, " +
                                counted(nodes, "node") + (nodes == 1 ? " reads it" : " read it");
-  if (borrows_replicas) return {Resuming::all, note};
+  if (borrows_replicas) return {RestoreScope::all, note};
   if (!config.sync.averages()) {
     if (manifest.averages) note = "the mean of its replicas becomes the tables' rows";
-    return {Resuming::all, note};
+    return {RestoreScope::all, note};
   }
-  if (!manifest.averages) return {Resuming::model, "every replica starts from the tables' rows"};
+  if (!manifest.averages)
+    return {RestoreScope::model, "every replica starts from the tables' rows"};
   // Under "merge" all nodes have the whole model at the end of an epoch.
-  if (config.sync.scheme->average->merges()) return {Resuming::model, note};
+  if (config.sync.scheme->average->merges()) return {RestoreScope::model, note};
   const uint32_t stored_workers = manifest.nodes * manifest.workers,
                  current_workers = nodes * workers;
   if (stored_workers != current_workers) {
-    return {Resuming::model, "it has the replicas of " + counted(stored_workers, "worker") +
-                                 ", now there " + (current_workers == 1 ? "is " : "are ") +
-                                 std::to_string(current_workers) +
-                                 ": every replica starts from their mean"};
+    return {RestoreScope::model, "it has the replicas of " + counted(stored_workers, "worker") +
+                                     ", now there " + (current_workers == 1 ? "is " : "are ") +
+                                     std::to_string(current_workers) +
+                                     ": every replica starts from their mean"};
   }
   for (const char* key : {"sync.scheme", "sync.compress", "sync.topology", "sync.outer_rate",
                           "sync.outer_momentum"}) {
     if (same_setting(manifest, config, key)) continue;
-    return {Resuming::model,
+    return {RestoreScope::model,
             std::string(key) + " has changed: every replica starts from the mean of all"};
   }
   if (manifest.nodes != nodes) {
-    return {Resuming::replicas,
+    return {RestoreScope::replicas,
             note + ": replicas are restored, but not what codecs had left for later rounds"};
   }
-  return {Resuming::all, ""};
+  return {RestoreScope::all, ""};
 }
 
 void restore_tables(const CheckpointReader& checkpoint, TableSet& tables) {
@@ -148,7 +150,7 @@ void restore_tables(const CheckpointReader& checkpoint, TableSet& tables) {
   tables.load(rows);
 }
 
-void restore_replicas(const CheckpointReader& checkpoint, Resuming what, ReplicaSet& replicas,
+void restore_replicas(const CheckpointReader& checkpoint, RestoreScope scope, ReplicaSet& replicas,
                       AverageStateMachine& machine) {
   const ReplicaLayout& layout = replicas.layout();
   const Place& place = replicas.place();
@@ -164,7 +166,7 @@ void restore_replicas(const CheckpointReader& checkpoint, Resuming what, Replica
       for (uint32_t w = 0; w < place.workers_per_node; ++w) {
         const WorkerId worker{place.first_worker().value + w};
         const std::span<float> row(at(replicas.of(worker).rows(), k), spec.row_length);
-        if (what == Resuming::model) {
+        if (scope == RestoreScope::model) {
           std::copy(model.begin(), model.end(), row.begin());
         } else {
           checkpoint.replica_row(worker, TableId{t}, Key{k}, row);
@@ -172,9 +174,9 @@ void restore_replicas(const CheckpointReader& checkpoint, Resuming what, Replica
       }
     }
   }
-  if (what == Resuming::replicas) replicas.set_momentum(checkpoint.momentum());
+  if (scope == RestoreScope::replicas) replicas.set_momentum(checkpoint.momentum());
   std::unique_ptr<StateFields> kept;
-  if (what == Resuming::all) kept = checkpoint.kept(place.self.value);
+  if (scope == RestoreScope::all) kept = checkpoint.scheme_state(place.self.value);
   machine.resume(kept.get());
 }
 

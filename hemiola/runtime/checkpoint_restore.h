@@ -24,13 +24,13 @@
 namespace hemiola::runtime {
 
 // How much of the checkpoint is restored.
-enum class Resuming : uint8_t {
+enum class RestoreScope : uint8_t {
   all,       // the parameters, and all else that the scheme has saved for each worker
   replicas,  // averaging schemes: the replicas and the scheme's momentum, but no other state
   model,     // averaging schemes: every replica starts from the mean of the saved replicas
 };
 struct ResumePlan {
-  Resuming what = Resuming::all;
+  RestoreScope scope = RestoreScope::all;
   std::string text;  // a message for the user: what is restored, and why the rest is not
 };
 // Decides how much to restore. `manifest` is the checkpoint's description of its contents, and
@@ -59,7 +59,7 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
 // begins to exchange rows with other nodes. Under an averaging scheme, it calls restore_replicas()
 // after it has created `machine`, the state machine that does the averaging.
 void restore_tables(const CheckpointReader& checkpoint, TableSet& tables);
-void restore_replicas(const CheckpointReader& checkpoint, Resuming what, ReplicaSet& replicas,
+void restore_replicas(const CheckpointReader& checkpoint, RestoreScope scope, ReplicaSet& replicas,
                       AverageStateMachine& machine);
 
 // Fills the arrays that are a worker's borrowed replicas (program_replicas.h). The checkpoint

@@ -22,7 +22,7 @@ TEST(CheckpointRestore, A_checkpoint_can_be_restored_on_any_number_of_nodes) {
     const TempFolder folder;
     CheckpointedJob job(folder.path("c"), writers);
     job.epoch();
-    job.settle();
+    job.wait_until_written();
     const CheckpointReader checkpoint(newest(folder.path("c")));
     for (const uint32_t readers : {1U, 2U, 6U}) {
       uint32_t rows_read = 0;
@@ -154,7 +154,7 @@ TEST(CheckpointRestore, A_different_optimizer_is_named_in_the_error) {
   Manifest m;
   m.sequence = 1;
   m.tables = {{"items", 0, 2, 2, {}, {}, {}, "adam"}};
-  EXPECT_EQ(refusal_of([&] { require_fits(m, test_data({example_sparse_table(1)})); }),
+  EXPECT_EQ(error_message_of([&] { require_fits(m, test_data({example_sparse_table(1)})); }),
             "table `items` has the optimizer `adam` in the checkpoint, but the optimizer `adagrad` "
             "here; declare the same, or start from the values of a saved model with --resume "
             "RUN/model");
@@ -172,9 +172,10 @@ TEST(CheckpointRestore, A_checkpoint_with_a_duplicate_row_is_rejected) {
   GoodCheckpoint good{folder.path(""), {}};
   good.manifest.tables = {
       {"t", 2, 1, 0, {}, {}, {{{"t.0.safetensors", file.bytes(), file.crc32()}, 2}}}};
-  EXPECT_NE(
-      refusal_of([&] { CheckpointReader reader(good); }).find("the row 1, which occurs twice"),
-      std::string::npos);
+  EXPECT_NE(error_message_of([&] {
+              CheckpointReader reader(good);
+            }).find("the row 1, which occurs twice"),
+            std::string::npos);
 }
 
 TEST(CheckpointRestore, Table_shapes_must_match_except_for_data_dependent_rows_and_warm_starts) {
@@ -182,7 +183,7 @@ TEST(CheckpointRestore, Table_shapes_must_match_except_for_data_dependent_rows_a
   m.sequence = 1;
   m.tables = {{"users", 5, 4, 4, {}, {}, {}}};
   const auto error_for_shape = [&](uint32_t rows, uint32_t floats) {
-    return refusal_of([&] { require_fits(m, {{{{"users", rows, floats, 4, {}}, {}, {}}}}); });
+    return error_message_of([&] { require_fits(m, {{{{"users", rows, floats, 4, {}}, {}, {}}}}); });
   };
   EXPECT_EQ(error_for_shape(5, 8), "no error");
   EXPECT_EQ(error_for_shape(6, 8),
@@ -192,10 +193,10 @@ TEST(CheckpointRestore, Table_shapes_must_match_except_for_data_dependent_rows_a
   m.tables[0].kinds = {{"user", 5}};  // these rows depend on the data, so there may be more
   const JobTable more{{"users", 6, 8, 4, {}}, {{"user", 6}}, {}},
       longer{{"users", 5, 9, 4, {}}, {{"user", 5}}, {}};
-  EXPECT_EQ(refusal_of([&] { require_fits(m, {{more}}); }), "no error");
-  EXPECT_NE(refusal_of([&] { require_fits(m, {{longer}}); }), "no error");
+  EXPECT_EQ(error_message_of([&] { require_fits(m, {{more}}); }), "no error");
+  EXPECT_NE(error_message_of([&] { require_fits(m, {{longer}}); }), "no error");
   m.sequence = 0;  // a saved model, from which a warm start needs only the values
-  EXPECT_EQ(refusal_of([&] { require_fits(m, {{longer}}); }), "no error");
+  EXPECT_EQ(error_message_of([&] { require_fits(m, {{longer}}); }), "no error");
 }
 
 TEST(CheckpointRestore, The_resume_plan_says_how_much_is_restored_and_why) {
@@ -210,22 +211,22 @@ TEST(CheckpointRestore, The_resume_plan_says_how_much_is_restored_and_why) {
   EXPECT_EQ(plan({}, {}).text, "");
   EXPECT_EQ(plan({"cluster.nodes=4"}, {"cluster.nodes=3"}).text,
             "4 nodes wrote it, 3 nodes read it");
-  EXPECT_EQ(plan({allreduce, "cluster.nodes=2"}, {allreduce, "cluster.nodes=2"}).what,
-            Resuming::all);
+  EXPECT_EQ(plan({allreduce, "cluster.nodes=2"}, {allreduce, "cluster.nodes=2"}).scope,
+            RestoreScope::all);
   const ResumePlan fewer = plan({allreduce, "cluster.nodes=4"}, {allreduce, "cluster.nodes=3"});
-  EXPECT_EQ(fewer.what, Resuming::model);
+  EXPECT_EQ(fewer.scope, RestoreScope::model);
   EXPECT_EQ(
       fewer.text,
       "it has the replicas of 4 workers, now there are 3: every replica starts from their mean");
   const ResumePlan same_workers =
       plan({allreduce, "cluster.nodes=2", "cluster.workers=2"}, {allreduce, "cluster.nodes=4"});
-  EXPECT_EQ(same_workers.what, Resuming::replicas);
+  EXPECT_EQ(same_workers.scope, RestoreScope::replicas);
   const ResumePlan other =
       plan({allreduce, "cluster.nodes=2"}, {"sync.scheme=gossip", "cluster.nodes=2"});
-  EXPECT_EQ(other.what, Resuming::model);
+  EXPECT_EQ(other.scope, RestoreScope::model);
   EXPECT_EQ(other.text, "sync.scheme has changed: every replica starts from the mean of all");
-  EXPECT_EQ(plan({"cluster.nodes=2"}, {allreduce, "cluster.nodes=2"}).what, Resuming::model);
-  EXPECT_EQ(plan({allreduce}, {}).what, Resuming::all);
+  EXPECT_EQ(plan({"cluster.nodes=2"}, {allreduce, "cluster.nodes=2"}).scope, RestoreScope::model);
+  EXPECT_EQ(plan({allreduce}, {}).scope, RestoreScope::all);
 }
 
 }  // namespace

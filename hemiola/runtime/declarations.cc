@@ -80,9 +80,9 @@ void require_exact_scheme(const std::string& name, const SyncOptions& sync) {
 
 GrowthLimits growth_limits_of(const std::string& name, const TableShape& shape,
                               const SyncOptions& sync) {
-  if (shape.admit_after == 0 || shape.admit_after > GrowthLimits::kMostPushesToAdmit) {
+  if (shape.admit_after == 0 || shape.admit_after > GrowthLimits::kMaxAdmitAfter) {
     throw Error(fmt::format("`admit_after` of `{}` must be 1 to {}, not {}", name,
-                            GrowthLimits::kMostPushesToAdmit, shape.admit_after));
+                            GrowthLimits::kMaxAdmitAfter, shape.admit_after));
   }
   const GrowthLimits limits{.admit_after = static_cast<uint32_t>(shape.admit_after),
                             .expire_after = shape.expire_after};
@@ -403,7 +403,7 @@ bool Declarations::is_replica(const DeclaredTable& candidate) const {
 
 // Under an averaging scheme sync.copies defaults to 1, which assumes that no tables are trained. A
 // job that does train tables gets the default of the parameter server instead.
-uint32_t Declarations::copies_of_rows() const {
+uint32_t Declarations::replication_factor() const {
   if (!trains_tables()) return 1;
   if (!config_.sync.averages() || config_.has_named("sync.copies")) return config_.sync.copies;
   return config_.survives() ? 2 : 1;
@@ -434,7 +434,7 @@ std::vector<TableOptions> Declarations::table_options() const {
     options.staleness = sync.staleness_of(table.spec.name);
     options.growth = table.growth;
     if (!table.growth.any()) options.placement = sync.placement_of(table.spec.name);
-    options.exact = sync.updates == SyncOptions::Updates::exact || borrows_replicas();
+    options.locks_rows = sync.updates == SyncOptions::Updates::exact || borrows_replicas();
     options.coding = sync.coding;
     const bool partitioned = !table.details.partitions.empty();
     if (!partitioned && options.placement.rotates() && config_.cluster.nodes > 1) {

@@ -108,7 +108,7 @@ class Declarations {
   // The larger of averaged_values() and the number of floats that the nodes sum in each exact step.
   uint64_t dense_values() const;
   bool is_replica(const DeclaredTable& table) const;  // the table only stores a borrowed replica
-  uint32_t copies_of_rows() const;                    // the number of nodes that store each row
+  uint32_t replication_factor() const;                // the number of nodes that store each row
   // Whether the rows of some `exact` table carry stamps, which only a fault-tolerant job needs.
   bool has_stamps() const;
   bool expires_rows() const;  // some table removes rows that are no longer updated

@@ -16,7 +16,7 @@ constexpr uint64_t kLargestCopiedBytes = 64 << 20;
 
 std::vector<SurvivorTable> survivor_tables_of(const TableSet& tables) {
   std::vector<SurvivorTable> held;
-  for (TableId t{0}; t.value < tables.in_model(); ++t.value) {
+  for (TableId t{0}; t.value < tables.model_table_count(); ++t.value) {
     held.push_back({tables.partition_count(t), tables.partition_copies(t)});
   }
   return held;
@@ -48,7 +48,7 @@ std::vector<SurvivorTable> survivor_tables_of(const ReplicaSet& replicas) {
 }
 
 Manifest manifest_at(ProgressLog log, const NodeGeneration& generation, uint64_t examples) {
-  Manifest manifest = generation.checkpoints->about();
+  Manifest manifest = generation.checkpoints->base_manifest();
   manifest.nodes = generation.tables.place().nodes;
   manifest.workers = generation.tables.place().workers_per_node;
   manifest.examples = examples;

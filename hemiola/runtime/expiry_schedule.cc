@@ -39,7 +39,7 @@ void ExpirySchedule::remove_expired_rows(WorkerGeneration& generation) {
   generation.model_is_evaluated = false;
   // A worker that passes the barrier knows that the rows are also gone from all backups. If no
   // worker passes it, the check is repeated.
-  client.secure(true);
+  client.request_safe_point(true);
   client.barrier();
   progress.steps_at_last_check = progress.steps;
 }

@@ -23,15 +23,15 @@ std::vector<EpochRecord> RecordArchive::complete_at(uint32_t pass) {
   return complete;
 }
 
-WorkerGeneration::WorkerGeneration(WorkerPort& worker_port, NodeGeneration& its_node,
+WorkerGeneration::WorkerGeneration(WorkerPort& worker_port, NodeGeneration& node_generation,
                                    const Declarations& declared, const ProgramPosition& position,
-                                   MeteredWorker& its_meter)
+                                   MeteredWorker& worker_meter)
     : port(worker_port),
-      node(its_node),
-      meter(its_meter),
+      node(node_generation),
+      meter(worker_meter),
       state(make_shared_state(node.tables, node.replicas, declared, port, node.cost,
                               [this](size_t examples) { after_step(examples); })),
-      charges(port, node.cost, [](size_t) {}),
+      cost_injector(port, node.cost, [](size_t) {}),
       blocks(port, *state, idle),
       position_(position),
       began_(port.now()) {}
@@ -42,7 +42,7 @@ void WorkerGeneration::begin() {
   was_concluded = !node.first_pass && learn_whether_concluded();
   if (was_concluded) return;
   stop_if_short_of_memory();
-  if (node.memory && !node.first_pass) watch_new_share();
+  if (node.memory && !node.first_pass) check_memory_for_new_share();
   state->barrier();
   state->run_hooks(Hook::When::start);
   // This empty sum is a barrier: no worker may take a step while others still count as idle.
@@ -64,9 +64,9 @@ bool WorkerGeneration::learn_whether_concluded() {
   const auto knows = [&](Concluded how) {
     return is_first_of_node() && node.concluded == how ? 1.0 : 0.0;
   };
-  const auto sums = sum({knows(Concluded::early), knows(Concluded::whole)});
+  const auto sums = sum({knows(Concluded::early), knows(Concluded::complete)});
   if (sums[0] + sums[1] == 0) return false;
-  if (is_first_of_node()) node.concluded = sums[1] > 0 ? Concluded::whole : Concluded::early;
+  if (is_first_of_node()) node.concluded = sums[1] > 0 ? Concluded::complete : Concluded::early;
   return true;
 }
 
@@ -82,10 +82,10 @@ void WorkerGeneration::watch_memory() {
   stop_if_short_of_memory();
 }
 
-void WorkerGeneration::stop_if_short_of_memory(uint64_t coming_bytes) {
+void WorkerGeneration::stop_if_short_of_memory(uint64_t incoming_bytes) {
   if (!node.memory) return;
   const TableSet::Memory used = node.tables.memory();
-  const MemoryWatch::Rows rows{used.owned_bytes + used.backup_bytes, coming_bytes};
+  const MemoryWatch::Rows rows{used.owned_bytes + used.backup_bytes, incoming_bytes};
   if (!node.memory->runs_short(rows, place().nodes, port.now())) return;
   StopJob stop;
   port.call(stop);
@@ -94,7 +94,7 @@ void WorkerGeneration::stop_if_short_of_memory(uint64_t coming_bytes) {
 // After a node is lost, the others copy its rows in the background while they train. If they cannot
 // hold these rows, they must not even begin to copy, because the copying would finish before the
 // last checkpoint is written.
-void WorkerGeneration::watch_new_share() {
+void WorkerGeneration::check_memory_for_new_share() {
   const TableSet::Memory used = node.tables.memory();
   const double owned = sum({is_first_of_node() ? static_cast<double>(used.owned_bytes) : 0})[0];
   const uint64_t share =
@@ -134,17 +134,17 @@ std::optional<PassTotals> WorkerGeneration::close_pass(std::vector<double> value
   watch_memory();
   reduce_.closes = position_.pass;
   reduce_.done = std::move(done);
-  reduce_.cut = blocks.take_was_refused();
+  reduce_.blocks_withheld = blocks.take_was_refused();
   if (is_leader()) reduce_.restart_points = position_.unsent_restart_points;
   sum(std::move(values));
-  reduce_.cut = false;
+  reduce_.blocks_withheld = false;
   reduce_.done.clear();
   reduce_.restart_points.clear();
   closed_last_pass = std::exchange(reduce_.closes, std::nullopt).has_value();
   return closed_last_pass ? std::optional(std::move(reduce_.totals)) : std::nullopt;
 }
 
-WorkerTotals WorkerGeneration::spent() {
+WorkerTotals WorkerGeneration::totals() {
   // Under an averaging scheme, this is the time spent waiting for others at the ends of passes.
   const Duration at_pass_ends = node.replicas ? state->waited() - state->averaged() : Duration{};
   WorkerTotals own;
@@ -177,7 +177,7 @@ record::ProcessUsage WorkerGeneration::row_reads() const {
 
 RunTotals totals_of_all_workers(WorkerGeneration& generation) {
   TableSet& tables = generation.node.tables;
-  WorkerTotals spent = generation.spent();
+  WorkerTotals spent = generation.totals();
   NodeCounters node;
   if (generation.is_first_of_node()) {
     for (uint32_t t = 0; t < spent.tables.tables.size(); ++t) {
@@ -185,7 +185,7 @@ RunTotals totals_of_all_workers(WorkerGeneration& generation) {
     }
     if (generation.node.counters) node = generation.node.counters();
   }
-  spent.add_earlier(generation.earlier());
+  spent.add_earlier(generation.earlier_totals());
 
   std::vector<double> own = {spent.time.compute,
                              spent.time.evaluate,
@@ -215,7 +215,7 @@ RunTotals totals_of_all_workers(WorkerGeneration& generation) {
   totals.delays = DelayHistogram::unpack(std::span(sums).subspan(delays_at, delays.size()));
   totals.tables = packing.unpack(std::span(sums).subspan(tables_at));
   const TableStats all = totals.tables.total();
-  if (tables.in_model() < tables.size()) totals.tables.tables = {all};
+  if (tables.model_table_count() < tables.size()) totals.tables.tables = {all};
   totals.time.wait_rows = all.wait_rows.seconds();
   totals.time.wait_clock = all.wait_clock.seconds();
   totals.history = generation.log().history().counts();

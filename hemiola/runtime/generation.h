@@ -42,7 +42,7 @@ class MemoryWatch;
 class RunReport;
 
 // Whether the run's results are on disk, and if so whether it stopped early or did all its work.
-enum class Concluded : uint8_t { not_yet, early, whole };
+enum class Concluded : uint8_t { not_yet, early, complete };
 
 // A node's measurements outside of its workers. The run's final report, summary.json, has their sum
 // over all nodes.
@@ -99,7 +99,7 @@ struct NodeGeneration {
   uint32_t first_epoch = 0;
   Concluded concluded = Concluded::not_yet;  // written by the node's first worker
   // For each worker of this node, its times and counters in earlier generations.
-  std::vector<WorkerTotals> earlier = {};
+  std::vector<WorkerTotals> earlier_totals = {};
   std::atomic<uint64_t> examples_done{0};  // by this node's workers
 };
 
@@ -108,8 +108,9 @@ struct NodeGeneration {
 class WorkerGeneration {
  public:
   // `declared` lists the tables and replicas that the program has declared.
-  WorkerGeneration(WorkerPort& worker_port, NodeGeneration& its_node, const Declarations& declared,
-                   const ProgramPosition& position, MeteredWorker& its_meter);
+  WorkerGeneration(WorkerPort& worker_port, NodeGeneration& node_generation,
+                   const Declarations& declared, const ProgramPosition& position,
+                   MeteredWorker& worker_meter);
 
   // Fetches the job's progress log and waits for all other workers.
   void begin();
@@ -151,10 +152,10 @@ class WorkerGeneration {
   // The job was asked to stop. All workers learn this from the same sum.
   bool stopping() const { return reduce_.shutting_down; }
 
-  // How this worker has spent its time: spent() in this generation, and earlier() in those before.
-  WorkerTotals spent();
-  WorkerTotals& earlier() {
-    return node.earlier[port.worker().value - place().first_worker().value];
+  // This worker's times and counters in this generation, and in those before it.
+  WorkerTotals totals();
+  WorkerTotals& earlier_totals() {
+    return node.earlier_totals[port.worker().value - place().first_worker().value];
   }
   // Where this worker has found the rows that it read in this generation, and how stale they were.
   record::ProcessUsage row_reads() const;
@@ -170,7 +171,7 @@ class WorkerGeneration {
   const std::unique_ptr<SharedState> state;  // the worker's access to the model
   // Applies NodeGeneration::cost to each micro-batch if NodeGeneration::steps is set. For steps
   // that access the model through `state`, that object applies the cost instead.
-  StepCharges charges;
+  StepCostInjector cost_injector;
   Duration idle, evaluating;  // time spent without work, and in evaluations
   BlockClient blocks;         // asks the scheduler for blocks (parts of the data)
 
@@ -205,10 +206,10 @@ class WorkerGeneration {
   void require_same_start() const;
   // Whether any node knows that the run's results have been written. All workers call it.
   bool learn_whether_concluded();
-  // `coming_bytes` is the size of the rows that this node has yet to receive.
-  void stop_if_short_of_memory(uint64_t coming_bytes = 0);
+  // `incoming_bytes` is the size of the rows that this node has yet to receive.
+  void stop_if_short_of_memory(uint64_t incoming_bytes = 0);
   // Checks that this node has the memory for its share of the rows under the new membership.
-  void watch_new_share();
+  void check_memory_for_new_share();
 
   const ProgramPosition& position_;
   Begin begin_;    // the call that fetches the progress log

@@ -15,7 +15,7 @@ Config config_for_command(const std::vector<std::string>& command, Config config
   if (config.frontend || command.empty()) return config;
   if (config.name.empty()) config.name = job_name_of(command);
   std::vector<std::string> settings;  // later settings override earlier ones
-  for (const NamedSetting& setting : settings_in(environment())) {
+  for (const NamedSetting& setting : settings_from_environment(environment())) {
     settings.push_back(setting.key + "=" + setting.text);
   }
   config.settings.insert(config.settings.begin(), settings.begin(), settings.end());

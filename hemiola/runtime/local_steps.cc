@@ -55,7 +55,7 @@ steps::StepOutcome LocalSteps::end(const steps::StepOutcome& last) {
   return std::move(outcome_);
 }
 
-void LocalSteps::settle_tally(std::span<const double> sums, EpochRecord* record) {
+void LocalSteps::apply_tally(std::span<const double> sums, EpochRecord* record) {
   tally_ = {};
   if (!record || sums.size() != kTallyEntries) return;
   record->samples += static_cast<uint64_t>(sums[kExamples]);

@@ -49,7 +49,7 @@ class LocalSteps {
   std::vector<double> tally() const { return {tally_.begin(), tally_.end()}; }
   // Adds `sums`, the sum of all workers' tallies, to `record`, and resets this worker's tally.
   // `record` is null outside of an epoch.
-  void settle_tally(std::span<const double> sums, EpochRecord* record);
+  void apply_tally(std::span<const double> sums, EpochRecord* record);
 
  private:
   enum TallyEntry { kExamples, kExamplesWithLoss, kLossTimesExamples, kTallyEntries };

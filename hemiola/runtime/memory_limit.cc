@@ -87,13 +87,13 @@ uint64_t memory_of(const std::string& process) {
   return least;
 }
 
-MemoryWatch::Free tighter_of(MemoryWatch::Free a, MemoryWatch::Free b) {
+MemoryWatch::FreeMemory tighter_of(MemoryWatch::FreeMemory a, MemoryWatch::FreeMemory b) {
   return a.bytes + memory_reserve_for(b.limit) <= b.bytes + memory_reserve_for(a.limit) ? a : b;
 }
 
 // The kernel does not know of a limit from cluster.memory_mb, so the process compares its own size
 // with it. No process can run under a very small limit, which therefore applies only to the rows.
-MemoryWatch::Free tighter_of_own_limit(MemoryWatch::Free free, uint64_t limit) {
+MemoryWatch::FreeMemory tighter_of_own_limit(MemoryWatch::FreeMemory free, uint64_t limit) {
   constexpr uint64_t kSmallestProcess = 100'000'000;
   if (limit < kSmallestProcess) return free;
   const uint64_t used = field_in("/proc/self/status", "RssAnon:").value_or(0) * 1024;
@@ -165,8 +165,8 @@ std::string TableLoad::advice() const {
       human_bytes(bytes), copies, nodes_needed(), nodes, human_bytes(room));
 }
 
-MemoryWatch::Free MemoryWatch::ask_kernel() {
-  Free least{physical_memory(), physical_memory()};
+MemoryWatch::FreeMemory MemoryWatch::query_free_memory() {
+  FreeMemory least{physical_memory(), physical_memory()};
   if (const auto kilobytes = field_in("/proc/meminfo", "MemAvailable:")) {
     least.bytes = *kilobytes * 1024;
   }
@@ -176,20 +176,20 @@ MemoryWatch::Free MemoryWatch::ask_kernel() {
   return least;
 }
 
-MemoryWatch::MemoryWatch(uint64_t limit, Free (*ask)())
-    : limit_(limit), ask_(ask), room_(room_for_rows_in(limit)) {}
+MemoryWatch::MemoryWatch(uint64_t limit, FreeMemory (*query)())
+    : limit_(limit), query_(query), room_(room_for_rows_in(limit)) {}
 
 bool MemoryWatch::runs_short(Rows rows, uint32_t nodes, Instant now) {
   const std::lock_guard lock(mutex_);
   if (!first_bytes_) first_bytes_ = rows.bytes;
-  const uint64_t bytes = rows.bytes + rows.coming;
+  const uint64_t bytes = rows.bytes + rows.incoming_bytes;
   if (is_short_ || bytes <= *first_bytes_ + limit_ / 100) return false;
   // Small tables are not to blame if the machine is full, and more nodes would not help.
-  if (ask_ && bytes * nodes >= limit_ / 10 && (now >= next_ask_ || rows.coming > 0)) {
-    next_ask_ = now + kKernelQueryInterval;
-    const Free free = tighter_of_own_limit(ask_(), limit_);
+  if (query_ && bytes * nodes >= limit_ / 10 && (now >= next_query_ || rows.incoming_bytes > 0)) {
+    next_query_ = now + kKernelQueryInterval;
+    const FreeMemory free = tighter_of_own_limit(query_(), limit_);
     const uint64_t reserve = memory_reserve_for(free.limit);
-    if (free.bytes < reserve + rows.coming) {
+    if (free.bytes < reserve + rows.incoming_bytes) {
       is_short_ = true;
       room_ = std::min<uint64_t>(room_, rows.bytes + free.bytes - std::min(free.bytes, reserve));
     }

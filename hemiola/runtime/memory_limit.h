@@ -62,20 +62,21 @@ class MemoryWatch {
  public:
   // `bytes` is the memory that the kernel can still give to this process, out of `limit`, the total
   // memory of the machine or control group.
-  struct Free {
+  struct FreeMemory {
     uint64_t bytes = 0, limit = 0;
   };
   // Examines the machine and this process's control groups, and returns the numbers for the one
   // that is closest to its limit.
-  static Free ask_kernel();
+  static FreeMemory query_free_memory();
 
-  // `limit` is the number of bytes that the node may use. `ask`, which may be null, is ask_kernel()
-  // or a substitute. It reveals how much memory the user's program and other processes take.
-  MemoryWatch(uint64_t limit, Free (*ask)());
+  // `limit` is the number of bytes that the node may use. `query`, which may be null, is
+  // query_free_memory() or a substitute. It reveals how much memory the user's program and other
+  // processes take.
+  MemoryWatch(uint64_t limit, FreeMemory (*query)());
 
   struct Rows {
-    uint64_t bytes = 0;   // of the node's rows and backups
-    uint64_t coming = 0;  // bytes of rows that other nodes are about to send
+    uint64_t bytes = 0;           // of the node's rows and backups
+    uint64_t incoming_bytes = 0;  // of rows that other nodes are about to send
   };
   // Returns true only in the call that first finds the node short of memory. That happens only
   // after its rows have grown, so a job whose tables keep their size is never stopped. The job has
@@ -89,13 +90,13 @@ class MemoryWatch {
 
  private:
   const uint64_t limit_;
-  Free (*const ask_)();
+  FreeMemory (*const query_)();
   std::atomic<uint64_t> room_;
   std::atomic<bool> is_short_{false};
   std::mutex mutex_;  // guards the following
   // The size of the rows in the first call of runs_short().
   std::optional<uint64_t> first_bytes_;
-  Instant next_ask_;  // when ask_ is to be called again
+  Instant next_query_;  // when query_ is to be called again
 };
 
 }  // namespace hemiola::runtime

@@ -39,13 +39,14 @@ TEST(MemoryLimit, The_advice_says_how_many_nodes_the_tables_need) {
 }
 
 TEST(MemoryWatch, A_node_runs_short_when_its_rows_grow_while_the_kernel_has_little_free_memory) {
-  MemoryWatch watch(1000, [] { return MemoryWatch::Free{.bytes = 50, .limit = 1000}; });
+  MemoryWatch watch(1000, [] { return MemoryWatch::FreeMemory{.bytes = 50, .limit = 1000}; });
   EXPECT_FALSE(watch.runs_short({300}, 1, {}));
   EXPECT_FALSE(watch.runs_short({300}, 1, {}));
   EXPECT_TRUE(watch.runs_short({400}, 1, {}));
   EXPECT_EQ(watch.room(), 400U);
 
-  MemoryWatch of_small_tables(1000, [] { return MemoryWatch::Free{.bytes = 0, .limit = 1000}; });
+  MemoryWatch of_small_tables(1000,
+                              [] { return MemoryWatch::FreeMemory{.bytes = 0, .limit = 1000}; });
   EXPECT_FALSE(of_small_tables.runs_short({0}, 2, {}));
   EXPECT_FALSE(of_small_tables.runs_short({40}, 2, {}));
 }

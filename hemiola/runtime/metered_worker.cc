@@ -31,7 +31,7 @@ uint64_t rows_in(const table::FetchCall& fetch) {
 Key random_row(const table::FetchCall& fetch, Random& random) {
   constexpr int kAttempts = 4;  // to draw a requested row that had to be fetched
   for (int attempt = 0; fetch.requested && attempt < kAttempts; ++attempt) {
-    const std::span<const uint32_t> places = fetch.requested->places();
+    const std::span<const uint32_t> places = fetch.requested->inverse_indices();
     const Key key = fetch.requested->keys()[places[random.below(places.size())]];
     for (const std::vector<Key>* keys : {&fetch.keys, &fetch.leased_out}) {
       if (std::ranges::find(*keys, key) != keys->end()) return key;
@@ -83,10 +83,10 @@ void MeteredWorker::Port::wait(Call& call) {
   const bool is_own = call.cause && call.cause->worker == static_cast<uint16_t>(worker().value);
   const Duration blocked =
       meter.end_call(worker_.recorder_->now(), is_own ? std::nullopt : call.cause);
-  if (has_keys_) blame_a_row(call, blocked);
+  if (has_keys_) attribute_wait_to_row(call, blocked);
 }
 
-void MeteredWorker::Port::blame_a_row(const Call& call, Duration blocked) {
+void MeteredWorker::Port::attribute_wait_to_row(const Call& call, Duration blocked) {
   const table::FetchCall* fetch = as_fetch(call);
   if (!fetch) return;
   uint64_t rows = rows_in(*fetch);

@@ -75,7 +75,7 @@ class MeteredWorker {
    private:
     // Charges the time `blocked` to one of the rows that the call has fetched, chosen at random, so
     // that the report can name the rows that cause the most waiting.
-    void blame_a_row(const Call& call, Duration blocked);
+    void attribute_wait_to_row(const Call& call, Duration blocked);
     void slow_down();  // sleeps to inject the slowdown
 
     WorkerPort& real_;
@@ -85,7 +85,7 @@ class MeteredWorker {
     record::ProcessUsage reported_reads_;  // the totals that the meter has already been given
     Instant next_reads_;                   // when row_reads_ is to be called again
     Duration owed_sleep_;                  // slowdown that is still too short to sleep for
-    Random random_{1};                     // for blame_a_row()
+    Random random_{1};                     // for attribute_wait_to_row()
   };
 
  private:

@@ -50,7 +50,7 @@ Error error_of_outcome(const JobOver& over) {
   if (job_finished(over)) return Error("the job has finished", ErrorCode::job_over);
   ErrorCode code = code_of(over);
   if (exit_code(code) != exit_status(over)) {
-    code = exit_status(over) == kAgainStatus ? ErrorCode::unavailable : ErrorCode::job_failed;
+    code = exit_status(over) == kRetryStatus ? ErrorCode::unavailable : ErrorCode::job_failed;
   }
   return Error(code == ErrorCode::interrupted ? "the job was stopped on request" : over.reason,
                code);
@@ -92,7 +92,7 @@ void Node::record_with(NodeCore& core, record::RecordSabotage sabotage) {
 
 void Node::worker_is_ready(const std::exception* failure) {
   if (!failure && ++workers_ready_ < workers_.size()) return;
-  if (!told_ready_.exchange(true)) driver_.ready(failure);
+  if (!has_reported_ready_.exchange(true)) driver_.ready(failure);
 }
 
 void Node::require_equal_declarations() const {
@@ -118,18 +118,18 @@ void Node::attach(NodeCore& core, ClusterStateMachine& cluster, Attachment attac
     for (const DeclaredTable& table : declared().tables()) names.push_back(table.spec.name);
     recorder_->set_table_names(std::move(names));
   }
-  std::vector<const Declarations*> of_workers;
-  for (const auto& worker : workers_) of_workers.push_back(&worker->declared);
-  state_.emplace(config_, of_workers, self_, attachment_.large_bytes, attachment_.steps);
+  std::vector<const Declarations*> worker_declarations;
+  for (const auto& worker : workers_) worker_declarations.push_back(&worker->declared);
+  state_.emplace(config_, worker_declarations, self_, attachment_.large_bytes, attachment_.steps);
   // With an external membership store the job may already have begun. This node then learns which
   // run it belongs to only when it joins.
   const bool knows_run = driver_.simulated || !config_.has_external_store();
   if (knows_run) enter_folder();
-  open_run(attachment_.comes_later);
-  if (resumed_ && !attachment_.comes_later) state_->preload(*resumed_);
+  open_run(attachment_.joins_later);
+  if (resumed_ && !attachment_.joins_later) state_->preload(*resumed_);
   cluster.set_model_check([this] { return state_->lacks_model(); });
   core.on_renew([this, &core, &cluster](const Membership& now) { renew(core, cluster, now); });
-  if (self_.value != 0 || attachment_.comes_later) return;
+  if (self_.value != 0 || attachment_.joins_later) return;
   if (const std::string& text = declared().description().text; !text.empty()) {
     setup_.events->text(text);
   }
@@ -143,8 +143,8 @@ void Node::watch_memory() {
   if (!declared().trains_tables()) return;
   const bool shares_machine = !attachment_.sending_store;
   memory_.emplace(shares_machine ? memory_limit_on_one_machine(config_) : memory_limit(config_),
-                  driver_.simulated ? nullptr : &MemoryWatch::ask_kernel);
-  if (attachment_.comes_later) return;
+                  driver_.simulated ? nullptr : &MemoryWatch::query_free_memory);
+  if (attachment_.joins_later) return;
   require_room_for_tables(config_, declared().specs(), nullptr, memory_->limit());
 }
 
@@ -161,7 +161,7 @@ void Node::enter_folder() {
   flags.run_folder = folder_->path();
   link_checkpoints(config_, flags);
   if (const auto& store = attachment_.sending_store) {
-    store->enter(flags.run_folder, checkpoint_folder(config_, flags));
+    store->set_folders(flags.run_folder, checkpoint_folder(config_, flags));
   }
 }
 
@@ -186,7 +186,7 @@ void Node::open_run(bool joins_later) {
   }
   options.folder = checkpoint_folder(config_, flags);
   options.resumed = flags.resume.number;
-  options.last_before = flags.resume.last;
+  options.newest_at_resume = flags.resume.last;
   JobData data = declared().job_data();
   Manifest manifest = manifest_of(config_, declared().description());
   manifest.averages = declared().averages_tables();
@@ -215,8 +215,8 @@ void Node::renew(NodeCore& core, ClusterStateMachine& cluster, const Membership&
     }
     if (resumed_) cluster.resume_from(resumed_->log());
   }
-  if (const auto& store = attachment_.sending_store) store->follow(membership.party(0));
-  if (membership.begun && checkpoints_) checkpoints_->hurry();
+  if (const auto& store = attachment_.sending_store) store->set_leader(membership.participant(0));
+  if (membership.begun && checkpoints_) checkpoints_->on_membership_change();
   emergency_checkpoints_.release_tables();
   saver_.reset();
   NodeState::Storage storage{resumed_.get()};
@@ -233,10 +233,11 @@ void Node::renew(NodeCore& core, ClusterStateMachine& cluster, const Membership&
   state_->renew(core, membership, storage,
                 {[&cluster] { return cluster.is_shutting_down(); },
                  [&cluster](bool defers) { cluster.defer_departures(defers); }});
-  if (NodeGeneration* generation = state_->generation()) equip(*generation, membership);
+  if (NodeGeneration* generation = state_->generation())
+    configure_generation(*generation, membership);
 }
 
-void Node::equip(NodeGeneration& generation, const Membership& membership) {
+void Node::configure_generation(NodeGeneration& generation, const Membership& membership) {
   const Flags& flags = attachment_.flags;
   const Faults& faults = flags.faults;
   generation.number = membership.generation.value;
@@ -308,12 +309,12 @@ JobOver Node::outcome(JobOver over) const {
   return {.ok = true,
           .reason = std::move(over.reason),
           .early = concluded == Concluded::early,
-          .left = over.left || over.fenced || over.alone};
+          .left = over.left || over.fenced || over.node_only_failure};
 }
 
 void Node::conclude(const JobOver& over) {
   if (checkpoints_) checkpoints_->finish(over.ok);
-  const bool others_continue = over.left || over.fenced || over.alone;
+  const bool others_continue = over.left || over.fenced || over.node_only_failure;
   if (others_continue || !report_ || state_->concluded() != Concluded::not_yet) return;
   if (RecordFiles* files = leaders_record_files_; files && !over.ok) {
     recorder_->measure(recorder_->now(), true);

@@ -62,7 +62,7 @@ class Node {
     // Says which run this is: its folder, its id, and the checkpoint to resume from. The first
     // membership that the node receives may name another run, which then takes precedence.
     Flags flags;
-    bool comes_later = false;  // this node joins a job that has already begun
+    bool joins_later = false;  // this node joins a job that has already begun
     // Sends the files of checkpoints and of the model to the machine of the leader (the
     // coordinating node). It is null if all nodes run on this machine.
     std::shared_ptr<SendingStore> sending_store = nullptr;
@@ -125,7 +125,7 @@ class Node {
   // Begins a generation with this membership.
   void renew(NodeCore& core, ClusterStateMachine& cluster, const Membership& membership);
   // Gives a new generation the node's settings, and its objects for checkpoints and results.
-  void equip(NodeGeneration& generation, const Membership& membership);
+  void configure_generation(NodeGeneration& generation, const Membership& membership);
   // The object that collects the run's results and writes summary.json.
   RunReport& report();
 
@@ -135,8 +135,8 @@ class Node {
   const Driver driver_;
   std::optional<record::NodeRecorder> recorder_;
   std::vector<std::unique_ptr<Worker>> workers_;
-  std::atomic<uint32_t> workers_ready_ = 0;  // how many have made their declarations
-  std::atomic<bool> told_ready_ = false;     // Driver::ready has been called
+  std::atomic<uint32_t> workers_ready_ = 0;       // how many have made their declarations
+  std::atomic<bool> has_reported_ready_ = false;  // Driver::ready has been called
 
   Attachment attachment_;
   bool has_had_membership_ = false;

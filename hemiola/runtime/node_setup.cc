@@ -79,7 +79,7 @@ void revise_settings(NodeSetup& setup, const EngineSettings& revised) {
 
 uint32_t state_machines_of(const EngineConfig& config) { return config.sync.averages() ? 2 : 1; }
 
-std::string agreement_text(const EngineConfig& config) {
+std::string shared_settings_text(const EngineConfig& config) {
   std::string text;
   for (const auto& [key, value] : config.values) {
     const bool may_differ = key == "cluster.secret_file" || key == "cluster.rendezvous" ||

@@ -47,7 +47,7 @@ void revise_settings(NodeSetup& setup, const EngineSettings& revised);
 // own copies of the model.
 uint32_t state_machines_of(const EngineConfig& config);
 // The settings that must be equal on all nodes, as lines "key = value".
-std::string agreement_text(const EngineConfig& config);
+std::string shared_settings_text(const EngineConfig& config);
 // The options of the protocol that manages the job's set of nodes. Only those are set that are the
 // same for real nodes and for nodes in Hemiola's simulator. `instance` tells successive processes
 // of the node `self` apart.

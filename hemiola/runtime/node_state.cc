@@ -19,18 +19,19 @@ size_t cache_bytes_of(const EngineConfig& config) {
 }
 
 Roster roster_of(const Membership& membership, uint32_t first_nodes) {
-  Roster roster{.first = first_nodes, .generation = membership.generation.value};
+  Roster roster{.initial_nodes = first_nodes, .generation = membership.generation.value};
   for (const Member& member : membership.members) roster.nodes.push_back(member.node.value);
   return roster;
 }
 
 }  // namespace
 
-NodeState::NodeState(const EngineConfig& config, std::vector<const Declarations*> of_workers,
-                     NodeId self, size_t large_bytes, const steps::Tuning& tuning)
+NodeState::NodeState(const EngineConfig& config,
+                     std::vector<const Declarations*> worker_declarations, NodeId self,
+                     size_t large_bytes, const steps::Tuning& tuning)
     : config_(config),
-      of_workers_(std::move(of_workers)),
-      declared_(*of_workers_[0]),
+      worker_declarations_(std::move(worker_declarations)),
+      declared_(*worker_declarations_[0]),
       self_(self),
       large_bytes_(large_bytes),
       sampling_(declared_.samplers(), *config.sync.sampling, config.seed) {
@@ -40,16 +41,17 @@ NodeState::NodeState(const EngineConfig& config, std::vector<const Declarations*
   }
   const Place place{self, config.cluster.nodes, config.cluster.workers};
   std::vector<BorrowedMemory> memory;
-  for (const Declarations* declared : of_workers_) memory.push_back(declared->borrowed_memory());
+  for (const Declarations* declared : worker_declarations_)
+    memory.push_back(declared->borrowed_memory());
   replicas_ = declared_.make_replicas(place, std::move(memory));
   // A node that joins later does not know its rank yet, so it makes its tables in renew_tables().
   if (self.value < config.cluster.nodes) {
-    make_tables(place, {.first = place.nodes}, TableSet::Start::with_job);
+    make_tables(place, {.initial_nodes = place.nodes}, TableSet::Start::with_job);
   }
 }
 
 void NodeState::make_tables(const Place& place, Roster roster, TableSet::Start start) {
-  TableSetup setup{declared_.table_options(), sampling_, declared_.copies_of_rows(),
+  TableSetup setup{declared_.table_options(), sampling_, declared_.replication_factor(),
                    cache_bytes_of(config_)};
   // The tables share the limit, so that the pause after a failure does not grow with their number.
   for (TableOptions& table : setup.tables) table.large_bytes = large_bytes_ / setup.tables.size();
@@ -59,7 +61,8 @@ void NodeState::make_tables(const Place& place, Roster roster, TableSet::Start s
 
 void NodeState::load_borrowed_replicas(const Resumed& resumed) {
   if (!declared_.borrows_replicas() || std::exchange(has_loaded_borrowed_replicas_, true)) return;
-  for (const Declarations* declared : of_workers_) restore_borrowed(resumed.checkpoint, *declared);
+  for (const Declarations* declared : worker_declarations_)
+    restore_borrowed(resumed.checkpoint, *declared);
 }
 
 void NodeState::preload(const Resumed& resumed) {
@@ -101,7 +104,7 @@ void NodeState::renew_tables(NodeCore& core, const Place& place, const Membershi
 void NodeState::end_generation() {
   if (!generation_) return;
   concluded_ = generation_->concluded;
-  finished_totals_ = std::move(generation_->earlier);
+  finished_totals_ = std::move(generation_->earlier_totals);
   auto& tables = finished_totals_[0].tables.tables;
   tables.resize(tables_->size());
   for (uint32_t t = 0; t < tables.size(); ++t) {
@@ -142,7 +145,7 @@ void NodeState::renew(NodeCore& core, const Membership& membership, const Storag
       replicas_.get();
   generation_->steps = steps_.get();
   finished_totals_.resize(config_.cluster.workers);
-  generation_->earlier = std::exchange(finished_totals_, {});
+  generation_->earlier_totals = std::exchange(finished_totals_, {});
   generation_->concluded = concluded_;
 }
 
@@ -163,7 +166,7 @@ void NodeState::make_replicas(NodeCore& core, const Membership& membership,
   auto machine = std::make_unique<AverageStateMachine>(*replicas_, !before_training);
   if (before_training && resumed && is_borrowed) load_borrowed_replicas(*resumed);
   if (before_training && resumed && !is_borrowed) {
-    restore_replicas(resumed->checkpoint, resumed->plan.what, *replicas_, *machine);
+    restore_replicas(resumed->checkpoint, resumed->plan.scope, *replicas_, *machine);
   }
   core.replace(StateMachineId::average, std::move(machine));
 }

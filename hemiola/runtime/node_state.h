@@ -39,12 +39,12 @@ class NodeState {
   // The arguments must outlive this object. It makes the tables for the first membership at once,
   // assuming that the node's rank (its position among the members) will be `self`. After a change
   // of the membership, the rows of tables larger than `large_bytes` are redistributed while the
-  // workers train, and those of smaller ones before they start. `of_workers` has what the program
-  // of each of the node's workers has declared, such as its tables and replicas; the entries differ
-  // only in the addresses of their arrays. `tuning` has the message sizes and similar constants for
-  // the summing of gradients.
-  NodeState(const EngineConfig& config, std::vector<const Declarations*> of_workers, NodeId self,
-            size_t large_bytes, const steps::Tuning& tuning);
+  // workers train, and those of smaller ones before they start. `worker_declarations` has what the
+  // program of each of the node's workers has declared, such as its tables and replicas; the
+  // entries differ only in the addresses of their arrays. `tuning` has the message sizes and
+  // similar constants for the summing of gradients.
+  NodeState(const EngineConfig& config, std::vector<const Declarations*> worker_declarations,
+            NodeId self, size_t large_bytes, const steps::Tuning& tuning);
 
   // Loads the tables from the checkpoint, for the first membership that the constructor has
   // assumed. Otherwise renew() would load them in the event loop, and the other nodes would
@@ -91,8 +91,8 @@ class NodeState {
   void leave(NodeCore& core);
 
   const EngineConfig& config_;
-  const std::vector<const Declarations*> of_workers_;
-  const Declarations& declared_;  // of_workers_[0]
+  const std::vector<const Declarations*> worker_declarations_;
+  const Declarations& declared_;  // worker_declarations_[0]
   const NodeId self_;
   const size_t large_bytes_;
   const Sampling sampling_;  // for drawing random keys, such as negative samples

@@ -54,7 +54,7 @@ std::optional<PassTotals> Operations::recorded(WorkerGeneration& generation,
       continue;
     }
     if (totals && all_have_called(totals->reduced, name)) {
-      rows_.take_changes(generation);
+      rows_.push_changes(generation);
       PassTotals replayed = advance(*totals);
       position_.after_replay();
       return replayed;
@@ -74,7 +74,7 @@ std::optional<PassTotals> Operations::recorded(WorkerGeneration& generation,
 // Every operation begins with the same barrier and sum. Workers that are in different operations
 // therefore meet here, and detect the mismatch.
 bool Operations::synchronise(WorkerGeneration& generation, const std::string& call, bool averages) {
-  rows_.take_changes(generation);
+  rows_.push_changes(generation);
   replicas_.end_exchanges(generation);
   generation.state->barrier();
   std::vector<double> sums = {1, hash_of_name(call), position_.changed ? 1.0 : 0.0};
@@ -91,7 +91,7 @@ bool Operations::synchronise(WorkerGeneration& generation, const std::string& ca
     position_.changed = true;
     generation.model_is_evaluated = false;
     generation.state->end_pass();
-    generation.state->secure(true);
+    generation.state->request_safe_point(true);
   }
   expiry_.remove_expired_rows(generation);
   position_.changed = position_.stepped = false;
@@ -131,29 +131,29 @@ std::vector<double> Operations::run(const Call& call) {
       std::ranges::copy(tally.own(), std::back_inserter(values));
       totals = close(generation, call.name, std::move(values));
       if (call.may_stop) {
-        heed_stop(generation);
+        stop_if_requested(generation);
         files_.checkpoint_after_operation(generation, previous_end);
       }
     }
-    rows_.show_replicas(generation);
+    rows_.refresh_replicas(generation);
   });
   position_.after_zero_copy = false;
   std::vector<double>& sums = totals->reduced;
   if (sums.size() > call.values.size()) {
-    tally.settle(std::span(sums).subspan(call.values.size()));
+    tally.apply(std::span(sums).subspan(call.values.size()));
     sums.resize(call.values.size());
   }
   return std::move(sums);
 }
 
-void Operations::heed_stop(WorkerGeneration& generation) {
+void Operations::stop_if_requested(WorkerGeneration& generation) {
   if (generation.stopping()) conclude(generation, Concluded::early);
 }
 
 void Operations::conclude(WorkerGeneration& generation, Concluded how) {
   generation.defer_rebalancing();
   if (!generation.was_concluded) {
-    synchronise(generation, how == Concluded::whole ? "finish()" : "the end of a stopped job");
+    synchronise(generation, how == Concluded::complete ? "finish()" : "the end of a stopped job");
     files_.conclude(generation, how);
   }
   Finish finish;
@@ -169,7 +169,7 @@ void Operations::require_outside_blocks(std::string_view name) const {
       worker_, name));
 }
 
-void Operations::require_quiet_tables(const std::string& name) {
+void Operations::ensure_updates_applied(const std::string& name) {
   require_outside_blocks(name);
   if (!position_.after_zero_copy) {
     run({.name = name, .may_stop = false});

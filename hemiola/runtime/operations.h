@@ -99,7 +99,7 @@ class Operations {
   // done all its work or stops early. It always throws JobEnded, to end the attempt.
   [[noreturn]] void conclude(WorkerGeneration& generation, Concluded how);
   // Calls conclude() if the job was asked to stop.
-  void heed_stop(WorkerGeneration& generation);
+  void stop_if_requested(WorkerGeneration& generation);
 
   // Throws Error if the program is inside a loop over blocks.
   void require_outside_blocks(std::string_view name) const;
@@ -108,17 +108,17 @@ class Operations {
   // operation was a loop over blocks with for_each_block() or evaluate(), it skips the barrier,
   // because the tables are up to date already. It then throws Error if this worker has since pushed
   // an update or reported a training step.
-  void require_quiet_tables(const std::string& name);
+  void ensure_updates_applied(const std::string& name);
 
   // Called in each attempt at an operation that the job has not completed yet.
   WorkerSlot::Attempt before_new_operation = [](WorkerGeneration&) {};
 
   // Values that run() sums in addition to those of the call. They carry the training loss when each
   // node trains its own copy of the model (local_steps.h). `own` returns this worker's values, and
-  // `settle` gets their sums when the operation is complete.
+  // `apply` gets their sums when the operation is complete.
   struct Tally {
     std::function<std::vector<double>()> own = [] { return std::vector<double>(); };
-    std::function<void(std::span<const double>)> settle = [](std::span<const double>) {};
+    std::function<void(std::span<const double>)> apply = [](std::span<const double>) {};
   };
   Tally tally;
 

@@ -85,7 +85,7 @@ struct ProgramPosition {
   // program direct (zero-copy) access to the parameter tables and end with all updates applied. An
   // evaluation or the end of an epoch that comes next therefore needs no barrier of its own. It is
   // an error if the program has updated a table or taken a step in between
-  // (Operations::require_quiet_tables).
+  // (Operations::ensure_updates_applied).
   bool after_zero_copy = false;
 
   std::span<const EpochRecord> complete_records() const {

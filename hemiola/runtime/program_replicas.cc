@@ -39,7 +39,7 @@ void ProgramReplicas::start(WorkerGeneration& generation) {
   has_model_ = !generation.node.borrowed_replicas->joined_running_job();
   hash_after_mean_ = hash();
   position_.after_replay = [this] { undo_replayed_changes(); };
-  if (has_model_ && generation.catching_up()) return remember_until(generation.log().pass());
+  if (has_model_ && generation.catching_up()) return keep_values_until(generation.log().pass());
   resume_exchanges(generation);
 }
 
@@ -57,7 +57,7 @@ bool ProgramReplicas::resume_exchanges(WorkerGeneration& generation) {
   return true;
 }
 
-void ProgramReplicas::remember_until(uint32_t pass) {
+void ProgramReplicas::keep_values_until(uint32_t pass) {
   replay_ends_at_ = pass;
   before_replay_.clear();
   for (const DeclaredReplica& replica : declared_.replicas()) {
@@ -72,7 +72,7 @@ void ProgramReplicas::undo_replayed_changes() {
   if (position_.pass >= replay_ends_at_) before_replay_.clear();
 }
 
-Duration ProgramReplicas::lend(WorkerGeneration& generation, AverageCall& call) {
+Duration ProgramReplicas::call_scheme(WorkerGeneration& generation, AverageCall& call) {
   // A replica has callbacks only if it is the program's only replica.
   const AveragedValues& memory = declared_.replicas()[0].memory;
   if (memory.copy_from_model) memory.copy_from_model();
@@ -94,14 +94,14 @@ void ProgramReplicas::step(WorkerGeneration& generation, uint64_t examples) {
   if (!has_changed_) return;
   StepCall call;
   call.examples = examples;
-  averaging.waited = averaging.waited + lend(generation, call);
+  averaging.waited = averaging.waited + call_scheme(generation, call);
   averaging.delays.add(call.delay);
 }
 
 void ProgramReplicas::end_exchanges(WorkerGeneration& generation) {
   if (!are_in_use() || !generation.averaging.is_running) return;
   IdleCall call;
-  generation.idle = generation.idle + lend(generation, call);
+  generation.idle = generation.idle + call_scheme(generation, call);
 }
 
 uint64_t ProgramReplicas::hash() const {
@@ -132,9 +132,9 @@ bool ProgramReplicas::average(WorkerGeneration& generation) {
   call.has_model = has_model_;
   const bool any_has_changed = sums[1] > 0;
   if (!call.are_equal || any_has_changed || !averaging.is_running) {
-    averaging.waited = averaging.waited + lend(generation, call);
+    averaging.waited = averaging.waited + call_scheme(generation, call);
     averaging.is_running = true;
-    if (!std::exchange(has_model_, true)) remember_until(UINT32_MAX);
+    if (!std::exchange(has_model_, true)) keep_values_until(UINT32_MAX);
     averaging.rounds = std::move(call.reasons);
     generation.sum({});  // nobody may take a step while the mean is incomplete on another node
   }

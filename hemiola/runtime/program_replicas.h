@@ -73,11 +73,11 @@ class ProgramReplicas {
  private:
   // Makes the blocking request `call` to the scheme, which may change the replicas until the
   // request is complete. Returns how long that took.
-  Duration lend(WorkerGeneration& generation, AverageCall& call);
+  Duration call_scheme(WorkerGeneration& generation, AverageCall& call);
   // Keeps the values for undo_replayed_changes(), until the program has reached the collective
   // operation with the number `pass`. Collective operations are numbered in the order in which the
   // program calls them.
-  void remember_until(uint32_t pass);
+  void keep_values_until(uint32_t pass);
   uint64_t hash() const;  // of the values of all replicas
   void copy_to_table(const DeclaredReplica& replica, const TableSet& tables) const;
 

@@ -56,7 +56,7 @@ std::unique_ptr<net::MembershipStore> membership_store_for(const EngineConfig& c
   const net::ExternalStorePlace external = external_store_place(config, place);
   auto store = net::external_membership_store(external);
   // A running job continues without its store, so a node that joins later may wait for it.
-  if (place.comes_later) return store;
+  if (place.joins_later) return store;
   if (const auto error = net::wait_for_store(external, config.cluster.join_timeout.seconds())) {
     throw Error(*error, ErrorCode::unavailable);
   }
@@ -79,7 +79,7 @@ RealNode::RealNode(const Config& config) : cpu_before_(process_cpu_seconds()) {
   try {
     supervisor_ ? read_supervisor_instructions(config) : find_place(config);
     node_.emplace(setup_, place_.self, driver_for_node());
-    take_signals();
+    install_signal_handlers();
     connect();
     if (!is_alone()) start_loop();
   } catch (const std::exception& error) {
@@ -132,7 +132,7 @@ void RealNode::read_supervisor_instructions(const Config& config) {
   setup_ = setup_of(merged, settings);
   setup_.flags = instructions.flags;
   place_ = instructions.place;
-  if (!place_.comes_later) fetch_checkpoint(setup_, place_.self.value == 0);
+  if (!place_.joins_later) fetch_checkpoint(setup_, place_.self.value == 0);
 }
 
 void RealNode::find_place(const Config& config) {
@@ -141,7 +141,7 @@ void RealNode::find_place(const Config& config) {
   std::optional<LaunchPlace> launched = config.frontend ? config.frontend->place : std::nullopt;
   std::vector<NamedSetting> from_launcher;
   if (!config.frontend) {
-    from_launcher = settings_in(environment());
+    from_launcher = settings_from_environment(environment());
     const EngineSettings written = settings_of(config, from_launcher);
     const EngineConfig& engine = written.config();
     LaunchHints hints{.rendezvous = engine.connections.rendezvous,
@@ -181,20 +181,20 @@ void RealNode::find_place(const Config& config) {
   if (launched) place_ = external_place(*launched, engine, *setup_.events);
 }
 
-void RealNode::take_signals() {
+void RealNode::install_signal_handlers() {
   if (!supervisor_ && !setup_.config.handles_signals) return;
   // A frontend such as `hemiola train` keeps the stop signals blocked, so that a signal cannot
   // change its exit code at the last moment.
   const sigset_t signals = net::stop_signal_set();
   if (setup_.config.frontend) ::pthread_sigmask(SIG_BLOCK, &signals, nullptr);
-  using From = net::LeaveRequests::From;
-  leave_requests_ = supervisor_
-                        ? std::make_unique<net::LeaveRequests>(From::launcher, supervisor_->fd())
-                        : std::make_unique<net::LeaveRequests>(From::user);
+  using StartedBy = net::LeaveRequests::StartedBy;
+  leave_requests_ =
+      supervisor_ ? std::make_unique<net::LeaveRequests>(StartedBy::launcher, supervisor_->fd())
+                  : std::make_unique<net::LeaveRequests>(StartedBy::user);
 }
 
-bool RealNode::is_there_from_start() const {
-  return !is_alone() && !place_.comes_later && !setup_.engine().has_external_store();
+bool RealNode::is_initial_member() const {
+  return !is_alone() && !place_.joins_later && !setup_.engine().has_external_store();
 }
 
 void RealNode::connect() {
@@ -204,7 +204,7 @@ void RealNode::connect() {
   ClusterOptions cluster = cluster_options(config, place_.self, instance_of(place_));
   cluster.address = public_address(place_, listener);
   cluster.rendezvous = place_.self.value == 0 ? cluster.address : place_.rendezvous;
-  cluster.job_summary = agreement_text(config);
+  cluster.job_summary = shared_settings_text(config);
   const bool has_store = !place_.store_socket.empty() || config.has_external_store();
   cluster.membership_storage = has_store ? MembershipStorage::store : MembershipStorage::leader;
   cluster.loads_data_first = true;
@@ -247,8 +247,8 @@ void RealNode::connect() {
   const CallRunner run_call = [this](Call& call) { driver_->call(call); };
   sending_store_ = std::make_shared<SendingStore>(run_call, place_.self, cluster.instance);
   exchange_ = std::make_shared<NodeFileExchange>(run_call, place_.self, config.max_nodes(),
-                                                 !is_there_from_start());
-  if (is_there_from_start() && place_.self.value == 0 && !setup_.flags.run_folder.empty()) {
+                                                 !is_initial_member());
+  if (is_initial_member() && place_.self.value == 0 && !setup_.flags.run_folder.empty()) {
     offer_.emplace(setup_.flags);
   }
 }
@@ -259,7 +259,7 @@ void RealNode::on_first_training(WorkerId first_worker) {
     warn_if_job_depends_on_node_0(setup_.engine(), *setup_.events);
   }
   const Faults& faults = setup_.flags.faults;
-  if (faults.kill_after > 0 && faults.killed_node == place_.self.value && !place_.comes_later) {
+  if (faults.kill_after > 0 && faults.killed_node == place_.self.value && !place_.joins_later) {
     kill_timer_.emplace(faults.kill_after);
   }
 }
@@ -267,7 +267,7 @@ void RealNode::on_first_training(WorkerId first_worker) {
 // Answers other nodes' requests for data and for the run's files, and stores the files they send.
 void RealNode::serve_files() {
   const CallRunner run_call = [this](Call& call) { driver_->call(call); };
-  const FilePlaces data = [this](const std::string& name) { return exchange_->locate(name); };
+  const PathResolver data = [this](const std::string& name) { return exchange_->locate(name); };
   FileServer(run_call, offer_ ? offer_->with_run_files(data) : data,
              [this](const std::string& name) { return sending_store_->local_path_of(name); })
       .serve();
@@ -288,7 +288,7 @@ void RealNode::run_loop() {
     const std::stop_callback stop(setup_.config.stop,
                                   [&] { driver_->post_event(LeaveAsked{true}); });
     const std::stop_callback cancel(setup_.config.cancel, [&] { driver_->stop("cancelled"); });
-    if (!is_alone()) driver_->beside([this] { serve_files(); });
+    if (!is_alone()) driver_->run_in_background([this] { serve_files(); });
     over = driver_->run();
   } catch (const std::exception& error) {
     over = {.reason = exception_text(error), .code = code_of(error)};
@@ -299,7 +299,7 @@ void RealNode::run_loop() {
   const std::lock_guard lock(mutex_);
   const Flags& flags = setup_.flags;
   if (over.ok && !over.left && place_.self.value == flags.faults.throwing_node &&
-      !place_.comes_later) {
+      !place_.joins_later) {
     warn_of_unreached_throw(setup_);
   }
   over = node_->outcome(std::move(over));
@@ -330,7 +330,7 @@ void RealNode::end(const JobOver& over) {
 // A node on another machine may not see the run's folder, or the checkpoint that it resumes from.
 void RealNode::locate_run() {
   if (located_run_) return;
-  const bool asks = is_there_from_start() && place_.self.value > 0 && !place_.host.empty();
+  const bool asks = is_initial_member() && place_.self.value > 0 && !place_.host.empty();
   located_run_ =
       asks ? ask_for_run(setup_.engine(), setup_.flags, [this](Call& call) { driver_->call(call); })
            : RemoteRun{setup_.flags};
@@ -344,13 +344,13 @@ void RealNode::on_ready(const std::exception* failure) {
     if (over_) return;
     node_->attach(*core_, *cluster_,
                   {.flags = located_run_->flags,
-                   .comes_later = place_.comes_later,
+                   .joins_later = place_.joins_later,
                    .sending_store = place_.host.empty() ? nullptr : sending_store_,
                    .sees_run_folder = located_run_->sees_folder,
                    .before_summary = [this] { cluster_->reports_stragglers = false; }});
     const Scheme& scheme = *setup_.engine().sync.scheme;
-    cluster_->sharing = {node_->declared().exact_steps().has_value(), scheme.average,
-                         scheme.staleness.bounded()};
+    cluster_->sync_method = {node_->declared().exact_steps().has_value(), scheme.average,
+                             scheme.staleness.bounded()};
     cluster_->averaged_values =
         node_->declared().averaged_values() * setup_.engine().cluster.workers;
     const Description& description = node_->declared().description();
@@ -394,7 +394,7 @@ bool RealNode::prepare(const Program& program) {
         setup_.engine().has_external_store() ? "" : located_run_->flags.resume.path,
         exchange_,
         setup_.events,
-        place_.self.value == 0 && !place_.comes_later,
+        place_.self.value == 0 && !place_.joins_later,
         !is_alone() && place_.host.empty(),
         memory_limit(setup_.engine())};
     const auto work = [prepare = program.prepare, preparation] { prepare(preparation); };

@@ -64,7 +64,7 @@ class RealNode {
   void find_place(const Config& config);
   void read_supervisor_instructions(const Config& config);
   // Makes termination signals, and the supervisor's requests, ask this node to leave gracefully.
-  void take_signals();
+  void install_signal_handlers();
   void connect();
   // Called by the node's first worker when it first begins to train.
   void on_first_training(WorkerId first_worker);
@@ -87,7 +87,7 @@ class RealNode {
   // Whether this node started the job together with other nodes, so that node 0 is the process that
   // began the run. Returns false if this node joins later, or if an external service such as etcd
   // stores the *membership* (the list of the job's nodes).
-  bool is_there_from_start() const;
+  bool is_initial_member() const;
 
   // The CPU seconds that the process had used before this object was created.
   const double cpu_before_;
@@ -95,7 +95,7 @@ class RealNode {
   NodeSetup setup_;                         // the settings
   NodePlace place_;                         // this node's rank and addresses
   std::optional<RunFolder> chosen_folder_;  // the run's folder, if this process has chosen it
-  // Receives the signals and requests of take_signals().
+  // Receives the signals and requests of install_signal_handlers().
   std::unique_ptr<net::LeaveRequests> leave_requests_;
 
   std::optional<Node> node_;

@@ -77,7 +77,7 @@ void RestartableLoops::make_restart_point(uint32_t loop, LoopState state) {
   unsent.push_back(std::move(point));
 }
 
-void RestartableLoops::keeping_variables(const std::function<void()>& action) {
+void RestartableLoops::with_variables_preserved(const std::function<void()>& action) {
   std::map<std::string, std::string> saved;
   for (const auto& [name, variable] : variables_) saved[name] = variable.save();
   action();
@@ -145,7 +145,7 @@ void RestartableLoops::complete_epoch(bool leaves_loop) {
 }
 
 std::optional<int> RestartableLoops::next_epoch() {
-  operations_.require_quiet_tables("the end of the epoch");
+  operations_.ensure_updates_applied("the end of the epoch");
   const ProgramPosition::Epoch epoch = *position_.epoch;
   const bool last = epoch.index + 1 == epoch.count;
   complete_epoch(last);

@@ -64,7 +64,7 @@ class RestartableLoops {
   std::optional<LoopState> restore(WorkerGeneration& generation, uint32_t loop);
   void make_restart_point(uint32_t loop, LoopState state);
   // Calls `action`, and then undoes what it has done to the registered variables.
-  void keeping_variables(const std::function<void()>& action);
+  void with_variables_preserved(const std::function<void()>& action);
 
  private:
   std::optional<LoopState> enter_loop(WorkerGeneration& generation) {

@@ -55,7 +55,7 @@ Parameters& RowCopies::for_reading(WorkerGeneration& generation) const {
 // the program, so it withdraws from the job. There are two exceptions. Inside a restartable loop
 // only registered state outlives the iteration, and in a resumed job all workers read the same
 // values.
-void RowCopies::require_trustworthy_reads(WorkerGeneration& generation) const {
+void RowCopies::withdraw_if_reads_may_differ(WorkerGeneration& generation) const {
   if (generation.catching_up() && !position_.in_restartable_loop && !generation.node.first_pass)
     withdraw_(generation);
 }
@@ -137,8 +137,8 @@ void RowCopies::push_edits(WorkerGeneration& generation) {
 
 // Returns a buffer that the program no longer uses. Edits that the program has just released are
 // pushed first, so that its next read includes them.
-std::shared_ptr<RowCopies::Copies> RowCopies::free_copies(WorkerGeneration& generation,
-                                                          TableId table) {
+std::shared_ptr<RowCopies::Copies> RowCopies::unused_buffer(WorkerGeneration& generation,
+                                                            TableId table) {
   copies_.resize(declared_.tables().size());
   auto& all = copies_[table.value];
   std::shared_ptr<Copies> found;
@@ -156,7 +156,7 @@ std::span<const Key> RowCopies::make_room(WorkerGeneration& generation, TableId 
   Client* const client = client_of(generation);
   table::DistinctKeys& distinct = client ? client->distinct_keys(table) : distinct_;
   distinct.find(keys);
-  copies.places.assign(distinct.places().begin(), distinct.places().end());
+  copies.places.assign(distinct.inverse_indices().begin(), distinct.inverse_indices().end());
   const size_t floats = distinct.keys().size() * declared_.table(table).length;
   auto& memory = copies.memory;
   memory.resize(std::max(memory.size(), (with_base ? 2 : 1) * floats + kFloatsPerCacheLine));
@@ -194,12 +194,12 @@ std::vector<Pulled> RowCopies::pull(std::span<const Part> parts, table::ReadKind
   check_parts(parts);
   std::vector<Pulled> pulled;
   slot_.until_done([&](WorkerGeneration& generation) {
-    require_trustworthy_reads(generation);
+    withdraw_if_reads_may_differ(generation);
     Client* const client = client_of(generation);
     reads_.clear();
     pulled.clear();
     for (const Part& part : parts) {
-      const auto copies = free_copies(generation, part.table);
+      const auto copies = unused_buffer(generation, part.table);
       const auto distinct = make_room(generation, part.table, part.keys, false, *copies);
       reads_.push_back({part.table, distinct, copies->values});
       if (!client) read_for_program(generation, part.table, distinct, copies->values);
@@ -219,14 +219,15 @@ void RowCopies::pull_into(TableId table, std::span<const Key> keys, std::span<fl
                             keys.size(), declared.spec.name, rows.size(), length));
   }
   slot_.until_done([&](WorkerGeneration& generation) {
-    require_trustworthy_reads(generation);
-    free_copies(generation, table);  // called only to push the released edits
+    withdraw_if_reads_may_differ(generation);
+    unused_buffer(generation, table);  // called only to push the released edits
     Client* const client = client_of(generation);
     if (!client) return read_for_program(generation, table, keys, rows);
     table::DistinctKeys& distinct = client->distinct_keys(table);
     distinct.find(keys);
     distinct.find_repetitions();
-    const std::span<const uint32_t> firsts = distinct.first_positions(), places = distinct.places();
+    const std::span<const uint32_t> firsts = distinct.first_positions(),
+                                    places = distinct.inverse_indices();
     client->pull_to(table, distinct.keys(), {rows.data(), length, firsts});
     const auto copy = vec().copy;
     for (const uint32_t position : distinct.repetitions())
@@ -251,8 +252,8 @@ Edited RowCopies::edit(TableId table, const Keys& keys) {
   const bool in_place = !declared_.averages_tables() && (is_alone() || allows_races);
   Edited edited;
   slot_.until_done([&](WorkerGeneration& generation) {
-    require_trustworthy_reads(generation);
-    const auto copies = free_copies(generation, table);
+    withdraw_if_reads_may_differ(generation);
+    const auto copies = unused_buffer(generation, table);
     if (const auto own = in_place ? generation.state->training().direct(table) : std::nullopt) {
       position_.changed = true;
       copies->places.resize(keys.all.size());
@@ -281,7 +282,7 @@ std::vector<float> RowCopies::values(TableId table) {
         spec.name));
   }
   slot_.until_done([&](WorkerGeneration& generation) {
-    require_trustworthy_reads(generation);
+    withdraw_if_reads_may_differ(generation);
     push_edits(generation);
   });
   const size_t length = declared_.table(table).length;
@@ -500,28 +501,28 @@ std::vector<int64_t> RowCopies::draw(uint32_t sampler, uint32_t count) {
   return drawn;
 }
 
-void RowCopies::take_changes(WorkerGeneration& generation) {
+void RowCopies::push_changes(WorkerGeneration& generation) {
   push_edits(generation);
   for (Replica& replica : replicas_) {
-    if (!replica.taken && !generation.catching_up()) take_replica(generation, replica);
-    replica.taken = true;
+    if (!replica.is_pushed && !generation.catching_up()) push_replica(generation, replica);
+    replica.is_pushed = true;
   }
 }
 
-void RowCopies::take_changes_for_step(WorkerGeneration& generation) {
-  is_alone() ? push_edits(generation) : take_changes(generation);
+void RowCopies::push_changes_for_step(WorkerGeneration& generation) {
+  is_alone() ? push_edits(generation) : push_changes(generation);
 }
 
-void RowCopies::take_replica(WorkerGeneration& generation, Replica& replica) {
+void RowCopies::push_replica(WorkerGeneration& generation, Replica& replica) {
   // The rows of a replica's table have no gaps between them.
   const auto overwrite = [&](Parameters& rows) {
     std::ranges::copy(replica.values, rows.direct(replica.table)->base);
   };
-  if (replica.shown) return overwrite(*replica.shown);
+  if (replica.refreshed_from) return overwrite(*replica.refreshed_from);
   if (std::memcmp(replica.values.data(), replica.base.data(), replica.values.size_bytes()) == 0)
     return;
   Parameters& training = generation.state->training();
-  if (is_alone() && replica.ever_shown && training.direct(replica.table)) {
+  if (is_alone() && replica.was_ever_refreshed && training.direct(replica.table)) {
     // The values are overwritten, because adding the difference would round them.
     require_finite(replica.values);
     position_.changed = true;
@@ -533,27 +534,28 @@ void RowCopies::take_replica(WorkerGeneration& generation, Replica& replica) {
       1 / static_cast<float>(divisor));
 }
 
-void RowCopies::show_replicas(WorkerGeneration& generation) {
+void RowCopies::refresh_replicas(WorkerGeneration& generation) {
   for (Replica& replica : replicas_) {
-    if (!replica.taken) continue;
+    if (!replica.is_pushed) continue;
     read(for_reading(generation), replica.table, replica.keys, replica.values);
-    replica.shown =
+    replica.refreshed_from =
         declared_.averages_tables() && position_.changed ? &generation.state->training() : nullptr;
-    if (!replica.shown) std::ranges::copy(replica.values, replica.base.begin());
-    replica.taken = false;
-    replica.ever_shown = true;
+    if (!replica.refreshed_from) std::ranges::copy(replica.values, replica.base.begin());
+    replica.is_pushed = false;
+    replica.was_ever_refreshed = true;
   }
 }
 
 void RowCopies::discard_replica_changes(WorkerGeneration& generation) {
-  for (Replica& replica : replicas_) replica.taken = true;
-  show_replicas(generation);
+  for (Replica& replica : replicas_) replica.is_pushed = true;
+  refresh_replicas(generation);
 }
 
 void RowCopies::end_generation() {
   for (Replica& replica : replicas_) {
-    if (replica.shown)
-      read(*std::exchange(replica.shown, nullptr), replica.table, replica.keys, replica.base);
+    if (replica.refreshed_from)
+      read(*std::exchange(replica.refreshed_from, nullptr), replica.table, replica.keys,
+           replica.base);
   }
 }
 

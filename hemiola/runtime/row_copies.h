@@ -18,8 +18,8 @@
 // A *replica* is an array of parameters that the program owns and registers with Run::replica().
 // Some *schemes* (methods of synchronising the workers) average that array directly
 // (program_replicas.h). The others mirror it in a table, and RowCopies then synchronises the two in
-// two stages: the program's changes are *taken* into the engine's rows, and the engine's values are
-// later *shown*, that is, written into the program's memory.
+// two stages: the program's changes are pushed to the engine's rows, and the replica is later
+// *refreshed*, that is, overwritten with the engine's values.
 //
 // A *generation* is the time between two changes of the membership, and a WorkerGeneration is the
 // worker's connection to the job during that time (generation.h).
@@ -103,17 +103,17 @@ class RowCopies {
 
   // These add what the program has changed to the engine's rows; a second call adds nothing.
   // push_edits() covers edited rows, and the others cover replicas too. However,
-  // take_changes_for_step() skips the replicas if the job has a single worker.
+  // push_changes_for_step() skips the replicas if the job has a single worker.
   void push_edits(WorkerGeneration& generation);
-  void take_changes(WorkerGeneration& generation);
-  void take_changes_for_step(WorkerGeneration& generation);
-  // Writes the engine's values into the replicas whose changes were taken.
-  void show_replicas(WorkerGeneration& generation);
-  // Overwrites all replicas with the engine's values without taking the program's changes first. It
-  // is for when the engine's values already include those changes.
+  void push_changes(WorkerGeneration& generation);
+  void push_changes_for_step(WorkerGeneration& generation);
+  // Writes the engine's values into the replicas whose changes were pushed.
+  void refresh_replicas(WorkerGeneration& generation);
+  // Overwrites all replicas with the engine's values without pushing the program's changes first.
+  // It is for when the engine's values already include those changes.
   void discard_replica_changes(WorkerGeneration& generation);
-  // Called before a change of the membership replaces the engine's rows. Saves the values that were
-  // last shown to each replica.
+  // Called before a change of the membership replaces the engine's rows. Saves the values of each
+  // replica's last refresh.
   void end_generation();
 
   // The block that the following pushes belong to. Block numbers do not restart in each epoch.
@@ -133,15 +133,15 @@ class RowCopies {
     TableId table;
     std::span<float> values;
     std::vector<Key> keys = {};
-    // A copy of the values that were last shown, from which the program's changes are computed. It
-    // is not kept up to date while `shown` is set.
+    // A copy of the values of the last refresh, from which the program's changes are computed. It
+    // is not kept up to date while `refreshed_from` is set.
     std::vector<float> base = {};
     // Under schemes that average the workers' models, a worker has its own rows in the engine,
-    // which change only in its own calls. If the values were last shown from those rows, this
-    // points to them, and taking the changes simply overwrites them. Otherwise it is null.
-    Parameters* shown = nullptr;
-    bool taken = false;  // its changes are in the engine, and it was not shown since
-    bool ever_shown = false;
+    // which change only in its own calls. If the replica was last refreshed from those rows, this
+    // points to them, and pushing the changes simply overwrites them. Otherwise it is null.
+    Parameters* refreshed_from = nullptr;
+    bool is_pushed = false;  // its changes are in the engine, and it was not refreshed since
+    bool was_ever_refreshed = false;
   };
 
   bool is_alone() const { return config_.max_nodes() * config_.cluster.workers == 1; }
@@ -150,7 +150,7 @@ class RowCopies {
   Parameters& for_reading(WorkerGeneration& generation) const;
   // Calls `withdraw_` if this process is catching up and might read newer values than the other
   // workers read at the same point of the program.
-  void require_trustworthy_reads(WorkerGeneration& generation) const;
+  void withdraw_if_reads_may_differ(WorkerGeneration& generation) const;
   // These find the rows' addresses, and fill rows_ and latched_. The second is for the scheme in
   // which groups of rows (*partitions*) move between the nodes as a whole. `access` says whether
   // the rows will be only read or also changed.
@@ -177,7 +177,7 @@ class RowCopies {
   template <class Float>
   RowsOf<Float> view_of(TableId table, std::shared_ptr<Copies> copies) const;
   // Returns a buffer that the program no longer uses, after pushing any edits in it.
-  std::shared_ptr<Copies> free_copies(WorkerGeneration& generation, TableId table);
+  std::shared_ptr<Copies> unused_buffer(WorkerGeneration& generation, TableId table);
   void push_edit(WorkerGeneration& generation, TableId table,
                  const std::shared_ptr<Copies>& copies);
   // These copy rows to `into`. The second chooses the source: client_of(), or else for_reading().
@@ -188,7 +188,7 @@ class RowCopies {
   // instead, and then sets `base` to `values`.
   void add(WorkerGeneration& generation, TableId table, std::span<const Key> keys,
            std::span<const float> values, float* base, float factor = 1);
-  void take_replica(WorkerGeneration& generation, Replica& replica);
+  void push_replica(WorkerGeneration& generation, Replica& replica);
   std::vector<TableId> tables_with_adam() const;
   // Records the current push in a row's stamps. Returns false if the row contains it already.
   bool stamp(std::span<float> stamps);

@@ -270,14 +270,14 @@ int Run::workers() const {
 }
 int Run::id() const { return static_cast<int>(worker_.id); }
 int Run::planned_workers() {
-  return worker_.ask(
+  return worker_.query_generation(
       [](auto& generation) { return static_cast<int>(generation.node.planned_workers); });
 }
 bool Run::is_leader() {
-  return worker_.ask([](auto& generation) { return generation.is_leader(); });
+  return worker_.query_generation([](auto& generation) { return generation.is_leader(); });
 }
 double Run::now() {
-  return worker_.ask(
+  return worker_.query_generation(
       [](auto& generation) { return (generation.port.now() - Instant{}).seconds(); });
 }
 

@@ -7,7 +7,7 @@
 #include <set>
 #include <utility>
 
-#include "hemiola/cluster/why.h"
+#include "hemiola/cluster/log_text.h"
 #include "hemiola/core/check.h"
 #include "hemiola/record/state_machine.h"
 #include "hemiola/runtime/memory_limit.h"
@@ -50,14 +50,14 @@ void gather_finite_model(WorkerGeneration& generation) {
 bool wait_for_checkpoint(WorkerGeneration& generation) {
   const MeteredWorker::Scope saving(generation.meter, record::Activity::saving);
   Checkpoints* checkpoints = generation.node.checkpoints;
-  return checkpoints &&
-         checkpoints->settle(generation.place(), generation.port, generation.sum_function());
+  return checkpoints && checkpoints->wait_until_written(generation.place(), generation.port,
+                                                        generation.sum_function());
 }
 
 bool make_room_on_disk(WorkerGeneration& generation) {
   wait_for_checkpoint(generation);
   RunReport* report = generation.report();
-  if (generation.any(report && report->free_reserve())) return true;
+  if (generation.any(report && report->release_reserved_space())) return true;
   const Checkpoints* checkpoints = generation.node.checkpoints;
   if (!checkpoints) return false;
   const std::string removed =
@@ -72,7 +72,7 @@ bool make_room_on_disk(WorkerGeneration& generation) {
 bool folder_has_model_of(WorkerGeneration& generation, uint32_t epoch) {
   const ModelSaver* saver = generation.node.saver;
   return saver && epoch > 0 &&
-         generation.any(generation.is_leader() && saver->epoch_there() == epoch);
+         generation.any(generation.is_leader() && saver->epoch_in_folder() == epoch);
 }
 
 // The partitions of the first rotated table that are on this node.
@@ -175,11 +175,11 @@ Checkpoints::Point RunFiles::checkpoint_point(WorkerGeneration& generation,
       .tables = generation.node.tables,
       .replicas = generation.node.replicas,
       .examples = declared_.description().examples,
-      .gather = [&generation] { gather_finite_model(generation); },
+      .prepare_model = [&generation] { gather_finite_model(generation); },
       .epochs = [records] { return std::vector(records.begin(), records.end()); },
       .recovered = generation.log().history().counts().rows,
       .program_state = program_state};
-  if (uses_snapshot(generation)) point.held = &*generation.snapshot;
+  if (uses_snapshot(generation)) point.snapshot = &*generation.snapshot;
   if (with_blocks && generation.is_leader()) {
     point.elapsed = generation.current_log().second.seconds();
   }
@@ -198,8 +198,8 @@ void RunFiles::take_snapshot(WorkerGeneration& generation) {
                 "the tables are too large to be copied at the start of each epoch, so a run that "
                 "resumes in the middle of an epoch will not repeat this one bit by bit");
   }
-  generation.snapshot = checkpoints->hold(checkpoint_point(generation, false), generation.port,
-                                          generation.sum_function());
+  generation.snapshot = checkpoints->make_snapshot(checkpoint_point(generation, false),
+                                                   generation.port, generation.sum_function());
   generation.snapshot_pass = position_.pass;
 }
 
@@ -208,7 +208,7 @@ void RunFiles::write_checkpoint(WorkerGeneration& generation, const Checkpoints:
   const Instant start = generation.port.now();
   const Duration idle = generation.idle;
   generation.defer_rebalancing();
-  generation.node.checkpoints->at(point, generation.port, generation.sum_function());
+  generation.node.checkpoints->take_if_due(point, generation.port, generation.sum_function());
   generation.allow_rebalancing();
   generation.idle = idle + (generation.port.now() - start);
 }
@@ -303,8 +303,8 @@ void RunFiles::save_model(WorkerGeneration& generation, uint32_t epoch) {
 // If a disk is full, this frees space or waits for space. Other failures are retried once, because
 // a node that was wrongly removed from the job may have interfered. Returns false if another node
 // has failed, in which case that node ends the job.
-bool RunFiles::insist(WorkerGeneration& generation,
-                      const std::function<std::optional<Error>()>& attempt) const {
+bool RunFiles::retry_on_all_workers(WorkerGeneration& generation,
+                                    const std::function<std::optional<Error>()>& attempt) const {
   const Duration patience = config_.cluster.patience;
   const Instant until = generation.port.now() + patience;
   for (bool is_retry = false, is_waiting = false;; is_retry = true) {
@@ -328,16 +328,16 @@ bool RunFiles::insist(WorkerGeneration& generation,
   }
 }
 
-PartialEpoch RunFiles::progress_beyond_last_epoch(WorkerGeneration& generation, bool saves) const {
+PartialEpoch RunFiles::describe_partial_epoch(WorkerGeneration& generation, bool saves) const {
   const auto [log, elapsed] = generation.current_log();
   PartialEpoch partial;
   if (trains_in_unfinished_pass()) {
     partial.share = examples_done_in(log) / static_cast<double>(loop_examples);
   } else if (position_.epoch && position_.records.back().samples > 0) {
-    partial.share = share_of_steps;
+    partial.share = fraction_of_steps_done;
   }
   partial.seconds = elapsed.seconds() - position_.counters.last_pass_ended;
-  partial.again = uses_snapshot(generation) && partial.share > 0;
+  partial.is_repeated_on_resume = uses_snapshot(generation) && partial.share > 0;
   partial.saved = saves && !generation.model_is_evaluated;
   const auto& evaluation = declared_.description().final_evaluation;
   if (!partial.saved || !evaluation) return partial;
@@ -359,7 +359,7 @@ PartialEpoch RunFiles::progress_beyond_last_epoch(WorkerGeneration& generation, 
 }
 
 void RunFiles::fail_if_short_of_memory(WorkerGeneration& generation) {
-  const auto load = load_if_short_of_memory(generation, declared_.copies_of_rows());
+  const auto load = load_if_short_of_memory(generation, declared_.replication_factor());
   if (!load) return;
   write_last_checkpoint(generation);
   const Checkpoints* checkpoints = generation.node.checkpoints;
@@ -387,17 +387,18 @@ void RunFiles::conclude(WorkerGeneration& generation, Concluded how) {
   const bool stale =
       !generation.model_is_evaluated && generation.log().history().counts().rows.lost() > 0;
   const PartialEpoch partial =
-      early || stale ? progress_beyond_last_epoch(generation, saves && generation.node.saver)
+      early || stale ? describe_partial_epoch(generation, saves && generation.node.saver)
                      : PartialEpoch{};
   RunTotals totals = totals_of_all_workers(generation);
   if (RunReport* report = generation.report()) {
     totals.ended_early = early;
-    totals.beyond = partial;
-    totals.ns_per_example = typical_cost();
+    totals.partial_epoch = partial;
+    totals.ns_per_example = median_block_cost();
     report->finished(records, std::move(totals), position_.counters.last_pass_ended, saved_epoch);
   }
   const auto epoch = static_cast<uint32_t>(saved_epoch > 0 ? records.size() : 0);
-  if (saves && !insist(generation, [&] { return try_to_save(generation, epoch); })) return;
+  if (saves && !retry_on_all_workers(generation, [&] { return try_to_save(generation, epoch); }))
+    return;
   wait_for_checkpoint(generation);
   // The node's record reaches the leader before the sums in publish_summary() do.
   record::SendRecord send_record;
@@ -431,16 +432,17 @@ void RunFiles::publish_summary(WorkerGeneration& generation, Concluded how) cons
     generation.node.concluded = how;
     return std::nullopt;
   };
-  if (insist(generation, publish) && generation.is_first_of_node()) generation.node.concluded = how;
+  if (retry_on_all_workers(generation, publish) && generation.is_first_of_node())
+    generation.node.concluded = how;
 }
 
-void RunFiles::note_cost(double ns_per_example) {
+void RunFiles::record_block_cost(double ns_per_example) {
   if (block_costs_.size() < kRecentBlockCosts) block_costs_.emplace_back();
   block_costs_[blocks_timed_++ % kRecentBlockCosts] = ns_per_example;
 }
 
 // The median is used because other load on the machine hardly changes it.
-double RunFiles::typical_cost() {
+double RunFiles::median_block_cost() {
   if (block_costs_.empty()) return 0;
   const auto middle = block_costs_.begin() + static_cast<ptrdiff_t>(block_costs_.size() / 2);
   std::nth_element(block_costs_.begin(), middle, block_costs_.end());

@@ -73,7 +73,7 @@ class RunFiles {
   void conclude(WorkerGeneration& generation, Concluded how);
 
   // Records the computing time per example of a block, for the summary.
-  void note_cost(double ns_per_example);
+  void record_block_cost(double ns_per_example);
 
   // The number of examples in the loop over blocks that the program is in; 0 in an evaluation and
   // outside of loops.
@@ -81,7 +81,7 @@ class RunFiles {
   // A program may loop over a given number of training steps with steps() (step_loops.h). This is
   // the fraction of the steps in its latest such loop that are done. It is 1 in a program without
   // such loops.
-  double share_of_steps = 1;
+  double fraction_of_steps_done = 1;
   // Returns the program's state for a checkpoint. It is set only if the program keeps its model in
   // its own memory instead of in Hemiola's tables of parameters (step_loops.h).
   std::function<ProgramState()> program_state;
@@ -97,22 +97,21 @@ class RunFiles {
   bool uses_snapshot(const WorkerGeneration& generation) const;
   // Describes the unfinished epoch of a run that was stopped. `saves` says that the current model
   // is going to be saved.
-  PartialEpoch progress_beyond_last_epoch(WorkerGeneration& generation, bool saves) const;
+  PartialEpoch describe_partial_epoch(WorkerGeneration& generation, bool saves) const;
   std::optional<Error> try_to_save(WorkerGeneration& generation, uint32_t epoch) const;
   // Runs `attempt` on all workers, and repeats it unless it has succeeded on all. After an ordinary
   // error it retries once. If a disk is full, it retries for up to the time in the setting
   // cluster.patience_s. When it gives up, it throws the worker's own error, or returns false if
   // only others had one.
-  bool insist(WorkerGeneration& generation,
-              const std::function<std::optional<Error>()>& attempt) const;
+  bool retry_on_all_workers(WorkerGeneration& generation,
+                            const std::function<std::optional<Error>()>& attempt) const;
   void publish_summary(WorkerGeneration& generation, Concluded how) const;
-  // The median of block_costs_.
-  double typical_cost();
+  double median_block_cost();
 
   const EngineConfig& config_;
   const Declarations& declared_;
   const ProgramPosition& position_;
-  std::vector<double> block_costs_;  // the most recent values given to note_cost()
+  std::vector<double> block_costs_;  // the most recent values given to record_block_cost()
   size_t blocks_timed_ = 0;
   bool warned_of_snapshot_ = false;
 };

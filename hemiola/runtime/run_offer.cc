@@ -28,22 +28,24 @@ std::string path_below(const std::string& name, const std::string& folder) {
 
 }  // namespace
 
-RunOffer::RunOffer(const Flags& flags) : out_(flags.run_folder), resumed_(flags.resume.path) {
+RunOffer::RunOffer(const Flags& flags)
+    : run_folder_(flags.run_folder), resumed_(flags.resume.path) {
   std::error_code ignored;
-  std::filesystem::create_directories(out_, ignored);
+  std::filesystem::create_directories(run_folder_, ignored);
   const std::string text = encode_run_identity(flags);
-  Publisher file(out_ + "/" + kOfferFile);
+  Publisher file(run_folder_ + "/" + kOfferFile);
   file.write(text.data(), text.size());
   file.commit();
 }
 
 RunOffer::~RunOffer() {
   std::error_code ignored;
-  std::filesystem::remove(out_ + "/" + kOfferFile, ignored);
+  std::filesystem::remove(run_folder_ + "/" + kOfferFile, ignored);
 }
 
-FilePlaces RunOffer::with_run_files(FilePlaces others) const {
-  return [out = out_, resumed = resumed_, others = std::move(others)](const std::string& name) {
+PathResolver RunOffer::with_run_files(PathResolver others) const {
+  return [out = run_folder_, resumed = resumed_,
+          others = std::move(others)](const std::string& name) {
     if (name == kOfferFile) return out + "/" + kOfferFile;
     return !resumed.empty() && is_below(name, resumed) ? path_below(name, resumed) : others(name);
   };

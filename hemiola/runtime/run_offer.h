@@ -21,12 +21,12 @@ class RunOffer {
   RunOffer(const RunOffer&) = delete;
   RunOffer& operator=(const RunOffer&) = delete;
 
-  // A FilePlaces function maps the name of a file that another node requests to its local path.
+  // A PathResolver function maps the name of a file that another node requests to its local path.
   // This returns one that finds the offered files, and asks `others` for all other names.
-  FilePlaces with_run_files(FilePlaces others) const;
+  PathResolver with_run_files(PathResolver others) const;
 
  private:
-  const std::string out_, resumed_;  // the paths of the run's folder and of the checkpoint
+  const std::string run_folder_, resumed_;  // the paths of the run's folder and of the checkpoint
 };
 
 struct RemoteRun {

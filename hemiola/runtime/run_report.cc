@@ -22,7 +22,7 @@ RunReport::RunReport(const NodeSetup& setup, const Flags& flags, const Declarati
   if (declared.description().kind != Description().kind)
     summary_.model = declared.description().kind;
   summary_.sync = scheme_text(config, declared);
-  summary_.averages_programs_memory = declared.borrows_replicas();
+  summary_.has_borrowed_replicas = declared.borrows_replicas();
   summary_.world = simulated ? "sim" : "net";
   summary_.seed = config.seed;
   summary_.nodes = config.cluster.nodes;
@@ -33,12 +33,12 @@ RunReport::RunReport(const NodeSetup& setup, const Flags& flags, const Declarati
     summary_.table_names.push_back(table.spec.name);
   if (!setup.config.writes_files) return;
   metrics_.emplace(flags.run_folder, continues);
-  reserve_room();
+  reserve_disk_space();
 }
 
 // Reserves about as much disk space as the model and the summary need. If the disk cannot provide
 // it, training proceeds without a reserve.
-void RunReport::reserve_room() {
+void RunReport::reserve_disk_space() {
   constexpr uint64_t kRecordBytes = 512, kKeyAndNameBytes = 24, kKnownBytesPerExample = 8;
   const auto& frontend = setup_.config.frontend;
   const uint32_t epochs = frontend && frontend->epochs > 0 ? frontend->epochs : 300;
@@ -53,10 +53,10 @@ void RunReport::reserve_room() {
   bytes =
       std::min<uint64_t>(bytes, std::filesystem::space(flags_.run_folder, ignored).available / 2);
   reserve_ = ::open(flags_.run_folder.c_str(), O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
-  if (::fallocate(reserve_, 0, 0, static_cast<off_t>(bytes)) != 0) free_reserve();
+  if (::fallocate(reserve_, 0, 0, static_cast<off_t>(bytes)) != 0) release_reserved_space();
 }
 
-bool RunReport::free_reserve() {
+bool RunReport::release_reserved_space() {
   return reserve_ >= 0 && ::close(std::exchange(reserve_, -1)) == 0;
 }
 
@@ -99,7 +99,7 @@ void RunReport::saving(uint64_t bytes) {
 
 void RunReport::saved(const std::string& folder, uint64_t bytes, uint32_t epoch) {
   model_ = {folder, bytes};
-  if (has_result_) summary_.kept = epoch;
+  if (has_result_) summary_.kept_epoch = epoch;
 }
 
 void RunReport::finished(std::span<const EpochRecord> records, RunTotals totals, double seconds,
@@ -110,7 +110,7 @@ void RunReport::finished(std::span<const EpochRecord> records, RunTotals totals,
   summary_.membership_changes = totals.membership_changes;
   summary_.totals = std::move(totals);
   summary_.seconds = seconds;
-  summary_.kept = std::min(saved_epoch, static_cast<uint32_t>(records.size()));
+  summary_.kept_epoch = std::min(saved_epoch, static_cast<uint32_t>(records.size()));
   if (const auto& describe = declared_.description().evaluated_on) {
     summary_.evaluated_on = describe(records);
   }

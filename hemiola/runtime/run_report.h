@@ -33,7 +33,7 @@ class RunReport {
   // `simulated` says that the job runs on a simulated cluster. Throws Error if it cannot write.
   RunReport(const NodeSetup& setup, const Flags& flags, const Declarations& declared,
             bool simulated, bool continues, std::function<void(Summary&)> complete);
-  ~RunReport() { free_reserve(); }
+  ~RunReport() { release_reserved_space(); }
 
   EventStream& events() const { return *setup_.events; }
 
@@ -71,7 +71,7 @@ class RunReport {
 
   // Frees the room on the disk that was set aside so that the model and the summary can be written
   // when the disk is full. Returns false if no room is set aside.
-  bool free_reserve();
+  bool release_reserved_space();
   // Writes the summary to a temporary file, and returns a function that renames it to summary.json.
   [[nodiscard]] std::function<void()> draft();
   // Writes summary.json in one go.
@@ -81,7 +81,7 @@ class RunReport {
   void announce_result();
 
  private:
-  void reserve_room();
+  void reserve_disk_space();
   void emit_and_record(const RunEvent& event);
 
   const NodeSetup& setup_;

@@ -17,7 +17,7 @@ class SharedTables final : public SharedState {
                const StepCost& cost, std::function<void(size_t)> after_step)
       : declared_(declared),
         worker_(port.worker()),
-        clocks_unknown_(tables.ticks_unheard()),
+        clocks_unknown_(tables.ticks_send_no_messages()),
         client_(tables, port),
         params_(client_, port, cost, std::move(after_step)) {}
 
@@ -39,15 +39,15 @@ class SharedTables final : public SharedState {
     run_hooks(Hook::When::epoch);
     gathered_ = false;
   }
-  uint64_t secure(bool wait) override { return client_.secure(wait); }
-  uint64_t secured() const override { return client_.safe_point(); }
+  uint64_t request_safe_point(bool wait) override { return client_.request_safe_point(wait); }
+  uint64_t safe_point() const override { return client_.safe_point(); }
   void gather() override {
     if (!std::exchange(gathered_, true)) run_hooks(Hook::When::save);
   }
   void copy_model_to_tables() override { gather(); }
   void require_finite_model() override {
     const TableSet& tables = client_.tables();
-    for (TableId table{0}; table.value < tables.in_model(); ++table.value) {
+    for (TableId table{0}; table.value < tables.model_table_count(); ++table.value) {
       for (const PartitionView& partition : tables.owned_partitions(table)) {
         for (uint32_t i = 0; i < partition.rows; ++i) require_finite(partition.row(i));
       }
@@ -93,12 +93,13 @@ class ReplicaParameters final : public LocalParameters {
                     WorkerPort& port, const StepCost& cost, std::function<void(size_t)> after_step)
       : LocalParameters(tables, declared.samplers(), seed),
         port_(port),
-        charges_(port, cost, std::move(after_step)) {}
+        cost_injector_(port, cost, std::move(after_step)) {}
 
   void step(size_t examples) override {
-    charges_.step(examples);
+    cost_injector_.step(examples);
     unreported_ += examples;
-    if (unreported_ < step_.may_skip && port_.now() - last_report_ < kShortStep) return;
+    if (unreported_ < step_.examples_until_next_call && port_.now() - last_report_ < kShortStep)
+      return;
     step_.examples = std::exchange(unreported_, 0);
     averaged_ = averaged_ + timed(step_);
     last_report_ = port_.now();
@@ -115,7 +116,7 @@ class ReplicaParameters final : public LocalParameters {
 
   Duration averaged() const { return averaged_; }
   const DelayHistogram& delays() const { return delays_; }
-  Duration stalled() const { return charges_.stalled(); }
+  Duration stalled() const { return cost_injector_.stalled(); }
 
  private:
   // A call to the event loop costs about 2 us, so under "merge" several short steps are reported in
@@ -125,7 +126,7 @@ class ReplicaParameters final : public LocalParameters {
   uint64_t unreported_ = 0;  // examples processed since the last report
   Instant last_report_;
   WorkerPort& port_;
-  StepCharges charges_;
+  StepCostInjector cost_injector_;
   StepCall step_;
   Duration averaged_;
   DelayHistogram delays_;

@@ -53,11 +53,12 @@ class SharedState {
   // evaluation() then contains everything that was learnt.
   virtual void end_pass() = 0;
 
-  // secure() returns a sequence number that covers all of this worker's updates so far. Once
-  // secured() has reached that number, these updates survive the failure of this node. With `wait`,
-  // secure() blocks until they do. Both return 0 if the job keeps no backups of updates.
-  virtual uint64_t secure(bool /*wait*/) { return 0; }
-  virtual uint64_t secured() const { return 0; }
+  // request_safe_point() returns a sequence number that covers all of this worker's updates so far.
+  // Once safe_point() has reached that number, these updates survive the failure of this node. With
+  // `wait`, request_safe_point() blocks until they do. Both return 0 if the job keeps no backups of
+  // updates.
+  virtual uint64_t request_safe_point(bool /*wait*/) { return 0; }
+  virtual uint64_t safe_point() const { return 0; }
 
   // Prepares the model for being read as a whole. With tables, it runs the hooks that precede
   // saving. Every worker calls it after end_pass().

@@ -180,7 +180,7 @@ class Simulator {
 
   Result run() {
     sim::WorldOptions options = world_options(setup_);
-    options.reborn = [this](NodeId node) { return start_process(node); };
+    options.create_process = [this](NodeId node) { return start_process(node); };
     options.after_event = [this] { after_event(); };
     world_.emplace(std::move(options));
     for (NodeId node{0}; node.value < setup_.settings.nodes(); ++node.value) {
@@ -222,7 +222,7 @@ class Simulator {
             .now =
                 setup_.config.writes_files ? [this] { return now(); } : std::function<Instant()>(),
             .attachment = {.flags = setup_.flags,
-                           .comes_later = is_restart,
+                           .joins_later = is_restart,
                            .before_summary = [this] { report_utilisation(); },
                            .steps = tuning}});
     // All nodes share this process's memory, so they could use the same replica by mistake. The

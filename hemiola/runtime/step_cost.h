@@ -23,13 +23,13 @@ struct StepCost {
 // Applies a StepCost to the steps of one worker.
 //
 // Thread safety: belongs to one worker.
-class StepCharges {
+class StepCostInjector {
  public:
   // `port` is the worker's interface to its node, through which it sleeps and spends virtual time.
-  StepCharges(WorkerPort& port, const StepCost& cost, std::function<void(size_t)> after_step)
+  StepCostInjector(WorkerPort& port, const StepCost& cost, std::function<void(size_t)> after_step)
       : port_(port),
         cost_(cost),
-        chance_(mix(cost.seed, port.worker().value)),
+        stall_random_(mix(cost.seed, port.worker().value)),
         after_step_(std::move(after_step)) {}
 
   // Ends a step that has processed `examples` examples. Calls `after_step` with that number, and
@@ -42,7 +42,7 @@ class StepCharges {
  private:
   WorkerPort& port_;
   const StepCost cost_;
-  Random chance_;  // decides which steps stall; seeded with a hash of `seed` and the worker's id
+  Random stall_random_;  // seeded with a hash of `seed` and the worker's id
   Duration stalled_;
   uint64_t steps_ = 0;
   const std::function<void(size_t)> after_step_;

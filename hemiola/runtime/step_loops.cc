@@ -24,7 +24,7 @@ constexpr uint32_t kMaxMicroBatches = 1 << 20;
   Fail fail;
   fail.text = error.what();
   fail.code = error.code();
-  fail.alone = only_this_node;
+  fail.node_only = only_this_node;
   generation.port.call(fail);
   throw JobEnded(fail.text);
 }
@@ -59,11 +59,11 @@ StepLoops::StepLoops(ExactModel model, const SyncOptions& sync, WorkerSlot& slot
   };
   operations.tally = {
       .own = [this] { return is_local() ? local_.tally() : std::vector<double>(); },
-      .settle =
+      .apply =
           [this](std::span<const double> sums) {
             // A program that has left its loops with `break` is no longer in the epoch.
             const bool has_record = std::exchange(has_stepped_in_epoch_, false) || position_.epoch;
-            local_.settle_tally(sums, has_record ? &position_.records.back() : nullptr);
+            local_.apply_tally(sums, has_record ? &position_.records.back() : nullptr);
           }};
   position.after_replay = [this] { load_state_if_reached(); };
   files.program_state = [this] {
@@ -118,8 +118,8 @@ void StepLoops::load_state_if_reached() {
   // expects the trained model. The state is therefore loaded now, and again when the program
   // reaches the position at which it was saved.
   const bool is_in_step = pending_->note.micro_batches > 0;
-  if (is_in_step || std::exchange(pending_->was_previewed, true)) return;
-  loops_.keeping_variables([this] { model_.load(pending_->state.span()); });
+  if (is_in_step || std::exchange(pending_->was_loaded_early, true)) return;
+  loops_.with_variables_preserved([this] { model_.load(pending_->state.span()); });
 }
 
 void StepLoops::load_pending_state(WorkerGeneration& generation) {
@@ -152,7 +152,7 @@ void StepLoops::load_pending_state(WorkerGeneration& generation) {
   pending_.reset();
 }
 
-void StepLoops::give_state(WorkerGeneration& generation) {
+void StepLoops::send_state(WorkerGeneration& generation) {
   steps::GiveState give;
   give.parts = model_.save();
   give.note = encode_state_note(note_of_position());
@@ -199,7 +199,7 @@ bool StepLoops::meet(WorkerGeneration& generation) {
     call_steps(generation, arrive);
     if (arrive.answer == Answer::committed) return false;
     if (arrive.answer == Answer::proceed) break;
-    if (arrive.answer == Answer::give_state) give_state(generation);
+    if (arrive.answer == Answer::give_state) send_state(generation);
     if (arrive.answer == Answer::load_state) model_.load(arrive.snapshot->state.span());
   }
   has_compared_model_ = true;
@@ -287,12 +287,12 @@ std::optional<uint64_t> StepLoops::begin_step(Cursor& loop) {
   // pause.
   loop.is_open = !is_last || (is_local() && position_.counters.pause_is_due);
   current_ = loop;
-  files_.share_of_steps = is_last ? 1 : static_cast<double>(loop.index) / loop.count;
+  files_.fraction_of_steps_done = is_last ? 1 : static_cast<double>(loop.index) / loop.count;
   make_restart_point(loop);
   if (!loop.is_open) return std::nullopt;
   if (position_.counters.pause_is_due) pause(loop);
   if (is_last) return begin_step(loop);
-  if (sync_.averages() && !is_local() && warm_start_is_over(loop)) go_over_to_local_steps(loop);
+  if (sync_.averages() && !is_local() && warm_start_is_over(loop)) switch_to_local_steps(loop);
   return loop.index;
 }
 
@@ -312,7 +312,7 @@ bool StepLoops::warm_start_is_over(const Cursor& loop) const {
 
 // The workers compare their models when they meet for this operation, so all of them begin the
 // local steps with the same model.
-void StepLoops::go_over_to_local_steps(const Cursor& loop) {
+void StepLoops::switch_to_local_steps(const Cursor& loop) {
   position_.counters.steps_are_local = true;
   has_compared_model_ = false;
   operations_.run({.name = "the start of local steps",
@@ -335,7 +335,7 @@ void StepLoops::pause(const Cursor& loop) {
   slot_.until_done([&](WorkerGeneration& generation) {
     if (!generation.closed_last_pass) return;
     last_pause_ = position_.counters.last_pass_ended;
-    operations_.heed_stop(generation);
+    operations_.stop_if_requested(generation);
     files_.checkpoint_between_steps(generation);
   });
 }
@@ -444,14 +444,15 @@ bool StepLoops::contribute(const Contribution& contribution) {
   const uint32_t index = *std::exchange(computing_, std::nullopt);
   if (is_local()) {
     local_.add(contribution);
-    slot_.try_once(
-        [&](WorkerGeneration& generation) { generation.charges.step(contribution.examples); });
+    slot_.try_once([&](WorkerGeneration& generation) {
+      generation.cost_injector.step(contribution.examples);
+    });
     return true;
   }
   bool is_charged = false, is_added = false;
   slot_.until_done([&](WorkerGeneration& generation) {
     if (is_added) return;  // the node has already reported the micro-batch to the new leader
-    if (!std::exchange(is_charged, true)) generation.charges.step(contribution.examples);
+    if (!std::exchange(is_charged, true)) generation.cost_injector.step(contribution.examples);
     if (!meet(generation)) return;
     steps::ClaimMicroBatch claim;
     claim.claim = {steps_done(), index};
@@ -472,7 +473,7 @@ void StepLoops::end_step(steps::StepOutcome outcome) {
   ++position_.counters.steps;
   position_.counters.pause_is_due = position_.counters.pause_is_due || outcome_.pause;
   position_.met_in_generation.reset();
-  files_.share_of_steps = (current_.index + 1.0) / current_.count;
+  files_.fraction_of_steps_done = (current_.index + 1.0) / current_.count;
   if (!position_.epoch || is_local()) return;
   EpochRecord& record = position_.records.back();
   const StepTotals& totals = outcome_.totals;

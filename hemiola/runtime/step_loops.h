@@ -108,7 +108,7 @@ class StepLoops {
     // After its last replayed step, the program may run code that needs the trained model before
     // it reaches the position in `note`. The state is therefore loaded as soon as no step is left,
     // and again at that position. This says that the first load has happened.
-    bool was_previewed = false;
+    bool was_loaded_early = false;
   };
 
   // Lets a program that has resumed from a checkpoint train for more steps than the run that wrote
@@ -121,7 +121,7 @@ class StepLoops {
   // Whether a checkpoint is due, so that this worker should ask for a pause.
   bool checkpoint_is_overdue(WorkerGeneration& generation) const;
   bool warm_start_is_over(const Cursor& loop) const;
-  void go_over_to_local_steps(const Cursor& loop);
+  void switch_to_local_steps(const Cursor& loop);
   void begin_local_step();
   std::optional<uint32_t> next_local_micro_batch();
   void require_outside_step(std::string_view name) const;
@@ -136,7 +136,7 @@ class StepLoops {
   // The message by which meet() announces this position.
   steps::Arrival arrival(WorkerGeneration& generation) const;
   // Sends this program's state to the nodes that need it.
-  void give_state(WorkerGeneration& generation);
+  void send_state(WorkerGeneration& generation);
   void load_pending_state(WorkerGeneration& generation);
   void load_state_if_reached();
   StateNote note_of_position() const;

@@ -58,7 +58,7 @@ class TableParameters : public Parameters {
   void step(size_t examples) override;
 
   // The total time spent in stalls that fault injection has added.
-  Duration stalled() const { return charges_.stalled(); }
+  Duration stalled() const { return cost_injector_.stalled(); }
 
  private:
   // What the worker's clock will be after `steps` more steps. The cap on `steps` avoids overflow.
@@ -67,7 +67,7 @@ class TableParameters : public Parameters {
   }
 
   Client& client_;
-  StepCharges charges_;  // applies `cost` to each step
+  StepCostInjector cost_injector_;  // applies `cost` to each step
 };
 
 }  // namespace hemiola::runtime

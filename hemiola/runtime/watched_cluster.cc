@@ -27,7 +27,7 @@ void WatchedCluster::sample_waits(Instant now) {
   if (!reports_stragglers) return;
   if (const auto line = stragglers_.observe(waited(), now)) events_.text(*line + "\n");
   if (const auto share = communication_.observe(waited(), now)) {
-    events_.emit(advise_on_communication(*share, sharing));
+    events_.emit(advise_on_communication(*share, sync_method));
   }
 }
 

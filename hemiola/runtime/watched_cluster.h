@@ -18,7 +18,7 @@
 #include "hemiola/events.h"
 #include "hemiola/record/node_recorder.h"
 #include "hemiola/report/communication.h"
-#include "hemiola/report/stalls.h"
+#include "hemiola/report/straggler_detector.h"
 
 namespace hemiola::runtime {
 
@@ -38,10 +38,10 @@ class WatchedCluster final : public ClusterStateMachine {
   std::function<void(BlockedJob)> on_blocked;  // called in the event loop's thread
   // If false, neither stragglers nor a communication bottleneck are reported.
   std::atomic<bool> reports_stragglers{true};
-  // `sharing` and `averaged_values` must be set before the node reports that it has loaded its data
-  // (the event Prepared). `sharing` says how the workers synchronise the model, and decides the
-  // advice that the user gets if communication is the bottleneck.
-  SharingOfModel sharing;
+  // `sync_method` and `averaged_values` must be set before the node reports that it has loaded its
+  // data (the event Prepared). `sync_method` decides the advice that the user gets if communication
+  // is the bottleneck.
+  SyncMethod sync_method;
   // The number of floats in this node's replicas (its workers' copies of the model). The node sends
   // no heartbeat while it copies or compresses a replica, so a large number extends the time for
   // which it may be silent without counting as failed.

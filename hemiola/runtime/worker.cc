@@ -19,7 +19,7 @@ namespace {
 void report_failure(WorkerPort& port, const std::exception& error) {
   Fail call;
   call.text = exception_text(error);
-  call.alone = dynamic_cast<const Error*>(&error) == nullptr;
+  call.node_only = dynamic_cast<const Error*>(&error) == nullptr;
   call.code = code_of(error);
   port.call(call);
 }
@@ -34,19 +34,19 @@ void rethrow_unless_error(const std::exception_ptr& failure) {
 }
 
 Worker::Worker(const NodeSetup& node_setup, uint32_t worker_id, WorkerHost host,
-               MeteredWorker its_meter)
+               MeteredWorker worker_meter)
     : setup(node_setup),
       id(worker_id),
       declared(setup.engine()),
-      meter(its_meter),
+      meter(worker_meter),
       slot(
           meter, [this] { declared.close(); },
           [this] {
-            host_.has_declared();
+            host_.on_declared();
             // The replicas start from the checkpoint, or from the state of the running job.
             slot.until_done([this](WorkerGeneration& generation) {
-              rows.take_changes(generation);
-              rows.show_replicas(generation);
+              rows.push_changes(generation);
+              rows.refresh_replicas(generation);
               replicas.start(generation);
               if (steps) steps->fetch_state(generation);
             });
@@ -81,9 +81,9 @@ void Worker::serve(WorkerPort& driver_port, NodeGeneration& node) {
     }
   }
   rows.end_generation();
-  WorkerTotals spent = generation.spent();
-  spent.add_earlier(generation.earlier());
-  generation.earlier() = std::move(spent);
+  WorkerTotals spent = generation.totals();
+  spent.add_earlier(generation.earlier_totals());
+  generation.earlier_totals() = std::move(spent);
 }
 
 void Worker::run_program(const std::function<void(Run&)>& work) {
@@ -105,7 +105,7 @@ void Worker::run_program(const std::function<void(Run&)>& work) {
 }
 
 void Worker::fail(const std::exception& error) {
-  if (!slot.was_used()) return host_.cannot_declare(error);
+  if (!slot.was_used()) return host_.on_declaration_failed(error);
   try {
     // A change of the membership can discard the report, so it is sent in every generation.
     slot.until_done([&](WorkerGeneration& generation) {
@@ -143,7 +143,7 @@ Result Worker::finish() {
                  generation.node.folder};
       loops.report_records(generation);
       operations.recorded(generation, "finish()");
-      operations.conclude(generation, Concluded::whole);
+      operations.conclude(generation, Concluded::complete);
     });
   } catch (const Error& error) {
     if (error.code() != ErrorCode::job_over) throw;
@@ -162,7 +162,7 @@ void Worker::once(const std::function<void()>& action) {
   operations.run({"once()"});
   rows.begin_block(position.counters.blocks_before++);
   for (bool done = false; !done;) {
-    const bool runs_action = ask([this](WorkerGeneration& generation) {
+    const bool runs_action = query_generation([this](WorkerGeneration& generation) {
       if (generation.catching_up()) return false;
       if (!generation.was_concluded) operations.before_new_operation(generation);
       return generation.is_leader();

@@ -23,9 +23,9 @@ namespace hemiola::runtime {
 
 // What a worker needs from its node.
 struct WorkerHost {
-  std::function<void()> has_declared;  // called when the program has declared its tables and model
+  std::function<void()> on_declared;  // called when the program has declared its tables and model
   // The program has failed before it had declared its tables and model.
-  std::function<void(const std::exception&)> cannot_declare;
+  std::function<void(const std::exception&)> on_declaration_failed;
   std::function<void()> leave;  // asks for this node to leave the job gracefully
 };
 
@@ -38,7 +38,7 @@ class Worker {
  public:
   // `setup` has the node's settings, and must outlive this object. `id` is the worker's number in
   // the job.
-  Worker(const NodeSetup& setup, uint32_t id, WorkerHost host, MeteredWorker its_meter);
+  Worker(const NodeSetup& setup, uint32_t id, WorkerHost host, MeteredWorker worker_meter);
 
   // The program's side.
 
@@ -61,7 +61,7 @@ class Worker {
   // Calls `query` with the current WorkerGeneration and returns its result. It is repeated if the
   // generation ends meanwhile.
   template <class Query>
-  auto ask(const Query& query) {
+  auto query_generation(const Query& query) {
     decltype(query(std::declval<WorkerGeneration&>())) answer{};
     slot.until_done([&](WorkerGeneration& generation) { answer = query(generation); });
     return answer;

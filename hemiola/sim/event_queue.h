@@ -11,16 +11,16 @@ namespace hemiola::sim {
 
 // An entry of the queue: when an event is due, and its slot (its index in the simulator's array of
 // events). It has 16 bytes, so the four children of a heap node have the size of one cache line.
-struct Due {
+struct QueueEntry {
   int64_t when = 0;    // nanoseconds
   uint64_t order = 0;  // a random number in the high half, the event's slot in the low half
 
-  Due() = default;
-  Due(int64_t when_ns, uint32_t tie, uint32_t slot)
+  QueueEntry() = default;
+  QueueEntry(int64_t when_ns, uint32_t tie, uint32_t slot)
       : when(when_ns), order(uint64_t{tie} << 32 | slot) {}
 
   uint32_t slot() const { return static_cast<uint32_t>(order); }
-  bool before(const Due& other) const {
+  bool before(const QueueEntry& other) const {
     return when < other.when || (when == other.when && order < other.order);
   }
 };
@@ -30,9 +30,9 @@ class EventQueue {
  public:
   bool empty() const { return heap_.empty(); }
   size_t size() const { return heap_.size(); }
-  const Due& top() const { return heap_.front(); }
+  const QueueEntry& top() const { return heap_.front(); }
 
-  void push(Due due) {
+  void push(QueueEntry due) {
     size_t i = heap_.size();
     heap_.push_back(due);
     while (i > 0) {
@@ -45,9 +45,9 @@ class EventQueue {
   }
 
   // REQUIRES: !empty().
-  Due pop() {
-    const Due first = heap_.front();
-    const Due last = heap_.back();
+  QueueEntry pop() {
+    const QueueEntry first = heap_.front();
+    const QueueEntry last = heap_.back();
     heap_.pop_back();
     if (!heap_.empty()) sink(last);
     return first;
@@ -57,7 +57,7 @@ class EventQueue {
   static constexpr size_t kWidth = 4;
 
   // Puts `due` in place of the root, and sifts it down.
-  void sink(Due due) {
+  void sink(QueueEntry due) {
     const size_t size = heap_.size();
     size_t i = 0;
     for (;;) {
@@ -75,7 +75,7 @@ class EventQueue {
     heap_[i] = due;
   }
 
-  std::vector<Due> heap_;
+  std::vector<QueueEntry> heap_;
 };
 
 }  // namespace hemiola::sim

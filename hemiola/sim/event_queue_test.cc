@@ -14,16 +14,16 @@ TEST(EventQueue, Pops_events_in_order_of_time_and_then_of_their_random_tie_break
   Random random(1);
   for (const size_t count : {1, 2, 4, 5, 6, 21, 1000}) {
     EventQueue queue;
-    std::vector<Due> expected;
+    std::vector<QueueEntry> expected;
     for (size_t i = 0; i < count; ++i) {
-      const Due due(static_cast<int64_t>(random.below(50)), static_cast<uint32_t>(random()),
-                    static_cast<uint32_t>(i));
+      const QueueEntry due(static_cast<int64_t>(random.below(50)), static_cast<uint32_t>(random()),
+                           static_cast<uint32_t>(i));
       queue.push(due);
       expected.push_back(due);
     }
     std::sort(expected.begin(), expected.end(), [](auto& a, auto& b) { return a.before(b); });
-    for (const Due& due : expected) {
-      const Due popped = queue.pop();
+    for (const QueueEntry& due : expected) {
+      const QueueEntry popped = queue.pop();
       EXPECT_EQ(popped.when, due.when);
       EXPECT_EQ(popped.order, due.order);
     }
@@ -37,7 +37,7 @@ TEST(EventQueue, Stays_in_order_when_pushes_and_pops_are_interleaved) {
   int64_t now = 0;
   for (int i = 0; i < 20000; ++i) {
     if (queue.empty() || random.chance(0.5)) {
-      queue.push(Due(now + static_cast<int64_t>(random.below(1000)), 0, 0));
+      queue.push(QueueEntry(now + static_cast<int64_t>(random.below(1000)), 0, 0));
     } else {
       const int64_t when = queue.pop().when;
       EXPECT_GE(when, now);

@@ -34,11 +34,13 @@ Fault slow(Instant at, NodeId node, Duration span, double factor) {
 }
 Fault kill(Instant at, NodeId node) { return {Fault::Kind::kill, at, node, node}; }
 Fault restart(Instant at, NodeId node) { return {Fault::Kind::restart, at, node, node}; }
-Fault store_away(Instant at, Duration span) {
-  return {Fault::Kind::store_away, at, NodeId{0}, NodeId{0}, span};
+Fault store_outage(Instant at, Duration span) {
+  return {Fault::Kind::store_outage, at, NodeId{0}, NodeId{0}, span};
 }
 
-Fault store_forgets(Instant at) { return {Fault::Kind::store_forgets, at, NodeId{0}, NodeId{0}}; }
+Fault store_data_loss(Instant at) {
+  return {Fault::Kind::store_data_loss, at, NodeId{0}, NodeId{0}};
+}
 
 Fault leave(Instant at, NodeId node) { return {Fault::Kind::leave, at, node, node}; }
 
@@ -61,7 +63,7 @@ std::string to_string(const Fault& fault) {
   const auto kind = static_cast<size_t>(fault.kind);
   const bool is_link_fault = involves_two_nodes(fault.kind);
   const bool is_store_fault =
-      fault.kind == Fault::Kind::store_away || fault.kind == Fault::Kind::store_forgets;
+      fault.kind == Fault::Kind::store_outage || fault.kind == Fault::Kind::store_data_loss;
   std::string text = kNames[kind];
   if (is_link_fault) {
     text += fmt::format(" {} {} {}", fault.a.value,
@@ -72,7 +74,7 @@ std::string to_string(const Fault& fault) {
   text += fmt::format(" at {:.6f} s", static_cast<double>(fault.at.ns) * 1e-9);
   if (fault.kind == Fault::Kind::thaw || fault.kind == Fault::Kind::kill ||
       fault.kind == Fault::Kind::restart || fault.kind == Fault::Kind::leave ||
-      fault.kind == Fault::Kind::store_forgets) {
+      fault.kind == Fault::Kind::store_data_loss) {
     return text;
   }
   if (fault.span == kWithoutEnd) {
@@ -90,7 +92,7 @@ namespace {
 
 struct FaultRandomizer {
   Random random;
-  const SwizzleOptions& options;
+  const RandomFaultOptions& options;
 
   Duration span(Duration limit) {
     return Duration{1 + static_cast<int64_t>(random.below(static_cast<uint64_t>(limit.ns)))};
@@ -130,7 +132,7 @@ void add_clog_burst(FaultRandomizer& draw, std::vector<Fault>& faults) {
 
 }  // namespace
 
-std::vector<Fault> swizzle(uint64_t seed, const SwizzleOptions& options) {
+std::vector<Fault> random_faults(uint64_t seed, const RandomFaultOptions& options) {
   HEMIOLA_CHECK(options.nodes > 0 && options.horizon.ns > 0 && options.longest.ns > 0);
   FaultRandomizer draw{Random(mix(seed, 0x7377697a7aULL)), options};
   const bool has_links = options.nodes > 1;
@@ -152,17 +154,17 @@ std::vector<Fault> swizzle(uint64_t seed, const SwizzleOptions& options) {
   std::vector<uint32_t> victims(options.nodes);
   for (uint32_t i = 0; i < options.nodes; ++i) victims[i] = i;
   shuffle(victims, draw.random);
-  const bool restarts_victims = options.back_after > Duration{};
+  const bool restarts_victims = options.restart_delay > Duration{};
   const uint32_t kills = restarts_victims ? options.kills : std::min(options.kills, options.nodes);
   for (uint32_t i = 0; i < kills; ++i) {
     const NodeId victim{victims[i % options.nodes]};
     const Instant at = draw.moment();
     faults.push_back(kill(at, victim));
     if (!restarts_victims) continue;
-    faults.push_back(restart(at + options.back_after + draw.span(options.longest), victim));
+    faults.push_back(restart(at + options.restart_delay + draw.span(options.longest), victim));
   }
-  for (uint32_t i = 0; i < options.store_away; ++i) {
-    faults.push_back(store_away(draw.moment(), draw.span(options.longest)));
+  for (uint32_t i = 0; i < options.store_outages; ++i) {
+    faults.push_back(store_outage(draw.moment(), draw.span(options.longest)));
   }
   std::stable_sort(faults.begin(), faults.end(),
                    [](const Fault& x, const Fault& y) { return x.at < y.at; });

@@ -1,6 +1,6 @@
 // The faults that can be injected into the simulation of a training cluster. A test lists them in
 // the simulator's options (WorldOptions::faults), or draws a random schedule from a seed with
-// swizzle(), which is named after the same technique in FoundationDB's simulator.
+// random_faults().
 #pragma once
 
 #include <cstdint>
@@ -23,10 +23,10 @@ struct Fault {
     slow,
     kill,
     restart,
-    store_away,
+    store_outage,
     half_open,
     leave,
-    store_forgets
+    store_data_loss
   };
 
   Kind kind{};
@@ -57,7 +57,7 @@ Fault slow(Instant at, NodeId node, Duration span, double factor);
 Fault kill(Instant at, NodeId node);
 
 // If the node's process has been killed or has ended, starts a new one in its place (the test
-// supplies it through the callback WorldOptions::reborn).
+// supplies it through the callback WorldOptions::create_process).
 Fault restart(Instant at, NodeId node);
 // `a` loses the connection at once, but `b` notices only after the span: until then the messages
 // that `b` sends to `a` are lost, and `b` refuses new connections from `a` because it considers the
@@ -65,10 +65,10 @@ Fault restart(Instant at, NodeId node);
 Fault half_open(Instant at, NodeId a, NodeId b, Duration span);
 // The membership store (the external service that records which nodes are in the job) does not
 // answer during the span, and requests to store a new membership (list of nodes) are lost.
-Fault store_away(Instant at, Duration span);
+Fault store_outage(Instant at, Duration span);
 
 // The membership store loses the membership, as if there had never been one.
-Fault store_forgets(Instant at);
+Fault store_data_loss(Instant at);
 
 // Asks the node to leave the job gracefully.
 Fault leave(Instant at, NodeId node);
@@ -79,7 +79,7 @@ std::string to_string(const Fault& fault);
 const char* plural_of(Fault::Kind kind);
 
 // What a random schedule contains.
-struct SwizzleOptions {
+struct RandomFaultOptions {
   uint32_t nodes = 0;
   Duration horizon = seconds(1);        // all faults begin before this
   Duration longest = milliseconds(50);  // no fault lasts longer
@@ -93,13 +93,14 @@ struct SwizzleOptions {
   bool half_opens = false;
   uint32_t kills = 0;  // how many; each hits a random node
   // A killed node restarts after this time plus a random delay of up to `longest`; 0: never.
-  Duration back_after{};
-  uint32_t store_away = 0;  // how many times, each for up to `longest`
+  Duration restart_delay{};
+  uint32_t store_outages = 0;  // how many times, each for up to `longest`
 };
 
 // Returns a random schedule in order of time; equal arguments give equal schedules. Besides single
 // faults it may contain a burst, in which the links of a random subset of the nodes are clogged one
-// after the other, and then return to normal in a different order.
-std::vector<Fault> swizzle(uint64_t seed, const SwizzleOptions& options);
+// after the other, and then return to normal in a different order. FoundationDB's simulator calls
+// this swizzling.
+std::vector<Fault> random_faults(uint64_t seed, const RandomFaultOptions& options);
 
 }  // namespace hemiola::sim

@@ -21,24 +21,25 @@ TEST(Faults, A_fault_is_printed_with_its_kind_nodes_and_times) {
   EXPECT_EQ(to_string(clog(Instant{0}, NodeId{0}, NodeId{1}, seconds(1), milliseconds(2))),
             "clog 0 to 1 at 0.000000 s for 1.000000 s by 0.002000 s");
   EXPECT_EQ(to_string(kill(Instant{1000}, NodeId{3})), "kill node 3 at 0.000001 s");
-  EXPECT_EQ(to_string(store_away(Instant{0}, seconds(1))),
+  EXPECT_EQ(to_string(store_outage(Instant{0}, seconds(1))),
             "store away at 0.000000 s for 1.000000 s");
-  EXPECT_EQ(to_string(store_forgets(Instant{0})), "store forgets at 0.000000 s");
+  EXPECT_EQ(to_string(store_data_loss(Instant{0})), "store forgets at 0.000000 s");
 }
 
 TEST(Faults, A_schedule_is_a_function_of_its_seed) {
-  SwizzleOptions options;
+  RandomFaultOptions options;
   options.nodes = 4;
   std::set<std::string> distinct;
   for (uint64_t seed = 0; seed < 50; ++seed) {
-    EXPECT_EQ(schedule_text(swizzle(seed, options)), schedule_text(swizzle(seed, options)));
-    distinct.insert(schedule_text(swizzle(seed, options)));
+    EXPECT_EQ(schedule_text(random_faults(seed, options)),
+              schedule_text(random_faults(seed, options)));
+    distinct.insert(schedule_text(random_faults(seed, options)));
   }
   EXPECT_GT(distinct.size(), 45u);
 }
 
 TEST(Faults, A_schedule_respects_its_options) {
-  SwizzleOptions options;
+  RandomFaultOptions options;
   options.nodes = 3;
   options.drops = options.cuts = options.freezes = options.slows = false;
   options.kills = 2;
@@ -46,7 +47,7 @@ TEST(Faults, A_schedule_respects_its_options) {
   for (uint64_t seed = 0; seed < 100; ++seed) {
     size_t kills = 0;
     Instant last{};
-    for (const Fault& fault : swizzle(seed, options)) {
+    for (const Fault& fault : random_faults(seed, options)) {
       EXPECT_GE(fault.at, last);
       last = fault.at;
       if (fault.kind == Fault::Kind::kill) {
@@ -64,10 +65,11 @@ TEST(Faults, A_schedule_respects_its_options) {
 }
 
 TEST(Faults, A_schedule_for_a_single_node_has_no_link_faults) {
-  SwizzleOptions options;
+  RandomFaultOptions options;
   options.nodes = 1;
   for (uint64_t seed = 0; seed < 100; ++seed) {
-    for (const Fault& fault : swizzle(seed, options)) EXPECT_GE(fault.kind, Fault::Kind::freeze);
+    for (const Fault& fault : random_faults(seed, options))
+      EXPECT_GE(fault.kind, Fault::Kind::freeze);
   }
 }
 

@@ -20,8 +20,8 @@ void NetworkModel::validate() const {
   const auto require = [](bool holds, const char* text) {
     if (!holds) throw Error(std::string("network model: ") + text);
   };
-  require(latency.ns >= 0 && jitter.ns >= 0 && tail.ns >= 0 && notice.ns >= 0,
-          "latency, jitter, tail and notice must not be negative");
+  require(latency.ns >= 0 && jitter.ns >= 0 && tail.ns >= 0 && detection_delay.ns >= 0,
+          "latency, jitter, tail and detection_delay must not be negative");
   require(tail_chance >= 0 && tail_chance <= 1, "tail_chance must be between 0 and 1");
   require(link_bytes_per_second >= 0 && nic_bytes_per_second >= 0,
           "a bandwidth must not be negative (0 means without limit)");

@@ -33,7 +33,7 @@ struct NetworkModel {
   // Header bytes, added to the size of each message. Outside the simulator a header has 44 bytes,
   // which is 12 more (kFrameHeaderBytes in core/message.h).
   uint32_t frame_bytes = 32;
-  Duration notice = milliseconds(1);  // a node notices a lost connection within this time
+  Duration detection_delay = milliseconds(1);  // a node notices a lost connection within this time
 
   // Throws Error for values that make no sense.
   void validate() const;

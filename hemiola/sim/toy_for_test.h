@@ -42,7 +42,7 @@ class Echo : public StateMachine {
       const auto id = reader.get<uint64_t>();
       const auto value = reader.get<uint64_t>();
       if (arrived->envelope.kind == kToyRequest) {
-        seen.emplace_back(arrived->envelope.from, value);
+        requests.emplace_back(arrived->envelope.from, value);
         arrivals.push_back(now);
         Writer writer;
         writer.put(id).put(value + 1);
@@ -54,21 +54,21 @@ class Echo : public StateMachine {
         out.complete(*call);
       }
     } else if (auto* up = std::get_if<PeerUp>(&event)) {
-      links.push_back(up->again ? "again" : "up");
+      link_events.push_back(up->again ? "again" : "up");
       link_times.push_back(now);
     } else if (auto* lost = std::get_if<PeerLost>(&event)) {
-      links.push_back(lost->why);
+      link_events.push_back(lost->why);
       link_times.push_back(now);
     }
   }
 
-  uint64_t next = 0;                              // the id of the next request
-  std::map<uint64_t, EchoCall*> waiting;          // the calls that await an answer, by id
-  std::vector<std::pair<NodeId, uint64_t>> seen;  // the sender and value of each request
-  std::vector<Instant> arrivals;                  // when each request arrived
+  uint64_t next = 0;                                  // the id of the next request
+  std::map<uint64_t, EchoCall*> waiting;              // the calls that await an answer, by id
+  std::vector<std::pair<NodeId, uint64_t>> requests;  // the sender and value of each request
+  std::vector<Instant> arrivals;                      // when each request arrived
   // For each change of a connection to a peer: "up" if it was established, "again" if it was
   // re-established, or the reason why it was lost.
-  std::vector<std::string> links;
+  std::vector<std::string> link_events;
   std::vector<Instant> link_times;  // when each of these changes happened
 };
 
@@ -111,7 +111,7 @@ inline WorldOptions exact_options() {
   options.network.jitter = {};
   options.network.nic_bytes_per_second = 0;  // no limit on the bandwidth
   options.network.frame_bytes = 0;           // the size of a message header
-  options.network.notice = {};               // the time to notice a lost connection
+  options.network.detection_delay = {};      // the time to notice a lost connection
   // The time that a node's event loop needs for each message, and for each byte of its body.
   options.loop_cost_per_message = {};
   options.loop_ns_per_byte = 0;

@@ -66,7 +66,7 @@ void Worker::wait(Call& call) {
   const auto done = [&] { return call.done.load(std::memory_order_relaxed) != 0; };
   while (!done()) {
     throw_if_over();
-    settle();
+    consume_lead();
     waiting_for_ = &call;
     state_ = State::waiting;
     fiber_.yield();
@@ -79,7 +79,7 @@ void Worker::wait(Call& call) {
 Instant Worker::now() {
   lead_ns_ += kClockCostNs;
   if (lead_ns_ > kMaxLeadNs && !over_) {
-    world_.push_resume(*this, settle());
+    world_.push_resume(*this, consume_lead());
     fiber_.yield();
   }
   return world_.now() + Duration{lead_ns_};
@@ -88,7 +88,7 @@ Instant Worker::now() {
 void Worker::spend(Duration cost) {
   throw_if_over();
   if (cost.ns <= 0) return;
-  const Instant start = settle();
+  const Instant start = consume_lead();
   world_.push_resume(*this, start + world_.time_for(cost, *this));
   block(State::spending);
 }
@@ -96,7 +96,7 @@ void Worker::spend(Duration cost) {
 void Worker::sleep(Duration time) {
   throw_if_over();
   if (time.ns <= 0) return;
-  const Instant start = settle();
+  const Instant start = consume_lead();
   world_.push_resume(*this, until(start, time));
   block(State::sleeping);
 }
@@ -112,7 +112,7 @@ void Worker::throw_if_over() const {
   if (over_) throw JobEnded(*over_);
 }
 
-Instant Worker::settle() {
+Instant Worker::consume_lead() {
   since_ = world_.now() + Duration{lead_ns_};
   lead_ns_ = 0;
   ++turn_;

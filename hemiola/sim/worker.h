@@ -51,7 +51,7 @@ class Worker final : public WorkerPort {
   void block(State state);
   void throw_if_over() const;
   // Returns the worker's own time, and resets its lead.
-  Instant settle();
+  Instant consume_lead();
 
   World& world_;
   WorkerId id_;

@@ -71,11 +71,11 @@ void World::add_absent() {
 }
 
 void World::start_without_cluster(Membership membership, bool when_ready) {
-  HEMIOLA_CHECK(!ran_ && !clusterless_ && membership.nodes() == nodes_.size());
-  clusterless_ = std::make_unique<Membership>(std::move(membership));
+  HEMIOLA_CHECK(!ran_ && !fixed_membership_ && membership.nodes() == nodes_.size());
+  fixed_membership_ = std::make_unique<Membership>(std::move(membership));
   for (auto& each : nodes_) {
     each->core->add(StateMachineId::cluster,
-                    std::make_unique<ClusterStub>(*clusterless_, not_ready_));
+                    std::make_unique<ClusterStub>(*fixed_membership_, not_ready_));
   }
   if (when_ready) not_ready_ = nodes_.size();
   not_started_ = nodes_.size();
@@ -83,7 +83,7 @@ void World::start_without_cluster(Membership membership, bool when_ready) {
 
 void World::inject(const Fault& fault) {
   faults_.push_back(fault);
-  Record record{.what = What::fault};
+  Record record{.type = EventType::fault};
   record.tag = faults_.size() - 1;
   push(std::max(now_, fault.at), std::move(record));
 }
@@ -107,7 +107,7 @@ Outcome World::run() {
       stuck = "the limit of events is reached";
       break;
     }
-    const Due due = queue_.pop();
+    const QueueEntry due = queue_.pop();
     now_ = Instant{due.when};
     dispatch(due.slot());
   }
@@ -122,18 +122,18 @@ void World::start() {
     if (each.killed) continue;
     ++nodes_left_;
     const auto put = [&](Record record) { each.inbox.push_back(allocate(std::move(record))); };
-    put({.what = What::timer,
+    put({.type = EventType::timer,
          .node = id,
          .number = static_cast<uint32_t>(StateMachineId::cluster)});
-    if (options_.membership_store) put({.what = What::stored, .node = id});
-    if (clusterless_) {
+    if (options_.membership_store) put({.type = EventType::stored, .node = id});
+    if (fixed_membership_) {
       for (NodeId peer{0}; peer.value < count; ++peer.value) {
         if (peer == id) continue;
         Link& path = network_->link(id, peer);
         path.open = path.was_open = true;
-        put({.what = What::peer_up, .node = id, .peer = peer});
+        put({.type = EventType::peer_up, .node = id, .peer = peer});
       }
-      put({.what = What::timer,
+      put({.type = EventType::timer,
            .node = id,
            .number = static_cast<uint32_t>(StateMachineId::cluster),
            .tag = ClusterStub::announce_start});
@@ -146,14 +146,14 @@ void World::start() {
 bool World::done() const {
   if (failure_) return true;
   if (workers_left_ > 0) return false;
-  return clusterless_ ? not_started_ == 0 : nodes_left_ == 0;
+  return fixed_membership_ ? not_started_ == 0 : nodes_left_ == 0;
 }
 
 Outcome World::conclude(std::string stuck) {
-  if (stuck.empty() && !failure_ && clusterless_) {
+  if (stuck.empty() && !failure_ && fixed_membership_) {
     for (NodeId id{0}; id.value < nodes_.size(); ++id.value) {
       if (node(id).killed || node(id).over) continue;
-      handle(id, allocate({.what = What::timer,
+      handle(id, allocate({.type = EventType::timer,
                            .node = id,
                            .number = static_cast<uint32_t>(StateMachineId::cluster),
                            .tag = ClusterStub::announce_end}));
@@ -224,16 +224,18 @@ void World::push(Instant at, Record record) { push_slot(at, allocate(std::move(r
 
 void World::push_slot(Instant at, uint32_t slot) {
   HEMIOLA_CHECK(at >= now_);
-  queue_.push(Due(at.ns, static_cast<uint32_t>(ties_() >> 32), slot));
+  queue_.push(QueueEntry(at.ns, static_cast<uint32_t>(ties_() >> 32), slot));
 }
 
 void World::push_call(NodeId id, Call& call, Instant at) {
-  push(at, {.what = What::call, .node = id, .age = node(id).generation, .call = &call});
+  push(at, {.type = EventType::call, .node = id, .age = node(id).generation, .call = &call});
 }
 
 void World::push_resume(const Worker& worker, Instant at) {
-  push(at,
-       {.what = What::resume, .node = worker.node_, .number = worker.turn_, .tag = worker.index_});
+  push(at, {.type = EventType::resume,
+            .node = worker.node_,
+            .number = worker.turn_,
+            .tag = worker.index_});
 }
 
 Instant World::hand_over(Instant at) {
@@ -253,39 +255,39 @@ Duration World::time_for(Duration cost, Worker& worker) {
 
 void World::dispatch(uint32_t slot) {
   Record& record = records_[slot];
-  switch (record.what) {
-    case What::message:
+  switch (record.type) {
+    case EventType::message:
       return arrive(slot);
-    case What::peer_lost:
+    case EventType::peer_lost:
       return record.admitted ? enqueue(slot) : arrive(slot);
-    case What::peer_up:
+    case EventType::peer_up:
       return peer_up(slot);
-    case What::timer:
-    case What::call:
-    case What::parted:
-    case What::stored:
-    case What::store_lost:
-    case What::leave_asked:
+    case EventType::timer:
+    case EventType::call:
+    case EventType::workers_stopped:
+    case EventType::stored:
+    case EventType::store_lost:
+    case EventType::leave_asked:
       return enqueue(slot);
-    case What::resume:
+    case EventType::resume:
       return resume(slot);
     default:
       break;
   }
   const Record event = std::move(record);
   release_slot(slot);
-  if (event.what == What::loop) {
+  if (event.type == EventType::loop) {
     node(event.node).loop_due = false;
-    turn_loop(event.node);
-  } else if (event.what == What::connect) {
+    run_loop_once(event.node);
+  } else if (event.type == EventType::connect) {
     connect(event);
-  } else if (event.what == What::release) {
+  } else if (event.type == EventType::release) {
     release(event.peer, event.node);
-  } else if (event.what == What::ask_store) {
+  } else if (event.type == EventType::ask_store) {
     ask_store(event);
-  } else if (event.what == What::half_open_ends) {
+  } else if (event.type == EventType::half_open_ends) {
     end_half_open(event);
-  } else if (event.what == What::freeze_ends) {
+  } else if (event.type == EventType::freeze_ends) {
     Node& frozen = node(event.node);
     if (frozen.frozen && frozen.freeze_number == event.number) thaw_node(event.node);
   } else {

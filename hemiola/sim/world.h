@@ -72,11 +72,11 @@ struct WorldOptions {
   // accepts or rejects their proposals to change that. Each node gets the stored membership when it
   // starts.
   bool membership_store = false;
-  bool store_takes_all = false;  // a deliberate defect: the store accepts every proposal
+  bool store_accepts_all = false;  // a deliberate defect: the store accepts every proposal
   // Creates the process that replaces a node that is gone: its NodeCore (which owns its state
   // machines) and its workers' code.
   std::function<std::pair<std::unique_ptr<NodeCore>, std::function<void(WorkerPort&)>>(NodeId)>
-      reborn;
+      create_process;
 
   std::function<void(Instant, NodeId, Level, std::string_view)> log;
   std::function<void()> after_event;  // e.g. checks invariants; run() passes its exceptions on
@@ -113,7 +113,7 @@ class World {
   void add_node(std::unique_ptr<NodeCore> core, std::function<void(WorkerPort&)> worker_main);
 
   // Adds a node that is absent at the start. A Fault of the kind `restart` can start it later
-  // (WorldOptions::reborn).
+  // (WorldOptions::create_process).
   void add_absent();
 
   // Runs with a fixed membership and without the cluster state machines, for tests of other state
@@ -150,19 +150,19 @@ class World {
 
   // The types of event. Those from `message` to `leave_asked` go to a node's event loop, and the
   // World handles the others itself.
-  enum class What : uint8_t {
+  enum class EventType : uint8_t {
     message,
     timer,
     call,
     peer_up,
     peer_lost,
-    parted,       // all workers of the node have stopped for a membership change
-    stored,       // the membership store reports its content
-    store_lost,   // the membership store does not answer
-    leave_asked,  // the node is asked to leave the job gracefully
-    loop,         // a node's event loop has time for its next event
-    resume,       // a worker continues
-    connect,      // a request for a connection reaches the peer
+    workers_stopped,  // all workers of the node, for a membership change
+    stored,           // the membership store reports its content
+    store_lost,       // the membership store does not answer
+    leave_asked,      // the node is asked to leave the job gracefully
+    loop,             // a node's event loop has time for its next event
+    resume,           // a worker continues
+    connect,          // a request for a connection reaches the peer
     fault,
     release,         // a link delivers the messages that it has held back
     ask_store,       // a proposal reaches the membership store, or the store reports to all nodes
@@ -172,7 +172,7 @@ class World {
 
   // A pending event. Its index in records_ is called its slot.
   struct Record {
-    What what{};
+    EventType type{};
     bool admitted = false;  // message: has passed the receiver's network card
     bool again = false;     // peer_up: the peer was connected before
     bool closed = false;    // peer_lost: the other end has closed the connection
@@ -209,10 +209,10 @@ class World {
     bool killed = false;
     bool started = false;           // has seen JobStarted
     bool over = false;              // the job has ended on it
-    bool parting = false;           // its workers are being stopped for a membership change
+    bool stopping_workers = false;  // for a membership change
     uint32_t incarnation = 0;       // numbers the processes that ran as this node
     uint32_t generation = 0;        // numbers its sets of workers, over all its incarnations
-    JobOver how;                    // how the job has ended, if `over`
+    JobOver result;                 // how the job has ended, if `over`
     Member self;                    // its entry in the membership
     std::vector<uint32_t> workers;  // indices into workers_
     NodeCounters counters;
@@ -251,7 +251,7 @@ class World {
   void arrive(uint32_t slot);    // a message reaches the receiver's end of its link
   void enqueue(uint32_t slot);   // puts the event into its node's inbox
   void schedule_loop(NodeId id, Node& node);
-  void turn_loop(NodeId id);  // lets the node's loop handle its next event
+  void run_loop_once(NodeId id);  // handles the next event in its inbox
   void handle(NodeId id, uint32_t slot);
   Event event_of(Record& record);
   void note(const Record& record);  // adds it to the trace
@@ -266,14 +266,14 @@ class World {
   // example that the job has started.
   void act_on(NodeId id, Notice& notice);
   void start_workers(NodeId id);
-  // A membership change stops a node's workers. Once all have ended, the node gets a `parted`
-  // event.
-  void part_workers(NodeId id);
-  void report_if_parted(NodeId id);
+  // A membership change stops a node's workers. Once all have ended, the node gets a
+  // `workers_stopped` event.
+  void stop_workers(NodeId id);
+  void report_if_workers_stopped(NodeId id);
   bool is_stale(const Record& record);  // a call or timer that is outdated; see Record::age
   void ask_store(const Record& record);
   void notify_of_store(NodeId id);
-  void count_end(const JobOver& over);  // updates over_
+  void update_outcome(const JobOver& over);  // updates over_
   void end_job(NodeId id, const JobOver& over);
   void resume(uint32_t slot);
   bool done() const;
@@ -290,7 +290,8 @@ class World {
   void connect(const Record& record);
   void peer_up(uint32_t slot);
   // Schedules the event that tells the node `at_end` that it has lost its connection to `peer`.
-  void lose(NodeId at_end, NodeId peer, const char* why, Instant at, bool closed = false);
+  void schedule_peer_lost(NodeId at_end, NodeId peer, const char* why, Instant at,
+                          bool closed = false);
   void apply(const Fault& fault);
   // Breaks the connection until `down_until`. With `reset`, each end is told that the other has
   // closed it (Record::closed).
@@ -298,8 +299,8 @@ class World {
   // Breaks the connection such that `a` notices at once, and `b` only at `end`.
   void half_open(NodeId a, NodeId b, Instant end);
   void end_half_open(const Record& record);
-  void lose_what_is_underway(Link& link);         // closes the link and drops its messages
-  void lose_all(std::vector<uint32_t>& slots);    // drops these events
+  void reset_link(Link& link);  // closes the link and drops its messages
+  void drop_events(std::vector<uint32_t>& slots);
   void cut(NodeId from, NodeId to, Instant end);  // holds messages back until release()
   void release(NodeId from, NodeId to);
   void freeze_node(NodeId id, Instant end);
@@ -324,14 +325,14 @@ class World {
   std::vector<Fault> faults_;
   std::vector<std::unique_ptr<Worker>> workers_;  // in order of their start
   Membership stored_;                             // in the membership store
-  Instant store_away_until_;                      // the store is unreachable until then
+  Instant store_outage_until_;                    // the store is unreachable until then
   Outbox out_;
   uint64_t events_ = 0;
   uint64_t popped_ = 0;  // events taken from the queue
   bool ran_ = false;
-  size_t nodes_left_ = 0;                    // alive, and the job is not over on them
-  size_t workers_left_ = 0;                  // running, on nodes that live
-  std::unique_ptr<Membership> clusterless_;  // the membership of start_without_cluster()
+  size_t nodes_left_ = 0;                         // alive, and the job is not over on them
+  size_t workers_left_ = 0;                       // running, on nodes that live
+  std::unique_ptr<Membership> fixed_membership_;  // the membership of start_without_cluster()
   size_t not_ready_ = 0;        // without cluster: how many nodes must still send StateReady
   size_t not_started_ = 0;      // without cluster: how many nodes have not had JobStarted
   bool any_over_ = false;       // the job has ended on some node

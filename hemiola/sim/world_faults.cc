@@ -23,9 +23,9 @@ constexpr Duration kGoodbyeGracePeriod = milliseconds(1000);
 void World::arrive(uint32_t slot) {
   Record& record = records_[slot];
   Link& path = network_->link(record.peer, record.node);
-  const bool lost = record.number != path.generation && record.what == What::message;
+  const bool lost = record.number != path.generation && record.type == EventType::message;
   if (lost || node(record.node).killed) {
-    if (record.what == What::message) ++node(record.peer).counters.messages_lost;
+    if (record.type == EventType::message) ++node(record.peer).counters.messages_lost;
     return release_slot(slot);
   }
   if (!record.admitted) {
@@ -38,7 +38,7 @@ void World::arrive(uint32_t slot) {
     path.last_admitted = std::max(path.last_admitted, at.ns);
     if (at > now_) return push_slot(at, slot);
   }
-  if (record.what == What::message) {
+  if (record.type == EventType::message) {
     ++node(record.node).counters.messages_received;
   } else {
     Link& own = network_->link(record.node, record.peer);
@@ -53,7 +53,7 @@ void World::cut(NodeId from, NodeId to, Instant end) {
   Link& path = network_->link(from, to);
   if (end <= path.held_until) return;
   path.held_until = end;
-  if (end < kForever) push(end, {.what = What::release, .node = to, .peer = from});
+  if (end < kForever) push(end, {.type = EventType::release, .node = to, .peer = from});
 }
 
 void World::release(NodeId from, NodeId to) {
@@ -64,16 +64,17 @@ void World::release(NodeId from, NodeId to) {
   for (const uint32_t slot : held) arrive(slot);
 }
 
-void World::lose_what_is_underway(Link& path) {
+void World::reset_link(Link& path) {
   ++path.generation;
   path.open = path.connecting = path.dialled = path.is_half_open = false;
-  lose_all(path.held);
-  lose_all(path.waiting);
+  drop_events(path.held);
+  drop_events(path.waiting);
 }
 
-void World::lose_all(std::vector<uint32_t>& slots) {
+void World::drop_events(std::vector<uint32_t>& slots) {
   for (const uint32_t slot : std::exchange(slots, {})) {
-    if (records_[slot].what == What::message) ++node(records_[slot].peer).counters.messages_lost;
+    if (records_[slot].type == EventType::message)
+      ++node(records_[slot].peer).counters.messages_lost;
     release_slot(slot);
   }
 }
@@ -82,14 +83,14 @@ void World::lose_all(std::vector<uint32_t>& slots) {
 
 void World::dial(NodeId from, NodeId to, Instant at, bool has_listened) {
   constexpr const char* kNoAnswer = "nobody answers at this address";
-  if (to.value >= nodes_.size() || to == from) return lose(from, to, kNoAnswer, at);
+  if (to.value >= nodes_.size() || to == from) return schedule_peer_lost(from, to, kNoAnswer, at);
   Link& forward = network_->link(from, to);
   Link& back = network_->link(to, from);
   if (gone(to)) {
     // The peer's machine refuses the connection, but the refusal arrives only if the network works.
     const bool is_refused =
         at >= std::max({forward.down_until, forward.held_until, back.held_until});
-    return lose(from, to, kNoAnswer, at, has_listened && is_refused);
+    return schedule_peer_lost(from, to, kNoAnswer, at, has_listened && is_refused);
   }
   if (forward.open) return;
   forward.dialled = true;
@@ -97,12 +98,12 @@ void World::dial(NodeId from, NodeId to, Instant at, bool has_listened) {
   // is half-open.
   if (forward.connecting || (back.open && !back.is_half_open)) return;
   if (forward.down_until == kForever) {
-    lose_what_is_underway(forward);
-    return lose(from, to, "the connection cannot be made", at);
+    reset_link(forward);
+    return schedule_peer_lost(from, to, "the connection cannot be made", at);
   }
   forward.connecting = back.connecting = true;
   push(std::max(at, forward.down_until) + network_->delay(forward, at),
-       {.what = What::connect,
+       {.type = EventType::connect,
         .node = from,
         .peer = to,
         .number = forward.generation,
@@ -120,13 +121,14 @@ void World::connect(const Record& record) {
   if (open_again == kForever) {
     for (int i = 0; i < 2; ++i) {
       Link& path = network_->link(ends[i], ends[1 - i]);
-      if (path.dialled) lose(ends[i], ends[1 - i], "the connection cannot be made", now_);
-      lose_what_is_underway(path);
+      if (path.dialled)
+        schedule_peer_lost(ends[i], ends[1 - i], "the connection cannot be made", now_);
+      reset_link(path);
     }
     return;
   }
   if (now_ < open_again) {
-    return push(open_again, {.what = What::connect,
+    return push(open_again, {.type = EventType::connect,
                              .node = ends[0],
                              .peer = ends[1],
                              .number = forward.generation,
@@ -140,7 +142,7 @@ void World::connect(const Record& record) {
     const Instant soonest = now_ + network_->delay(towards, now_);
     const Instant at{std::max(soonest.ns, towards.last_arrival + 1)};
     towards.last_arrival = at.ns;
-    push(at, {.what = What::peer_up,
+    push(at, {.type = EventType::peer_up,
               .again = forward.was_open,
               .node = end,
               .peer = peer,
@@ -165,13 +167,14 @@ void World::peer_up(uint32_t slot) {
 
 // Schedules PeerLost for an end that notices the loss by itself, so the event does not travel over
 // the link.
-void World::lose(NodeId at_end, NodeId peer, const char* why, Instant at, bool closed) {
-  push(at + network_->up_to(options_.network.notice), {.what = What::peer_lost,
-                                                       .admitted = true,
-                                                       .closed = closed,
-                                                       .node = at_end,
-                                                       .peer = peer,
-                                                       .why = why});
+void World::schedule_peer_lost(NodeId at_end, NodeId peer, const char* why, Instant at,
+                               bool closed) {
+  push(at + network_->up_to(options_.network.detection_delay), {.type = EventType::peer_lost,
+                                                                .admitted = true,
+                                                                .closed = closed,
+                                                                .node = at_end,
+                                                                .peer = peer,
+                                                                .why = why});
 }
 
 void World::drop_connection(NodeId a, NodeId b, Instant down_until, bool reset) {
@@ -182,16 +185,18 @@ void World::drop_connection(NodeId a, NodeId b, Instant down_until, bool reset) 
   forward.down_until = back.down_until = down_until;
   const bool was_in_use = forward.open || back.open || forward.connecting || back.connecting;
   const bool is_permanent = down_until == kForever;
-  if (forward.open || (forward.dialled && is_permanent)) lose(a, b, "connection lost", now_, reset);
-  if (back.open || (back.dialled && is_permanent)) lose(b, a, "connection lost", now_, reset);
-  lose_what_is_underway(forward);
-  lose_what_is_underway(back);
+  if (forward.open || (forward.dialled && is_permanent))
+    schedule_peer_lost(a, b, "connection lost", now_, reset);
+  if (back.open || (back.dialled && is_permanent))
+    schedule_peer_lost(b, a, "connection lost", now_, reset);
+  reset_link(forward);
+  reset_link(back);
   if (!was_in_use || is_permanent) return;
   forward.connecting = back.connecting = true;
   // The connection is restored only after both ends have noticed the loss.
-  const Instant earliest = now_ + options_.network.notice + Duration{1};
+  const Instant earliest = now_ + options_.network.detection_delay + Duration{1};
   push(std::max(earliest, down_until) + network_->delay(forward, now_),
-       {.what = What::connect,
+       {.type = EventType::connect,
         .node = a,
         .peer = b,
         .number = forward.generation,
@@ -202,14 +207,14 @@ void World::half_open(NodeId a, NodeId b, Instant end) {
   Link& forward = network_->link(a, b);
   Link& back = network_->link(b, a);
   if (a == b || gone(a) || gone(b) || !forward.open || !back.open || end == kForever) return;
-  lose_what_is_underway(forward);
-  lose_what_is_underway(back);
-  lose(a, b, "connection lost", now_);
+  reset_link(forward);
+  reset_link(back);
+  schedule_peer_lost(a, b, "connection lost", now_);
   back.open = back.is_half_open = true;
   // No new connection can be made until the other end has noticed the loss too.
-  const Instant noticed = end + options_.network.notice + Duration{1};
+  const Instant noticed = end + options_.network.detection_delay + Duration{1};
   forward.down_until = back.down_until = std::max(noticed, forward.down_until);
-  push(end, {.what = What::half_open_ends,
+  push(end, {.type = EventType::half_open_ends,
              .node = b,
              .peer = a,
              .number = back.generation,
@@ -219,8 +224,8 @@ void World::half_open(NodeId a, NodeId b, Instant end) {
 void World::end_half_open(const Record& record) {
   Link& path = network_->link(record.node, record.peer);
   if (!path.is_half_open || record.number != path.generation || record.age != path.ended) return;
-  lose_what_is_underway(path);
-  lose(record.node, record.peer, "connection lost", now_);
+  reset_link(path);
+  schedule_peer_lost(record.node, record.peer, "connection lost", now_);
 }
 
 // ---- faults
@@ -259,17 +264,17 @@ void World::apply(const Fault& fault) {
     case Fault::Kind::restart:
       return restart_node(fault.a);
     case Fault::Kind::leave:
-      if (!gone(fault.a)) push(now_, {.what = What::leave_asked, .node = fault.a});
+      if (!gone(fault.a)) push(now_, {.type = EventType::leave_asked, .node = fault.a});
       return;
-    case Fault::Kind::store_away:
-      store_away_until_ = std::max(store_away_until_, end);
+    case Fault::Kind::store_outage:
+      store_outage_until_ = std::max(store_outage_until_, end);
       for (NodeId id{0}; id.value < nodes_.size(); ++id.value) {
-        if (!gone(id)) push(now_, {.what = What::store_lost, .node = id});
+        if (!gone(id)) push(now_, {.type = EventType::store_lost, .node = id});
       }
-      return push(end, {.what = What::ask_store});
-    case Fault::Kind::store_forgets:
+      return push(end, {.type = EventType::ask_store});
+    case Fault::Kind::store_data_loss:
       stored_ = Membership{};
-      return push(now_, {.what = What::ask_store});
+      return push(now_, {.type = EventType::ask_store});
   }
 }
 
@@ -281,7 +286,7 @@ void World::freeze_node(NodeId id, Instant end) {
   state.frozen_until = end;
   ++state.freeze_number;
   if (end < kForever)
-    push(end, {.what = What::freeze_ends, .node = id, .number = state.freeze_number});
+    push(end, {.type = EventType::freeze_ends, .node = id, .number = state.freeze_number});
 }
 
 void World::thaw_node(NodeId id) {
@@ -312,18 +317,18 @@ void World::kill_node(NodeId id) {
   Node& state = node(id);
   if (state.killed) return;
   state.killed = true;
-  state.parting = false;
+  state.stopping_workers = false;
   ++state.generation;
   for (const uint32_t slot : state.inbox) release_slot(slot);
   state.inbox.clear();
   for (const auto& [slot, due] : state.stalled) release_slot(slot);
   state.stalled.clear();
   if (!state.over) --nodes_left_;
-  if (clusterless_ && !state.started) --not_started_;
+  if (fixed_membership_ && !state.started) --not_started_;
   for (const uint32_t index : state.workers) workers_left_ -= !workers_[index]->ended();
   for (NodeId peer{0}; peer.value < nodes_.size(); ++peer.value) {
     if (peer == id || node(peer).killed) continue;
-    if (random_.chance(0.5)) lose_what_is_underway(network_->link(id, peer));
+    if (random_.chance(0.5)) reset_link(network_->link(id, peer));
     close(id, peer, {}, "connection closed by the other end");
   }
 }
@@ -331,34 +336,35 @@ void World::kill_node(NodeId id) {
 void World::restart_node(NodeId id) {
   Node& state = node(id);
   if (!state.killed && !state.over) return;
-  HEMIOLA_CHECK(options_.reborn && !clusterless_);
+  HEMIOLA_CHECK(options_.create_process && !fixed_membership_);
   if (state.over) {  // the old process's result no longer counts for the job's outcome
     any_over_ = false;
     for (const auto& other : nodes_) {
-      if (other->over && other.get() != &state) count_end(other->how);
+      if (other->over && other.get() != &state) update_outcome(other->result);
     }
   }
-  auto [core, worker_main] = options_.reborn(id);
+  auto [core, worker_main] = options_.create_process(id);
   HEMIOLA_CHECK(core->self() == id);
   state.core = std::move(core);
   state.worker_main = std::move(worker_main);
   state.workers.clear();
-  state.killed = state.over = state.started = state.parting = state.frozen = state.loop_due = false;
+  state.killed = state.over = state.started = state.stopping_workers = state.frozen =
+      state.loop_due = false;
   // Messages still in flight were meant for the old process.
   for (NodeId peer{0}; peer.value < nodes_.size(); ++peer.value) {
-    if (peer != id) lose_what_is_underway(network_->link(peer, id));
+    if (peer != id) reset_link(network_->link(peer, id));
   }
   ++state.incarnation;
   ++state.generation;
   ++state.freeze_number;
   state.busy_until = now_ + network_->up_to(options_.start_spread);
   ++nodes_left_;
-  state.inbox.push_back(allocate({.what = What::timer,
+  state.inbox.push_back(allocate({.type = EventType::timer,
                                   .node = id,
                                   .number = static_cast<uint32_t>(StateMachineId::cluster),
                                   .age = state.incarnation}));
   if (options_.membership_store)
-    state.inbox.push_back(allocate({.what = What::stored, .node = id}));
+    state.inbox.push_back(allocate({.type = EventType::stored, .node = id}));
   schedule_loop(id, state);
 }
 
@@ -376,14 +382,14 @@ void World::close(NodeId id, NodeId peer, Duration later, const char* why) {
   Link& out = network_->link(id, peer);
   Link& in = network_->link(peer, id);
   const bool must_notify = in.open || in.dialled;
-  lose_what_is_underway(in);
-  lose_all(out.waiting);
+  reset_link(in);
+  drop_events(out.waiting);
   out.open = out.connecting = out.dialled = out.is_half_open = false;
   ++out.ended;
   if (!must_notify) return;
   const Instant at = now_ + later + network_->delay(out, now_);
   out.last_arrival = std::max(at.ns, out.last_arrival + 1);
-  push(Instant{out.last_arrival}, {.what = What::peer_lost,
+  push(Instant{out.last_arrival}, {.type = EventType::peer_lost,
                                    .closed = true,
                                    .node = peer,
                                    .peer = id,

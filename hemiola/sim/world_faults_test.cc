@@ -50,7 +50,7 @@ TEST(WorldFaults, A_dropped_link_loses_the_messages_in_flight_and_then_reconnect
   EXPECT_TRUE(toy.world.run().finished);
   EXPECT_EQ(asker.answered(), (std::vector<uint64_t>{0, 5, 6, 7, 8, 9}));
   for (Echo* echo : toy.echoes) {
-    EXPECT_EQ(echo->links, (Texts{"up", "connection lost", "again"}));
+    EXPECT_EQ(echo->link_events, (Texts{"up", "connection lost", "again"}));
     EXPECT_EQ(echo->link_times[1].ns, 2'100'000);
     EXPECT_EQ(echo->link_times[2].ns, 3'100'000 + 2 * 600'000);
   }
@@ -62,7 +62,7 @@ TEST(WorldFaults, Both_ends_see_each_lost_connection_before_they_see_the_reconne
   for (uint64_t seed = 0; seed < 50; ++seed) {
     WorldOptions options;
     options.seed = seed;
-    options.network.notice = milliseconds(2);
+    options.network.detection_delay = milliseconds(2);
     for (int i = 0; i < 5; ++i) {
       options.faults.push_back(drop_link(Instant{i * 1'500'000}, kA, kB, microseconds(10)));
     }
@@ -70,9 +70,10 @@ TEST(WorldFaults, Both_ends_see_each_lost_connection_before_they_see_the_reconne
     Toy toy(options, 2, 1, std::ref(asker));
     EXPECT_TRUE(toy.world.run().finished);
     for (Echo* echo : toy.echoes) {
-      ASSERT_GE(echo->links.size(), 3u);
-      EXPECT_EQ(echo->links.back(), "again");
-      for (size_t i = 1; i < echo->links.size(); ++i) EXPECT_NE(echo->links[i], echo->links[i - 1]);
+      ASSERT_GE(echo->link_events.size(), 3u);
+      EXPECT_EQ(echo->link_events.back(), "again");
+      for (size_t i = 1; i < echo->link_events.size(); ++i)
+        EXPECT_NE(echo->link_events[i], echo->link_events[i - 1]);
     }
   }
 }
@@ -83,8 +84,8 @@ TEST(WorldFaults, The_other_end_of_a_half_open_connection_notices_late) {
   Asker asker;
   Toy toy(options, 2, 1, std::ref(asker));
   toy.world.run();
-  EXPECT_EQ(toy.echoes[0]->links, (Texts{"up", "connection lost"}));
-  EXPECT_EQ(toy.echoes[1]->links, (Texts{"up", "connection lost"}));
+  EXPECT_EQ(toy.echoes[0]->link_events, (Texts{"up", "connection lost"}));
+  EXPECT_EQ(toy.echoes[1]->link_events, (Texts{"up", "connection lost"}));
   EXPECT_EQ(toy.echoes[0]->link_times[1].ns, 2'100'000);
   EXPECT_EQ(toy.echoes[1]->link_times[1].ns, 7'100'000);
   for (const Instant arrival : toy.echoes[1]->arrivals) EXPECT_LT(arrival.ns, 2'200'000);
@@ -97,7 +98,7 @@ TEST(WorldFaults, A_connection_lost_for_ever_does_not_come_back) {
   Toy toy(options, 2, 1, std::ref(asker));
   EXPECT_TRUE(toy.world.run().finished);
   EXPECT_EQ(asker.answered(), (std::vector<uint64_t>{0, 1}));
-  EXPECT_EQ(toy.echoes[0]->links, (Texts{"up", "connection lost"}));
+  EXPECT_EQ(toy.echoes[0]->link_events, (Texts{"up", "connection lost"}));
 }
 
 TEST(WorldFaults, A_one_way_cut_holds_messages_back_and_then_delivers_them_in_order) {
@@ -108,12 +109,12 @@ TEST(WorldFaults, A_one_way_cut_holds_messages_back_and_then_delivers_them_in_or
   EXPECT_TRUE(toy.world.run().finished);
   EXPECT_EQ(asker.answered().size(), 10u);
   const Echo& b = *toy.echoes[1];
-  ASSERT_EQ(b.seen.size(), 10u);
-  for (size_t i = 0; i < 10; ++i) EXPECT_EQ(b.seen[i].second, i);
+  ASSERT_EQ(b.requests.size(), 10u);
+  for (size_t i = 0; i < 10; ++i) EXPECT_EQ(b.requests[i].second, i);
   EXPECT_LT(b.arrivals[2].ns, 2'500'000);
   for (size_t i = 3; i <= 6; ++i) EXPECT_EQ(b.arrivals[i].ns, 6'500'000) << i;
   EXPECT_GT(b.arrivals[7].ns, 7'000'000);
-  EXPECT_EQ(b.links, (Texts{"up"}));  // neither end gets an event
+  EXPECT_EQ(b.link_events, (Texts{"up"}));  // neither end gets an event
 }
 
 TEST(WorldFaults, A_cut_in_the_direction_of_the_answers_still_lets_the_requests_through) {
@@ -122,7 +123,7 @@ TEST(WorldFaults, A_cut_in_the_direction_of_the_answers_still_lets_the_requests_
   Asker asker;
   Toy toy(options, 2, 1, std::ref(asker));
   EXPECT_TRUE(toy.world.run().finished);
-  EXPECT_EQ(toy.echoes[1]->seen.size(), 10u);
+  EXPECT_EQ(toy.echoes[1]->requests.size(), 10u);
   EXPECT_TRUE(asker.answered().empty());
 }
 
@@ -151,7 +152,7 @@ TEST(WorldFaults, A_frozen_node_handles_its_queued_messages_when_it_wakes) {
   for (size_t i = 2; i <= 5; ++i) EXPECT_EQ(arrivals[i].ns, 6'050'000) << i;
   EXPECT_GT(arrivals[6].ns, 6'050'000);
   EXPECT_EQ(asker.answered().size(), 10u);
-  EXPECT_EQ(toy.echoes[0]->links, (Texts{"up"}));
+  EXPECT_EQ(toy.echoes[0]->link_events, (Texts{"up"}));
 }
 
 TEST(WorldFaults, A_freeze_suspends_computation_but_counts_towards_a_sleep) {
@@ -205,9 +206,10 @@ TEST(WorldFaults, A_killed_node_disconnects_from_its_peers_and_its_worker_stops)
     EXPECT_TRUE(toy.world.run().finished);
     EXPECT_EQ(steps, 4);
     EXPECT_FALSE(toy.world.alive(kB));
-    EXPECT_EQ(toy.echoes[0]->links, (Texts{"up", "up", "connection closed by the other end"}));
+    EXPECT_EQ(toy.echoes[0]->link_events,
+              (Texts{"up", "up", "connection closed by the other end"}));
     EXPECT_EQ(toy.echoes[0]->link_times.back().ns, 3'600'000);
-    EXPECT_EQ(toy.echoes[1]->links.size(), 2u);
+    EXPECT_EQ(toy.echoes[1]->link_events.size(), 2u);
   }
 }
 
@@ -221,7 +223,7 @@ TEST(WorldFaults, A_message_from_a_killed_node_arrives_before_the_disconnection_
     Toy toy(options, 2, 1, std::ref(asker));
     toy.world.run();
     const Echo& b = *toy.echoes[1];
-    arrived += b.seen.size() == 2;
+    arrived += b.requests.size() == 2;
     EXPECT_LE(b.arrivals.back(), b.link_times.back());
   }
   EXPECT_GT(arrived, 5);
@@ -256,19 +258,20 @@ TEST(WorldFaults, Faults_can_be_injected_during_a_run) {
   });
   running_toy = &toy;
   EXPECT_TRUE(toy.world.run().finished);
-  EXPECT_EQ(toy.echoes[1]->links, (Texts{"up", "connection lost", "again"}));
+  EXPECT_EQ(toy.echoes[1]->link_events, (Texts{"up", "connection lost", "again"}));
 }
 
 TEST(WorldFaults, A_random_fault_schedule_runs_without_a_crash_and_deterministically) {
   for (uint64_t seed = 0; seed < 100; ++seed) {
-    SwizzleOptions swizzled{.nodes = 4, .horizon = milliseconds(30), .longest = milliseconds(8)};
-    swizzled.kills = seed % 3;
-    swizzled.faults_per_node = 4;
+    RandomFaultOptions fault_options{
+        .nodes = 4, .horizon = milliseconds(30), .longest = milliseconds(8)};
+    fault_options.kills = seed % 3;
+    fault_options.faults_per_node = 4;
     uint64_t hashes[2];
     for (uint64_t& hash : hashes) {
       WorldOptions options;
       options.seed = seed;
-      options.faults = swizzle(seed, swizzled);
+      options.faults = random_faults(seed, fault_options);
       options.deadline = Instant{200'000'000};
       Toy toy(options, 4, 2, [](WorkerPort& port) {
         for (uint64_t i = 0; i < 20; ++i) {

@@ -21,15 +21,15 @@ void World::enqueue(uint32_t slot) {
   Node& state = node(id);
   if (state.killed) return release_slot(slot);
   state.inbox.push_back(slot);
-  if (!state.loop_due && !state.frozen) turn_loop(id);
+  if (!state.loop_due && !state.frozen) run_loop_once(id);
 }
 
 void World::schedule_loop(NodeId id, Node& state) {
   state.loop_due = true;
-  push(std::max(now_, state.busy_until), {.what = What::loop, .node = id});
+  push(std::max(now_, state.busy_until), {.type = EventType::loop, .node = id});
 }
 
-void World::turn_loop(NodeId id) {
+void World::run_loop_once(NodeId id) {
   Node& state = node(id);
   if (state.killed || state.frozen || state.inbox.empty()) return;
   if (now_ >= state.busy_until) {
@@ -63,30 +63,30 @@ void World::handle(NodeId id, uint32_t slot) {
 // True for events from workers or state machines that no longer exist.
 bool World::is_stale(const Record& record) {
   const Node& state = node(record.node);
-  if (record.what == What::call) return record.age != state.generation;
-  if (record.what != What::timer) return false;
+  if (record.type == EventType::call) return record.age != state.generation;
+  if (record.type != EventType::timer) return false;
   const bool survives_membership = keeps_timers(static_cast<StateMachineId>(record.number));
   return record.age != (survives_membership ? state.incarnation : state.generation);
 }
 
 Event World::event_of(Record& record) {
-  switch (record.what) {
-    case What::message:
+  switch (record.type) {
+    case EventType::message:
       return MessageArrived{{record.peer, record.node, record.generation, record.kind,
                              std::move(record.body), record.stream, record.trace}};
-    case What::timer:
+    case EventType::timer:
       return TimerFired{static_cast<StateMachineId>(record.number), record.tag};
-    case What::call:
+    case EventType::call:
       return CallPosted{record.call};
-    case What::peer_up:
+    case EventType::peer_up:
       return PeerUp{record.peer, record.again};
-    case What::parted:
+    case EventType::workers_stopped:
       return WorkersStopped{};
-    case What::stored:
+    case EventType::stored:
       return MembershipStored{stored_};
-    case What::store_lost:
+    case EventType::store_lost:
       return StoreLost{"it is away"};
-    case What::leave_asked:
+    case EventType::leave_asked:
       return LeaveAsked{};
     default:
       return PeerLost{.peer = record.peer, .why = record.why, .closed = record.closed};
@@ -94,30 +94,30 @@ Event World::event_of(Record& record) {
 }
 
 void World::note(const Record& record) {
-  const auto what = static_cast<uint64_t>(record.what);
+  const auto type = static_cast<uint64_t>(record.type);
   trace_.note(static_cast<uint64_t>(now_.ns));
   trace_.note(uint64_t{record.node.value} << 32 | uint64_t{record.peer.value});
-  trace_.note(what << 48 | uint64_t{static_cast<uint16_t>(record.kind)} << 32 | record.body.size());
-  if (record.what == What::timer) trace_.note(record.tag);
-  if (record.what == What::message && options_.hashes_messages) {
+  trace_.note(type << 48 | uint64_t{static_cast<uint16_t>(record.kind)} << 32 | record.body.size());
+  if (record.type == EventType::timer) trace_.note(record.tag);
+  if (record.type == EventType::message && options_.hashes_messages) {
     trace_.note(hash_of(record.body.span()));
   }
   if (!trace_.recording()) return;
   static constexpr const char* kNames[] = {"message", "timer",  "call",       "up",   "lost",
                                            "parted",  "stored", "store lost", "leave"};
   std::string rest;
-  if (record.what == What::message) {
+  if (record.type == EventType::message) {
     rest = fmt::format("{:04x} from n{:<3} {:8} bytes  {:016x}", static_cast<unsigned>(record.kind),
                        record.peer.value, record.body.size(), hash_of(record.body.span()));
-  } else if (record.what == What::timer) {
+  } else if (record.type == EventType::timer) {
     rest = fmt::format("{}.{}", record.number, record.tag);
-  } else if (record.what == What::call) {
+  } else if (record.type == EventType::call) {
     rest = fmt::format("{}.w{}", static_cast<unsigned>(record.call->target),
                        record.call->worker.value);
   } else {
     rest = fmt::format("n{:<3} {}", record.peer.value, record.again ? "again" : record.why);
   }
-  trace_.line(now_, record.node, kNames[what], rest);
+  trace_.line(now_, record.node, kNames[type], rest);
 }
 
 // Carries out the effects of an event. The loop sends the messages one after the other.
@@ -136,7 +136,7 @@ void World::carry_out(NodeId id, int64_t cost_ns) {
   state.counters.loop_busy = state.counters.loop_busy + Duration{cost_ns};
   for (const Outbox::Wake& wake : out_.wakes) {
     push(std::max(wake.when, at),
-         {.what = What::timer,
+         {.type = EventType::timer,
           .node = id,
           .number = static_cast<uint32_t>(wake.target),
           .age = keeps_timers(wake.target) ? state.incarnation : state.generation,
@@ -150,8 +150,8 @@ void World::carry_out(NodeId id, int64_t cost_ns) {
   for (const NodeId peer : out_.hangups) close(id, peer, {}, "it hung up");
   for (const Outbox::Dial& request : out_.dials) dial(id, request.peer, at, request.has_listened);
   for (Outbox::Proposal& proposal : out_.proposals) {
-    push(at + network_->up_to(options_.network.notice),
-         {.what = What::ask_store,
+    push(at + network_->up_to(options_.network.detection_delay),
+         {.type = EventType::ask_store,
           .node = id,
           .proposal = std::make_shared<const Outbox::Proposal>(std::move(proposal))});
   }
@@ -160,7 +160,7 @@ void World::carry_out(NodeId id, int64_t cost_ns) {
 void World::transmit(NodeId from, Outbox::Send& send, Instant at) {
   Node& sender = node(from);
   HEMIOLA_CHECK(send.to != from);
-  const uint32_t slot = allocate({.what = What::message,
+  const uint32_t slot = allocate({.type = EventType::message,
                                   .kind = send.kind,
                                   .node = send.to,
                                   .peer = from,
@@ -205,7 +205,7 @@ void World::act_on(NodeId id, Notice& notice) {
   } else if (std::holds_alternative<JobStarted>(notice)) {
     start_workers(id);
   } else if (std::holds_alternative<StopWorkers>(notice)) {
-    part_workers(id);
+    stop_workers(id);
   } else if (const auto* over = std::get_if<JobOver>(&notice)) {
     end_job(id, *over);
   }
@@ -213,9 +213,9 @@ void World::act_on(NodeId id, Notice& notice) {
 
 // Updates the outcome of the job with one node's result. The result of a node that has left or was
 // removed counts only if there is no other, and a failure takes precedence over a success.
-void World::count_end(const JobOver& over) {
+void World::update_outcome(const JobOver& over) {
   const auto priority = [](const JobOver& o) {
-    return (o.alone || o.fenced || o.left ? 0 : 2) + (o.ok ? 0 : 1);
+    return (o.node_only_failure || o.fenced || o.left ? 0 : 2) + (o.ok ? 0 : 1);
   };
   if (!any_over_ || priority(over) > priority(over_)) over_ = over;
   any_over_ = true;
@@ -225,16 +225,16 @@ void World::end_job(NodeId id, const JobOver& over) {
   Node& state = node(id);
   if (state.over) return;
   state.over = true;
-  state.how = over;
-  if (over.alone && options_.log) {
+  state.result = over;
+  if (over.node_only_failure && options_.log) {
     options_.log(now_, id, Level::warning, over.reason + "; it is not restarted");
   }
   --nodes_left_;
-  count_end(over);
+  update_outcome(over);
   for (const uint32_t index : state.workers) {
     Worker& worker = *workers_[index];
     if (worker.ended()) continue;
-    worker.over_ = &state.how.reason;
+    worker.over_ = &state.result.reason;
     if (worker.ended()) {  // the worker had not started yet
       --workers_left_;
     } else {
@@ -249,7 +249,7 @@ void World::end_job(NodeId id, const JobOver& over) {
 void World::start_workers(NodeId id) {
   Node& state = node(id);
   if (state.over || !state.workers.empty()) return;
-  if (clusterless_ && !state.started) --not_started_;
+  if (fixed_membership_ && !state.started) --not_started_;
   state.started = true;
   for (uint32_t i = 0; i < state.self.workers; ++i) {
     const WorkerId worker{state.self.first_worker.value + i};
@@ -263,9 +263,9 @@ void World::start_workers(NodeId id) {
   }
 }
 
-void World::part_workers(NodeId id) {
+void World::stop_workers(NodeId id) {
   Node& state = node(id);
-  state.parting = true;
+  state.stopping_workers = true;
   ++state.generation;
   for (const uint32_t index : state.workers) {
     Worker& worker = *workers_[index];
@@ -277,18 +277,18 @@ void World::part_workers(NodeId id) {
       push_resume(worker, now_);
     }
   }
-  report_if_parted(id);
+  report_if_workers_stopped(id);
 }
 
-void World::report_if_parted(NodeId id) {
+void World::report_if_workers_stopped(NodeId id) {
   Node& state = node(id);
-  if (!state.parting || state.over) return;
+  if (!state.stopping_workers || state.over) return;
   for (const uint32_t index : state.workers) {
     if (!workers_[index]->ended()) return;
   }
-  state.parting = false;
+  state.stopping_workers = false;
   state.workers.clear();
-  push(now_, {.what = What::parted, .node = id});
+  push(now_, {.type = EventType::workers_stopped, .node = id});
 }
 
 void World::complete(NodeId id, Call& call, Instant at) {
@@ -304,22 +304,24 @@ void World::complete(NodeId id, Call& call, Instant at) {
 
 void World::notify_of_store(NodeId id) {
   if (gone(id)) return;
-  push(now_ + network_->up_to(options_.network.notice), {.what = What::stored, .node = id});
+  push(now_ + network_->up_to(options_.network.detection_delay),
+       {.type = EventType::stored, .node = id});
 }
 
 // A record without a proposal means that the store is available again, and notifies all nodes.
 void World::ask_store(const Record& record) {
-  const bool is_unavailable = now_ < store_away_until_;
+  const bool is_unavailable = now_ < store_outage_until_;
   if (!record.proposal) {
     for (NodeId id{0}; !is_unavailable && id.value < nodes_.size(); ++id.value) notify_of_store(id);
     return;
   }
   if (is_unavailable) {
-    push(now_ + options_.network.notice, {.what = What::store_lost, .node = record.node});
+    push(now_ + options_.network.detection_delay,
+         {.type = EventType::store_lost, .node = record.node});
     return;
   }
   const bool is_outdated = record.proposal->after != stored_.generation;
-  if (is_outdated && !options_.store_takes_all) return notify_of_store(record.node);
+  if (is_outdated && !options_.store_accepts_all) return notify_of_store(record.node);
   stored_ = record.proposal->membership;
   for (NodeId id{0}; id.value < nodes_.size(); ++id.value) notify_of_store(id);
 }
@@ -350,7 +352,7 @@ void World::resume(uint32_t slot) {
     trace_.line(now_, worker.node_, "returned", fmt::format("w{}", worker.id_.value));
   }
   if (worker.fiber_.error()) failure_ = worker.fiber_.error();
-  report_if_parted(worker.node_);
+  report_if_workers_stopped(worker.node_);
 }
 
 }  // namespace hemiola::sim

@@ -131,7 +131,7 @@ TEST(WorldNodes, A_message_that_waits_for_a_connection_is_lost_when_its_sender_i
                       kill(Instant{milliseconds(3).ns}, NodeId{1}),
                       restart(Instant{milliseconds(6).ns}, NodeId{1})};
     const std::function<void(WorkerPort&)> main = [](WorkerPort&) {};
-    options.reborn = [&](NodeId node) {
+    options.create_process = [&](NodeId node) {
       auto core = std::make_unique<NodeCore>(node);
       core->add(StateMachineId::cluster, std::make_unique<ToyCluster>(node, 2, Duration{}));
       return std::pair(std::move(core), main);
@@ -203,7 +203,7 @@ TEST(WorldNodes, A_node_that_is_absent_at_the_start_can_be_started_later) {
   WorldOptions options;
   options.faults = {restart(Instant{milliseconds(3).ns}, NodeId{1})};
   int restarts = 0;
-  options.reborn = [&](NodeId node) {
+  options.create_process = [&](NodeId node) {
     ++restarts;
     auto core = std::make_unique<NodeCore>(node);
     core->add(StateMachineId::cluster, std::make_unique<Redialer>(node, 0));

@@ -44,7 +44,7 @@ TEST(World, The_same_seed_gives_the_same_run_and_different_seeds_give_different_
     WorldOptions options;
     options.seed = seed;
     options.computer.stall_chance = 0.1;
-    options.faults = swizzle(
+    options.faults = random_faults(
         seed,
         {.nodes = 3, .horizon = milliseconds(20), .longest = milliseconds(2), .drops = false});
     const Outcome first = run_with(options);
@@ -112,7 +112,7 @@ TEST(World, Messages_of_one_link_arrive_in_order_and_calls_of_one_worker_too) {
     });
     EXPECT_TRUE(toy.world.run().finished);
     uint64_t next[2] = {0, 0};
-    for (const auto& [from, value] : toy.echoes[2]->seen) EXPECT_EQ(value, next[from.value]++);
+    for (const auto& [from, value] : toy.echoes[2]->requests) EXPECT_EQ(value, next[from.value]++);
     EXPECT_EQ(next[0], 50u);
     EXPECT_EQ(next[1], 50u);
   }
@@ -131,7 +131,7 @@ TEST(World, Different_seeds_interleave_two_senders_differently) {
       }
     });
     EXPECT_TRUE(toy.world.run().finished);
-    orders.insert(toy.echoes[2]->seen);
+    orders.insert(toy.echoes[2]->requests);
   }
   EXPECT_GT(orders.size(), 8u);
 }

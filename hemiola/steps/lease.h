@@ -33,24 +33,24 @@ class Lease {
   // An assignment consists of the micro-batches `leased`, followed by the one with the number
   // `index`. Its field `upcoming` only announces later ones, for prefetching.
   explicit Lease(Assignment assignment)
-      : left_(assignment.leased.begin(), assignment.leased.end()),
-        later_(std::move(assignment.upcoming)) {
-    left_.push_back(assignment.index);
+      : unfinished_(assignment.leased.begin(), assignment.leased.end()),
+        upcoming_(std::move(assignment.upcoming)) {
+    unfinished_.push_back(assignment.index);
   }
 
   // False once the last micro-batch is finished or the lease is given up.
-  bool is_active() const { return !left_.empty(); }
+  bool is_active() const { return !unfinished_.empty(); }
   // Whether the current micro-batch needs no claim.
-  bool covers_current() const { return left_.size() > 1; }
+  bool covers_current() const { return unfinished_.size() > 1; }
 
   // The first unfinished micro-batch, as an assignment of its own. The following ones become its
   // `upcoming`, where `steps_ahead` is 0 for those of the current step. REQUIRES: is_active().
   Assignment current() const {
-    Assignment single{left_.front(), {}};
-    for (size_t i = 1; i < left_.size() && i <= kUpcoming; ++i)
-      single.upcoming.push_back({.steps_ahead = 0, .index = left_[i]});
-    for (size_t i = 0; i < later_.size() && single.upcoming.size() < kUpcoming; ++i) {
-      single.upcoming.push_back(later_[i]);
+    Assignment single{unfinished_.front(), {}};
+    for (size_t i = 1; i < unfinished_.size() && i <= kUpcoming; ++i)
+      single.upcoming.push_back({.steps_ahead = 0, .index = unfinished_[i]});
+    for (size_t i = 0; i < upcoming_.size() && single.upcoming.size() < kUpcoming; ++i) {
+      single.upcoming.push_back(upcoming_[i]);
     }
     return single;
   }
@@ -58,17 +58,17 @@ class Lease {
   // Marks the current micro-batch as finished. Returns true if it needs no claim, in which case
   // another one follows.
   bool finish_current() {
-    if (is_active()) left_.pop_front();
+    if (is_active()) unfinished_.pop_front();
     return is_active();
   }
 
   // Ends the lease, and returns how many micro-batches follow the current one. The current one must
   // then be claimed. REQUIRES: is_active().
-  uint32_t give_up() { return static_cast<uint32_t>(std::exchange(left_, {}).size() - 1); }
+  uint32_t give_up() { return static_cast<uint32_t>(std::exchange(unfinished_, {}).size() - 1); }
 
  private:
-  std::deque<uint32_t> left_;              // the unfinished micro-batches, in order
-  std::vector<UpcomingMicroBatch> later_;  // planned for this node, but not assigned yet
+  std::deque<uint32_t> unfinished_;           // in order
+  std::vector<UpcomingMicroBatch> upcoming_;  // planned for this node, but not assigned yet
 };
 
 }  // namespace hemiola::steps

@@ -47,7 +47,7 @@ void Meeting::on_state_received(NodeId node) {
   if (need_state_.empty()) donor_.reset();
 }
 
-void Meeting::order_transfer(NodeId donor, Outbox& out) {
+void Meeting::request_transfer(NodeId donor, Outbox& out) {
   donor_ = donor;
   out.send(donor, Kind::send_state, encode(SendState{{need_state_.begin(), need_state_.end()}}));
 }
@@ -76,12 +76,12 @@ void Meeting::compare_models(Outbox& out) {
                         position_->steps_done, names_[need_state_.begin()->value].value,
                         names_[donor.value].value));
   }
-  order_transfer(donor, out);
+  request_transfer(donor, out);
 }
 
 std::vector<NodeId> Meeting::take_released(Outbox& out) {
   if (waiting_.empty()) return {};
-  if (!need_state_.empty() && !donor_) order_transfer(waiting_.front(), out);
+  if (!need_state_.empty() && !donor_) request_transfer(waiting_.front(), out);
   const bool all_have_arrived = released_ + waiting_.size() == names_.size();
   if (all_have_arrived && !donor_ && !std::exchange(has_compared_, true)) compare_models(out);
 

@@ -58,7 +58,7 @@ class Meeting {
 
  private:
   void compare_models(Outbox& out);
-  void order_transfer(NodeId donor, Outbox& out);
+  void request_transfer(NodeId donor, Outbox& out);
 
   const std::vector<NodeId> names_;
   std::set<NodeId> need_state_;  // nodes that have no model, or one that differs

@@ -44,7 +44,9 @@ void MicroBatchScheduler::open(uint64_t step, std::vector<bool> accepted) {
 }
 
 void MicroBatchScheduler::plan_next_step(uint32_t count) {
-  const auto speed_of = [&](const Node& node) { return typical_ > 0 ? 1 / seconds_of(node) : 1; };
+  const auto speed_of = [&](const Node& node) {
+    return default_seconds_ > 0 ? 1 / seconds_of(node) : 1;
+  };
   double total = 0, so_far = 0;
   for (const Node& node : nodes_) total += speed_of(node);
   uint32_t first = 0;
@@ -61,12 +63,12 @@ void MicroBatchScheduler::set_idle(NodeId id) {
   if (std::exchange(node.task, std::nullopt)) node.may_have_old_task = true;
 }
 
-void MicroBatchScheduler::measure(Node& node, double seconds) {
+void MicroBatchScheduler::update_estimate(Node& node, double seconds) {
   seconds = std::max(seconds, 1e-9);
   if (node.seconds == 0) node.seconds = seconds;
   node.seconds +=
       kSmoothing * (std::min(seconds, kMaxMeasurementRatio * node.seconds) - node.seconds);
-  typical_ = node.seconds;
+  default_seconds_ = node.seconds;
 }
 
 bool MicroBatchScheduler::claim(NodeId claimant, uint64_t step, uint32_t index, Instant now) {
@@ -75,7 +77,7 @@ bool MicroBatchScheduler::claim(NodeId claimant, uint64_t step, uint32_t index, 
   // before the membership changed.
   if (node.task && node.task->step == step && node.task->index == index) {
     const Task task = *std::exchange(node.task, std::nullopt);
-    measure(node, (now - task.since).seconds() / task.micro_batches());
+    update_estimate(node, (now - task.since).seconds() / task.micro_batches());
     node.is_idle = step == step_;
     node.may_have_old_task = false;
     if (!task.leased.empty()) return true;
@@ -107,11 +109,11 @@ MicroBatchScheduler::Decisions MicroBatchScheduler::assign(Instant now) {
   Decisions decisions;
   for (Node& node : nodes_) {
     if (!node.is_idle || unassigned_ == 0) continue;
-    if (const auto until = others_are_sooner(node, now)) {
+    if (const auto until = defer_to_faster_nodes(node, now)) {
       decisions.ask_again_by(*until);
     } else {
       std::vector<uint32_t> leased = take_lease(node);
-      give(node, std::move(leased), take_unassigned(node), now, decisions);
+      assign_task(node, std::move(leased), take_unassigned(node), now, decisions);
     }
   }
   while (unassigned_ == 0 && duplicate_one(now, decisions)) {
@@ -120,18 +122,19 @@ MicroBatchScheduler::Decisions MicroBatchScheduler::assign(Instant now) {
   return decisions;
 }
 
-Instant MicroBatchScheduler::due(const Node& node) const {
+Instant MicroBatchScheduler::expected_finish(const Node& node) const {
   return node.task->since + seconds(node.task->micro_batches() * seconds_of(node));
 }
 
 // A node that is overdue by some time is expected to need that much time again.
 Duration MicroBatchScheduler::time_left(const Node& node, Instant now) const {
   if (!node.task) return {};
-  const Instant end = due(node);
+  const Instant end = expected_finish(node);
   return std::max(end - now, now - end);
 }
 
-std::optional<Instant> MicroBatchScheduler::others_are_sooner(const Node& node, Instant now) const {
+std::optional<Instant> MicroBatchScheduler::defer_to_faster_nodes(const Node& node,
+                                                                  Instant now) const {
   if (node.seconds == 0) return std::nullopt;
   double micro_batches = 0, fastest = node.seconds;
   for (const Node& other : nodes_) {
@@ -153,7 +156,7 @@ uint32_t MicroBatchScheduler::take_unassigned(Node& node) {
     return index;
   }
   Node& busiest = *std::ranges::max_element(nodes_, {}, [&](const Node& other) {
-    return static_cast<double>(other.share.size()) * (typical_ > 0 ? seconds_of(other) : 1);
+    return static_cast<double>(other.share.size()) * (default_seconds_ > 0 ? seconds_of(other) : 1);
   });
   const uint32_t index = busiest.share.back();
   busiest.share.pop_back();
@@ -196,7 +199,7 @@ void MicroBatchScheduler::revoke_leases(Instant now, Decisions& decisions) {
     } else if (time_left(node, now) > needed) {
       late.push_back(&node);
     } else {
-      decisions.ask_again_by(due(node) + needed + nanoseconds(1));
+      decisions.ask_again_by(expected_finish(node) + needed + nanoseconds(1));
     }
   }
   for (; helpers > 0 && !late.empty(); --helpers) {
@@ -210,7 +213,7 @@ void MicroBatchScheduler::revoke_leases(Instant now, Decisions& decisions) {
 
 bool MicroBatchScheduler::duplicate_one(Instant now, Decisions& decisions) {
   Node* const fastest = fastest_idle_node();
-  if (!fastest || typical_ == 0) return false;
+  if (!fastest || default_seconds_ == 0) return false;
   const Duration needed = seconds(kRequiredSpeedup * seconds_of(*fastest));
 
   struct Forecast {
@@ -220,22 +223,23 @@ bool MicroBatchScheduler::duplicate_one(Instant now, Decisions& decisions) {
   std::map<uint32_t, Forecast> forecasts;  // by micro-batch, for the best of the nodes that have it
   for (const Node& node : nodes_) {
     if (!node.task || node.task->step != step_ || accepted_[node.task->index]) continue;
-    const Forecast own{time_left(node, now), due(node) + needed + nanoseconds(1)};
+    const Forecast own{time_left(node, now), expected_finish(node) + needed + nanoseconds(1)};
     Forecast& best = forecasts.try_emplace(node.task->index, own).first->second;
     best = {std::min(best.left, own.left), std::max(best.late_at, own.late_at)};
   }
   if (forecasts.empty()) return false;
   const auto latest =
       std::ranges::max_element(forecasts, {}, [](auto& o) { return o.second.left; });
-  if (latest->second.left > needed) return give(*fastest, {}, latest->first, now, decisions), true;
+  if (latest->second.left > needed)
+    return assign_task(*fastest, {}, latest->first, now, decisions), true;
   const auto next =
       std::ranges::min_element(forecasts, {}, [](auto& o) { return o.second.late_at; });
   decisions.ask_again = next->second.late_at;
   return false;
 }
 
-void MicroBatchScheduler::give(Node& node, std::vector<uint32_t> leased, uint32_t index,
-                               Instant now, Decisions& decisions) {
+void MicroBatchScheduler::assign_task(Node& node, std::vector<uint32_t> leased, uint32_t index,
+                                      Instant now, Decisions& decisions) {
   node.is_idle = false;
   node.has_had_work = true;
   node.task = {step_, index, now, leased};

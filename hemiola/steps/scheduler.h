@@ -83,24 +83,26 @@ class MicroBatchScheduler {
     double seconds = 0;                        // estimated per micro-batch; 0: not measured yet
   };
 
-  double seconds_of(const Node& node) const { return node.seconds > 0 ? node.seconds : typical_; }
+  double seconds_of(const Node& node) const {
+    return node.seconds > 0 ? node.seconds : default_seconds_;
+  }
   // Divides `count` micro-batches into the nodes' shares of the next step.
   void plan_next_step(uint32_t count);
   // Updates the node's estimate with the time that one micro-batch took.
-  void measure(Node& node, double seconds);
+  void update_estimate(Node& node, double seconds);
   // When the node is expected to finish its task. REQUIRES: it has one.
-  Instant due(const Node& node) const;
+  Instant expected_finish(const Node& node) const;
   Duration time_left(const Node& node, Instant now) const;
   // If faster nodes would finish all unassigned micro-batches before this node finishes one,
   // returns when to check that again.
-  std::optional<Instant> others_are_sooner(const Node& node, Instant now) const;
+  std::optional<Instant> defer_to_faster_nodes(const Node& node, Instant now) const;
   uint32_t take_unassigned(Node& node);          // REQUIRES: unassigned_ > 0
   std::vector<uint32_t> take_lease(Node& node);  // may be empty; leaves at least one in its share
   Node* fastest_idle_node();
   bool duplicate_one(Instant now, Decisions& decisions);
   void revoke_leases(Instant now, Decisions& decisions);
-  void give(Node& node, std::vector<uint32_t> leased, uint32_t index, Instant now,
-            Decisions& decisions);
+  void assign_task(Node& node, std::vector<uint32_t> leased, uint32_t index, Instant now,
+                   Decisions& decisions);
   NodeId id_of(const Node& node) const {
     return NodeId{static_cast<uint32_t>(&node - nodes_.data())};
   }
@@ -111,8 +113,8 @@ class MicroBatchScheduler {
   // By micro-batch: it has been claimed, or belongs to a task with a lease. Once this is set,
   // claim() returns false for that micro-batch.
   std::vector<bool> accepted_;
-  uint32_t unassigned_ = 0;  // the number of micro-batches in all shares
-  double typical_ = 0;       // the latest Node::seconds of any node, for those without their own
+  uint32_t unassigned_ = 0;     // the number of micro-batches in all shares
+  double default_seconds_ = 0;  // the latest Node::seconds of any node, for unmeasured nodes
 };
 
 }  // namespace hemiola::steps

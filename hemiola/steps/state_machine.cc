@@ -78,8 +78,8 @@ void StepStateMachine::on_message(const Envelope& message, Instant now, Outbox& 
     case Kind::summed_chunk:
       return sum_.on_summed_chunk(message.body, out);
     case Kind::send_state:
-      state_order_ = decode<SendState>(message.body);
-      return require_well_formed(!state_order_->to.empty());
+      state_request_ = decode<SendState>(message.body);
+      return require_well_formed(!state_request_->to.empty());
     case Kind::state_chunk:
       received_ = receiver_.on_chunk(message.from, message.body, out);
       return;
@@ -183,7 +183,7 @@ bool StepStateMachine::serve_arrival(Arrive& call, Outbox& out) {
   } else if (std::exchange(may_proceed_, false)) {
     has_arrived_ = false;
     call.answer = Answer::proceed;
-  } else if (state_order_) {
+  } else if (state_request_) {
     call.answer = Answer::give_state;
   } else if (call.arrival.is_step() && call.arrival.steps_done < steps_.open.step) {
     call.answer = Answer::committed;
@@ -196,8 +196,8 @@ bool StepStateMachine::serve_arrival(Arrive& call, Outbox& out) {
 
 bool StepStateMachine::serve_state(GiveState& call, Outbox& out) {
   if (!sender_) {
-    sender_.emplace(state_order_->to, call.parts, call.note, steps_.options.tuning, out);
-    state_order_.reset();
+    sender_.emplace(state_request_->to, call.parts, call.note, steps_.options.tuning, out);
+    state_request_.reset();
   }
   if (!sender_->is_done()) return false;
   sender_.reset();
@@ -219,11 +219,11 @@ bool StepStateMachine::serve_claim(ClaimMicroBatch& call, Outbox& out) {
 
 bool StepStateMachine::serve_share(TakeShare& call, Outbox& out) {
   const uint64_t step = call.begun.step;
-  if (!std::exchange(has_begun_, true)) {
+  if (!std::exchange(has_requested_share_, true)) {
     out.send(kLeader, Kind::local_step_begun, encode(call.begun));
   }
   if (steps_.planning.planned_steps <= step) return false;
-  has_begun_ = false;
+  has_requested_share_ = false;
   auto& shares = steps_.shares;
   shares.erase(shares.begin(), shares.lower_bound(step));
   const auto share_of = [&](uint64_t number) {

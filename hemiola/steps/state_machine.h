@@ -97,18 +97,18 @@ class StepStateMachine : public StateMachine {
   std::optional<Snapshot> received_;
   std::optional<StateSender> sender_;
 
-  StepCall* call_ = nullptr;      // the call in which the program waits, if any
-  bool has_arrived_ = false;      // the arrival was sent, and the program has not proceeded yet
-  bool has_claimed_ = false;      // a claim was sent, and the program has no answer yet
-  bool has_begun_ = false;        // the share of a local step was requested, and has not come yet
+  StepCall* call_ = nullptr;          // the call in which the program waits, if any
+  bool has_arrived_ = false;          // the arrival was sent, and the program has not proceeded yet
+  bool has_claimed_ = false;          // a claim was sent, and the program has no answer yet
+  bool has_requested_share_ = false;  // of a local step; it has not come yet
   MicroBatchesAdded unreported_;  // added under a lease; they are reported to the leader together
 
   // What the leader has sent, which is kept until the program takes it.
-  bool knows_open_step_ = false;          // no call is served until this is set
-  bool may_proceed_ = false;              // the answer to the program's arrival
-  std::optional<SendState> state_order_;  // to which nodes the program's state must be sent
-  std::optional<Assignment> assignment_;  // the micro-batch to compute next
-  Lease lease_;                           // all unfinished micro-batches of the assignment
+  bool knows_open_step_ = false;            // no call is served until this is set
+  bool may_proceed_ = false;                // the answer to the program's arrival
+  std::optional<SendState> state_request_;  // to which nodes the program's state must be sent
+  std::optional<Assignment> assignment_;    // the micro-batch to compute next
+  Lease lease_;                             // all unfinished micro-batches of the assignment
   std::optional<Claim> claim_answer_;
   std::optional<StepsFailed> failure_;  // why the job cannot continue
 };

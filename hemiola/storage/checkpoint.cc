@@ -39,10 +39,10 @@ bool replicas_are_equal(const ReplicaSet& replicas, WorkerId worker, const Check
 
 }  // namespace
 
-Checkpoints::Checkpoints(CheckpointOptions options, Manifest about, JobData data, double elapsed,
-                         Log log, const FileStore& store, OnSaved on_saved)
+Checkpoints::Checkpoints(CheckpointOptions options, Manifest base_manifest, JobData data,
+                         double elapsed, Log log, const FileStore& store, OnSaved on_saved)
     : options_(std::move(options)),
-      about_(std::move(about)),
+      base_manifest_(std::move(base_manifest)),
       data_(std::move(data)),
       log_(std::move(log)),
       store_(store),
@@ -52,11 +52,11 @@ Checkpoints::Checkpoints(CheckpointOptions options, Manifest about, JobData data
 
 Checkpoints::~Checkpoints() { short_timeout_ = true; }
 
-void Checkpoints::at(const Point& point, WorkerPort& port, const Sum& sum) {
+void Checkpoints::take_if_due(const Point& point, WorkerPort& port, const Sum& sum) {
   if (!due(point, port, sum)) return;
   const Instant start = port.now();
   const bool acts_for_node = port.worker() == point.tables.place().first_worker();
-  if (point.last) settle(point.tables.place(), port, sum);
+  if (point.last) wait_until_written(point.tables.place(), port, sum);
   if (acts_for_node) has_last_ = false;
   const Next next = agree(point, acts_for_node, sum);
   const Visibility folder = next.sequence == 0 ? Visibility::not_by_all
@@ -70,16 +70,16 @@ void Checkpoints::at(const Point& point, WorkerPort& port, const Sum& sum) {
   }
   if (!acts_for_node) return;
   last_elapsed_ = point.elapsed;
-  if (!copied) ++totals_.left_out;
+  if (!copied) ++totals_.skipped;
   if (point.last) return;  // training is over, so this does not count as blocked time
   const double blocked = (port.now() - start).seconds();
   totals_.blocked += blocked;
   totals_.longest_blocked = std::max(totals_.longest_blocked, blocked);
 }
 
-std::optional<Checkpoints::Contents> Checkpoints::hold(const Point& point, WorkerPort& port,
-                                                       const Sum& sum) {
-  if (point.gather) point.gather();
+std::optional<Checkpoints::Contents> Checkpoints::make_snapshot(const Point& point,
+                                                                WorkerPort& port, const Sum& sum) {
+  if (point.prepare_model) point.prepare_model();
   auto contents = content(point, port, sum);
   if (!contents) return contents;
   for (ShardContent& shard : *contents) shard.detach();
@@ -89,7 +89,7 @@ std::optional<Checkpoints::Contents> Checkpoints::hold(const Point& point, Worke
 
 // Node 0 waits for its background thread after the other nodes have waited for theirs, because
 // during that wait it would not notice that another node has failed.
-bool Checkpoints::settle(const Place& place, WorkerPort& port, const Sum& sum) {
+bool Checkpoints::wait_until_written(const Place& place, WorkerPort& port, const Sum& sum) {
   const bool acts_for_node = port.worker() == place.first_worker();
   const bool is_leader = port.worker().value == 0;
   if (acts_for_node && !is_leader) background_.wait();
@@ -131,7 +131,7 @@ Checkpoints::Next Checkpoints::agree(const Point& point, bool acts_for_node, con
   if (is_leader) {
     if (next.has_folder) remove_checkpoint(path_of(next.sequence), store_);
     log_(
-        totals_.left_out == 0 ? Level::warning : Level::info,
+        totals_.skipped == 0 ? Level::warning : Level::info,
         fmt::format("no checkpoint of epoch {}: the last one is still being written", point.epoch));
   }
   return {};
@@ -184,8 +184,8 @@ Checkpoints::Visibility Checkpoints::check_visibility(const Point& point, uint32
 // Returns when all nodes have copied their parts: until then no worker may change a row.
 bool Checkpoints::copy(const Point& point, uint32_t sequence, WorkerPort& port, const Sum& sum) {
   const bool acts_for_node = port.worker() == point.tables.place().first_worker();
-  if (point.gather) point.gather();
-  const auto own = point.held ? *point.held : content(point, port, sum);
+  if (point.prepare_model) point.prepare_model();
+  const auto own = point.snapshot ? *point.snapshot : content(point, port, sum);
   if (!own) return false;
   if (acts_for_node) begin_writing(point, sequence, *own);
   sum({});
@@ -225,7 +225,7 @@ void Checkpoints::begin_writing(const Point& point, uint32_t sequence, const Con
   if (begun_.size() > options_.keep + 1) begun_.erase(begun_.begin());
   auto writing = std::make_shared<Writing>();
   Manifest& manifest = writing->manifest;
-  manifest = about_;
+  manifest = base_manifest_;
   manifest.sequence = sequence;
   manifest.clock = static_cast<uint32_t>(point.tables.slowest.load(std::memory_order_relaxed));
   manifest.nodes = place.nodes;
@@ -306,7 +306,7 @@ void Checkpoints::publish(Writing& writing) {
   ++written_;
   has_last_ = writing.last;
   bytes_ += manifest.bytes();
-  const NumberRange useless{options_.resumed + 1, options_.last_before + 1};
+  const NumberRange useless{options_.resumed + 1, options_.newest_at_resume + 1};
   remove_old(options_.folder, manifest.sequence, options_.keep, store_, useless);
   if (on_saved_) on_saved_(writing.path);
 }
@@ -316,8 +316,8 @@ Manifest Checkpoints::wait_for_part(const Writing& writing, uint32_t node) const
   std::chrono::duration<double> waited(0), waited_with_short_timeout(0);
   for (std::chrono::milliseconds poll = kFirstPoll; !is_there(path);
        poll = std::min(2 * poll, kLongestPoll)) {
-    if ((parts_lost_ && !is_there(path)) || waited.count() >= options_.patience_seconds ||
-        waited_with_short_timeout.count() >= options_.short_patience_seconds) {
+    if ((parts_lost_ && !is_there(path)) || waited.count() >= options_.part_timeout_seconds ||
+        waited_with_short_timeout.count() >= options_.short_part_timeout_seconds) {
       throw Error(fmt::format("node {} has not written its part into {}{}", node, writing.path,
                               short_timeout_ ? "" : "; all nodes must see this folder"));
     }

@@ -52,12 +52,12 @@ class Checkpoints {
   // Node 0's background thread calls this with the folder of each checkpoint that is complete.
   using OnSaved = std::function<void(const std::string& folder)>;
 
-  // `about` holds the fields of the manifest that are the same in all checkpoints of the run.
-  // `data` describes the tables and the training data. It refers to the names of the tables' rows,
-  // which must outlive this object. `store` is the file system to write to. `elapsed` is the
+  // `base_manifest` holds the fields of the manifest that are the same in all checkpoints of the
+  // run. `data` describes the tables and the training data. It refers to the names of the tables'
+  // rows, which must outlive this object. `store` is the file system to write to. `elapsed` is the
   // training time in seconds before the run was resumed.
-  Checkpoints(CheckpointOptions options, Manifest about, JobData data, double elapsed, Log log,
-              const FileStore& store = disk(), OnSaved on_saved = {});
+  Checkpoints(CheckpointOptions options, Manifest base_manifest, JobData data, double elapsed,
+              Log log, const FileStore& store = disk(), OnSaved on_saved = {});
   // Waits for the checkpoint that is being written.
   ~Checkpoints();
 
@@ -78,29 +78,29 @@ class Checkpoints {
     uint64_t examples = 0;           // the number of examples in a pass over the data
     // If it is set, all workers call it before the state is copied. It brings the model up to date
     // for saving, for example by averaging the replicas, and may throw if the model is not finite.
-    std::function<void()> gather;
+    std::function<void()> prepare_model;
     std::function<std::vector<EpochRecord>()> epochs;  // returns each epoch's times and metrics
     // How many rows of failed nodes have been restored from backups or a checkpoint, or reset to
     // initial values. It is saved so that a resumed run still reports the rows that lost updates.
     RowsRecovered recovered{};
-    const Contents* held = nullptr;  // if set, it is written instead of the current state
+    const Contents* snapshot = nullptr;  // if set, it is written instead of the current state
     // Returns the state of the user's training code. If it is set, the first worker of node 0 calls
     // it when a checkpoint is really taken. The byte ranges that it returns must stay valid until
-    // at() returns.
+    // take_if_due() returns.
     std::function<ProgramState()> program_state;
   };
   // Takes a checkpoint if one is due according to the configured interval. This is a collective:
   // every worker of the job must call it at the same points. REQUIRES: no worker trains, all
   // updates have been applied to the tables, and no averaging of replicas is in progress.
   using Sum = WorkerSum;
-  void at(const Point& point, WorkerPort& port, const Sum& sum);
-  // A collective like at(), which copies the state into memory for later use as Point::held. A
-  // bitwise reproducible run keeps the state at the start of each epoch in this way. Returns
-  // nothing if no consistent copy could be made.
-  std::optional<Contents> hold(const Point& point, WorkerPort& port, const Sum& sum);
+  void take_if_due(const Point& point, WorkerPort& port, const Sum& sum);
+  // A collective like take_if_due(), which copies the state into memory for later use as
+  // Point::snapshot. A bitwise reproducible run keeps the state at the start of each epoch in this
+  // way. Returns nothing if no consistent copy could be made.
+  std::optional<Contents> make_snapshot(const Point& point, WorkerPort& port, const Sum& sum);
   // A collective that waits for the checkpoint being written. Returns true on all workers if it has
   // failed because a disk was full. `place` gives this node's rank and its number of workers.
-  bool settle(const Place& place, WorkerPort& port, const Sum& sum);
+  bool wait_until_written(const Place& place, WorkerPort& port, const Sum& sum);
   // On node 0: whether workers that have trained for `seconds` without interruption should pause
   // for a checkpoint. `elapsed` is as in Point. The answer is false while `seconds` is less than a
   // quarter of the interval between checkpoints.
@@ -111,7 +111,7 @@ class Checkpoints {
 
   // Call this when the set of nodes changes. Node 0 then waits only briefly for the other nodes'
   // parts, because those of a failed node never arrive.
-  void hurry() { short_timeout_ = true; }
+  void on_membership_change() { short_timeout_ = true; }
   // Call this when the run has ended, successfully or not. Waits for the checkpoint being written.
   void finish(bool ok);
 
@@ -119,7 +119,7 @@ class Checkpoints {
   // REQUIRES: no worker runs.
   const std::vector<uint32_t>& begun() const { return begun_; }
   const std::string& folder() const { return options_.folder; }
-  const Manifest& about() const { return about_; }
+  const Manifest& base_manifest() const { return base_manifest_; }
 
   // This node's statistics. Call it after finish().
   CheckpointTotals totals() const;
@@ -162,7 +162,7 @@ class Checkpoints {
   Manifest wait_for_part(const Writing& writing, uint32_t node) const;
 
   const CheckpointOptions options_;
-  const Manifest about_;
+  const Manifest base_manifest_;
   const JobData data_;
   const Log log_;
   const FileStore& store_;

@@ -28,25 +28,25 @@ TEST(CheckpointFolder, Checkpoints_are_listed_by_number_and_other_folders_are_ig
 TEST(CheckpointFolder, A_path_may_name_a_run_its_checkpoint_folder_or_one_checkpoint) {
   const TempFolder folder;
   CheckpointedJob job(folder.path("run/checkpoints"), 1);
-  job.whole_epoch();
-  job.whole_epoch();
+  job.epoch_and_wait();
+  job.epoch_and_wait();
   EXPECT_EQ(resolve_checkpoints(folder.path("run")).size(), 2U);
   EXPECT_EQ(resolve_checkpoints(folder.path("run/checkpoints/")).size(), 2U);
   const auto one = resolve_checkpoints(folder.path("run/checkpoints/ckpt-000001"));
   ASSERT_EQ(one.size(), 1U);
   EXPECT_EQ(newest_good(one, [](const auto&) {})->manifest.epoch(), 1U);
   std::filesystem::create_directory(folder.path("other"));
-  EXPECT_EQ(refusal_of([&] { resolve_checkpoints(folder.path("other")); }),
+  EXPECT_EQ(error_message_of([&] { resolve_checkpoints(folder.path("other")); }),
             "there is no checkpoint in " + folder.path("other") +
                 ": neither it nor its folder `checkpoints` has anything called ckpt-N");
-  EXPECT_EQ(refusal_of([&] { resolve_checkpoints(folder.path("none")); }),
+  EXPECT_EQ(error_message_of([&] { resolve_checkpoints(folder.path("none")); }),
             "there is no folder " + folder.path("none"));
 }
 
 TEST(CheckpointFolder, Removing_a_checkpoint_keeps_files_that_do_not_belong_to_it) {
   const TempFolder folder;
   CheckpointedJob job(folder.path("c"), 2);
-  job.whole_epoch();
+  job.epoch_and_wait();
   folder.write("c/ckpt-000001/notes.txt", "mine");
   remove_checkpoint(folder.path("c/ckpt-000001"), disk());
   EXPECT_EQ(names_in(folder.path("c/ckpt-000001")), std::vector<std::string>{"notes.txt"});
@@ -80,7 +80,7 @@ TEST(CheckpointFolder, Folders_are_created_together_with_their_parents) {
   EXPECT_TRUE(std::filesystem::is_directory(folder.path("a/b/c")));
   make_folders(folder.path("a/b/c"), disk());
   folder.write("file", "");
-  EXPECT_NE(refusal_of([&] {
+  EXPECT_NE(error_message_of([&] {
               make_folders(folder.path("file/x"), disk());
             }).find("cannot make the folder"),
             std::string::npos);

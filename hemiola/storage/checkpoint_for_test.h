@@ -26,12 +26,12 @@ class ThreadAllReduce {
 
   std::vector<double> sum(std::vector<double> own) {
     std::unique_lock lock(mutex_);
-    if (come_ == 0) sum_.assign(own.size(), 0);
+    if (arrived_ == 0) sum_.assign(own.size(), 0);
     HEMIOLA_CHECK(sum_.size() == own.size());
     for (size_t i = 0; i < own.size(); ++i) sum_[i] += own[i];
     const uint64_t round = round_;
-    if (++come_ == members_) {
-      come_ = 0;
+    if (++arrived_ == members_) {
+      arrived_ = 0;
       ++round_;
       result_ = sum_;
       changed_.notify_all();
@@ -44,7 +44,7 @@ class ThreadAllReduce {
   const size_t members_;
   std::mutex mutex_;
   std::condition_variable changed_;
-  size_t come_ = 0;  // threads that have arrived in this round
+  size_t arrived_ = 0;  // threads that have arrived in this round
   uint64_t round_ = 0;
   std::vector<double> sum_, result_;
 };
@@ -79,10 +79,10 @@ struct CheckpointedJob {
       sets.push_back(test_tables(shapes(), n, nodes));
       // The 0 is the training time before this run, in seconds.
       checkpoints.push_back(std::make_unique<Checkpoints>(
-          options, about(), data(), 0,
+          options, base_manifest(), data(), 0,
           [this](Level, const std::string& line) {
             const std::lock_guard lock(mutex);
-            said.push_back(line);
+            logged.push_back(line);
           },
           store,
           [this](const std::string& saved_in) {
@@ -100,7 +100,7 @@ struct CheckpointedJob {
   }
   // The description of the job that each checkpoint stores. The values are arbitrary: the model is
   // matrix factorisation, and the synchronisation scheme is bulk synchronous parallel.
-  static Manifest about() {
+  static Manifest base_manifest() {
     Manifest m;
     m.job = "job";
     m.model = "mf";
@@ -147,18 +147,19 @@ struct CheckpointedJob {
                                  .examples = 10,  // in a pass
                                  .epochs = [&] { return std::vector<EpochRecord>(now); },
                                  .program_state = program_state};
-        checkpoints[n]->at(point, port, [&](auto own) { return all_reduce.sum(std::move(own)); });
+        checkpoints[n]->take_if_due(point, port,
+                                    [&](auto own) { return all_reduce.sum(std::move(own)); });
       });
     }
     for (std::thread& thread : threads) thread.join();
   }
   // The same, and waits until its checkpoint is written.
-  void whole_epoch() {
+  void epoch_and_wait() {
     epoch();
-    settle();
+    wait_until_written();
   }
   // Waits for the checkpoint that is being written, as at the end of a successful run.
-  void settle() {
+  void wait_until_written() {
     for (const auto& c : checkpoints) c->finish(true);
   }
 
@@ -166,9 +167,9 @@ struct CheckpointedJob {
   std::vector<std::unique_ptr<TableSet>> sets;  // by node: its parameter tables
   // Optional: supplies what a user's training program would save in addition to the tables.
   std::function<ProgramState()> program_state;
-  std::mutex mutex;                // guards said and saved
-  std::vector<std::string> said;   // the lines that were logged
-  std::vector<std::string> saved;  // the folders of the checkpoints that were reported as saved
+  std::mutex mutex;                 // guards logged and saved
+  std::vector<std::string> logged;  // log lines
+  std::vector<std::string> saved;   // the folders of the checkpoints that were reported as saved
   std::vector<std::unique_ptr<Checkpoints>> checkpoints;  // by node: its writer of checkpoints
   ProgressLog progress_log;  // the record of finished work, which each checkpoint stores
   double elapsed = 0;        // the simulated training time in seconds

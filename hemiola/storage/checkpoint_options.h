@@ -28,18 +28,18 @@ struct CheckpointOptions {
   CheckpointEvery every{.seconds = 600};
   std::string folder;  // where checkpoints are written; all nodes must have access to it
   uint32_t keep = 2;   // how many of the newest checkpoints are kept
-  // Checkpoints are numbered, and `resumed` is the one that this run resumed from. `last_before` is
-  // the newest one that existed then. Checkpoints with resumed < number <= last_before were
-  // damaged, and are deleted. Both numbers are 0 unless the run has resumed from a checkpoint in
-  // `folder`.
-  uint32_t resumed = 0, last_before = 0;
+  // Checkpoints are numbered, and `resumed` is the one that this run resumed from.
+  // `newest_at_resume` is the newest one that existed then. Checkpoints with resumed < number <=
+  // newest_at_resume were damaged, and are deleted. Both numbers are 0 unless the run has resumed
+  // from a checkpoint in `folder`.
+  uint32_t resumed = 0, newest_at_resume = 0;
   // Data that wait to be written to disk are held in `buffers` buffers of `buffer_bytes` each.
   uint32_t buffer_bytes = 1 << 20;
   uint32_t buffers = 64;
   // Each node writes its own part of a checkpoint. These timeouts say how long node 0 waits for
   // another node's part after it has written its own, before it gives the checkpoint up. The short
   // one applies once it knows that a node may have failed.
-  double patience_seconds = 60, short_patience_seconds = 2;
+  double part_timeout_seconds = 60, short_part_timeout_seconds = 2;
 };
 
 // Registers `every`, `keep`, `folder` and `buffers` of `o` as settings that the user can set.

@@ -276,7 +276,7 @@ void CheckpointReader::replica_row(WorkerId worker, TableId table, Key key,
   own.copy(key.value, row.last(own.length));
 }
 
-std::unique_ptr<StateFields> CheckpointReader::kept(uint32_t node) const {
+std::unique_ptr<StateFields> CheckpointReader::scheme_state(uint32_t node) const {
   HEMIOLA_CHECK(same_rows());
   return std::make_unique<SavedStrategyState>(*files_[node],
                                               good_.path + "/" + replicas_name(node));

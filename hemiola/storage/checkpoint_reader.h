@@ -75,7 +75,7 @@ class CheckpointReader {
   // The state that the averaging scheme (the method that synchronises the replicas) had on a node.
   // It consists of named fields, and reading one that is missing throws Error. REQUIRES:
   // same_rows().
-  std::unique_ptr<StateFields> kept(uint32_t node) const;
+  std::unique_ptr<StateFields> scheme_state(uint32_t node) const;
   // The momentum of the outer optimiser, which applies the replicas' mean change (as in DiLoCo), or
   // nothing if there was none. It has one float per parameter, table by table and row by row, with
   // zeros for new rows.

@@ -15,7 +15,7 @@ using test::TempFolder;
 class CheckpointRowsTest : public testing::Test {
  protected:
   CheckpointRowsTest() : job_(folder_.path("c"), 2) {
-    for (int e = 0; e < 3; ++e) job_.whole_epoch();
+    for (int e = 0; e < 3; ++e) job_.epoch_and_wait();
   }
 
   CheckpointRows rows(std::vector<uint32_t> begun, const std::string& resumed = "") {
@@ -70,7 +70,7 @@ TEST_F(CheckpointRowsTest, Checkpoints_of_another_run_in_the_same_folder_are_not
   EXPECT_EQ(rows(other.checkpoints[0]->begun()).newest(), 0U);
   EXPECT_EQ(rows({}).open(0), "");
   other.elapsed = 0.25;
-  other.whole_epoch();
+  other.epoch_and_wait();
   damage("c/ckpt-000004/words.0.safetensors");
   CheckpointRows source = rows(other.checkpoints[0]->begun());
   EXPECT_EQ(source.newest(), 4U);
@@ -81,7 +81,7 @@ TEST_F(CheckpointRowsTest, Earlier_checkpoints_are_recognised_after_their_passes
   const auto epoch_with_restart_point = [](CheckpointedJob& job, const std::string& record) {
     job.progress_log.add(RestartPoint{0, 0, "", ""});
     job.progress_log.add(RestartPoint{0, job.progress_log.pass(), "", record});
-    job.whole_epoch();
+    job.epoch_and_wait();
   };
   epoch_with_restart_point(job_, "a");
   epoch_with_restart_point(job_, "b");

@@ -47,7 +47,7 @@ TEST(Checkpoint, Every_epoch_writes_a_checkpoint_and_the_last_two_are_kept) {
     const std::string place = folder.path("run/checkpoints");
     CheckpointedJob job(place, nodes);
     for (uint32_t e = 1; e <= 4; ++e) {
-      job.whole_epoch();
+      job.epoch_and_wait();
       const auto good = newest(place);
       ASSERT_TRUE(good);
       EXPECT_EQ(good->manifest.epoch(), e);
@@ -60,7 +60,7 @@ TEST(Checkpoint, Every_epoch_writes_a_checkpoint_and_the_last_two_are_kept) {
     EXPECT_EQ(names_in(place + "/ckpt-000004").size(), 2 * nodes + 1);
     EXPECT_EQ(job.checkpoints[0]->totals().written, 4U);
     EXPECT_GT(job.checkpoints[0]->totals().bytes, 4U * 4 * (23 * 6 + 5 * 2));
-    EXPECT_TRUE(job.said.empty()) << job.said[0];
+    EXPECT_TRUE(job.logged.empty()) << job.logged[0];
   }
 }
 
@@ -69,7 +69,7 @@ TEST(Checkpoint, Checkpoints_are_taken_at_the_given_interval_and_after_the_last_
   CheckpointedJob job(folder.path("c"), 2, disk(), {.every = {.epochs = 2}, .keep = 9});
   for (uint32_t e = 1; e <= 5; ++e) {
     job.epoch(e == 5);
-    job.settle();
+    job.wait_until_written();
   }
   std::vector<uint32_t> epochs;
   for (const auto& place : checkpoints_in(folder.path("c"))) {
@@ -83,7 +83,7 @@ TEST(Checkpoint, With_a_time_interval_a_checkpoint_is_taken_at_the_next_end_of_a
   CheckpointedJob job(folder.path("c"), 2, disk(), {.every = {.seconds = 2.5}, .keep = 9});
   std::vector<size_t> counts;
   for (uint32_t e = 1; e <= 7; ++e) {
-    job.whole_epoch();
+    job.epoch_and_wait();
     counts.push_back(checkpoints_in(folder.path("c")).size());
   }
   EXPECT_EQ(counts, (std::vector<size_t>{0, 0, 1, 1, 1, 2, 2}));
@@ -94,18 +94,18 @@ TEST(Checkpoint, Without_a_shared_folder_nothing_is_written_and_the_reason_is_lo
   CheckpointedJob job(folder.path("a"), 3);
   CheckpointOptions other = job.options;
   other.folder = folder.path("b");
-  job.checkpoints[2] =
-      std::make_unique<Checkpoints>(other, CheckpointedJob::about(), CheckpointedJob::data(), 0,
-                                    [](Level, const std::string& line) { FAIL() << line; });
-  job.whole_epoch();
-  job.whole_epoch();
-  ASSERT_EQ(job.said.size(), 1U);
-  EXPECT_NE(job.said[0].find("the node of rank 2 does not see " + folder.path("a")),
+  job.checkpoints[2] = std::make_unique<Checkpoints>(
+      other, CheckpointedJob::base_manifest(), CheckpointedJob::data(), 0,
+      [](Level, const std::string& line) { FAIL() << line; });
+  job.epoch_and_wait();
+  job.epoch_and_wait();
+  ASSERT_EQ(job.logged.size(), 1U);
+  EXPECT_NE(job.logged[0].find("the node of rank 2 does not see " + folder.path("a")),
             std::string::npos)
-      << job.said[0];
+      << job.logged[0];
   EXPECT_TRUE(names_in(folder.path("a")).empty());
   EXPECT_FALSE(folder.has("b"));
-  EXPECT_EQ(job.checkpoints[0]->totals().left_out, 2U);
+  EXPECT_EQ(job.checkpoints[0]->totals().skipped, 2U);
 }
 
 TEST(Checkpoint, Training_continues_while_a_slow_disk_writes) {
@@ -113,19 +113,19 @@ TEST(Checkpoint, Training_continues_while_a_slow_disk_writes) {
   const TempFolder folder;
   const FaultyDisk slow({.slow = std::chrono::milliseconds(40)});
   CheckpointedJob job(folder.path("c"), 2, slow, {.every = {.epochs = 1}, .buffers = 1000});
-  job.whole_epoch();
+  job.epoch_and_wait();
   const auto begun = steady_clock::now();
   job.epoch();
   const auto blocked = steady_clock::now() - begun;
   job.epoch();  // takes no checkpoint, because the previous one is still being written
-  job.settle();
+  job.wait_until_written();
   const auto written = steady_clock::now() - begun;
   EXPECT_GT(written, std::chrono::milliseconds(4 * 40)) << "the disk was not slow";
   if (test::timed()) {
     EXPECT_LT(blocked, written / 2);
   }
-  ASSERT_EQ(job.said.size(), 1U);
-  EXPECT_NE(job.said[0].find("no checkpoint of epoch 3"), std::string::npos) << job.said[0];
+  ASSERT_EQ(job.logged.size(), 1U);
+  EXPECT_NE(job.logged[0].find("no checkpoint of epoch 3"), std::string::npos) << job.logged[0];
   const auto good = newest(folder.path("c"));
   ASSERT_TRUE(good);
   EXPECT_EQ(good->manifest.epoch(), 2U);
@@ -146,7 +146,7 @@ uint64_t disk_calls_per_checkpoint(uint32_t nodes) {
   const TempFolder folder;
   const FaultyDisk faulty({});
   CheckpointedJob job(folder.path("c"), nodes, faulty);
-  job.whole_epoch();
+  job.epoch_and_wait();
   return faulty.calls();
 }
 
@@ -159,11 +159,11 @@ TEST_P(Crash, A_good_checkpoint_loads_after_a_crash_at_any_disk_call) {
       const TempFolder folder;
       const FaultyDisk fault_free({});
       CheckpointedJob job(folder.path("c"), nodes, fault_free);
-      job.whole_epoch();
-      job.whole_epoch();
+      job.epoch_and_wait();
+      job.epoch_and_wait();
       const FaultyDisk faulty({.at = at, .fault = Fault::crash, .seed = seed});
       CheckpointOptions options = job.options;
-      options.short_patience_seconds = options.patience_seconds = 0.003;
+      options.short_part_timeout_seconds = options.part_timeout_seconds = 0.003;
       CheckpointedJob faulty_job(folder.path("c"), nodes, faulty, options);
       faulty_job.progress_log = job.progress_log;
       faulty_job.epoch();
@@ -177,9 +177,9 @@ TEST_P(Crash, A_good_checkpoint_loads_after_a_crash_at_any_disk_call) {
       // The next run writes its checkpoints beside what the crash left, and removes that.
       CheckpointedJob next(folder.path("c"), nodes, fault_free);
       next.progress_log = *good->manifest.progress_log;
-      next.whole_epoch();
-      next.whole_epoch();
-      ASSERT_TRUE(next.said.empty()) << next.said[0];
+      next.epoch_and_wait();
+      next.epoch_and_wait();
+      ASSERT_TRUE(next.logged.empty()) << next.logged[0];
       ASSERT_EQ(newest(folder.path("c"))->manifest.epoch(), good->manifest.epoch() + 2);
       ASSERT_EQ(sequences(folder.path("c")).size(), 2U) << at;
     }
@@ -195,13 +195,13 @@ TEST_P(Crash, A_full_disk_at_any_call_causes_only_a_warning_and_leaves_a_good_ch
       const TempFolder folder;
       const FaultyDisk fault_free({});
       CheckpointedJob job(folder.path("c"), nodes, fault_free);
-      job.whole_epoch();
+      job.epoch_and_wait();
       const FaultyDisk faulty({.at = at, .fault = fault});
       CheckpointOptions options = job.options;
-      options.patience_seconds = 0.01;
+      options.part_timeout_seconds = 0.01;
       CheckpointedJob faulty_job(folder.path("c"), nodes, faulty, options);
       faulty_job.progress_log = job.progress_log;
-      faulty_job.whole_epoch();
+      faulty_job.epoch_and_wait();
       const CheckpointTotals totals = faulty_job.checkpoints[0]->totals();
       const auto good = newest(folder.path("c"));
       ASSERT_TRUE(good) << at;
@@ -211,8 +211,8 @@ TEST_P(Crash, A_full_disk_at_any_call_causes_only_a_warning_and_leaves_a_good_ch
         EXPECT_EQ(good->manifest.epoch(), totals.written + 1) << at;
       }
       EXPECT_EQ(totals.written + totals.failed, 1U) << at;
-      EXPECT_TRUE(totals.failed == 0 || !faulty_job.said.empty()) << at;
-      for (const std::string& line : faulty_job.said) {
+      EXPECT_TRUE(totals.failed == 0 || !faulty_job.logged.empty()) << at;
+      for (const std::string& line : faulty_job.logged) {
         EXPECT_TRUE(
             line.starts_with("the checkpoint of epoch 2 was not written, training goes on: "))
             << line;
@@ -227,8 +227,8 @@ TEST(Checkpoint, A_damaged_checkpoint_is_reported_once_and_the_previous_one_is_u
   const TempFolder folder;
   const std::string place = folder.path("c");
   CheckpointedJob job(place, 2);
-  job.whole_epoch();
-  job.whole_epoch();
+  job.epoch_and_wait();
+  job.epoch_and_wait();
   const std::string last = place + "/ckpt-000002";
   for (const std::string& name : names_in(last)) {
     const std::string path = last + "/" + name;
@@ -258,18 +258,19 @@ TEST(Checkpoint, A_damaged_checkpoint_is_reported_once_and_the_previous_one_is_u
 TEST(Checkpoint, A_node_that_does_not_write_its_part_is_named_in_the_log) {
   const TempFolder folder;
   const FaultyDisk crashed({.at = 0, .fault = Fault::crash});
-  CheckpointOptions options{.every = {.epochs = 1}, .patience_seconds = 0.05};
+  CheckpointOptions options{.every = {.epochs = 1}, .part_timeout_seconds = 0.05};
   CheckpointedJob job(folder.path("c"), 3, disk(), options);
   job.checkpoints[2] = std::make_unique<Checkpoints>(
       [&] {
         options.folder = folder.path("c");
         return options;
       }(),
-      CheckpointedJob::about(), CheckpointedJob::data(), 0, [](Level, const std::string&) {},
-      crashed);
-  job.whole_epoch();
-  ASSERT_EQ(job.said.size(), 1U);
-  EXPECT_NE(job.said[0].find("node 2 has not written its part"), std::string::npos) << job.said[0];
+      CheckpointedJob::base_manifest(), CheckpointedJob::data(), 0,
+      [](Level, const std::string&) {}, crashed);
+  job.epoch_and_wait();
+  ASSERT_EQ(job.logged.size(), 1U);
+  EXPECT_NE(job.logged[0].find("node 2 has not written its part"), std::string::npos)
+      << job.logged[0];
   EXPECT_FALSE(newest(folder.path("c")));
 }
 
@@ -277,9 +278,9 @@ TEST(Checkpoint, A_node_that_does_not_write_its_part_is_named_in_the_log) {
 TEST(Checkpoint, The_number_of_an_abandoned_checkpoint_is_not_reused) {
   const TempFolder folder;
   CheckpointedJob job(folder.path("c"), 2);
-  job.whole_epoch();
+  job.epoch_and_wait();
   remove_checkpoint(newest(folder.path("c"))->path, disk());
-  job.whole_epoch();
+  job.epoch_and_wait();
   EXPECT_EQ(newest(folder.path("c"))->manifest.sequence, 2U);
 }
 

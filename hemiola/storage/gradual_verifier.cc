@@ -19,7 +19,7 @@ Error damaged(const std::string& path) {
 GradualVerifier::GradualVerifier(std::string folder, const Manifest& manifest)
     : folder_(std::move(folder)), files_(manifest.files()) {}
 
-bool GradualVerifier::proceed(uint64_t most_bytes) {
+bool GradualVerifier::proceed(uint64_t max_bytes) {
   std::vector<std::byte> buffer(size_t{1} << 20);
   for (uint64_t bytes = 0; !files_.empty();) {
     const StoredFile& file = files_.back();
@@ -31,8 +31,8 @@ bool GradualVerifier::proceed(uint64_t most_bytes) {
       checksum_ = 0;
     }
     while (unread_ > 0) {
-      if (bytes >= most_bytes) return false;
-      const size_t count = std::min<uint64_t>({buffer.size(), unread_, most_bytes - bytes});
+      if (bytes >= max_bytes) return false;
+      const size_t count = std::min<uint64_t>({buffer.size(), unread_, max_bytes - bytes});
       if (!stream_.read(reinterpret_cast<char*>(buffer.data()),
                         static_cast<std::streamsize>(count))) {
         throw damaged(path);

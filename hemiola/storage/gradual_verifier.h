@@ -19,9 +19,9 @@ class GradualVerifier {
   // `folder` holds the checkpoint, and `manifest` lists the checkpoint's files and their checksums.
   GradualVerifier(std::string folder, const Manifest& manifest);
 
-  // Reads at most `most_bytes`, and returns true when all files have been verified. Throws Error,
+  // Reads at most `max_bytes`, and returns true when all files have been verified. Throws Error,
   // which names the file, if one is missing or has changed since it was written.
-  bool proceed(uint64_t most_bytes);
+  bool proceed(uint64_t max_bytes);
 
  private:
   const std::string folder_;

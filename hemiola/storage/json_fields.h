@@ -50,10 +50,10 @@ class JsonWriter {
   void operator()(const char* key, const T& value) {
     object_.emplace_back(key, json_of(value));
   }
-  // Writes an optional field only if `is_there` is true.
+  // Writes an optional field only if `is_present` is true.
   template <class T>
-  void maybe(const char* key, const T& value, bool is_there) {
-    if (is_there) (*this)(key, value);
+  void maybe(const char* key, const T& value, bool is_present) {
+    if (is_present) (*this)(key, value);
   }
 
  private:
@@ -65,9 +65,10 @@ class JsonReader {
  public:
   static constexpr bool kReads = true;
 
-  // Error messages begin with `about`, which says which file is malformed, for example
+  // Error messages begin with `error_prefix`, which says which file is malformed, for example
   // "DIR/manifest.json is no manifest".
-  JsonReader(std::string about, const Json& json) : about_(std::move(about)), json_(json) {}
+  JsonReader(std::string error_prefix, const Json& json)
+      : error_prefix_(std::move(error_prefix)), json_(json) {}
 
   [[noreturn]] void fail(const std::string& what) const;
 
@@ -75,42 +76,44 @@ class JsonReader {
   void operator()(const char* key, T& value) const {
     const Json* found = json_.find(key);
     if (!found) fail("`" + std::string(key) + "` is missing");
-    take(*found, key, value);
+    read_value(*found, key, value);
   }
   // Reads an optional field, and changes nothing if it is missing or null. The last argument
   // matters only to JsonWriter.
   template <class T>
   void maybe(const char* key, T& value, bool) const {
     const Json* found = json_.find(key);
-    if (found && !found->is_null()) take(*found, key, value);
+    if (found && !found->is_null()) read_value(*found, key, value);
   }
 
  private:
-  // Each take() converts `json` to `value`. `name` is the field's name for error messages.
-  void take(const Json& json, const std::string& name, std::string& value) const;
-  void take(const Json& json, const std::string& name, bool& value) const;
-  void take(const Json& json, const std::string& name, uint64_t& value) const;
-  void take(const Json& json, const std::string& name, uint32_t& value) const;
+  // Each read_value() converts `json` to `value`. `name` is the field's name for error messages.
+  void read_value(const Json& json, const std::string& name, std::string& value) const;
+  void read_value(const Json& json, const std::string& name, bool& value) const;
+  void read_value(const Json& json, const std::string& name, uint64_t& value) const;
+  void read_value(const Json& json, const std::string& name, uint32_t& value) const;
   // Reads null as NaN, because non-finite numbers are written as null.
-  void take(const Json& json, const std::string& name, double& value) const;
+  void read_value(const Json& json, const std::string& name, double& value) const;
   template <class T>
-  void take(const Json& json, const std::string& name, std::vector<T>& values) const {
+  void read_value(const Json& json, const std::string& name, std::vector<T>& values) const {
     if (!json.array()) fail("`" + name + "` is no list");
-    for (const Json& entry : *json.array()) take(entry, name, values.emplace_back());
+    for (const Json& entry : *json.array()) read_value(entry, name, values.emplace_back());
   }
   template <class T>
-  void take(const Json& json, const std::string& name, std::map<std::string, T>& values) const {
+  void read_value(const Json& json, const std::string& name,
+                  std::map<std::string, T>& values) const {
     if (!json.object()) fail("`" + name + "` is no object");
-    for (const auto& [key, entry] : *json.object()) take(entry, name + "." + key, values[key]);
+    for (const auto& [key, entry] : *json.object())
+      read_value(entry, name + "." + key, values[key]);
   }
   template <class T>
-  void take(const Json& json, const std::string& name, T& value) const {
+  void read_value(const Json& json, const std::string& name, T& value) const {
     if (!json.object()) fail("`" + name + "` is no object");
-    const JsonReader f(about_, json);
+    const JsonReader f(error_prefix_, json);
     fields(f, value);
   }
 
-  const std::string about_;
+  const std::string error_prefix_;
   const Json& json_;
 };
 

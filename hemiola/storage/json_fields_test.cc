@@ -57,7 +57,7 @@ TEST(JsonFields, A_missing_or_invalid_field_is_reported_by_name) {
   EXPECT_TRUE(std::isnan(read(good).number));
   const auto error_with = [&](const std::string& from, const std::string& to) {
     std::string text = good;
-    return refusal_of([&] { read(text.replace(text.find(from), from.size(), to)); });
+    return error_message_of([&] { read(text.replace(text.find(from), from.size(), to)); });
   };
   const std::string prefix = "it is wrong: ";
   EXPECT_EQ(error_with("\"text\"", "\"z\""), prefix + "`text` is missing");

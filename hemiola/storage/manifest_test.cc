@@ -56,7 +56,7 @@ Manifest example_checkpoint() {
 }
 
 std::string refusal(const std::string& text) {
-  return refusal_of([&] { parse_manifest(text, "m.json"); });
+  return error_message_of([&] { parse_manifest(text, "m.json"); });
 }
 
 // The error for the example with `from` replaced by `to`.
@@ -198,7 +198,7 @@ TEST(Manifest, A_damaged_text_without_a_checksum_is_refused_or_consistent) {
       text[random.below(text.size())] =
           static_cast<char>(random.below(random.chance(0.5) ? 256 : 58));
     }
-    const std::string message = refusal_of([&] {
+    const std::string message = error_message_of([&] {
       const std::string again = to_json(parse_manifest(text, "m.json"));
       EXPECT_EQ(to_json(parse_manifest(again, "m.json")), again);
     });

@@ -151,17 +151,18 @@ inline void take_steps(const std::vector<std::unique_ptr<ModelSaver>>& nodes,
   }
 }
 
-// Saves the tables in `folder`, with the metadata in `about`. `known` is the content of the model's
-// known.txt, which holds what predictions need to know of the training data, such as the items that
-// each user has rated.
-inline void save_model(const std::string& folder, const Manifest& about,
+// Saves the tables in `folder`, with the metadata in `base_manifest`. `known` is the content of the
+// model's known.txt, which holds what predictions need to know of the training data, such as the
+// items that each user has rated.
+inline void save_model(const std::string& folder, const Manifest& base_manifest,
                        const std::vector<TestTable>& tables, uint32_t nodes = 1,
                        const std::string& known = {}) {
   std::vector<std::unique_ptr<TableSet>> sets;
   std::vector<std::unique_ptr<ModelSaver>> savers;
   for (uint32_t n = 0; n < nodes; ++n) {
     sets.push_back(test_tables(tables, n, nodes));
-    savers.push_back(std::make_unique<ModelSaver>(folder, about, test_data(tables), *sets.back(),
+    savers.push_back(std::make_unique<ModelSaver>(folder, base_manifest, test_data(tables),
+                                                  *sets.back(),
                                                   [known](const auto& write) { write(known); }));
   }
   std::vector<double> sums;
@@ -179,7 +180,7 @@ inline std::string first_version(std::string manifest) {
 
 // The text of the Error that `doing` throws.
 template <class Doing>
-std::string refusal_of(Doing&& doing) {
+std::string error_message_of(Doing&& doing) {
   try {
     doing();
   } catch (const Error& error) {

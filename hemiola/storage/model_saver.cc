@@ -25,15 +25,15 @@ constexpr size_t kKnownBufferBytes = 1 << 20;
 
 }  // namespace
 
-ModelSaver::ModelSaver(std::string folder, Manifest about, JobData data, const TableSet& tables,
-                       KnownText known, const FileStore& store)
+ModelSaver::ModelSaver(std::string folder, Manifest base_manifest, JobData data,
+                       const TableSet& tables, KnownText known, const FileStore& store)
     : folder_(std::move(folder)),
-      manifest_(std::move(about)),
+      manifest_(std::move(base_manifest)),
       data_(std::move(data)),
       tables_(tables),
       known_(std::move(known)),
       store_(store) {
-  HEMIOLA_CHECK(data_.tables.size() == tables.in_model());
+  HEMIOLA_CHECK(data_.tables.size() == tables.model_table_count());
   manifest_.tables = stored_tables(data_);
 }
 
@@ -42,7 +42,7 @@ void ModelSaver::set_epoch(uint32_t epoch) {
   manifest_.facts["epoch"] = epoch;
 }
 
-uint32_t ModelSaver::epoch_there() const {
+uint32_t ModelSaver::epoch_in_folder() const {
   try {
     const Manifest existing = read_manifest(folder_);
     const auto epoch = existing.facts.find("epoch");
@@ -72,7 +72,7 @@ std::string ModelSaver::shard_of(size_t table, uint32_t node) const {
   return shard_name(epoch_ > 0 ? fmt::format("{}-{}", name, epoch_) : name, node);
 }
 
-size_t ModelSaver::length() const { return result_index(tables_.in_model(), 0); }
+size_t ModelSaver::length() const { return result_index(tables_.model_table_count(), 0); }
 
 size_t ModelSaver::result_index(size_t table, uint32_t node) const {
   return 1 + (table * tables_.place().nodes + node) * kNumbersPerShard;
@@ -94,7 +94,7 @@ std::vector<double> ModelSaver::step(uint32_t number, std::span<const double> su
       write_shards(out);
       if (is_leader() && bytes_ == 0) write_texts();
     } else if (number == 1) {
-      take_shards(sums);
+      record_shards(sums);
       if (is_leader()) {
         draft_manifest();
         remove_old_model();
@@ -139,7 +139,7 @@ void ModelSaver::write_shards(std::span<double> out) {
   if (error)
     throw DiskError("cannot make the folder " + folder_ + ": " + error.message(), error.value());
   const uint32_t rank = tables_.place().self.value;
-  for (uint32_t t = 0; t < tables_.in_model(); ++t) {
+  for (uint32_t t = 0; t < tables_.model_table_count(); ++t) {
     const ShardContent content = given.empty() ? ShardContent(tables_, TableId{t}) : given[t];
     const std::string path = folder_ + "/" + shard_of(t, rank);
     shards_.push_back(
@@ -154,8 +154,8 @@ void ModelSaver::write_shards(std::span<double> out) {
   }
 }
 
-void ModelSaver::take_shards(std::span<const double> sums) {
-  for (uint32_t t = 0; t < tables_.in_model(); ++t) {
+void ModelSaver::record_shards(std::span<const double> sums) {
+  for (uint32_t t = 0; t < tables_.model_table_count(); ++t) {
     StoredTable& table = manifest_.tables[t];
     uint64_t rows = 0;
     for (uint32_t n = 0; n < tables_.place().nodes; ++n) {

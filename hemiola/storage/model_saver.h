@@ -38,20 +38,20 @@ class ModelSaver {
  public:
   static constexpr uint32_t kSteps = 3;
 
-  // `about` is the manifest, except for its list of tables. `data` describes the tables, including
-  // the names of their rows (such as words or user ids), and `tables` holds this node's rows.
-  // `known` is called on node 0 only. It writes, piece by piece, a text that is saved with the
-  // model and says what the training data contained, such as the triples of a knowledge graph
+  // `base_manifest` is the manifest, except for its list of tables. `data` describes the tables,
+  // including the names of their rows (such as words or user ids), and `tables` holds this node's
+  // rows. `known` is called on node 0 only. It writes, piece by piece, a text that is saved with
+  // the model and says what the training data contained, such as the triples of a knowledge graph
   // (ModelReader::known()). `store` is the interface to the file system.
   using KnownText = std::function<void(const std::function<void(std::string_view)>& write)>;
-  ModelSaver(std::string folder, Manifest about, JobData data, const TableSet& tables,
+  ModelSaver(std::string folder, Manifest base_manifest, JobData data, const TableSet& tables,
              KnownText known = {}, const FileStore& store = disk());
 
   // Adds the epoch to the file names, for models that are replaced during the run, so that a
   // complete model exists at all times. Call it on all nodes before the first step.
   void set_epoch(uint32_t epoch);
   // On node 0: returns the set_epoch() value of the model in the folder, or 0 if there is none.
-  uint32_t epoch_there() const;
+  uint32_t epoch_in_folder() const;
 
   // Sets the content that step 0 writes the next time it runs, one entry for each table. It comes
   // from tables_at_rest() (shard.h), which waits until no rows are in transit between nodes.
@@ -84,7 +84,7 @@ class ModelSaver {
   // Where the row count, size and checksum of a shard are among the numbers that step() returns.
   size_t result_index(size_t table, uint32_t node) const;
   void write_shards(std::span<double> out);
-  void take_shards(std::span<const double> sums);  // enters all nodes' shards in the manifest
+  void record_shards(std::span<const double> sums);  // in the manifest, for all nodes
   std::string shard_of(size_t table, uint32_t node) const;
   void remove_old_model();
   void write_texts();  // the row names, and the text from `known`

@@ -129,7 +129,7 @@ TEST(ModelSaver, When_one_node_fails_the_old_model_stays_as_it_was) {
   take_steps(nodes, sums);
   nodes[0]->finish(sums);
   EXPECT_EQ(nodes[0]->bytes(), 0U);
-  EXPECT_EQ(refusal_of([&] { nodes[1]->finish(sums); }),
+  EXPECT_EQ(error_message_of([&] { nodes[1]->finish(sums); }),
             "the model was not saved: cannot make the folder " + folder.path("file/x") +
                 ": Not a directory");
   EXPECT_EQ(files_in(folder.path("model")), before);

@@ -56,7 +56,7 @@ TEST(ProgramState, One_worker_writes_the_state_and_it_is_removed_with_its_checkp
     for (uint32_t epoch = 1; epoch <= 3; ++epoch) {
       job.epoch();
       job.model.assign(job.model.size(), '?');  // training goes on
-      job.settle();
+      job.wait_until_written();
       EXPECT_EQ(job.calls, epoch);
       EXPECT_EQ(epoch_with_state(folder.path("c")), epoch);
       ASSERT_EQ(job.saved.size(), epoch);
@@ -70,8 +70,8 @@ TEST(ProgramState, The_state_is_optional_may_be_empty_and_is_requested_only_for_
   const test::TempFolder folder;
   CheckpointedJob job(folder.path("c"), 1, disk(), {.every = {.epochs = 2}});
   const auto stored = [&] {
-    job.whole_epoch();
-    job.whole_epoch();
+    job.epoch_and_wait();
+    job.epoch_and_wait();
     return CheckpointReader(newest_good(folder.path("c"), {}).value()).program_state();
   };
   EXPECT_FALSE(stored());
@@ -85,8 +85,8 @@ TEST(ProgramState, A_damaged_missing_or_symlinked_file_causes_a_fallback_to_the_
   namespace fs = std::filesystem;
   const test::TempFolder folder;
   JobWithState job(folder.path("c"), 2);
-  job.whole_epoch();
-  job.whole_epoch();
+  job.epoch_and_wait();
+  job.epoch_and_wait();
   const std::string path = folder.path("c/ckpt-000002/state.bin"), intact = folder.path("intact");
   fs::copy_file(path, intact);
   std::fstream(path, std::ios::in | std::ios::out).put('H');
@@ -108,13 +108,14 @@ TEST(ProgramState, A_disk_that_is_full_at_any_call_costs_only_that_checkpoint) {
     const test::TempFolder folder;
     const test::FaultyDisk full({.at = at, .fault = test::Fault::full});
     JobWithState job(folder.path("c"), 1, full);
-    job.whole_epoch();
+    job.epoch_and_wait();
     calls = std::max(calls, full.calls());
     const bool failed = job.saved.empty();
     lost += failed;
     EXPECT_EQ(epoch_with_state(folder.path("c")), failed ? 0U : 1U) << at;
     QuietPort port(WorkerId{0});
-    EXPECT_EQ(job.checkpoints[0]->settle(job.sets[0]->place(), port, [](auto own) { return own; }),
+    EXPECT_EQ(job.checkpoints[0]->wait_until_written(job.sets[0]->place(), port,
+                                                     [](auto own) { return own; }),
               failed)
         << "the failure is not reported as a full disk at call " << at;
   }
@@ -128,7 +129,7 @@ TEST(ProgramState, The_state_file_cannot_be_outside_the_folder_or_replace_anothe
   }
   const test::TempFolder folder;
   JobWithState job(folder.path("c"), 1);
-  job.whole_epoch();
+  job.epoch_and_wait();
   Manifest forged = read_manifest(job.saved.at(0));
   forged.program_file.name = "../secret";
   EXPECT_THROW(parse_manifest(to_json(forged), "manifest.json"), Error);

@@ -28,7 +28,7 @@ void put_model(const std::string& run) {
 }
 
 template <class F>
-std::string refusal_of(F f) {
+std::string error_message_of(F f) {
   try {
     f();
   } catch (const Error& error) {
@@ -91,9 +91,9 @@ TEST(RunFolder, A_lock_file_that_no_run_has_written_is_left_alone) {
   const TempFolder folder;
   folder.write("lock", "12 packages\n");
   folder.write("summary.json", "{}");
-  EXPECT_NE(refusal_of([&] { RunFolder::remove(folder.path("")); }), "");
+  EXPECT_NE(error_message_of([&] { RunFolder::remove(folder.path("")); }), "");
   fs::remove(folder.path("summary.json"));
-  EXPECT_EQ(refusal_of([&] { RunFolder::begin(folder.path("")); }),
+  EXPECT_EQ(error_message_of([&] { RunFolder::begin(folder.path("")); }),
             folder.path("") + "/lock is not from a run: name another folder with --out");
   EXPECT_EQ(folder.read("lock"), "12 packages\n");
 }
@@ -114,13 +114,15 @@ TEST(RunFolder, An_existing_run_cannot_be_begun_again_nor_resumed_or_removed_whi
   const std::string mine = folder.path("mine");
   {
     const RunFolder run = RunFolder::begin(mine);
-    EXPECT_EQ(refusal_of([&] { RunFolder::begin(mine); }),
+    EXPECT_EQ(error_message_of([&] { RunFolder::begin(mine); }),
               "the run in " + mine + " is alive: wait until it has ended, or stop it");
     finish(run);
-    EXPECT_NE(refusal_of([&] { RunFolder::resume(mine); }).find("is alive"), std::string::npos);
-    EXPECT_NE(refusal_of([&] { RunFolder::remove(mine); }).find("is alive"), std::string::npos);
+    EXPECT_NE(error_message_of([&] { RunFolder::resume(mine); }).find("is alive"),
+              std::string::npos);
+    EXPECT_NE(error_message_of([&] { RunFolder::remove(mine); }).find("is alive"),
+              std::string::npos);
   }
-  EXPECT_EQ(refusal_of([&] { RunFolder::begin(mine); }),
+  EXPECT_EQ(error_message_of([&] { RunFolder::begin(mine); }),
             "there is a run in " + mine +
                 " already: continue it with `train --resume`, or name another folder with --out");
   const std::string run_id = RunFolder::resume(mine).run_id();
@@ -137,7 +139,7 @@ TEST(RunFolder, A_machine_that_has_another_run_of_that_number_takes_the_next_fre
   EXPECT_EQ(one.path(), there.path("job/2"));
   EXPECT_EQ(other.path(), there.path("job/2"));
   finish(RunFolder::begin(there.path("mine")));
-  EXPECT_NE(refusal_of([&] { RunFolder::join(there.path("mine"), run.run_id()); }), "");
+  EXPECT_NE(error_message_of([&] { RunFolder::join(there.path("mine"), run.run_id()); }), "");
 }
 
 TEST(RunFolder, A_job_name_resolves_to_the_newest_run_that_satisfies_the_predicate) {
@@ -169,7 +171,7 @@ TEST(RunFolder, Removing_a_run_removes_its_linked_checkpoints_but_keeps_unrelate
   folder.write("mine/notes", "kept");
   RunFolder::remove(mine);
   EXPECT_EQ(folder.read("mine/notes"), "kept");
-  EXPECT_EQ(refusal_of([&] { RunFolder::remove(mine); }), "there is no run in " + mine);
+  EXPECT_EQ(error_message_of([&] { RunFolder::remove(mine); }), "there is no run in " + mine);
 }
 
 }  // namespace

@@ -110,13 +110,13 @@ ShardContent::ShardContent(const TableSpec& spec, std::vector<PartitionView> par
 }
 
 ShardContent::ShardContent(const ReplicaSet& replicas,
-                           const std::function<void(StateFields&)>& keep, bool alike) {
+                           const std::function<void(StateFields&)>& keep, bool replicas_are_equal) {
   const ReplicaLayout& layout = replicas.layout();
   const Place& place = replicas.place();
   for (uint32_t w = 0; w < place.workers_per_node; ++w) {
     const WorkerId worker{place.first_worker().value + w};
     if (replicas.shared() && worker.value > 0) break;  // all workers share one replica
-    const bool whole = !alike || worker.value == 0;
+    const bool whole = !replicas_are_equal || worker.value == 0;
     add_replica(fmt::format("{}{}.", whole ? "worker." : "state.", worker.value),
                 replicas.of(worker).rows(), layout, whole ? Columns::all : Columns::state);
   }
@@ -195,7 +195,7 @@ std::optional<std::vector<ShardContent>> tables_at_rest(const TableSet& tables, 
     // For each rotated table, the shortfall in the number of rows and in the checksum of their
     // keys.
     std::vector<double> missing;
-    for (TableId t{0}; t.value < tables.in_model(); ++t.value) {
+    for (TableId t{0}; t.value < tables.model_table_count(); ++t.value) {
       if (acts_for_node) shards.emplace_back(tables, t);
       if (!rotates(tables, t)) continue;
       const uint32_t expected_rows = port.worker().value == 0 ? tables.model_spec(t).rows : 0;

@@ -61,14 +61,14 @@ class ShardContent {
   //
   // Scalar fields of the scheme are stored in the file's metadata as "average.NAME".
   //
-  // If `alike` is set, all replicas have the same values, and workers other than worker 0 store
-  // only
+  // If `replicas_are_equal` is set, all replicas have the same values, and workers other than
+  // worker 0 store only
   //
   //   state.W.TABLE     f32 [rows, state columns], if there are any
   //
   // The mean is omitted if it equals the values of worker 0.
   ShardContent(const ReplicaSet& replicas, const std::function<void(StateFields&)>& keep,
-               bool alike);
+               bool replicas_are_equal);
 
   // Copies all data, so that workers may continue training before feed() is called.
   void detach();

@@ -41,7 +41,9 @@ std::string refusal_of_sparse_shards(const std::vector<std::vector<uint64_t>>& s
     stored.shards.push_back({{name}, static_cast<uint32_t>(ids.size())});
   }
   float value = 0;
-  return refusal_of([&] { StoredRows(folder.path(""), stored).each({&value, 1}, [](Key) {}); });
+  return error_message_of([&] {
+    StoredRows(folder.path(""), stored).each({&value, 1}, [](Key) {});
+  });
 }
 
 TEST(StoredRows, Forged_shards_of_a_sparse_table_are_refused) {

@@ -30,7 +30,7 @@ struct TableCall : Call {
     intend,
     tick,
     barrier,
-    secure,
+    safe_point,
     release,
     expire,
     reserve
@@ -141,13 +141,13 @@ struct RowUses {
 
 // Hands the worker's changes to the state machine, which then acts according to `operation`:
 //
-// tick:    The worker is at `clock` from now on. Done when the staleness bound lets it go on.
-// barrier: Done when all workers of the job have called it. `clock` is then the one at which all
-//          continue.
-// secure:  Sets `safe_point` to a sequence number for the changes so far. Once TableSet::safe_point
-//          has reached it, they are in the backups (copies of the rows on a second node). With
-//          `wait`, the call is done only then.
-// release: Only hands over the changes. Done at once, unless too many updates are in flight.
+// tick:       The worker is at `clock` from now on. Done when the staleness bound lets it go on.
+// barrier:    Done when all workers of the job have called it. `clock` is then the one at which all
+//             continue.
+// safe_point: Sets the field `safe_point` to a sequence number for the changes so far. Once
+//             TableSet::safe_point has reached it, they are in the backups (copies of the rows on a
+//             second node). With `wait`, the call is done only then.
+// release:    Only hands over the changes. Done at once, unless too many updates are in flight.
 struct FlushCall : TableCall {
   FlushCall() : TableCall(Operation::tick) {}
 

@@ -207,17 +207,17 @@ std::optional<Key> Client::change_reservation(TableId table, std::span<const Key
   return call.granted;
 }
 
-bool Client::here(TableId table, Key key) const {
-  uint8_t is_here = 0;
-  here(table, {&key, 1}, {&is_here, 1});
-  return is_here != 0;
+bool Client::is_available(TableId table, Key key) const {
+  uint8_t available = 0;
+  is_available(table, {&key, 1}, {&available, 1});
+  return available != 0;
 }
 
-void Client::here(TableId table, std::span<const Key> keys, std::span<uint8_t> out) const {
-  access_[table.value]->here(read_time(table), keys, out);
+void Client::is_available(TableId table, std::span<const Key> keys, std::span<uint8_t> out) const {
+  access_[table.value]->is_available(read_time(table), keys, out);
 }
 
-bool Client::all_here(TableId table) const { return tables_[table].is_local; }
+bool Client::is_local(TableId table) const { return tables_[table].is_local; }
 
 Client::Samples Client::prepare_sample(uint32_t sampler, uint32_t n, Clock first, Clock last) {
   return {samplers_.prepare(sampler, n, first, last)};
@@ -229,7 +229,7 @@ table::FlushCall& Client::prepare_flush(TableCall::Operation operation) {
   table::FlushCall& call = calls_->next_flush();
   call.operation = operation;
   for (size_t table = 0; table < access_.size(); ++table)
-    access_[table]->give_up_rows(call.uses[table]);
+    access_[table]->release_rows(call.uses[table]);
   return call;
 }
 
@@ -240,28 +240,28 @@ void Client::release_rows() {
 
 void Client::tick() {
   has_strict_updates_ = false;
-  if (clock_.value >= kLastClock && !tables_.ticks_alone()) {
+  if (clock_.value >= kLastClock && !tables_.ticks_are_local()) {
     throw Error(
         fmt::format("a worker has taken {} steps, which is the most that it can count; resume the "
                     "job from its last checkpoint",
                     kLastClock));
   }
   clock_ = Clock{std::min(clock_.value + 1, kLastClock)};
-  if (tables_.ticks_alone()) return;
+  if (tables_.ticks_are_local()) return;
   table::FlushCall& call = prepare_flush(TableCall::Operation::tick);
   call.intents.swap(intents_);
   calls_->post(call, clock_);
   // The event loop publishes the slowest clock only after the rows that it covers, so a worker that
   // sees a high enough value need not wait for the call.
   const Clock slowest{tables_.slowest.load(std::memory_order_acquire)};
-  if (!tables_.gate().may_start(clock_, slowest))
+  if (!tables_.tightest_staleness().may_start(clock_, slowest))
     calls_->wait(call, TableId{0}, &TableStats::wait_clock);
 }
 
-uint64_t Client::secure(bool wait) {
-  if (tables_.ticks_alone()) return 0;
+uint64_t Client::request_safe_point(bool wait) {
+  if (tables_.ticks_are_local()) return 0;
   if (has_strict_updates_) tick();
-  table::FlushCall& call = prepare_flush(TableCall::Operation::secure);
+  table::FlushCall& call = prepare_flush(TableCall::Operation::safe_point);
   call.wait = wait;
   calls_->post(call, clock_);
   if (!tables_.has_backups) return 0;
@@ -280,7 +280,7 @@ void Client::expire(TableId table, uint64_t step) {
 }
 
 void Client::barrier() {
-  if (tables_.ticks_alone() && tables_.place().workers() == 1) return;
+  if (tables_.ticks_are_local() && tables_.place().workers() == 1) return;
   table::FlushCall& call = prepare_flush(TableCall::Operation::barrier);
   calls_->post(call, clock_);
   calls_->wait_for_flushes();

@@ -92,11 +92,11 @@ class Client final : public SampledRows {
   // object and can reuse its result, which is valid until the next call of either.
   table::DistinctKeys& distinct_keys(TableId table);
 
-  // Pointers to the rows themselves, which are valid until the next tick(), barrier() or secure().
-  // With Access::write, whatever is added to a row counts as pushed; the table must have no
-  // optimizer. Throws Error if the table has GrowthLimits, which delay the creation of rows
-  // or remove unused ones. While you change a row, lock it with a LatchGuard on latches(), the
-  // table's row locks.
+  // Pointers to the rows themselves, which are valid until the next tick(), barrier() or
+  // request_safe_point(). With Access::write, whatever is added to a row counts as pushed; the
+  // table must have no optimizer. Throws Error if the table has GrowthLimits, which delay the
+  // creation of rows or remove unused ones. While you change a row, lock it with a LatchGuard on
+  // latches(), the table's row locks.
   void rows(TableId table, std::span<const Key> keys, Access how, std::span<float*> out);
   float* row(TableId table, Key key, Access how = Access::write);
   // Invalidates the pointers from rows() and row() without a tick, so that the cached rows can be
@@ -104,8 +104,8 @@ class Client final : public SampledRows {
   void release_rows();
   Latches& latches(TableId table);
   // The table as one array, if it is dense (its keys are 0 to n - 1) and has no optimizer, and if
-  // this node has always been the job's only node. Empty for a strict table (see secure()) with
-  // several workers.
+  // this node has always been the job's only node. Empty for a strict table (see
+  // request_safe_point()) with several workers.
   std::optional<Parameters::Direct> direct(TableId table) const;
 
   // A hint that this worker will use the rows while its clock is in [first, last). It returns at
@@ -133,10 +133,11 @@ class Client final : public SampledRows {
   void release_reservation(TableId table);
 
   // Whether the row can be accessed without waiting for another node.
-  bool here(TableId table, Key key) const;
-  void here(TableId table, std::span<const Key> keys, std::span<uint8_t> out) const override;
+  bool is_available(TableId table, Key key) const;
+  void is_available(TableId table, std::span<const Key> keys,
+                    std::span<uint8_t> out) const override;
   // Whether every row of the table is on this node and stays there.
-  bool all_here(TableId table) const override;
+  bool is_local(TableId table) const override;
 
   // Reseeds the samplers, which draw random keys, for the pass over the data with this number; see
   // table/sampling/sampler_set.h.
@@ -158,11 +159,12 @@ class Client final : public SampledRows {
 
   // Returns an increasing number that stands for all changes of this worker so far. Once
   // safe_point() has reached it, the changes are in the backups (duplicates of the rows on other
-  // nodes) and survive the failure of a node. With `wait`, secure() blocks until then. It also
-  // waits for a round trip to the node that has this node's backups. Without backups it
+  // nodes) and survive the failure of a node. With `wait`, request_safe_point() blocks until then.
+  // It also waits for a round trip to the node that has this node's backups. Without backups it
   // returns 0. In *strict* tables, which make training bitwise reproducible, updates take effect
-  // only at the end of the step, so secure() first calls tick() if there are such updates.
-  uint64_t secure(bool wait);
+  // only at the end of the step, so request_safe_point() first calls tick() if there are such
+  // updates.
+  uint64_t request_safe_point(bool wait);
   uint64_t safe_point() const { return tables_.safe_point.load(std::memory_order_acquire); }
 
   // Removes the rows of this node that have not been updated for GrowthLimits::expire_after steps

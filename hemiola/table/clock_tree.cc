@@ -8,7 +8,7 @@ ClockTree::ClockTree(const Place& place, Frames& frames, bool only_barriers)
     : place_(place),
       frames_(frames),
       only_barriers_(only_barriers),
-      is_tree_(needs_receipts(place)),
+      is_tree_(needs_push_acks(place)),
       workers_(place.workers_per_node) {
   const uint32_t first = is_tree_ ? kFanOut * place.self.value + 1 : 0;
   for (NodeId node{first}; node.value < std::min(first + kFanOut, place.nodes); ++node.value) {
@@ -18,7 +18,7 @@ ClockTree::ClockTree(const Place& place, Frames& frames, bool only_barriers)
 
 void ClockTree::worker_at(WorkerId worker, Clock clock) {
   workers_[worker.value - place_.first_worker().value] = clock;
-  has_news_ = true;
+  needs_update_ = true;
 }
 
 void ClockTree::worker_at_barrier(WorkerId worker, Clock clock) {
@@ -26,11 +26,11 @@ void ClockTree::worker_at_barrier(WorkerId worker, Clock clock) {
   last_ = std::max(last_, clock);
 }
 
-bool ClockTree::take(const ReceivedSection& section) {
+bool ClockTree::handle(const ReceivedSection& section) {
   Reader reader(section.body);
   const auto mark = reader.get<ClockMark>();
   if (!reader.finished() || mark.last == kClockNever || mark.start == kClockNever) return false;
-  has_news_ = true;
+  needs_update_ = true;
   if (section.kind == Section::progress) {
     if (!is_tree_ || mark.clock == kClockNever) return false;
     advance(mark);
@@ -42,7 +42,7 @@ bool ClockTree::take(const ReceivedSection& section) {
 }
 
 void ClockTree::update() {
-  if (!std::exchange(has_news_, false)) return;
+  if (!std::exchange(needs_update_, false)) return;
   const ClockMark own = of_own_workers();
   const ClockMark all = with_inputs(own);
   announce(is_tree_ ? all : own);

@@ -11,7 +11,7 @@
 // - With more nodes that would cost too many messages. The nodes then form a tree: each sends its
 //   parent the minimum of its subtree, and the root sends the overall minimum back down. A mark can
 //   then overtake the pushes, so the caller must report a worker's clock only when the receivers
-//   have acknowledged its pushes (needs_receipts()).
+//   have acknowledged its pushes (needs_push_acks()).
 //
 // Invariants: between two barriers marks only grow, and nodes are at most one barrier apart.
 #pragma once
@@ -26,7 +26,7 @@ class ClockTree {
  public:
   static constexpr uint32_t kFanOut = 8;
   // `place` has this node's rank and the numbers of nodes and workers.
-  static bool needs_receipts(const Place& place) { return place.nodes > kFanOut; }
+  static bool needs_push_acks(const Place& place) { return place.nodes > kFanOut; }
 
   // With `only_barriers`, other nodes hear of this one only when it comes to a barrier.
   ClockTree(const Place& place, Frames& frames, bool only_barriers);
@@ -37,7 +37,7 @@ class ClockTree {
   // Handles a message with a node's mark, or with the overall minimum from the parent in the tree
   // (Section::progress in messages.h). A *section* is one typed part of a network message. Returns
   // false if it is malformed.
-  bool take(const ReceivedSection& section);
+  bool handle(const ReceivedSection& section);
   // Acts on what the three methods above have reported: sends new marks to other nodes, and passes
   // the barrier if all workers are there.
   void update();
@@ -74,7 +74,7 @@ class ClockTree {
   std::vector<Input> inputs_;  // all other nodes, or the children in the tree
   ClockMark announced_;        // the last mark that this node has sent
   ClockMark job_;              // the overall minimum; its clock is never kClockNever
-  bool has_news_ = false;      // update() has something to act on
+  bool needs_update_ = false;
 };
 
 }  // namespace hemiola::table

@@ -5,7 +5,7 @@
 namespace hemiola::table {
 
 Frames::Frames(const Place& place)
-    : self_(place.self), streams_(place.parties()), drafts_(place.parties()) {}
+    : self_(place.self), streams_(place.participants()), drafts_(place.participants()) {}
 
 Writer& Frames::open(NodeId to, Section kind, TableId table, size_t expected_bytes) {
   Draft& draft = drafts_[to.value];

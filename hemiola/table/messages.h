@@ -164,9 +164,9 @@ struct RotatedRecord {
   uint64_t has_copy = 0;
   uint64_t version = 0;
   uint64_t safe_version = 0;  // the latest that is known to be on two nodes
-  // If the job keeps no backups: InventoryHead::identity of the node to which the sender has given
+  // If the job keeps no backups: InventoryHead::identity of the node to which the sender has sent
   // the partition. Otherwise 0.
-  uint64_t given_to = 0;
+  uint64_t sent_to = 0;
 };
 
 }  // namespace hemiola::table

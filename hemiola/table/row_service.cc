@@ -10,8 +10,9 @@ namespace {
 
 // Workers wait while the log has more than this, which bounds the memory of updates in flight.
 constexpr size_t kMostLogBytes = size_t{24} << 20;
-// With backups, leased rows are written back at intervals of this many times TableOptions::pace.
-constexpr int64_t kPacesPerWriteBack = 10;
+// With backups, leased rows are written back at intervals of this many times
+// TableOptions::sync_interval.
+constexpr int64_t kSyncIntervalsPerWriteBack = 10;
 // expire() returns after checking this many bytes, so that the event loop can still send
 // heartbeats.
 constexpr size_t kExpiryBytesPerCall = size_t{16} << 20;
@@ -31,7 +32,7 @@ RowService::RowService(Context& context, NodeTable& table)
       intents_(context.place, table.policy.longest_lead()),
       wanted_(table.policy, table.options.placement,
               table.policy.fits() ? SIZE_MAX : table.cache_capacity),
-      finders_(context.place.parties(), RowFinder(*table.store)),
+      finders_(context.place.participants(), RowFinder(*table.store)),
       applier_(context, table, finders_,
                [this](auto rows, NodeId author) { note_changes(rows, author); }),
       server_(context, table, wanted_, applier_.applied(), finders_),
@@ -56,7 +57,7 @@ void RowService::start() {
   if (handover_) {
     replicator_.set_copies(handover_->other_copies(), !repairs_before_start_);
     handover_.reset();
-    nodes_resending_ = context_.place.leaves() ? 0 : context_.place.parties();
+    nodes_resending_ = context_.place.leaves() ? 0 : context_.place.participants();
     return resend_log();
   }
   std::vector<OtherCopies> copies(table_.homes.size());
@@ -123,16 +124,16 @@ void RowService::end_generation() {
   replicator_.end_generation();
 }
 
-bool RowService::take(const ReceivedSection& section) {
+bool RowService::handle(const ReceivedSection& section) {
   Reader reader(section.body);
   const bool is_from_member = section.from.value < context_.place.nodes;
   switch (section.kind) {
     case Section::handover:
-      return handover_ && handover_->take(section);
+      return handover_ && handover_->handle(section);
     case Section::backup:
     case Section::drop:
     case Section::backup_ack:
-      return replicator_.take(section);
+      return replicator_.handle(section);
     case Section::push:
       return applier_.on_push(section.from, section.body);
     case Section::resent:
@@ -146,19 +147,19 @@ bool RowService::take(const ReceivedSection& section) {
     case Section::unsubscribe:
     case Section::released:
     case Section::credit:
-      return is_from_member && take_as_owner(section);
+      return is_from_member && handle_as_owner(section);
     case Section::rows:
     case Section::round:
     case Section::recall:
     case Section::grant:
     case Section::push_status:
-      return is_from_member && take_from_owner(section);
+      return is_from_member && handle_from_owner(section);
     default:
       return false;
   }
 }
 
-bool RowService::take_as_owner(const ReceivedSection& section) {
+bool RowService::handle_as_owner(const ReceivedSection& section) {
   Reader reader(section.body);
   const auto head = section.kind == Section::pull ? reader.get<PullHead>() : PullHead{};
   auto records = reader.ok() ? Records::read(rest_of(reader), table_.format, 0) : std::nullopt;
@@ -171,7 +172,7 @@ bool RowService::take_as_owner(const ReceivedSection& section) {
   return true;
 }
 
-bool RowService::take_from_owner(const ReceivedSection& section) {
+bool RowService::handle_from_owner(const ReceivedSection& section) {
   Reader reader(section.body);
   if (section.kind == Section::push_status) {
     table_.log.confirm(section.from, reader.get<PushStatus>());
@@ -193,12 +194,12 @@ bool RowService::take_from_owner(const ReceivedSection& section) {
     if (is_well_formed && section.kind == Section::recall)
       parts.evictor.end_leases(section.from, records->keys);
   }
-  parts.evictor.tell_owners();
+  parts.evictor.notify_owners();
   return is_well_formed && reader.finished();
 }
 
 void RowService::note_changes(std::span<const OwnedRow> rows, NodeId author) {
-  if (context_.place.parties() == 1) return;
+  if (context_.place.participants() == 1) return;
   const bool backs_up = context_.tables.has_backups || !replicator_.is_repaired();
   const bool refreshes = server_.directory_entries() > 0;
   for (size_t i = 0; i < rows.size() && (backs_up || refreshes); ++i) {
@@ -265,7 +266,7 @@ void RowService::flush(const FlushCall& call, RowUses& uses) {
   parts.sender.mark_dirty(uses.written);
   if (call.operation == Operation::barrier) {
     table_.options.coding.lossy() ? parts.sender.write_back_exactly() : parts.sender.write_back();
-  } else if (call.operation == Operation::secure) {
+  } else if (call.operation == Operation::safe_point) {
     parts.sender.send_unleased();
   } else {
     parts.sender.send_due();
@@ -318,23 +319,23 @@ void RowService::act_on_intents(WorkerId worker, Clock clock) {
             : table_.options.staleness.needed(clock, last_barrier_);
     if (wanted_.hot_rows) wanted_.hot_rows->count(intent.keys);
     if (policy.follows_intents()) wanted_.begin_intent(intent.keys);
-    want(parts, intent.keys, mode, needed, int64_t{intent.last.value} - clock.value);
+    prefetch_rows(parts, intent.keys, mode, needed, int64_t{intent.last.value} - clock.value);
     if (policy.follows_intents()) intents_.keep(worker, std::move(intent));
   }
   for (const Intent& intent : intents_.expire(worker, clock))
     stop_wanting(parts, wanted_.end_intent(intent.keys));
   if (!wanted_.hot_rows) return;
-  HotRows::Change change = wanted_.hot_rows->reconsider();
+  HotRows::Change change = wanted_.hot_rows->reselect();
   std::erase_if(change.cold, [&](Key key) { return wanted_.is_wanted(key); });
-  want(parts, change.hot, CopyMode::subscription, last_barrier_, 0);
+  prefetch_rows(parts, change.hot, CopyMode::subscription, last_barrier_, 0);
   stop_wanting(parts, change.cold);
 }
 
-void RowService::want(CacheParts& parts, std::span<const Key> keys, CopyMode mode, Clock needed,
-                      int64_t clocks) {
+void RowService::prefetch_rows(CacheParts& parts, std::span<const Key> keys, CopyMode mode,
+                               Clock needed, int64_t clocks) {
   if (keys.empty()) return;
   // Copies that were dropped earlier in this event must be unsubscribed before they are requested.
-  parts.evictor.tell_owners();
+  parts.evictor.notify_owners();
   if (!table_.policy.follows_intents()) return parts.fetcher.prefetch(keys, mode, needed, clocks);
   std::vector<Key> own, hot, others;
   for (const Key key : keys) {
@@ -364,10 +365,10 @@ std::optional<NodeId> RowService::backlog() const {
 }
 
 bool RowService::is_delivered(uint64_t flushed) const {
-  return !ClockTree::needs_receipts(context_.place) || table_.log.is_received_through(flushed);
+  return !ClockTree::needs_push_acks(context_.place) || table_.log.is_received_through(flushed);
 }
 
-TableService::Commit RowService::begin_commit(bool hurry) {
+TableService::Commit RowService::begin_commit(bool urgent) {
   for (const auto& parts : caches_) {
     parts->sender.write_back();
     parts->sender.finish();
@@ -375,7 +376,7 @@ TableService::Commit RowService::begin_commit(bool hurry) {
   // In a strict table, the pushes of the current clock are held back until all workers have ticked,
   // including the one that waits for this commit. So the commit covers only complete clocks.
   const bool strict = table_.options.staleness.strict;
-  return {strict ? last_push_of_complete_clocks_ : flushed(), replicator_.request_sweep(hurry)};
+  return {strict ? last_push_of_complete_clocks_ : flushed(), replicator_.request_sweep(urgent)};
 }
 
 bool RowService::is_committed(const Commit& commit) const {
@@ -387,7 +388,8 @@ bool RowService::holds_back_updates() const {
 }
 
 Duration RowService::time_between_commits() const {
-  return Duration{table_.policy.leases() ? kPacesPerWriteBack * table_.options.pace.ns : 0};
+  return Duration{
+      table_.policy.leases() ? kSyncIntervalsPerWriteBack * table_.options.sync_interval.ns : 0};
 }
 
 void RowService::add_bookkeeping(TableStateMachine::Bookkeeping& sum) const {

@@ -50,7 +50,7 @@ class RowService final : public TableService {
 
   // Handles a *section*, the part of another node's message that concerns this table. Returns false
   // if it is malformed.
-  bool take(const ReceivedSection& section) override;
+  bool handle(const ReceivedSection& section) override;
   void poll() override;  // sends whatever is due
   // Reports that this node's rows now contain all updates of clocks below `complete`. `at_barrier`
   // says that the workers have reached this clock by meeting at a barrier.
@@ -75,8 +75,9 @@ class RowService final : public TableService {
   // them, because clocks are then announced through a tree of nodes (clock_tree.h).
   uint64_t flushed() const override { return table_.log.last_number(); }
   bool is_delivered(uint64_t flushed) const override;
-  // A *commit* brings all updates so far into the backups. `hurry` says that a worker waits for it.
-  Commit begin_commit(bool hurry) override;
+  // A *commit* brings all updates so far into the backups. `urgent` says that a worker waits for
+  // it.
+  Commit begin_commit(bool urgent) override;
   bool is_committed(const Commit& commit) const override;
   // Whether some updates reach the backups only by a commit, so that regular commits are needed.
   bool holds_back_updates() const override;
@@ -99,8 +100,8 @@ class RowService final : public TableService {
 
   CacheParts& cache_of(WorkerId worker) { return *caches_[table_.cache_of(worker)]; }
   // These two handle the messages to and from the owner of a row.
-  bool take_as_owner(const ReceivedSection& section);
-  bool take_from_owner(const ReceivedSection& section);
+  bool handle_as_owner(const ReceivedSection& section);
+  bool handle_from_owner(const ReceivedSection& section);
   // Records that the node `author` has changed rows that this node owns, so that backups and copies
   // get updated.
   void note_changes(std::span<const OwnedRow> rows, NodeId author);
@@ -112,8 +113,8 @@ class RowService final : public TableService {
   void act_on_intents(WorkerId worker, Clock clock);
   // Prefetches rows. `mode` says whether the owner is to keep the copies fresh. The copies must
   // have all updates of clocks below `needed`, and are wanted for `clocks` steps.
-  void want(CacheParts& parts, std::span<const Key> keys, CopyMode mode, Clock needed,
-            int64_t clocks);
+  void prefetch_rows(CacheParts& parts, std::span<const Key> keys, CopyMode mode, Clock needed,
+                     int64_t clocks);
   // These rows are no longer wanted, so their copies may be evicted.
   void stop_wanting(CacheParts& parts, std::span<const Key> keys);
 

@@ -11,8 +11,8 @@ uint64_t SafePoints::add(bool waited_for) {
 
 void SafePoints::begin_commit() {
   if (!context_.tables.has_backups || context_.place.leaves()) return;
-  const bool hurry = waited_for_ > begun_;
-  if (!hurry) {
+  const bool urgent = waited_for_ > begun_;
+  if (!urgent) {
     if (!commits_.empty()) return;
     if (last_ == begun_ && std::ranges::none_of(services_, &TableService::holds_back_updates))
       return;
@@ -24,12 +24,12 @@ void SafePoints::begin_commit() {
   }
   // The pong confirms that the backup node has received everything that was sent to it earlier. If
   // this node is the leader, that includes the copy of the progress log.
-  if (hurry) {
+  if (urgent) {
     context_.frames.open(backup_node_of(context_.place.self, context_.place), Section::ping);
     ++pings_;
   }
   Commit& commit = commits_.emplace_back(Commit{.point = last_, .pings = pings_});
-  for (const auto& service : services_) commit.of_tables.push_back(service->begin_commit(hurry));
+  for (const auto& service : services_) commit.of_tables.push_back(service->begin_commit(urgent));
   begun_ = last_;
   last_commit_ = context_.now;
 }

@@ -42,7 +42,7 @@ class TableStateMachine::Parts {
  private:
   void take_event(Event& event);
   void take_sections();
-  bool take(table::ReceivedSection section);
+  bool handle(table::ReceivedSection section);
   void advance_clocks();
   void report_progress();
   void set_timer();
@@ -66,15 +66,15 @@ class TableStateMachine::Parts {
 TableStateMachine::Parts::Parts(TableSet& tables, RowSource* lost_rows)
     : context_(tables),
       services_(make_services(context_)),
-      clocks_(context_.place, context_.frames, tables.ticks_unheard()),
+      clocks_(context_.place, context_.frames, tables.ticks_send_no_messages()),
       safe_points_(context_, services_),
       calls_(context_, services_, clocks_, safe_points_) {
   if (tables.recovers()) {
     recovery_.emplace(context_, services_, lost_rows);
     return;
   }
-  for (NodeId node{0}; node.value < context_.place.parties(); ++node.value) {
-    context_.identities.push_back(TableSet::identity_of_founder(node));
+  for (NodeId node{0}; node.value < context_.place.participants(); ++node.value) {
+    context_.identities.push_back(TableSet::identity_of_initial_node(node));
   }
   for (const auto& service : services_) service->start();
 }
@@ -107,11 +107,11 @@ void TableStateMachine::Parts::take_event(Event& event) {
     if (context_.frames.receive(arrived->envelope)) return;
     context_.out->log(Level::error, "dropped an unreadable message to the tables");
   } else if (const auto* posted = std::get_if<CallPosted>(&event)) {
-    calls_.take(static_cast<table::TableCall&>(*posted->call));
+    calls_.handle(static_cast<table::TableCall&>(*posted->call));
   } else if (const auto* fired = std::get_if<TimerFired>(&event)) {
     std::erase(timers_, Instant{static_cast<int64_t>(fired->tag)});
   } else if (const auto* up = std::get_if<PeerUp>(&event)) {
-    if (up->again && up->peer.value < context_.place.parties())
+    if (up->again && up->peer.value < context_.place.participants())
       context_.frames.link_restored(up->peer);
   } else if (const auto* notice = std::get_if<Notice>(&event)) {
     if (std::holds_alternative<JobStarted>(*notice)) context_.tables.unreported_recovery = {};
@@ -125,19 +125,19 @@ void TableStateMachine::Parts::take_sections() {
   while (!received.empty()) {
     table::ReceivedSection section = std::move(received.front());
     received.pop_front();
-    if (!take(std::move(section)))
+    if (!handle(std::move(section)))
       context_.out->log(Level::error, "dropped an unreadable message to the tables");
   }
 }
 
-bool TableStateMachine::Parts::take(table::ReceivedSection section) {
+bool TableStateMachine::Parts::handle(table::ReceivedSection section) {
   using table::Section;
   if (section.table.value >= services_.size()) return false;
-  if (recovery_) return recovery_->take(std::move(section));
+  if (recovery_) return recovery_->handle(std::move(section));
   switch (section.kind) {
     case Section::mark:
     case Section::progress:
-      return clocks_.take(section);
+      return clocks_.handle(section);
     case Section::ping:
       context_.frames.open(section.from, Section::pong);
       return true;
@@ -148,12 +148,12 @@ bool TableStateMachine::Parts::take(table::ReceivedSection section) {
       if (++replicated_nodes_ == context_.place.nodes) context_.out->notify(RebalanceReady{});
       return true;
     default:
-      return services_[section.table.value]->take(section);
+      return services_[section.table.value]->handle(section);
   }
 }
 
 void TableStateMachine::Parts::advance_clocks() {
-  calls_.count_delivered_clocks();
+  calls_.report_delivered_clocks();
   clocks_.update();
   const Clock slowest = clocks_.slowest();
   if (slowest.value <= context_.tables.slowest.load(std::memory_order_relaxed)) return;

@@ -48,7 +48,7 @@ class TableService {
 
   // Handles one section, which is the part of another node's message that concerns this table.
   // Returns false if it is malformed.
-  virtual bool take(const ReceivedSection& section) = 0;
+  virtual bool handle(const ReceivedSection& section) = 0;
   // Is called after every event, such as a message, a timer or a worker's request, and sends
   // whatever is due.
   virtual void poll() = 0;
@@ -86,7 +86,7 @@ class TableService {
     uint64_t flushed = 0;  // stands for the updates to commit, like a result of flushed()
     uint64_t round = 0;    // the number of the round of backups that the commit waits for
   };
-  virtual Commit begin_commit(bool hurry) = 0;  // `hurry`: a worker is waiting for it
+  virtual Commit begin_commit(bool urgent) = 0;  // `urgent`: a worker is waiting for it
   virtual bool is_committed(const Commit& commit) const = 0;
   // Whether some updates reach the backups only by a commit. Commits are then needed at regular
   // intervals, even if no worker asks for one.

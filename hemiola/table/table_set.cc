@@ -81,7 +81,7 @@ void make_initial_rows(NodeTable& table, const Place& place, uint32_t copies) {
       continue;
     }
     if ((owns || backs_up) && !one_array) table.store->reset(number);
-    if (owns) table.store->own(number, place.parties() > 1);
+    if (owns) table.store->own(number, place.participants() > 1);
   }
   table.owners = table.homes;
 }
@@ -116,7 +116,7 @@ void load_rotated(NodeTable& table, TableId model_table, RowSource& source) {
 }  // namespace table
 
 // Nodes that begin with the job can compute each other's identities. 0 is never a valid identity.
-uint64_t TableSet::identity_of_founder(NodeId rank) { return uint64_t{rank.value} + 1; }
+uint64_t TableSet::identity_of_initial_node(NodeId rank) { return uint64_t{rank.value} + 1; }
 
 TableSet::TableSet(TableSetup setup, const Place& place, Roster roster, Start start)
     : setup_(std::move(setup)),
@@ -124,20 +124,22 @@ TableSet::TableSet(TableSetup setup, const Place& place, Roster roster, Start st
       roster_(std::move(roster)),
       recovers_(start == Start::as_joiner),
       identity_((recovers_ ? uint64_t{roster_.generation} << 32 : 0) +
-                identity_of_founder(place.self)) {
+                identity_of_initial_node(place.self)) {
   if (setup_.copies != 1 && setup_.copies != 2) {
     throw Error(fmt::format("tables can be kept in 1 copy or in 2, not in {}", setup_.copies));
   }
   if (setup_.tables.size() > UINT16_MAX) throw Error("a job can have at most 65535 tables");
   std::ranges::for_each(setup_.tables, table::validate);
   const std::vector<size_t> capacities = table::cache_capacities(setup_, place_);
-  gate_.bound = StalenessRule::kUnbounded;
+  tightest_staleness_.bound = StalenessRule::kUnbounded;
   for (TableId id{0}; id.value < setup_.tables.size(); ++id.value) {
     const TableOptions& table = options(id);
     const StalenessRule rule = table.staleness;
     const bool is_sabotaged = table.sabotage == Sabotage::bound_off_by_one;
-    if (rule.bounded()) gate_.bound = std::min(gate_.bound, rule.bound + (is_sabotaged ? 1 : 0));
-    ticks_unheard_ &= !rule.bounded() && table.placement.rotates();
+    if (rule.bounded())
+      tightest_staleness_.bound =
+          std::min(tightest_staleness_.bound, rule.bound + (is_sabotaged ? 1 : 0));
+    ticks_send_no_messages_ &= !rule.bounded() && table.placement.rotates();
     const TableOptions* const previous = id.value > 0 ? &setup_.tables[id.value - 1] : nullptr;
     const bool continues_model_table = table.rotated && previous && previous->rotated &&
                                        previous->model().name == table.model().name;
@@ -165,7 +167,7 @@ void TableSet::prepare_generation() {
   slowest = 0;
   safe_point = 0;
   has_backups = copies() > 1;
-  ticks_alone_ = place_.workers() == 1 || !gate_.bounded();
+  ticks_are_local_ = place_.workers() == 1 || !tightest_staleness_.bounded();
   for (const auto& table : tables_) {
     const TableOptions& options = table->options;
     const uint32_t partitions =
@@ -173,7 +175,7 @@ void TableSet::prepare_generation() {
     table->homes = table::homes_of(partitions, place_, roster_);
     table->is_local =
         table->store && place_.nodes == 1 && (!options.staleness.strict || place_.workers() == 1);
-    table->latches = std::make_unique<Latches>(options.exact && place_.workers() > 1);
+    table->latches = std::make_unique<Latches>(options.locks_rows && place_.workers() > 1);
     table->relocations = 0;
     table->log.begin_generation(place_.nodes);
     table->caches.clear();
@@ -182,7 +184,7 @@ void TableSet::prepare_generation() {
           options.spec.row_length, NodeTable::copies_have_bases(options), table->cache_capacity,
           place_.nodes));
     }
-    ticks_alone_ &= table->is_local;
+    ticks_are_local_ &= table->is_local;
   }
 }
 

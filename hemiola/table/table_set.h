@@ -73,7 +73,7 @@ class TableSet {
   bool recovers() const { return recovers_; }
   // Distinguishes this process from all others that the job has had.
   uint64_t identity() const { return identity_; }
-  static uint64_t identity_of_founder(NodeId rank);  // of a node that began with the job
+  static uint64_t identity_of_initial_node(NodeId rank);  // of a node that began with the job
   uint32_t copies() const { return std::min(setup_.copies, place_.nodes); }
   const Sampling& sampling() const { return setup_.sampling; }
 
@@ -88,7 +88,7 @@ class TableSet {
   // consecutive rotated tables. Saved models and checkpoints number tables as the model does.
   bool rotated() const;  // whether any table is rotated
   // The number of tables of the model.
-  uint32_t in_model() const { return static_cast<uint32_t>(model_starts_.size()) - 1; }
+  uint32_t model_table_count() const { return static_cast<uint32_t>(model_starts_.size()) - 1; }
   const TableSpec& model_spec(TableId model_table) const;
   TableId model_table_of(TableId table) const;
 
@@ -133,14 +133,14 @@ class TableSet {
 
   // The tightest staleness bound of all tables: how many steps a worker may be ahead of the
   // slowest.
-  const StalenessRule& gate() const { return gate_; }
+  const StalenessRule& tightest_staleness() const { return tightest_staleness_; }
   // True if no other thread or node needs to know when a worker *ticks*, that is, ends a step. This
   // requires a job of one node without rotated tables, in which either there is only one worker or
   // no table has a staleness bound.
-  bool ticks_alone() const { return ticks_alone_; }
+  bool ticks_are_local() const { return ticks_are_local_; }
   // True if all tables are rotated and have no staleness bound, so that a tick causes no message to
   // another node.
-  bool ticks_unheard() const { return ticks_unheard_; }
+  bool ticks_send_no_messages() const { return ticks_send_no_messages_; }
 
   // The event loop publishes the following for the workers.
 
@@ -148,11 +148,11 @@ class TableSet {
   // earlier clocks.
   std::atomic<int32_t> slowest{0};
   // Whether there are partitions that have backups on other nodes, or that must still move to new
-  // owners. Only then does Client::secure(), which makes a worker's updates survive the failure of
-  // its node, have something to wait for.
+  // owners. Only then does Client::request_safe_point(), which makes a worker's updates survive the
+  // failure of its node, have something to wait for.
   std::atomic<bool> has_backups{false};
-  // Client::secure() returns increasing numbers. Once safe_point has reached one of them, the
-  // changes that the worker made before that call are in the backups.
+  // Client::request_safe_point() returns increasing numbers. Once safe_point has reached one of
+  // them, the changes that the worker made before that call are in the backups.
   std::atomic<uint64_t> safe_point{0};
 
   // This is set on all nodes when the job is about to end for lack of memory. It pauses the
@@ -180,9 +180,9 @@ class TableSet {
   std::vector<std::unique_ptr<table::NodeTable>> tables_;
   // By table of the model, the first table that holds it. The last element is size().
   std::vector<uint32_t> model_starts_;
-  StalenessRule gate_;
-  bool ticks_alone_ = true;
-  bool ticks_unheard_ = true;
+  StalenessRule tightest_staleness_;
+  bool ticks_are_local_ = true;
+  bool ticks_send_no_messages_ = true;
 };
 
 }  // namespace hemiola

@@ -18,7 +18,7 @@ bool has_all_rows(const FetchCall& call) {
 
 }  // namespace
 
-void WorkerCalls::take(TableCall& call) {
+void WorkerCalls::handle(TableCall& call) {
   if (call.operation == Operation::fetch) {
     auto& fetch = static_cast<FetchCall&>(call);
     services_[fetch.table.value]->fetch(fetch);
@@ -51,19 +51,19 @@ void WorkerCalls::flush(FlushCall& call) {
     services_[table]->flush(call, call.uses[table]);
     if (call.operation == Operation::tick) services_[table]->intend(call, call.intents);
   }
-  if (call.operation == Operation::secure) {
+  if (call.operation == Operation::safe_point) {
     call.safe_point = context_.tables.has_backups ? safe_points_.add(call.wait) : 0;
   } else if (call.operation != Operation::release) {
     call.barriers_before = clocks_.barriers();
-    UncountedClock& clock = uncounted_.emplace_back(
-        UncountedClock{call.worker, call.clock, call.operation == Operation::barrier, {}});
+    UnreportedClock& clock = unreported_clocks_.emplace_back(
+        UnreportedClock{call.worker, call.clock, call.operation == Operation::barrier, {}});
     for (const auto& service : services_) clock.flushed.push_back(service->flushed());
   }
 }
 
-void WorkerCalls::count_delivered_clocks() {
-  for (; !uncounted_.empty(); uncounted_.pop_front()) {
-    const UncountedClock& next = uncounted_.front();
+void WorkerCalls::report_delivered_clocks() {
+  for (; !unreported_clocks_.empty(); unreported_clocks_.pop_front()) {
+    const UnreportedClock& next = unreported_clocks_.front();
     for (size_t table = 0; table < services_.size(); ++table) {
       if (!services_[table]->is_delivered(next.flushed[table])) return;
     }
@@ -116,12 +116,13 @@ bool WorkerCalls::may_complete(const TableCall& call) const {
       return reserve.wanted.empty() || reserve.granted;
     }
     case Operation::tick:
-      return !backlog() && context_.tables.gate().may_start(call.clock, clocks_.slowest());
+      return !backlog() &&
+             context_.tables.tightest_staleness().may_start(call.clock, clocks_.slowest());
     case Operation::barrier:
       return clocks_.barriers() > static_cast<const FlushCall&>(call).barriers_before;
-    case Operation::secure: {
-      const auto& secure = static_cast<const FlushCall&>(call);
-      return !secure.wait || safe_points_.is_safe(secure.safe_point);
+    case Operation::safe_point: {
+      const auto& request = static_cast<const FlushCall&>(call);
+      return !request.wait || safe_points_.is_safe(request.safe_point);
     }
   }
   return true;
@@ -133,7 +134,7 @@ std::string WorkerCalls::reason_for_waiting(const TableCall& call) const {
   if (call.operation == Operation::fetch) return fmt::format("for rows (the slowest: {})", slowest);
   if (call.operation == Operation::reserve) return "for partitions that other workers are using";
   if (call.operation == Operation::barrier) return "at a barrier: " + slowest;
-  if (call.operation == Operation::secure) return "for its changes to be on two nodes";
+  if (call.operation == Operation::safe_point) return "for its changes to be on two nodes";
   if (const auto node = backlog())
     return fmt::format("for node {} to process updates", node->value);
   return fmt::format("to start clock {}: {}", call.clock.value, slowest);

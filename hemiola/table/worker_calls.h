@@ -29,9 +29,9 @@ class WorkerCalls {
       : context_(context), services_(services), clocks_(clocks), safe_points_(safe_points) {}
 
   // Starts to handle a call. The call is pending until complete_calls() completes it.
-  void take(TableCall& call);
+  void handle(TableCall& call);
   // Reports to the ClockTree the clocks whose updates have been delivered by now.
-  void count_delivered_clocks();
+  void report_delivered_clocks();
   // Completes the calls that need not wait any longer, and warns of long waits.
   void complete_calls();
 
@@ -43,7 +43,7 @@ class WorkerCalls {
     Instant next_warning;
   };
   // A worker's clock that has not been reported yet.
-  struct UncountedClock {
+  struct UnreportedClock {
     WorkerId worker;
     Clock clock;
     bool at_barrier = false;  // the worker has entered a barrier with this clock
@@ -65,7 +65,7 @@ class WorkerCalls {
   ClockTree& clocks_;
   SafePoints& safe_points_;
   std::vector<Waiting> waiting_;
-  std::deque<UncountedClock> uncounted_;
+  std::deque<UnreportedClock> unreported_clocks_;
 };
 
 }  // namespace hemiola::table

@@ -21,7 +21,7 @@ Bytes rest_of(const Reader& in, const Bytes& body) {
 
 Bytes FileRequest::encode(uint64_t id) const {
   Writer out(64 + name.size() + bytes.size());
-  out.put(id).put(what).put_text(name).put(offset).put(size);
+  out.put(id).put(kind).put_text(name).put(offset).put(size);
   return with_payload(std::move(out), bytes);
 }
 
@@ -29,12 +29,12 @@ std::optional<FileRequest> FileRequest::decode(const Bytes& body, uint64_t& id) 
   Reader in(body);
   FileRequest r;
   id = in.get<uint64_t>();
-  const auto what = in.get<uint8_t>();
+  const auto kind = in.get<uint8_t>();
   r.name = in.get_text();
   r.offset = in.get<uint64_t>();
   r.size = in.get<uint32_t>();
-  if (!in.ok() || what >= static_cast<uint8_t>(What::gone)) return std::nullopt;
-  r.what = static_cast<What>(what);
+  if (!in.ok() || kind >= static_cast<uint8_t>(Kind::client_left)) return std::nullopt;
+  r.kind = static_cast<Kind>(kind);
   r.bytes = rest_of(in, body);
   return r;
 }

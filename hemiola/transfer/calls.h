@@ -16,14 +16,15 @@ namespace hemiola {
 // A client waits for the answer before it sends its next request, and resends a request after a
 // connection breaks. Every request must therefore be idempotent.
 struct FileRequest {
-  enum class What : uint8_t {
+  enum class Kind : uint8_t {
     read,    // up to `size` bytes from `offset` on
     create,  // start a new file
     write,   // append `bytes`; `offset` is the size so far
     commit,  // the file is complete, so make it visible under its name
-    gone     // never sent: tells the server thread to discard a departed node's uncommitted files
+    // Never sent. It tells the server thread to discard a departed node's uncommitted files.
+    client_left
   };
-  What what{};
+  Kind kind{};
   std::string name;  // of the file
   uint64_t offset = 0;
   uint32_t size = 0;
@@ -64,12 +65,13 @@ struct AskFile : FileCall {
   NodeId to;
   // If false, the call also fails when the connection breaks, or when no answer comes within a few
   // seconds while the job's set of nodes is changing. The caller can then try another node.
-  bool patient = true;
+  bool waits_for_reconnect = true;
   FileRequest request;
   FileAnswer answer;  // result
 };
 
-// Waits for a request from any node. Every request except `gone` must be answered with AnswerFile.
+// Waits for a request from any node. Every request except `client_left` must be answered with
+// AnswerFile.
 struct NextFileRequest : FileCall {
   NextFileRequest() : FileCall(Op::next) {}
   NodeId from;  // this and the following fields are results

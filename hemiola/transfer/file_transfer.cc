@@ -14,7 +14,7 @@
 namespace hemiola {
 namespace {
 
-using What = FileRequest::What;
+using RequestKind = FileRequest::Kind;
 
 // Reads up to `size` bytes from `offset` on, and also returns the file's size.
 FileAnswer read_part(const std::string& path, uint64_t offset, uint32_t size) {
@@ -44,7 +44,7 @@ FileAnswer read_part(const std::string& path, uint64_t offset, uint32_t size) {
 }  // namespace
 
 // Peers are trusted. This check only prevents a name from pointing outside the folder by mistake.
-FilePlaces files_in(std::string folder) {
+PathResolver files_in(std::string folder) {
   return [folder = std::move(folder)](const std::string& name) {
     const std::filesystem::path path(name);
     const bool has_parent_part =
@@ -56,10 +56,10 @@ FilePlaces files_in(std::string folder) {
   };
 }
 
-FileAnswer FileTransfer::ask(FileRequest request, bool patient) const {
+FileAnswer FileTransfer::ask(FileRequest request, bool waits_for_reconnect) const {
   AskFile call;
   call.to = server_;
-  call.patient = patient;
+  call.waits_for_reconnect = waits_for_reconnect;
   call.request = std::move(request);
   run_call_(call);
   if (!call.answer.error.empty()) {
@@ -72,7 +72,7 @@ void FileTransfer::fetch(const std::string& name, const std::string& to_path) co
   Publisher file(to_path, store_);
   uint64_t size = 0;
   for (uint64_t at = 0; at == 0 || at < size;) {
-    const FileAnswer part = ask({What::read, name, at, kFileChunk, {}});
+    const FileAnswer part = ask({RequestKind::read, name, at, kFileChunk, {}});
     if (at > 0 && part.file_size != size) throw Error(name + " has changed while it was read");
     size = part.file_size;
     file.write(part.bytes.data(), part.bytes.size());
@@ -83,24 +83,25 @@ void FileTransfer::fetch(const std::string& name, const std::string& to_path) co
 }
 
 std::string FileTransfer::read(const std::string& name) const {
-  const FileAnswer all = ask({What::read, name, 0, kFileChunk, {}});
+  const FileAnswer all = ask({RequestKind::read, name, 0, kFileChunk, {}});
   return {reinterpret_cast<const char*>(all.bytes.data()), all.bytes.size()};
 }
 
-FileAnswer FileTransfer::read_chunk(const std::string& name, uint64_t offset, bool patient) const {
-  return ask({What::read, name, offset, kFileChunk, {}}, patient);
+FileAnswer FileTransfer::read_chunk(const std::string& name, uint64_t offset,
+                                    bool waits_for_reconnect) const {
+  return ask({RequestKind::read, name, offset, kFileChunk, {}}, waits_for_reconnect);
 }
 
 void FileTransfer::send(const std::string& path, const std::string& name) const {
-  ask({What::create, name, 0, 0, {}});
+  ask({RequestKind::create, name, 0, 0, {}});
   for (uint64_t at = 0;;) {
     FileAnswer part = read_part(path, at, kFileChunk);
     if (part.bytes.empty()) break;
     const size_t size = part.bytes.size();
-    ask({What::write, name, at, 0, std::move(part.bytes)});
+    ask({RequestKind::write, name, at, 0, std::move(part.bytes)});
     at += size;
   }
-  ask({What::commit, name, 0, 0, {}});
+  ask({RequestKind::commit, name, 0, 0, {}});
 }
 
 void FileServer::serve() {
@@ -112,7 +113,7 @@ void FileServer::serve() {
       reply.to = next.from;
       reply.id = next.id;
       reply.answer = answer(next.from, next.request);
-      if (next.request.what != What::gone) run_call_(reply);
+      if (next.request.kind != RequestKind::client_left) run_call_(reply);
     }
   } catch (const JobEnded&) {
     uploads_.clear();
@@ -122,25 +123,25 @@ void FileServer::serve() {
 FileAnswer FileServer::answer(NodeId from, const FileRequest& request) {
   const Key key{from, request.name};
   try {
-    switch (request.what) {
-      case What::read: {
+    switch (request.kind) {
+      case RequestKind::read: {
         const std::string path = fetched_(request.name);
         if (path.empty()) return {"", FileAnswer::kNotReady, {}};
         return read_part(path, request.offset, request.size);
       }
-      case What::create:
+      case RequestKind::create:
         if (!sent_) throw Error("this node takes no files");
         committed_.erase(key);
         uploads_.erase(key);
         uploads_[key].file = std::make_unique<Publisher>(sent_(request.name), store_);
         break;
-      case What::write:
+      case RequestKind::write:
         write(key, request);
         break;
-      case What::commit:
+      case RequestKind::commit:
         commit(key);
         break;
-      case What::gone:
+      case RequestKind::client_left:
         std::erase_if(uploads_, [&](const auto& at) { return at.first.first == from; });
         std::erase_if(committed_, [&](const Key& at) { return at.first == from; });
         break;

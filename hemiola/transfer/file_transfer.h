@@ -42,13 +42,13 @@ class FileTransfer {
   void send(const std::string& path, const std::string& name) const;
   // Returns the content of a file of at most kFileChunk bytes.
   std::string read(const std::string& name) const;
-  // Reads up to kFileChunk bytes from `offset` on. If `patient` is set, it keeps waiting, and
-  // resends the request after a broken connection. Otherwise it fails when the connection breaks,
-  // or when no answer comes for a few seconds while the set of nodes changes.
-  FileAnswer read_chunk(const std::string& name, uint64_t offset, bool patient) const;
+  // Reads up to kFileChunk bytes from `offset` on. If `waits_for_reconnect` is set, it keeps
+  // waiting, and resends the request after a broken connection. Otherwise it fails when the
+  // connection breaks, or when no answer comes for a few seconds while the set of nodes changes.
+  FileAnswer read_chunk(const std::string& name, uint64_t offset, bool waits_for_reconnect) const;
 
  private:
-  FileAnswer ask(FileRequest request, bool patient = true) const;
+  FileAnswer ask(FileRequest request, bool waits_for_reconnect = true) const;
 
   const CallRunner run_call_;
   const NodeId server_;
@@ -58,15 +58,15 @@ class FileTransfer {
 // Maps a name to a local path, and throws Error if other nodes may not access that file. For reads,
 // an empty path means that the file does not exist yet. The server then answers
 // FileAnswer::kNotReady, which tells the other node to ask again later.
-using FilePlaces = std::function<std::string(const std::string& name)>;
+using PathResolver = std::function<std::string(const std::string& name)>;
 // Resolves relative names inside the folder and rejects all others.
-FilePlaces files_in(std::string folder);
+PathResolver files_in(std::string folder);
 
 class FileServer {
  public:
   // `fetched` locates the files that other nodes download, and `sent` the files that they upload.
   // If `sent` is empty, uploads are refused.
-  FileServer(CallRunner run_call, FilePlaces fetched, FilePlaces sent = {},
+  FileServer(CallRunner run_call, PathResolver fetched, PathResolver sent = {},
              const FileStore& store = disk())
       : run_call_(std::move(run_call)),
         fetched_(std::move(fetched)),
@@ -91,8 +91,8 @@ class FileServer {
   void commit(const Key& key);
 
   const CallRunner run_call_;
-  const FilePlaces fetched_;
-  const FilePlaces sent_;
+  const PathResolver fetched_;
+  const PathResolver sent_;
   const FileStore& store_;
   std::map<Key, Upload> uploads_;
   std::set<Key> committed_;  // finished uploads, so that a repeated commit does nothing

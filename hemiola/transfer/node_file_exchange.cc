@@ -72,7 +72,7 @@ void NodeFileExchange::download(const std::string& name,
     try {
       // The first request waits for the connection, since the peer may still be starting.
       chunk = FileTransfer([this](Call& call) { call_node(call); }, peers_[peer])
-                  .read_chunk(requested, offset, /*patient=*/!size);
+                  .read_chunk(requested, offset, /*waits_for_reconnect=*/!size);
       if (chunk.file_size == FileAnswer::kNotReady) {
         ::usleep(kNotReadyPollUs);
         continue;

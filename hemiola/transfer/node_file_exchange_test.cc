@@ -31,7 +31,7 @@ class NodeFileExchangeTest : public testing::Test {
     if (before_answer_) before_answer_();
     Peer& peer = peers_[ask.to.value / 2];
     if (peer.answers_until_failure-- <= 0) throw Error("the node has failed");
-    const FilePlaces places = [&](const std::string& name) { return peer.exchange.locate(name); };
+    const PathResolver places = [&](const std::string& name) { return peer.exchange.locate(name); };
     ask.answer = FileServer({}, places).answer(NodeId{1}, ask.request);
     peer.bytes_sent += ask.answer.bytes.size();
   }

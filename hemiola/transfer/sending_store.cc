@@ -24,7 +24,7 @@ std::string SendingStore::marker_of(const Member& member) const {
 }
 
 // If the marker cannot be written, other nodes upload their files, which is harmless.
-void SendingStore::enter(const std::string& run, const std::string& checkpoints) {
+void SendingStore::set_folders(const std::string& run, const std::string& checkpoints) {
   const std::lock_guard lock(mutex_);
   std::error_code ignored;
   if (!folders_.empty()) std::filesystem::remove(marker_of(self_), ignored);
@@ -32,7 +32,7 @@ void SendingStore::enter(const std::string& run, const std::string& checkpoints)
   std::ofstream(marker_of(self_)) << self_.instance;
 }
 
-void SendingStore::follow(const Member& leader) {
+void SendingStore::set_leader(const Member& leader) {
   const std::lock_guard lock(mutex_);
   leader_ = leader;
 }
@@ -41,7 +41,7 @@ bool SendingStore::is_remote() const {
   std::unique_lock lock(mutex_);
   if (leader_.node == self_.node || folders_.empty()) return false;
   const std::string marker = marker_of(leader_), wanted = std::to_string(leader_.instance);
-  lock.unlock();  // follow() must not wait for a disk
+  lock.unlock();  // set_leader() must not wait for a disk
   return text_in(marker) != wanted;
 }
 

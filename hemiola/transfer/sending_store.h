@@ -34,9 +34,9 @@ class SendingStore final : public FileStore {
 
   // Sets the local paths of the run folder and of the checkpoint folder, and writes the marker
   // file.
-  void enter(const std::string& run, const std::string& checkpoints);
+  void set_folders(const std::string& run, const std::string& checkpoints);
   // Sets the leader, to which files are uploaded from now on.
-  void follow(const Member& leader);
+  void set_leader(const Member& leader);
   // Returns the local path for a file that another node uploads under `name`, while this node is
   // the leader.
   std::string local_path_of(const std::string& name) const;

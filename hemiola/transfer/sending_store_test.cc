@@ -19,11 +19,11 @@ TEST(SendingStore, A_file_is_uploaded_to_a_remote_leader_and_otherwise_stays_loc
   };
   SendingStore store(run_call, NodeId{1}, 11);
   std::filesystem::create_directory(here.path("a"));
-  leader.enter(there.path("b"), there.path("safe"));
+  leader.set_folders(there.path("b"), there.path("safe"));
   for (SendingStore* local_store : {&store, &neighbour})
-    local_store->enter(here.path("a"), here.path("a/safe"));
+    local_store->set_folders(here.path("a"), here.path("a/safe"));
   const auto write = [&](uint32_t leader_rank, uint64_t instance, const std::string& name) {
-    store.follow({.node = NodeId{leader_rank}, .instance = instance});
+    store.set_leader({.node = NodeId{leader_rank}, .instance = instance});
     Publisher file(here.path("a/") + name, store);
     file.write("abc", 3);
     file.commit();

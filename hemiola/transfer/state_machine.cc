@@ -13,7 +13,7 @@ constexpr Duration kFileAnswerTimeout = milliseconds(5000);  // applies during a
 // Whether the request must time out during a membership change. Workers wait for the model files
 // that they send, and the change cannot complete until the workers have stopped.
 bool delays_membership_change(const AskFile& ask) {
-  return !ask.patient || ask.request.what != FileRequest::What::read;
+  return !ask.waits_for_reconnect || ask.request.kind != FileRequest::Kind::read;
 }
 
 std::string node_left_message(NodeId node) {
@@ -33,7 +33,7 @@ void FileStateMachine::fail_requests(const Which& which, Outbox& out) {
 }
 
 bool FileStateMachine::cannot_be_delivered(const AskFile& ask) const {
-  return membership_changing_ && ask.request.what != FileRequest::What::read &&
+  return membership_changing_ && ask.request.kind != FileRequest::Kind::read &&
          !links_.contains(ask.to);
 }
 
@@ -50,7 +50,10 @@ void FileStateMachine::on(Event& event, Instant now, Outbox& out) {
   } else if (auto* lost = std::get_if<PeerLost>(&event)) {
     links_.erase(lost->peer);
     fail_requests(
-        [&](const auto& at) { return !at.second->patient && at.second->to == lost->peer; }, out);
+        [&](const auto& at) {
+          return !at.second->waits_for_reconnect && at.second->to == lost->peer;
+        },
+        out);
     for (const auto& [id, ask] : pending_) {
       if (ask->to == kAnyNode) send(id, *ask, out);
     }
@@ -137,7 +140,7 @@ void FileStateMachine::on_membership(const Membership& membership, Outbox& out) 
   std::erase_if(clients_, [&](NodeId client) {
     if (membership.has(client) || links_.contains(client)) return false;
     std::erase_if(unanswered_, [&](const Id& id) { return id.first == client; });
-    requests_.push_back({{client, 0}, {FileRequest::What::gone, {}, 0, 0, {}}});
+    requests_.push_back({{client, 0}, {FileRequest::Kind::client_left, {}, 0, 0, {}}});
     return true;
   });
 }

@@ -7,7 +7,7 @@
 //
 // Each thread has at most one request in flight, so memory is bounded by the number of threads.
 // When a connection breaks, unanswered requests are resent over the next connection, unless the
-// caller prefers them to fail (AskFile::patient is false).
+// caller prefers them to fail (AskFile::waits_for_reconnect is false).
 #pragma once
 
 #include <deque>

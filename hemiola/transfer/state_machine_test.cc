@@ -17,7 +17,7 @@ class FileStateMachineTest : public testing::Test {
     on(MessageArrived{{from, NodeId{2}, Generation{1}, kind, std::move(body)}});
   }
   static Bytes request(uint64_t id) {
-    return FileRequest{FileRequest::What::read, "a", 0, 9, {}}.encode(id);
+    return FileRequest{FileRequest::Kind::read, "a", 0, 9, {}}.encode(id);
   }
 
   FileStateMachine state_machine_{40};
@@ -54,7 +54,7 @@ TEST_F(FileStateMachineTest, A_request_to_a_node_that_leaves_the_job_fails) {
 TEST_F(FileStateMachineTest, An_impatient_request_fails_when_the_link_breaks) {
   AskFile ask;
   ask.to = kServer;
-  ask.patient = false;
+  ask.waits_for_reconnect = false;
   on(CallPosted{&ask});
   on(PeerLost{kOther, "reset"});
   EXPECT_TRUE(out_.completions.empty());
@@ -66,7 +66,7 @@ TEST_F(FileStateMachineTest, An_impatient_request_fails_when_the_link_breaks) {
 TEST_F(FileStateMachineTest, An_impatient_request_times_out_only_during_a_membership_change) {
   AskFile before, after;
   before.to = after.to = kServer;
-  before.patient = after.patient = false;
+  before.waits_for_reconnect = after.waits_for_reconnect = false;
   on(CallPosted{&before});
   on(TimerFired{StateMachineId::files, 41});
   EXPECT_TRUE(out_.completions.empty());
@@ -82,7 +82,7 @@ TEST_F(FileStateMachineTest, An_impatient_request_times_out_only_during_a_member
 
 TEST_F(FileStateMachineTest, An_upload_to_a_failed_leader_does_not_delay_a_membership_change) {
   AskFile sent;
-  sent.to = kServer, sent.request.what = FileRequest::What::write;
+  sent.to = kServer, sent.request.kind = FileRequest::Kind::write;
   on(CallPosted{&sent});
   on(PeerLost{kServer, "reset"});
   EXPECT_TRUE(out_.completions.empty());
@@ -116,7 +116,7 @@ TEST_F(FileStateMachineTest, A_server_thread_is_notified_when_a_client_leaves_th
   EXPECT_TRUE(out_.completions.empty());  // the client may still reconnect and ask again
   on(Notice{MembershipChanged{{Generation{2}, {{kServer, "", 1, WorkerId{0}}}}}});
   ASSERT_EQ(out_.completions.size(), 1u);
-  EXPECT_EQ(next.request.what, FileRequest::What::gone);
+  EXPECT_EQ(next.request.kind, FileRequest::Kind::client_left);
   EXPECT_EQ(next.from, kOther);
 }
 

@@ -76,16 +76,16 @@ void bind_launch(nb::module_& m) {
       .def_prop_ro("node", [](Order o) { return o.place.self.value; })
       .def_prop_ro("nodes", [](Order o) { return o.nodes; })
       .def_prop_ro("environment", [](Order o) { return o.environment; })
-      .def_prop_ro("later", [](Order o) { return o.place.comes_later; })
+      .def_prop_ro("joins_later", [](Order o) { return o.place.joins_later; })
       .def_prop_ro("store_socket", [](Order o) { return o.place.store_socket; })
       .def_prop_ro("attempt", [](Order o) { return o.place.rendezvous; })
       .def_prop_ro("out", [](Order o) { return o.flags.run_folder; })
       .def_prop_ro("events_file", [](Order o) { return o.flags.events_file; })
       .def_prop_ro("resume", [](Order o) { return o.flags.resume.path; })
       .def("setting", [](Order o, const std::string& key) { return o.job.engine.text(key); })
-      .def("names", [](Order o, const std::string& key) { return o.job.engine.has_named(key); })
+      .def("is_set", [](Order o, const std::string& key) { return o.job.engine.has_named(key); })
       .def("files", files_of)
-      .def("moved", order_for_actor);
+      .def("for_actor", order_for_actor);
   m.attr("left_status") = kLeftStatus;
   const Bytes none = encode_membership(Membership{});
   m.attr("no_membership") = nb::bytes(none.data(), none.size());

@@ -1,5 +1,5 @@
 // Converts Python values to lines of text for the `hemiola` program, or to training data in memory.
-// For speed, integers and plain words are formatted here. All other ids go to a `spell` function
+// For speed, integers and plain words are formatted here. All other ids go to an encoder function
 // from python/hemiola/_ids.py, which returns their escaped text.
 #include <nanobind/ndarray.h>
 #include <nanobind/stl/unique_ptr.h>
@@ -39,9 +39,9 @@ bool add_plain_id(std::string& text, PyObject* id) {
   return true;
 }
 
-void add_id(std::string& text, nb::handle id, nb::handle spell) {
+void add_id(std::string& text, nb::handle id, nb::handle encoder) {
   if (add_plain_id(text, id.ptr())) return;
-  const auto name = nb::cast<nb::bytes>(spell(id));
+  const auto name = nb::cast<nb::bytes>(encoder(id));
   text.append(name.c_str(), name.size());
 }
 
@@ -65,15 +65,15 @@ using Numbers = nb::ndarray<const T, nb::ndim<1>, nb::c_contig>;
 using Cells = std::vector<nb::object>;  // by column: a list, or Numbers<int64_t>
 
 // Visits the cells row by row. It calls number(column, int64_t) for a cell of an array, and
-// other(column, value, the column's element of `spell`) for a cell of a list. Error messages count
-// the rows from `first_row` on.
+// other(column, value, the column's element of `encoders`) for a cell of a list. Error messages
+// count the rows from `first_row` on.
 template <class Number, class Other>
-void for_each_cell(const Cells& columns, const nb::list& spell, size_t first_row, Number number,
+void for_each_cell(const Cells& columns, const nb::list& encoders, size_t first_row, Number number,
                    Other other) {
   const size_t rows = nb::len(columns.at(0));
   std::vector<const int64_t*> numbers;  // by column; nullptr if the column is a list
   for (const nb::object& column : columns) {
-    if (nb::len(column) != rows || columns.size() > spell.size())
+    if (nb::len(column) != rows || columns.size() > encoders.size())
       throw Error("a column is missing");
     numbers.push_back(
         PyList_Check(column.ptr()) ? nullptr : nb::cast<Numbers<int64_t>>(column, false).data());
@@ -85,7 +85,7 @@ void for_each_cell(const Cells& columns, const nb::list& spell, size_t first_row
         if (numbers[c]) {
           number(c, numbers[c][row]);
         } else {
-          other(c, PyList_GET_ITEM(columns[c].ptr(), row), PyList_GET_ITEM(spell.ptr(), c));
+          other(c, PyList_GET_ITEM(columns[c].ptr(), row), PyList_GET_ITEM(encoders.ptr(), c));
         }
       }
     }
@@ -97,38 +97,37 @@ void for_each_cell(const Cells& columns, const nb::list& spell, size_t first_row
   }
 }
 
-nb::bytes records(const Cells& columns, const nb::list& spell, size_t first_row) {
+nb::bytes format_rows(const Cells& columns, const nb::list& encoders, size_t first_row) {
   std::string text;
   const auto end_cell = [&](size_t c) { text += c + 1 < columns.size() ? '\t' : '\n'; };
   for_each_cell(
-      columns, spell, first_row, [&](size_t c, int64_t n) { add_number(text, n), end_cell(c); },
-      [&](size_t c, nb::handle value, nb::handle spell_value) {
-        spell_value.is_none() ? add_rating(text, rating_of(value))
-                              : add_id(text, value, spell_value);
+      columns, encoders, first_row, [&](size_t c, int64_t n) { add_number(text, n), end_cell(c); },
+      [&](size_t c, nb::handle value, nb::handle encoder) {
+        encoder.is_none() ? add_rating(text, rating_of(value)) : add_id(text, value, encoder);
         end_cell(c);
       });
   return nb::bytes(text.data(), text.size());
 }
 
-void add_events(MemoryData& data, const Cells& columns, const nb::list& spell) {
+void add_events(MemoryData& data, const Cells& columns, const nb::list& encoders) {
   Ratings& to = data.ratings.train;
   const auto add = [&](size_t c, auto id) {
     c == 0 ? to.user.push_back(data.users.row_of(id)) : to.item.push_back(data.items.row_of(id));
   };
   std::string name;
   for_each_cell(
-      columns, spell, to.size(),
+      columns, encoders, to.size(),
       [&](size_t c, int64_t n) { c < 2 ? add(c, n) : to.value.push_back(static_cast<float>(n)); },
-      [&](size_t c, nb::handle value, nb::handle spell_value) {
+      [&](size_t c, nb::handle value, nb::handle encoder) {
         if (c == 2) return to.value.push_back(rating_of(value));
-        name.clear(), add_id(name, value, spell_value), add(c, std::string_view(name));
+        name.clear(), add_id(name, value, encoder), add(c, std::string_view(name));
       });
   // Without a column of ratings the events are clicks, which are stored as infinite ratings.
   while (to.size() < to.user.size()) to.value.push_back(INFINITY);
 }
 
 std::vector<float> scores_of_pairs(const Predictor& model, const Cells& columns,
-                                   const nb::list& spell, size_t first_row) {
+                                   const nb::list& encoders, size_t first_row) {
   const auto& pairs = dynamic_cast<const UserItems&>(model);
   std::vector<float> scores;
   std::string names[2];
@@ -138,9 +137,10 @@ std::vector<float> scores_of_pairs(const Predictor& model, const Cells& columns,
     names[0].clear(), names[1].clear();
   };
   for_each_cell(
-      columns, spell, first_row, [&](size_t c, int64_t n) { add_number(names[c], n), end_cell(c); },
-      [&](size_t c, nb::handle value, nb::handle spell_value) {
-        add_id(names[c], value, spell_value), end_cell(c);
+      columns, encoders, first_row,
+      [&](size_t c, int64_t n) { add_number(names[c], n), end_cell(c); },
+      [&](size_t c, nb::handle value, nb::handle encoder) {
+        add_id(names[c], value, encoder), end_cell(c);
       });
   return scores;
 }
@@ -168,9 +168,9 @@ std::unique_ptr<MemoryData> copy_of(const MemoryData& data) {
   return copy;
 }
 
-nb::bytes sentence(const nb::list& words, const nb::callable& spell) {
+nb::bytes format_sentence(const nb::list& words, const nb::callable& encoder) {
   std::string text;
-  for (const nb::handle word : words) add_id(text, word, spell), text += ' ';
+  for (const nb::handle word : words) add_id(text, word, encoder), text += ' ';
   text += '\n';
   return nb::bytes(text.data(), text.size());
 }
@@ -178,7 +178,8 @@ nb::bytes sentence(const nb::list& words, const nb::callable& spell) {
 }  // namespace
 
 void bind_lines(nb::module_& m) {
-  m.def("records", records).def("sentence", sentence).def("scores_of_pairs", scores_of_pairs);
+  m.def("format_rows", format_rows).def("format_sentence", format_sentence);
+  m.def("scores_of_pairs", scores_of_pairs);
   nb::class_<MemoryData>(m, "Memory")
       .def(nb::init<>())
       .def("copy", copy_of, nb::keep_alive<0, 1>())

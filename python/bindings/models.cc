@@ -91,10 +91,10 @@ auto score(const ModelReader& model, const std::string& path, uint32_t threads,
 
 // For each role, such as user or item, returns the index of the column that has a usual name for
 // that role, if there is one. The rules are those for the header line of a file.
-auto places_by_name(const std::vector<std::string>& names, bool triples) {
+auto columns_by_role(const std::vector<std::string>& names, bool triples) {
   std::vector<std::optional<size_t>> places;
   for (const ColumnRole& role : triples ? triple_roles() : rating_roles()) {
-    const size_t place = place_by_usual_name(names, role.usual);
+    const size_t place = position_by_usual_name(names, role.usual_names);
     places.push_back(place == Columns::kNone ? std::nullopt : std::optional(place));
   }
   return places;
@@ -102,13 +102,13 @@ auto places_by_name(const std::vector<std::string>& names, bool triples) {
 
 // Returns how `hemiola train` interprets the data ("ratings", "clicks", or "" for anything else),
 // and the name of a numeric column that it does not accept as ratings, if there is one.
-nb::tuple events_in(const DetectedFormat& detected) {
-  using Holds = DetectedFormat::Holds;
-  const char* kind = detected.holds == Holds::ratings  ? "ratings"
-                     : detected.holds == Holds::clicks ? "clicks"
-                                                       : "";
-  return nb::make_tuple(kind,
-                        python_text(detected.no_ratings.empty() ? "" : detected.columns.called(2)));
+nb::tuple detected_interactions(const DetectedFormat& detected) {
+  using Content = DetectedFormat::Content;
+  const char* kind = detected.content == Content::ratings  ? "ratings"
+                     : detected.content == Content::clicks ? "clicks"
+                                                           : "";
+  return nb::make_tuple(
+      kind, python_text(detected.why_not_ratings.empty() ? "" : detected.columns.selector_of(2)));
 }
 
 void fold_file_in(const ModelReader& model, const std::string& path, const std::string& folder,
@@ -137,12 +137,12 @@ void bind_models(nb::module_& m) {
       .def("score", score, nb::arg("path"), nb::arg("threads"),
            nb::arg("known_facts") = std::vector<std::string>(), unlocked)
       .def("fold_in", fold_file_in, unlocked);
-  m.def("places_by_name", places_by_name).def("names_no_ratings", names_no_ratings);
-  m.def("events_in_file", [](const std::string& path) {
-    return events_in(is_job_file(path) ? DetectedFormat() : look_at(path));
+  m.def("columns_by_role", columns_by_role).def("is_time_or_count_name", is_time_or_count_name);
+  m.def("detect_interactions_in_file", [](const std::string& path) {
+    return detected_interactions(is_job_file(path) ? DetectedFormat() : detect_file_format(path));
   });
-  m.def("events_in_text",
-        [](const std::string& text) { return events_in(detect_text_format(text)); });
+  m.def("detect_interactions_in_text",
+        [](const std::string& text) { return detected_interactions(detect_text_format(text)); });
   m.def("runs_in", runs_in);
   m.def("resolve_run",
         [](const std::string& run_name) { return resolve_run(run_name, has_trained_model); });

@@ -47,7 +47,7 @@ class Training {
 
   // Asks the run to stop gracefully. Returns false if the run has not begun, in which case there is
   // nothing to save.
-  bool end() {
+  bool request_stop() {
     stop_.request_stop();
     return has_started_;
   }
@@ -73,7 +73,7 @@ void bind_train(nb::module_& m) {
   nb::class_<Training>(m, "Training")
       .def(nb::init<>())
       .def("run", &Training::run, nb::call_guard<nb::gil_scoped_release>())
-      .def("end", &Training::end);
+      .def("request_stop", &Training::request_stop);
 }
 
 }  // namespace hemiola

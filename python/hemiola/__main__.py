@@ -32,9 +32,9 @@ def on_ray(words, command):
     import subprocess
 
     from ._core import Error, job_name_of
-    from ._optional import needed
-    from ._program import environment, tied
-    ray = needed("ray", "--on ray")
+    from ._optional import import_optional
+    from ._program import environment_without_ranks, killed_with_parent
+    ray = import_optional("ray", "--on ray")
     from ._ray import Broker
     from ._ray_program import UserProgram
     try:
@@ -44,8 +44,8 @@ def on_ray(words, command):
     if command:
         words = ["run", f"job.name={job_name_of(command)}", *words[1:], "--"]
     with Broker(UserProgram(command) if command else None) as broker:
-        launcher = subprocess.Popen(tied([PROGRAM, *words, *broker.words]), env=environment(),
-                                    start_new_session=True)
+        launcher = subprocess.Popen(killed_with_parent([PROGRAM, *words, *broker.arguments]),
+                                    env=environment_without_ranks(), start_new_session=True)
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
             signal.signal(number, lambda received, _: launcher.send_signal(received))
         status = launcher.wait()

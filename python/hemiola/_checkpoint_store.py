@@ -23,7 +23,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, BinaryIO
 
-from ._optional import needed
+from ._optional import import_optional
 
 MANIFEST = "manifest.json"
 _UPLOAD_MARKER = "uploading"
@@ -82,7 +82,7 @@ class CheckpointStore:
     """The checkpoints at one URL. Failures of the store raise whatever its file system raises."""
 
     def __init__(self, url: str) -> None:
-        fsspec = needed("fsspec", "checkpoint_url")
+        fsspec = import_optional("fsspec", "checkpoint_url")
         self._files, root = fsspec.core.url_to_fs(url)
         self._root = root.rstrip("/")
 

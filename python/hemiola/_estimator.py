@@ -31,12 +31,13 @@ from ._report import notebook_html
 from ._saved import (json_object, learning_parameters, model_files, open_inside, plain_name,
                      read_inside)
 from ._tables import is_text_file, write_table
-from ._temp import own_folder, scratch
+from ._temp import process_temp_folder, temporary_path
 
-ABOUT = "estimator.json"  # the parameters, and what else only Python needs to know about the model
+# The parameters, and what else only Python needs to know about the model.
+METADATA_FILE = "estimator.json"
 FACTS = "facts.tsv"
 # The files that a saved estimator has besides the model.
-KEPT_FILES = (ABOUT, FACTS, "summary.json", "metrics.jsonl")
+KEPT_FILES = (METADATA_FILE, FACTS, "summary.json", "metrics.jsonl")
 SHAPE_SETTINGS = ("model.dim", "model.scorer")  # a warm start cannot change these
 
 
@@ -52,12 +53,12 @@ def not_fitted(message):
     return cls(message)
 
 
-def own_run():
+def temporary_run():
     """Returns the record of a new temporary run folder, which is deleted with the record."""
-    run = _runs.RunRecord(tempfile.mkdtemp(prefix="model_", dir=own_folder()))
+    run = _runs.RunRecord(tempfile.mkdtemp(prefix="model_", dir=process_temp_folder()))
     # Unlike weakref.finalize, this also runs when a forked child exits, and only in the process
-    # that created it. At exit, the main process leaves its folders for own_folder() to delete, so
-    # that an `atexit` handler can still save a model.
+    # that created it. At exit, the main process leaves its folders for process_temp_folder() to
+    # delete, so that an `atexit` handler can still save a model.
     Finalize(run, shutil.rmtree, (run.path, True), exitpriority=0 if parent_process() else None)
     return run
 
@@ -87,13 +88,13 @@ def has_held_out(run):
     return float(settings.get("data.hold_out", 0)) > 0 and not has_own_test
 
 
-def how_many(n):
+def checked_count(n):
     if n < 1:
         raise Error(f"n is {n}, but must be 1 or more")
     return min(n, 2**31)
 
 
-def is_many(ids):
+def is_collection(ids):
     return hasattr(ids, "__iter__") and not isinstance(ids, (str, bytes, tuple))
 
 
@@ -178,13 +179,13 @@ class Estimator:
         return (self.nodes != 1
                 or any(key.startswith(("data.", "cluster.", "model.kind")) for key in keys))
 
-    def _train(self, source, defaults, about, on_event, run=None):
+    def _train(self, source, defaults, metadata, on_event, run=None):
         """Trains, and makes the result this estimator's model.
 
-        `defaults` are the settings that apply unless the user gives others. `about` is what only
+        `defaults` are the settings that apply unless the user gives others. `metadata` is what only
         Python needs to know about the model, and is stored in estimator.json.
         """
-        run = run or own_run()
+        run = run or temporary_run()
         start = self.run_._reader.folder() if self._starts_warm() else ""
         settings = self._settings(defaults)
         if start:
@@ -198,8 +199,8 @@ class Estimator:
         if start:
             self._carry_over(_runs.RunRecord(run.path))
         shutil.rmtree(run.path / "checkpoints", ignore_errors=True)
-        (run.path / ABOUT).write_text(self._estimator_json(about))
-        self._take(run)
+        (run.path / METADATA_FILE).write_text(self._estimator_json(metadata))
+        self._set_run(run)
         if interrupted:
             warnings.warn("interrupted: the model has what was learnt until now", stacklevel=3)
         return self
@@ -233,7 +234,7 @@ class Estimator:
             # to stop.
             defaults.setdefault("train.epochs", self.run_.result.get("epoch", 0))
         is_seeded = "job.seed" in given
-        needs_one_worker = is_seeded and not self._repeats_with_threads(defaults | given)
+        needs_one_worker = is_seeded and not self._is_deterministic_with_threads(defaults | given)
         if self.nodes == 1:
             defaults["checkpoint.every"] = "none"
             cores = min(len(os.sched_getaffinity(0)), 8)
@@ -248,7 +249,7 @@ class Estimator:
                           "exactly", stacklevel=4)
         return defaults | given
 
-    def _repeats_with_threads(self, settings):
+    def _is_deterministic_with_threads(self, settings):
         """Whether any number of threads learns exactly the same model."""
         return False
 
@@ -270,7 +271,7 @@ class Estimator:
         settings = settings | {"train.epochs": run.result["epoch"], "data.hold_out": 0,
                                "train.evaluate_every": 0}
         settings.pop("train.evaluate_on", None)
-        refit_run = own_run()
+        refit_run = temporary_run()
         try:
             if self._run_program(source, settings, refit_run, start, delivery):
                 return True
@@ -280,15 +281,16 @@ class Estimator:
         (refit_run.path / "model").rename(run.path / "model")
         return False
 
-    def _estimator_json(self, about):
+    def _estimator_json(self, metadata):
         """Returns the text of estimator.json, with only those parameters that load() accepts."""
         # A dict is stored as a list of pairs, because JSON allows only strings as keys.
         params = {name: list(value.items()) if isinstance(value, dict) else value
                   for name, value in self.get_params().items()}
-        about = json.loads(json.dumps(
-            about | {"params": params},
+        metadata = json.loads(json.dumps(
+            metadata | {"params": params},
             default=lambda value: value.item() if isinstance(value, np.generic) else str(value)))
-        return json.dumps(about | {"params": learning_parameters(type(self), about["params"])[0]})
+        params = learning_parameters(type(self), metadata["params"])[0]
+        return json.dumps(metadata | {"params": params})
 
     def _with_parameter_names(self, text):
         """Replaces the names of settings in a message by the estimator's parameters."""
@@ -298,7 +300,7 @@ class Estimator:
         return (text.replace(" in the command line", "")
                 .replace("data.columns.user and data.columns.item", "columns=[...]"))
 
-    def _take(self, run):
+    def _set_run(self, run):
         """Makes `run` the fitted model, and clears everything cached from the previous one."""
         for name in list(vars(self)):
             if isinstance(getattr(type(self), name, None), functools.cached_property):
@@ -306,8 +308,8 @@ class Estimator:
         self._run, self._predictors = run, {}
 
     @functools.cached_property
-    def _about(self):
-        return json_object(self.run_._text(ABOUT) or "{}", ABOUT)
+    def _metadata(self):
+        return json_object(self.run_._text(METADATA_FILE) or "{}", METADATA_FILE)
 
     @functools.cached_property
     def _names(self):
@@ -316,8 +318,8 @@ class Estimator:
 
     @functools.cached_property
     def _ids(self):
-        if "ids" in self._about:
-            return [Ids(**ids) for ids in self._about["ids"]]
+        if "ids" in self._metadata:
+            return [Ids(**ids) for ids in self._metadata["ids"]]
         return [Ids(all(map(is_number, names)), of_file=True) for names in self._names]
 
     def _predictor(self, given, only_new=False):
@@ -326,8 +328,8 @@ class Estimator:
             predictors[given, only_new] = reader.predictor(given, only_new)
         return predictors[given, only_new]
 
-    def _ask(self, given, names, n, only_new=False):
-        return self._predictor(given, only_new).answer(names, how_many(n))
+    def _top_predictions(self, given, names, n, only_new=False):
+        return self._predictor(given, only_new).answer(names, checked_count(n))
 
     def _columns_of_file(self, columns):
         """Returns the settings for `columns`. Python counts columns from 0, the program from 1."""
@@ -335,24 +337,25 @@ class Estimator:
                 for role, name in zip(self._ROLES, columns or [])}
 
     @property
-    def _called(self):
+    def _selected_columns(self):
         """The names or numbers of the columns that the training has selected, by role."""
         named = {role: self.run_.settings.get(f"data.columns.{role}") for role in self._ROLES}
         return {role: name for role, name in named.items() if name}
 
     @contextlib.contextmanager
-    def _like_training(self, data, ids):
+    def _in_training_format(self, data, ids):
         """Yields the path of a file of these data, with the same columns as the training file."""
         if is_text_file(data):
             yield os.path.expanduser(data)
             return
-        training_columns = self._about.get("columns")
-        with scratch("data.tsv") as path:
-            write_table(data, path, self._ROLES, ids, None, training_columns, self._called)
+        training_columns = self._metadata.get("columns")
+        with temporary_path("data.tsv") as path:
+            write_table(data, path, self._ROLES, ids, None, training_columns,
+                        self._selected_columns)
             yield str(path)
 
     def _scored(self, data, ids):
-        with self._like_training(data, ids) as path:
+        with self._in_training_format(data, ids) as path:
             text, *quality = self.run_._reader.score(path, len(os.sched_getaffinity(0)))
         lines = text.splitlines()[text.startswith(("score", "rating")):]
         return np.array([line.partition("\t")[0] for line in lines if line], float), *quality
@@ -373,12 +376,12 @@ class Estimator:
             raise Error("save() replaces a folder, so name another than the working directory")
         if path.exists():
             existing = set(os.listdir(path)) if path.is_dir() else {path.name}
-            if existing and (ABOUT not in existing or existing - {"model", *KEPT_FILES}):
+            if existing and (METADATA_FILE not in existing or existing - {"model", *KEPT_FILES}):
                 raise Error(f"{path} holds something else than a saved model; name a new folder")
         path.parent.mkdir(parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(dir=path.parent, prefix=f".{path.name}") as staging:
             copy_run(self.run_, Path(staging, "new"))
-            Path(staging, "new", ABOUT).touch()
+            Path(staging, "new", METADATA_FILE).touch()
             if path.exists():
                 shutil.copymode(path, Path(staging, "new"))
                 path.rename(Path(staging, "old"))
@@ -392,25 +395,25 @@ class Estimator:
         `nodes`, `workers`, or a setting that names a file, a machine or a command.
         """
         path = os.path.expanduser(path)
-        if Path(path).name == "model" and Path(path).with_name(ABOUT).exists():
+        if Path(path).name == "model" and Path(path).with_name(METADATA_FILE).exists():
             path = Path(path).parent
-        saved, run, self = _runs.load(path), own_run(), cls()
+        saved, run, self = _runs.load(path), temporary_run(), cls()
         if (kind := saved._kind) not in cls._KINDS:
             raise Error(f"{path} holds a model of kind {kind}, which is no {cls.__name__}; "
                         "hemiola.load() opens any run")
         copy_run(saved, run.path)
-        about = json_object(run._text(ABOUT) or "{}", saved.path / ABOUT)
+        metadata = json_object(run._text(METADATA_FILE) or "{}", saved.path / METADATA_FILE)
         try:
-            params, ignored = learning_parameters(cls, about.get("params", {}))
+            params, ignored = learning_parameters(cls, metadata.get("params", {}))
             self.set_params(**{name: dict(value) if isinstance(value, list) else value
                                for name, value in params.items()})
-            (run.path / ABOUT).write_text(self._estimator_json(about))
-            self._take(run)
+            (run.path / METADATA_FILE).write_text(self._estimator_json(metadata))
+            self._set_run(run)
         except (AttributeError, LookupError, TypeError) as error:
-            raise Error(f"{saved.path / ABOUT} is damaged: {error}") from None
+            raise Error(f"{saved.path / METADATA_FILE} is damaged: {error}") from None
         if ignored:
-            warnings.warn(f"{saved.path / ABOUT} has entries that are ignored, because they are no "
-                          f"valid learning parameters: {ignored}", stacklevel=2)
+            warnings.warn(f"{saved.path / METADATA_FILE} has entries that are ignored, because "
+                          f"they are no valid learning parameters: {ignored}", stacklevel=2)
         return self
 
     def __getstate__(self):
@@ -423,10 +426,10 @@ class Estimator:
         params, files = state
         self.set_params(**params)
         if files:
-            run = own_run()
+            run = temporary_run()
             (run.path / "model").mkdir()
             for name, content in files.items():
                 if name not in KEPT_FILES:
                     name = "model/" + plain_name(name.removeprefix("model/"))
                 (run.path / name).write_bytes(content)
-            self._take(run)
+            self._set_run(run)

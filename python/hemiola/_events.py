@@ -25,7 +25,7 @@ EventCallback = Callable[[Event], object]
 
 CAPACITY = 65536  # the maximum number of events that wait for the callback
 POLL_SECONDS = 0.05
-PATIENCE_SECONDS = 10.0  # how long flush() and close() wait for one call of the callback
+CALLBACK_TIMEOUT_SECONDS = 10.0  # how long flush() and close() wait for one call of the callback
 
 
 def _warn(text: str) -> None:
@@ -39,7 +39,7 @@ class EventDelivery:
     """Calls `callback` with each event that is put into `queue`, in order, until close().
 
     Unless `waits_forever` is set, flush() and close() give up on a call of the callback that has
-    lasted for PATIENCE_SECONDS.
+    lasted for CALLBACK_TIMEOUT_SECONDS.
     """
 
     def __init__(self, callback: EventCallback, waits_forever: bool = False) -> None:
@@ -47,7 +47,7 @@ class EventDelivery:
             raise Error(f"on_event must be a function that takes an event, not {callback!r}")
         self.queue = _core.EventQueue(CAPACITY)
         self._callback = callback
-        self._timeout = math.inf if waits_forever else PATIENCE_SECONDS
+        self._timeout = math.inf if waits_forever else CALLBACK_TIMEOUT_SECONDS
         self._has_raised = False
         self._changed = threading.Condition()  # guards the next three fields
         self._delivered = 0

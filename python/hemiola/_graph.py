@@ -11,7 +11,7 @@ from typing import Any, Self
 import numpy as np
 
 from ._core import Error
-from ._estimator import FACTS, Estimator, own_run
+from ._estimator import FACTS, Estimator, temporary_run
 from ._events import EventCallback
 from ._ids import Ids
 from ._known_facts import add_earlier_facts
@@ -42,7 +42,7 @@ class KnowledgeGraph(Estimator):
         if is_text_file(triples):
             defaults |= self._columns_of_file(columns)
             return self._train(triples, defaults, {"columns": columns}, on_event)
-        run, ids = own_run(), [Ids(), Ids()]
+        run, ids = temporary_run(), [Ids(), Ids()]
         columns = write_table(triples, run.path / FACTS, self._ROLES, [*ids, ids[0]], columns)
         return self._train(run.path / FACTS, defaults,
                            {"ids": [vars(i) for i in ids], "columns": columns}, on_event, run)
@@ -53,17 +53,17 @@ class KnowledgeGraph(Estimator):
     def predict_tails(self, head: Any, relation: Any, n: int = 10,
                       new: bool = False) -> list[tuple[Any, float]]:
         """The `n` best (tail, score) pairs. `new` leaves out the facts that fit() was given."""
-        names = [self._ids[0].spell(head), self._ids[1].spell(relation)]
-        return self._entities(self._ask("head", names, n, new))
+        names = [self._ids[0].encode_name(head), self._ids[1].encode_name(relation)]
+        return self._entities(self._top_predictions("head", names, n, new))
 
     def predict_heads(self, relation: Any, tail: Any, n: int = 10,
                       new: bool = False) -> list[tuple[Any, float]]:
-        names = [self._ids[1].spell(relation), self._ids[0].spell(tail)]
-        return self._entities(self._ask("tail", names, n, new))
+        names = [self._ids[1].encode_name(relation), self._ids[0].encode_name(tail)]
+        return self._entities(self._top_predictions("tail", names, n, new))
 
     def most_similar(self, entity: Any, n: int = 10) -> list[tuple[Any, float]]:
         """The `n` nearest entities, as (entity, cosine similarity) pairs."""
-        return self._entities(self._ask("near", [self._ids[0].spell(entity)], n))
+        return self._entities(self._top_predictions("near", [self._ids[0].encode_name(entity)], n))
 
     def predict(self, triples: Any) -> np.ndarray:
         """The score of each row; NaN if one of its ids is unknown."""
@@ -97,7 +97,7 @@ class KnowledgeGraph(Estimator):
             known = [known]
         ids = [*self._ids, self._ids[0]]
         with contextlib.ExitStack() as files:
-            test_file, *known_files = [files.enter_context(self._like_training(facts, ids))
+            test_file, *known_files = [files.enter_context(self._in_training_format(facts, ids))
                                        for facts in (triples, *known)]
             _, quality, missing = self.run_._reader.score(test_file, len(os.sched_getaffinity(0)),
                                                           known_files)

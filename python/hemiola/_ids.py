@@ -72,7 +72,7 @@ class Ids:
     def __init__(self, numbers=None, of_file=False, words=False):
         self.numbers, self.of_file, self.words = numbers, of_file, words
 
-    def see(self, values):
+    def infer_type(self, values):
         """Infers `numbers` from the first id, unless it is already known."""
         if self.numbers is None and len(values):
             self.numbers = not isinstance(values[0], str)
@@ -87,7 +87,7 @@ class Ids:
         to_escape = ESCAPED_IN_WORD if self.words else ESCAPED_IN_COLUMN
         return prefix + to_escape.sub(lambda found: f"\\x{ord(found[0]):02x}", text)
 
-    def spell(self, value):
+    def encode_name(self, value):
         """The row name of an id, as bytes."""
         return self.name(value).encode(errors="surrogateescape")
 

@@ -11,8 +11,8 @@ from ._core import Error, Memory
 from ._estimator import Estimator
 from ._events import EventCallback
 from ._ids import to_builtin, to_tagged, from_tagged
-from ._tables import is_text_file, opened
-from ._temp import scratch
+from ._tables import is_text_file, open_table
+from ._temp import temporary_path
 
 CHUNK_SIZE = 1 << 16  # how many values are converted at once
 
@@ -37,7 +37,7 @@ def as_matrix(X):
         values = X.data
     else:
         if hasattr(X, "__arrow_c_stream__") and not hasattr(X, "__array__"):
-            names, parts = opened(X)
+            names, parts = open_table(X)
             X = np.hstack([np.array(part) for part in parts(list(range(len(names))))]).T
         try:
             X = np.asarray(X)
@@ -173,7 +173,7 @@ class LogisticRegression(Estimator):
             raise Error("warm_start needs the features and the classes of the earlier fit")
         if self._starts_warm():
             self._require_fitted_columns(names)
-            names = names or self._about.get("columns", [])
+            names = names or self._metadata.get("columns", [])
         arrays = example_arrays(X) | {"label": labels.astype(np.float32)}
         if sample_weight is not None or self.class_weight:
             arrays["weight"] = self._weights(classes, labels, sample_weight).astype(np.float32)
@@ -187,16 +187,16 @@ class LogisticRegression(Estimator):
             defaults["train.learning_rate"] = 5 / np.sqrt(1 + entries) * np.sqrt(share)
         if features < 1000 or rows < 10_000:  # threads would only contend for the same weights
             defaults["cluster.workers"] = 1
-        about = {"classes": [[to_tagged(to_builtin(c)) for c in classes], classes.dtype.str],
-                 "features": features, "columns": names}
+        metadata = {"classes": [[to_tagged(to_builtin(c)) for c in classes], classes.dtype.str],
+                    "features": features, "columns": names}
         if self._needs_file():
-            with scratch("examples.safetensors") as path:
+            with temporary_path("examples.safetensors") as path:
                 write_arrays(path, arrays)
                 (job := path.with_name("job.toml")).touch()
-                self._train(job, defaults | {"data.train": path}, about, on_event)
+                self._train(job, defaults | {"data.train": path}, metadata, on_event)
         else:
             (memory := Memory()).borrow_examples(arrays)
-            self._train(memory, defaults, about, on_event)
+            self._train(memory, defaults, metadata, on_event)
         is_last_class = labels == classes.searchsorted(self.classes_[-1])
         if features <= 256 and self._newton_gain(X, is_last_class, arrays.get("weight")) > 0.05:
             warnings.warn("training has ended far from the minimum: take more epochs or a lower "
@@ -240,7 +240,7 @@ class LogisticRegression(Estimator):
         return weights * np.array([by_class.get(c, 1) for c in classes.tolist()])[labels]
 
     def _require_fitted_columns(self, names):
-        fitted = self._about.get("columns")
+        fitted = self._metadata.get("columns")
         if names and fitted and names != fitted:
             raise Error(f"X has the columns {names}, but fit() had {fitted}")
 
@@ -274,20 +274,20 @@ class LogisticRegression(Estimator):
         return float(np.average(predicted == one_per_example(y, "y", len(predicted)),
                                 weights=sample_weight))
 
-    def _take(self, run):
-        super()._take(run)
+    def _set_run(self, run):
+        super()._set_run(run)
         rows = run._reader.values("weights").astype(float)
         labels, *centres = run._reader.known().splitlines()
         for feature, centre in map(str.split, centres):
             rows[-1] -= np.float32(centre) * rows[int(feature)]
         self.classes_ = np.array(labels.split(), float)
-        if "classes" in self._about:  # a rare class may occur only in the held-out data
-            names, kind = self._about["classes"]
+        if "classes" in self._metadata:  # a rare class may occur only in the held-out data
+            names, kind = self._metadata["classes"]
             self.classes_ = np.array([from_tagged(names[int(c)]) for c in self.classes_], kind)
         vars(self).pop("feature_names_in_", None)
-        if self._about.get("columns"):
-            self.feature_names_in_ = np.array(self._about["columns"], object)
-        self.n_features_in_ = self._about.get("features", len(rows) - 1)
+        if self._metadata.get("columns"):
+            self.feature_names_in_ = np.array(self._metadata["columns"], object)
+        self.n_features_in_ = self._metadata.get("features", len(rows) - 1)
         unused = self.n_features_in_ + 1 - len(rows)
         self.coef_ = (np.pad(rows[:-1], ((0, unused), (0, 0))) if unused else rows[:-1]).T
         self.intercept_ = rows[-1]

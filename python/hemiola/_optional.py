@@ -3,7 +3,7 @@
 import importlib
 
 
-def needed(module, feature):
+def import_optional(module, feature):
     """Imports a module. If it is missing, the error names the feature that needs it."""
     try:
         return importlib.import_module(module)

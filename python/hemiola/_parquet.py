@@ -13,7 +13,7 @@ from pathlib import Path
 from urllib.parse import unquote
 
 from ._core import Error
-from ._optional import needed
+from ._optional import import_optional
 
 CSV_CACHE = Path("runs/.packed/parquet")  # beside the program's own cached copies of data
 FILE_SETTINGS = ("data.train", "data.valid", "data.test", "--input")
@@ -85,11 +85,11 @@ def partition_columns(source, files):
 
 def read_batches(source):
     """A reader of a Parquet file or folder, without the columns in which pandas keeps its index."""
-    datasets = needed("pyarrow.dataset", "reading Parquet")
+    datasets = import_optional("pyarrow.dataset", "reading Parquet")
     source = os.path.expanduser(source)
     files = datasets.dataset(source)
     if partitions := partition_columns(source, files):
-        schema = needed("pyarrow", "reading Parquet").schema(partitions)
+        schema = import_optional("pyarrow", "reading Parquet").schema(partitions)
         files = datasets.dataset(source, partitioning=datasets.partitioning(schema, flavor="hive"))
     columns = [name for name in files.schema.names if not name.startswith("__index_level_")]
     # pyarrow puts partition columns last. The order may decide the roles of the columns, so restore
@@ -102,7 +102,8 @@ def read_batches(source):
 
 
 def write_csv(source, path):
-    arrow, csv = needed("pyarrow", "reading Parquet"), needed("pyarrow.csv", "reading Parquet")
+    arrow = import_optional("pyarrow", "reading Parquet")
+    csv = import_optional("pyarrow.csv", "reading Parquet")
     try:
         batches = read_batches(source)
         with csv.CSVWriter(str(path), batches.schema) as writer:

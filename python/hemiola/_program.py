@@ -20,20 +20,20 @@ from pathlib import Path
 
 from . import _core
 from ._core import Error
-from ._temp import scratch
+from ._temp import temporary_path
 
 PROGRAM = str(Path(_core.__file__).parent / "bin" / "hemiola")
 STOPPED_EARLY = 130  # the exit status of a job that was asked to stop and has shut down gracefully
 POLL_SECONDS = 0.1
 
 
-def environment():
+def environment_without_ranks():
     """The environment without the variables by which Slurm, torchrun and others assign ranks."""
     rank_variables = "(SLURM|OMPI|PMI|PET|SKYPILOT|MASTER|JOB|JOBSET)_|(RANK|WORLD_SIZE)$"
     return {key: text for key, text in os.environ.items() if not re.match(rank_variables, key)}
 
 
-def tied(command):
+def killed_with_parent(command):
     """Wraps a command so that its process is killed when the thread that starts it ends."""
     return ["setpriv", "--pdeathsig", "KILL", *command] if shutil.which("setpriv") else command
 
@@ -151,9 +151,9 @@ def run_in_thread(memory, arguments, run, events, start):
     try:
         threading.Thread(target=run_training, name="hemiola").start()
         interrupted = wait_or_stop(lambda: events.follow(lambda: ended.wait(POLL_SECONDS)),
-                                   training.end)
+                                   training.request_stop)
     finally:
-        training.end()
+        training.request_stop()
     return status[0] if status else 1, interrupted
 
 
@@ -167,7 +167,7 @@ def run_as_process(path, arguments, run, events, start, nodes, stderr):
         return process.poll() is not None
 
     with contextlib.ExitStack() as stack:
-        cache = stack.enter_context(scratch("cache"))
+        cache = stack.enter_context(temporary_path("cache"))
         path = os.path.expanduser(path)
         path = f"./{path}" if path.startswith("-") else path  # it must not look like an option
         command = [PROGRAM, "train", path, f"data.cache={cache}", *arguments,
@@ -175,10 +175,10 @@ def run_as_process(path, arguments, run, events, start, nodes, stderr):
         command += [f"--resume={start}"] if start else []
         if on_ray:
             from ._ray import Broker
-            command += stack.enter_context(Broker()).words
-        process = subprocess.Popen(tied(command), stdin=subprocess.DEVNULL,
-                                   stdout=subprocess.DEVNULL, stderr=stderr, env=environment(),
-                                   start_new_session=True)
+            command += stack.enter_context(Broker()).arguments
+        process = subprocess.Popen(killed_with_parent(command), stdin=subprocess.DEVNULL,
+                                   stdout=subprocess.DEVNULL, stderr=stderr,
+                                   env=environment_without_ranks(), start_new_session=True)
         stack.enter_context(process)
         stack.callback(process.kill)
         interrupted = wait_or_stop(lambda: events.follow(has_ended),
@@ -198,7 +198,7 @@ def train(source, settings, run, nodes, verbose, start="", delivery=None):
     arguments = [f"{key}={str(value).lower() if isinstance(value, bool) else value}"
                  for key, value in settings.items()]
     bar = ProgressBar(verbose)
-    with (scratch("events.jsonl") as path, open(str(path), "w+b", buffering=0) as file,
+    with (temporary_path("events.jsonl") as path, open(str(path), "w+b", buffering=0) as file,
           tempfile.TemporaryFile("a+", errors="replace") as stderr):
         events = EventReader(file, bar, delivery)
         try:

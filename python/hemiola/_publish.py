@@ -7,14 +7,14 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any, BinaryIO
 
-from ._optional import needed
+from ._optional import import_optional
 
 
 @contextlib.contextmanager
-def published(path: str | os.PathLike) -> Iterator[BinaryIO]:
+def open_atomically(path: str | os.PathLike) -> Iterator[BinaryIO]:
     """An open file, which appears at a local path or an fsspec URL unless the block raises."""
     if "://" in os.fspath(path):
-        files, name = needed("fsspec", "saving to a URL").core.url_to_fs(os.fspath(path))
+        files, name = import_optional("fsspec", "saving to a URL").core.url_to_fs(os.fspath(path))
         if "file" not in files.protocol:
             with files.transaction, files.open(name, "wb") as file:
                 yield file
@@ -33,8 +33,8 @@ def published(path: str | os.PathLike) -> Iterator[BinaryIO]:
         draft.unlink(missing_ok=True)
 
 
-def publish(path: str | os.PathLike, parts: Iterable[Any]) -> None:
+def write_atomically(path: str | os.PathLike, parts: Iterable[Any]) -> None:
     """Writes the buffers one after the other."""
-    with published(path) as file:
+    with open_atomically(path) as file:
         for part in parts:
             file.write(part)

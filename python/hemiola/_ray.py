@@ -35,7 +35,7 @@ from ._program import PROGRAM
 from ._ray_files import Collector, send_inputs
 from ._ray_membership import HemiolaMembershipStore, delete_memberships, watch
 from ._ray_node import HemiolaNode, in_thread, read_until_eof
-from ._temp import own_folder
+from ._temp import process_temp_folder
 
 PLACEMENT_TIMEOUT_S = 600  # for the first nodes; an autoscaler needs minutes
 
@@ -46,7 +46,7 @@ class Cancelled(Exception):
 
 def workers_for(order):
     """The workers per node: the setting, or else the most that the free CPUs allow on all nodes."""
-    if order.names("cluster.workers"):
+    if order.is_set("cluster.workers"):
         return int(order.setting("cluster.workers"))
     nodes = int(order.setting("cluster.nodes"))
     free = [int(resources.get("CPU", 0))
@@ -106,7 +106,7 @@ class Node:
             self.folder = f"{folder}/"  # a user program has a different working directory
         else:
             settings["cluster.workers"] = str(workers)
-            if order.names("data.cache") and order.setting("data.cache"):
+            if order.is_set("data.cache") and order.setting("data.cache"):
                 settings["data.cache"] = "cache"
         if shared := order.setting("checkpoint.dir"):
             settings["checkpoint.dir"] = os.path.abspath(shared)
@@ -121,7 +121,7 @@ class Node:
                  "events_file": f"{self.folder}events", "rendezvous": self.broker.rendezvous(order)}
         self.open_events_file()
         stores = self.broker.stores_for(order)
-        ray.get(self.actor.start.remote(order.moved(place, settings), stores,
+        ray.get(self.actor.start.remote(order.for_actor(place, settings), stores,
                                         program and program.start_for(order)))
         self.running = True
         in_thread(self.forward, control)
@@ -145,7 +145,7 @@ class Node:
             if select.select([self.stand_in, self.fds["control"]], [], [], 0.05)[0]:
                 raise Cancelled
             waited = time.monotonic() - start_time if need else 0
-            if waited > PLACEMENT_TIMEOUT_S and not self.order.later:
+            if waited > PLACEMENT_TIMEOUT_S and not self.order.joins_later:
                 raise Error(f"no room for node {self.order.node}, which needs {need}; ask for "
                             "fewer nodes or workers")
             if waited > 15 and not announced:
@@ -211,23 +211,24 @@ class Node:
 
 
 class Broker:
-    """A context in which `hemiola train`, given the arguments in `words`, runs on Ray.
+    """A context in which `hemiola train`, given `arguments`, runs on Ray.
 
-    With a UserProgram (_ray_program.py) it is for `hemiola run`, and `words` is its command.
+    With a UserProgram (_ray_program.py) it is for `hemiola run`, and `arguments` is its command.
     """
 
     def __init__(self, program=None):
         self.program = program
 
     def __enter__(self):
-        self.folder = tempfile.TemporaryDirectory(dir=own_folder())
+        self.folder = tempfile.TemporaryDirectory(dir=process_temp_folder())
         address, program = f"{self.folder.name}/broker", Path(self.folder.name, "node")
         script = Path(__file__).with_name("_ray_stand_in.py")
         stand_in = [sys.executable, "-IS", str(script), address]
         program.write_text(f'#!/bin/sh\n[ "$1" = node ] || exec {shlex.quote(PROGRAM)} "$@"\n'
                            f'exec {shlex.join(stand_in)} "$HEMIOLA_CONTROL_FD"\n')
         program.chmod(0o700)
-        self.words = [str(program), "node"] if self.program else ["--node-program", str(program)]
+        self.arguments = ([str(program), "node"] if self.program
+                          else ["--node-program", str(program)])
         self.listener = socket.create_server(address, family=socket.AF_UNIX)
         self.lock, self.closing = threading.Lock(), threading.Event()
         self.nodes, self.collector, self.workers = [], None, 0

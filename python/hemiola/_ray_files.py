@@ -20,7 +20,7 @@ from ray.exceptions import RayActorError
 
 from . import _core
 from ._core import Error
-from ._ray_node import CHUNK, chunks_of, stamp
+from ._ray_node import CHUNK, chunks_of, file_version
 from ._saved import files_in, model_files
 
 RECORD, REPORT = "record.json", "report.html"
@@ -28,7 +28,7 @@ RECORD, REPORT = "record.json", "report.html"
 
 def send(actor, path, name):
     """Makes a file available as `name` in the actor's folder, by a link or else by a copy."""
-    if not ray.get(actor.link.remote(name, os.path.abspath(path), stamp(path))):
+    if not ray.get(actor.link.remote(name, os.path.abspath(path), file_version(path))):
         for chunk in chunks_of(path):
             ray.get(actor.append.remote(name, chunk))
     return name
@@ -36,7 +36,7 @@ def send(actor, path, name):
 
 def send_checkpoint(actor, folder, name):
     files = model_files(folder)
-    known = stamp(Path(folder, "manifest.json"))
+    known = file_version(Path(folder, "manifest.json"))
     if not ray.get(actor.link_checkpoint.remote(name, os.path.abspath(folder), known)):
         for file in files:
             send(actor, Path(folder, file), f"{name}/{file}")
@@ -44,7 +44,7 @@ def send_checkpoint(actor, folder, name):
 
 def send_inputs(actor, order):
     """Sends the node's input files. Returns the settings that name them in the actor's folder."""
-    if order.resume and not order.later:
+    if order.resume and not order.joins_later:
         send_checkpoint(actor, order.resume, "resume")
     return {key: ",".join(send(actor, path, f"{key}/{n}/{Path(path).name}")
                           for n, path in enumerate(paths))

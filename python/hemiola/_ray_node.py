@@ -24,9 +24,9 @@ from typing import NamedTuple
 import ray
 from ray.exceptions import RayActorError
 
-from ._program import PROGRAM, tied
+from ._program import PROGRAM, killed_with_parent
 from ._ray_membership import generation_of, first_result, frame_of, read_proposals, watch
-from ._temp import own_folder
+from ._temp import process_temp_folder
 
 CHUNK = 1 << 24  # bytes of a file that are transferred in one call
 BUILT_IN_NODE: tuple[list[str], str, dict[str, str]] = [PROGRAM, "node"], ".", {}
@@ -38,7 +38,7 @@ class PrivateFile(NamedTuple):
     name: str
 
 
-def stamp(path):
+def file_version(path):
     """Size and modification time, which identify a version of a file. None if it is missing."""
     with contextlib.suppress(OSError):
         status = os.stat(path)
@@ -81,7 +81,7 @@ class HemiolaNode:
 
     def __init__(self):
         self.ray_working_dir = os.getcwd()  # the job's working_dir, if it has one
-        os.chdir(own_folder())
+        os.chdir(process_temp_folder())
         self.messages, self.control = queue.Queue(), None
         self.port = socket.socket()  # reserves a port until the node listens on it
 
@@ -94,13 +94,13 @@ class HemiolaNode:
     def link(self, name, path, known):
         """Links to the file if this machine sees the same one. Returns False if it must be sent."""
         Path(name).parent.mkdir(parents=True, exist_ok=True)
-        is_visible = stamp(path) == known
+        is_visible = file_version(path) == known
         Path(name).symlink_to(path) if is_visible else Path(name).touch()
         return is_visible
 
     def link_checkpoint(self, name, folder, known):
         """Like link(), but links the folder, because the files in a checkpoint may not be links."""
-        is_visible = stamp(Path(folder, "manifest.json")) == known
+        is_visible = file_version(Path(folder, "manifest.json")) == known
         if is_visible:
             Path(name).symlink_to(folder)
         return is_visible
@@ -140,7 +140,8 @@ class HemiolaNode:
             events, events_writer = fifo("events")
             with control:
                 process = subprocess.Popen(
-                    tied(command), cwd=folder, pass_fds=[control.fileno()], process_group=0,
+                    killed_with_parent(command), cwd=folder, pass_fds=[control.fileno()],
+                    process_group=0,
                     env={**os.environ, **variables, "HEMIOLA_CONTROL_FD": str(control.fileno())},
                     stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         except OSError as error:
@@ -186,12 +187,13 @@ class HemiolaNode:
         return [self.messages.get() for _ in range(max(1, self.messages.qsize()))]
 
     def changed_files(self, patterns, known):
-        """Returns (stamp, content) by name for the run's files whose stamps differ from `known`."""
+        """Returns (version, content) by name for the run's files whose version is not `known`."""
         found = {}
         for pattern in patterns:
             with contextlib.suppress(FileNotFoundError):
                 for path in sorted(Path("run").glob(pattern)):
-                    if (now := stamp(path)) != known.get(name := str(path.relative_to("run"))):
+                    now, name = file_version(path), str(path.relative_to("run"))
+                    if now != known.get(name):
                         found[name] = now, path.read_bytes()
         return found
 

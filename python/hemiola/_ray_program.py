@@ -43,5 +43,5 @@ class UserProgram:
     def fetch_result(self, actor, order):
         """Prefers the result of a node that has taken part in the job from the start."""
         with self.lock:
-            if RESULT in self.command and (self.result is None or not order.later):
+            if RESULT in self.command and (self.result is None or not order.joins_later):
                 self.result = ray.get(actor.content.remote(RESULT.name)) or self.result

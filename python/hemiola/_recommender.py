@@ -12,12 +12,13 @@ from typing import Any, Self
 
 import numpy as np
 
-from ._core import Error, Memory, events_in_file, events_in_text, scores_of_pairs
-from ._estimator import Estimator, copy_run, how_many, is_many, own_run
+from ._core import (Error, Memory, detect_interactions_in_file, detect_interactions_in_text,
+                    scores_of_pairs)
+from ._estimator import Estimator, checked_count, copy_run, is_collection, temporary_run
 from ._events import EventCallback
 from ._ids import Ids
 from ._tables import as_list, select_columns, is_text_file, write_parts
-from ._temp import scratch
+from ._temp import temporary_path
 
 
 class ThirdColumn:
@@ -47,7 +48,7 @@ class ThirdColumn:
         heading = "".join(c if c.isascii() and c.isalnum() else "_" for c in str(name))
         heading = heading if isinstance(name, str) and name else "third"
         lines = "".join(f"u\ti\t{value!r}\n" for value in values)
-        return events_in_text(f"user\titem\t{heading}\n{lines}")[0] != "clicks"
+        return detect_interactions_in_text(f"user\titem\t{heading}\n{lines}")[0] != "clicks"
 
 
 def warn_of_ignored_column(name, stacklevel):
@@ -69,7 +70,7 @@ def reject_all_zero_weights(parts):
 
 def weighted_clicks(events, ids, columns, weights):
     """Like select_columns(), but with the weights as the third column."""
-    if not is_many(weights):
+    if not is_collection(weights):
         return select_columns(events, ("user", "item"), ids, columns, extra=weights)
     weights = np.asarray(weights)
     names, parts = select_columns(events, ("user", "item", "rating"), ids, columns)
@@ -127,12 +128,12 @@ class Recommender(Estimator):
             parts = third_column.observe(parts)
         with contextlib.ExitStack() as stack:
             if self._needs_file():
-                source = stack.enter_context(scratch("events.tsv"))
+                source = stack.enter_context(temporary_path("events.tsv"))
                 write_parts(names, parts, source, self._ROLES, ids)
             else:
                 source = Memory()
                 for part in parts:
-                    source.add_events(part, [ids[0].spell, ids[1].spell, None])
+                    source.add_events(part, [ids[0].encode_name, ids[1].encode_name, None])
             if is_guessed and not third_column.holds_ratings(names[2]):
                 warn_of_ignored_column(names.pop(), stacklevel=3)
             defaults = {"data.kind": "ratings", "model.dim": 32}
@@ -146,7 +147,7 @@ class Recommender(Estimator):
 
     def _settings_for_file(self, path, columns, weights):
         """The settings for a file. Those not given are detected as in `hemiola train`."""
-        if is_many(weights):
+        if is_collection(weights):
             raise Error("the weights of a file's clicks must be in one of its columns; name it")
         given = self._columns_of_file(columns)
         if weights is not None:
@@ -157,7 +158,7 @@ class Recommender(Estimator):
         if columns or any(key.startswith(("data.columns", "data.kind", "model.kind"))
                           for key in self.settings or {}):
             return given | {"data.kind": "ratings"}
-        kind, ignored = events_in_file(os.path.expanduser(path))
+        kind, ignored = detect_interactions_in_file(os.path.expanduser(path))
         if ignored:
             warn_of_ignored_column(ignored, stacklevel=4)
         if kind:
@@ -166,7 +167,7 @@ class Recommender(Estimator):
                       "user, item and rating; name them by columns=[...]", stacklevel=3)
         return {"data.kind": "ratings"}
 
-    def _repeats_with_threads(self, settings):
+    def _is_deterministic_with_threads(self, settings):
         """True for alternating least squares, where no thread reads a row that another changes."""
         return settings.get("model.kind") == "ranking" and settings.get("model.loss") != "bpr"
 
@@ -176,11 +177,11 @@ class Recommender(Estimator):
         It rewrites the whole model, so give it many events at once.
         """
         with vars(self).setdefault("_folding", threading.Lock()):
-            new_run = own_run()
+            new_run = temporary_run()
             copy_run(self.run_, new_run.path, model=False)
-            with self._like_training(events, self._ids) as path:
-                self.run_._reader.fold_in(path, str(new_run.path / "model"), self._called)
-            self._take(new_run)
+            with self._in_training_format(events, self._ids) as path:
+                self.run_._reader.fold_in(path, str(new_run.path / "model"), self._selected_columns)
+            self._set_run(new_run)
         return self
 
     def recommend(self, users: Any, n: int = 10, *, candidates: Any = None,
@@ -190,15 +191,16 @@ class Recommender(Estimator):
         An unknown user gets the popular items. Only `candidates` are recommended, and no item of
         `exclude`. Each is a list of items for all users, or a dict with a list for some of them.
         """
-        if not is_many(users):
+        if not is_collection(users):
             return self.recommend([users], n, candidates=candidates, exclude=exclude)[0]
-        model, names = self._predictor("user"), [self._ids[0].spell(u) for u in as_list(users)]
+        model = self._predictor("user")
+        names = [self._ids[0].encode_name(u) for u in as_list(users)]
         allowed, excluded = self._item_lists(candidates), self._item_lists(exclude)
         # The users are processed in batches, so that Ctrl-C and other threads can run in between.
         step = 1 if isinstance(candidates, Mapping) or isinstance(exclude, Mapping) else 96
         return [self._items(best) for at in range(0, len(names), step)
-                for best in model.recommend(names[at:at + step], how_many(n), allowed(names[at]),
-                                            excluded(names[at]) or [])]
+                for best in model.recommend(names[at:at + step], checked_count(n),
+                                            allowed(names[at]), excluded(names[at]) or [])]
 
     def _item_lists(self, lists):
         """A function that gives the names of the items listed for a user's name, or None."""
@@ -209,9 +211,9 @@ class Recommender(Estimator):
             for pair in filter(self._is_scored_item, items):
                 raise Error(f"`candidates` and `exclude` take items, but {pair!r} is an item with "
                             "its score; pass [item for item, score in recommendations]")
-            return [self._ids[1].spell(item) for item in items]
+            return [self._ids[1].encode_name(item) for item in items]
         if isinstance(lists, Mapping):
-            return {self._ids[0].spell(user): item_names(items)
+            return {self._ids[0].encode_name(user): item_names(items)
                     for user, items in lists.items()}.get
         for_all = None if lists is None else item_names(lists)
         return lambda _: for_all
@@ -230,19 +232,20 @@ class Recommender(Estimator):
 
     def similar_items(self, items: Any, n: int = 10) -> list:
         """The `n` nearest items as (item, cosine similarity) pairs, or a list of them per item."""
-        if is_many(items):
+        if is_collection(items):
             return [self.similar_items(item, n) for item in as_list(items)]
-        return self._items(self._ask("near", [b"item " + self._ids[1].spell(items)], n))
+        name = b"item " + self._ids[1].encode_name(items)
+        return self._items(self._top_predictions("near", [name], n))
 
     def predict(self, pairs: Any) -> np.ndarray:
         """The rating or score for each row of user and item; the baseline if one is unknown."""
         if is_text_file(pairs):
             return self._scored(pairs, self._ids)[0]
-        model, spell = self._predictor("user"), [ids.spell for ids in self._ids]
+        model, encoders = self._predictor("user"), [ids.encode_name for ids in self._ids]
         scores = array.array("d")
         for part in select_columns(pairs, self._ROLES, self._ids, None,
-                                   self._about.get("columns"))[1]:
-            scores.extend(scores_of_pairs(model, part[:2], spell, len(scores)))
+                                   self._metadata.get("columns"))[1]:
+            scores.extend(scores_of_pairs(model, part[:2], encoders, len(scores)))
         return np.asarray(scores)
 
     def evaluate(self, events: Any) -> dict[str, float]:

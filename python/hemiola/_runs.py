@@ -10,14 +10,14 @@ import numpy as np
 
 from . import _core
 from ._core import Error
-from ._optional import needed
+from ._optional import import_optional
 from ._parameter_server.saved import SavedTable
 from ._report import notebook_html
 from ._saved import json_object, model_files, read_inside
 
 
 def keyed_vectors(names, values):
-    vectors = needed("gensim.models", "to_gensim()").KeyedVectors(values.shape[1])
+    vectors = import_optional("gensim.models", "to_gensim()").KeyedVectors(values.shape[1])
     vectors.add_vectors(names, values)
     return vectors
 
@@ -87,7 +87,7 @@ class RunRecord:
         epochs = self._epochs()
         for epoch in epochs:
             epoch.update(epoch.pop("metrics", {}))
-        return needed("pandas", "history").DataFrame(epochs)
+        return import_optional("pandas", "history").DataFrame(epochs)
 
     def plot(self) -> Any:
         """A matplotlib figure of the loss and of each metric, by epoch."""
@@ -95,7 +95,7 @@ class RunRecord:
         for epoch in self._epochs():
             for name, value in {"loss": epoch["loss"], **epoch.get("metrics", {})}.items():
                 curves.setdefault(name, []).append((epoch["epoch"], value))
-        figure, (axes,) = needed("matplotlib.pyplot", "plot()").subplots(
+        figure, (axes,) = import_optional("matplotlib.pyplot", "plot()").subplots(
             1, len(curves), figsize=(3.2 * len(curves), 2.8), squeeze=False, layout="constrained")
         for axis, (name, points) in zip(axes, curves.items()):
             axis.plot(*zip(*points), marker=".")
@@ -125,7 +125,8 @@ class RunRecord:
 
     def to_parquet(self, path: str | os.PathLike, table: str | None = None) -> None:
         """Writes the columns `name` and `vector`."""
-        arrow, parquet = needed("pyarrow", "Parquet"), needed("pyarrow.parquet", "Parquet")
+        arrow = import_optional("pyarrow", "Parquet")
+        parquet = import_optional("pyarrow.parquet", "Parquet")
         names, values = self.vectors(table)
         vectors = arrow.FixedSizeListArray.from_arrays(values.ravel(), values.shape[1])
         parquet.write_table(arrow.table({"name": names, "vector": vectors}), path)

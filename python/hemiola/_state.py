@@ -15,7 +15,7 @@ from typing import Any
 import numpy as np
 
 from ._core import Error
-from ._optional import needed
+from ._optional import import_optional
 
 
 def of(value: Any, name: str = "") -> Any:
@@ -74,7 +74,7 @@ def _array(dtype: str, shape: list[int], text: str) -> np.ndarray:
 
 
 def _tensor(dtype: str, shape: list[int], text: str) -> Any:
-    torch = needed("torch", "a state with tensors")
+    torch = import_optional("torch", "a state with tensors")
     if not text:
         return torch.empty(shape, dtype=getattr(torch, dtype))
     return torch.from_numpy(_array("uint8", [-1], text)).view(getattr(torch, dtype)).reshape(shape)

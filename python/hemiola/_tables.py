@@ -93,7 +93,7 @@ def open_rows(rows):
     return names, parts
 
 
-def opened(data):
+def open_table(data):
     """Returns the column names, and a function from column positions to their batches."""
     if is_path(data):
         data = read_batches(data)
@@ -105,7 +105,7 @@ def opened(data):
         rows = _core.ArrowRows(data.__arrow_c_stream__())
         return rows.names(), lambda positions: iter(lambda: rows.next(positions, BATCH_ROWS), [])
     if isinstance(data, np.ndarray) and data.dtype.names:
-        return opened({name: data[name] for name in data.dtype.names})
+        return open_table({name: data[name] for name in data.dtype.names})
     if isinstance(data, np.ndarray) and data.ndim == 2:
         return open_columns(list(range(data.shape[1])), list(data.T))
     if not isinstance(data, Iterable):
@@ -128,10 +128,10 @@ def file_layout(roles, column_settings):
 def columns_by_name(names, roles):
     """The columns that have these roles according to their names, or None if that is unclear."""
     words = [str(name).encode("ascii", "replace").decode() for name in names]
-    positions = _core.places_by_name(words, roles[0] == "head")[:len(roles)]
+    positions = _core.columns_by_role(words, roles[0] == "head")[:len(roles)]
     if roles[-1] == "rating" and positions[-1] is None:  # another column may hold the ratings
         positions[-1:] = [p for p, word in enumerate(words)
-                          if p not in positions and not _core.names_no_ratings(word)]
+                          if p not in positions and not _core.is_time_or_count_name(word)]
     return None if None in positions or len(set(positions)) < len(positions) else [
         names[p] for p in positions]
 
@@ -143,7 +143,7 @@ def select_columns(data, roles, ids, columns=None, preferred=None, extra=None):
     them, the columns with typical names such as user_id, or all columns in their order. The column
     `extra` has none of the roles, and comes last.
     """
-    names, parts = opened(data)
+    names, parts = open_table(data)
     if extra is not None:
         others = [name for name in names if name != extra]
         columns = [*(columns or columns_by_name(others, roles) or others), extra]
@@ -163,7 +163,7 @@ def select_columns(data, roles, ids, columns=None, preferred=None, extra=None):
         rows = 0
         for part in parts(positions):
             for kind, values in zip(ids, part):
-                kind.see(values)
+                kind.infer_type(values)
             rows += len(part[0])
             yield part
         if rows == 0:
@@ -185,13 +185,13 @@ def write_parts(names, parts, path, roles, ids, column_settings=None):
     heading = [role if column_settings.get(role, "0").isdigit() else column_settings[role]
                for role in roles]
     fillers = ["x" if r is None else "" if r >= len(names) else None for r in order]
-    spell = [str.encode if filler is not None else ids[r].spell if r < len(ids) else None
-             for r, filler in zip(order, fillers)]
+    encoders = [str.encode if filler is not None else ids[r].encode_name if r < len(ids) else None
+                for r, filler in zip(order, fillers)]
     with open(path, "wb") as file:
         file.write("\t".join("x" if r is None else heading[r] for r in order).encode() + b"\n")
         for part in parts:
             cells = [part[r] if filler is None else [filler] * len(part[0])
                      for r, filler in zip(order, fillers)]
-            file.write(_core.records(cells, spell, rows))
+            file.write(_core.format_rows(cells, encoders, rows))
             rows += len(part[0])
     return names

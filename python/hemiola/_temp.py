@@ -9,7 +9,7 @@ from pathlib import Path
 _folders: dict = {}  # keyed by the system's temporary folder, which may change
 
 
-def own_folder():
+def process_temp_folder():
     parent = tempfile.gettempdir()
     if not os.path.isdir(_folders.get(parent, "")):
         folder = tempfile.mkdtemp(prefix="hemiola_")
@@ -25,6 +25,6 @@ def own_folder():
 
 
 @contextlib.contextmanager
-def scratch(name):
-    with tempfile.TemporaryDirectory(prefix="data_", dir=own_folder()) as folder:
+def temporary_path(name):
+    with tempfile.TemporaryDirectory(prefix="data_", dir=process_temp_folder()) as folder:
         yield Path(folder, name)

@@ -8,19 +8,19 @@ import numpy as np
 
 from . import _core
 from ._core import Error
-from ._estimator import Estimator, is_many
+from ._estimator import Estimator, is_collection
 from ._events import EventCallback
 from ._ids import Ids
 from ._runs import keyed_vectors
-from ._tables import as_list, is_path, is_text_file, opened
-from ._temp import scratch
+from ._tables import as_list, is_path, is_text_file, open_table
+from ._temp import temporary_path
 
 
 def sentences_in(data):
     is_series = hasattr(data, "iloc") and data.ndim == 1
     if is_series or not (is_path(data) or hasattr(data, "__arrow_c_stream__")):
         return data
-    names, parts = opened(data)
+    names, parts = open_table(data)
     if len(names) != 1:
         raise Error(f"the columns are {names}; choose the one with the sentences")
     return (sentence for (part,) in parts([0]) for sentence in part)
@@ -31,8 +31,8 @@ def lines_of(data, ids):
         if not hasattr(sentence, "__iter__"):
             raise Error(f"sentence {row} is {sentence!r}, not a text or list of words")
         words = sentence.split() if isinstance(sentence, str) else as_list(sentence)
-        ids.see(words)
-        yield _core.sentence(words, ids.spell)
+        ids.infer_type(words)
+        yield _core.format_sentence(words, ids.encode_name)
 
 
 def ranks(values):
@@ -68,7 +68,7 @@ class Word2Vec(Estimator):
             for line in lines_of(sentences, ids):
                 memory.add_sentence(line)
             return self._train(memory, defaults, {"ids": [vars(ids)]}, on_event)
-        with scratch("sentences.txt") as path:
+        with temporary_path("sentences.txt") as path:
             with open(path, "wb") as file:
                 file.writelines(lines_of(sentences, ids))
             (job := path.with_name("job.toml")).touch()
@@ -81,7 +81,7 @@ class Word2Vec(Estimator):
         Each of the two is a word or a list of words. `positive` may also be a vector.
         """
         is_vector = getattr(positive, "dtype", "") in ("f4", "f8") and positive.ndim == 1
-        plus, minus = ([self._row(word) for word in (words if is_many(words) else [words])]
+        plus, minus = ([self._row(word) for word in (words if is_collection(words) else [words])]
                        for words in ([] if is_vector else positive,
                                      [] if negative is None else negative))
         query = (positive if is_vector else self._normed[plus].sum(0)) - self._normed[minus].sum(0)
@@ -99,7 +99,7 @@ class Word2Vec(Estimator):
         """
         if is_text_file(pairs):
             pairs = np.loadtxt(pairs, str, ndmin=2)
-        names, parts = opened(pairs)
+        names, parts = open_table(pairs)
         known = [(self.similarity(a, b), float(judgement))
                  for part in (parts([0, 1, 2]) if len(names) == 3 else [])
                  for a, b, judgement in zip(*part) if a in self and b in self]
@@ -115,7 +115,8 @@ class Word2Vec(Estimator):
         return self._ids[0].name(word) in self._rows
 
     def __getitem__(self, words: Any) -> np.ndarray:
-        return self.vectors_[[self._row(w) for w in words] if is_many(words) else self._row(words)]
+        return self.vectors_[[self._row(w) for w in words] if is_collection(words)
+                             else self._row(words)]
 
     def _row(self, word):
         if word not in self:

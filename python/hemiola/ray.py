@@ -19,11 +19,11 @@ from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
 
 from ._events import EventCallback, delivery_to
-from ._optional import needed
-from ._program import (POLL_SECONDS, PROGRAM, STOPPED_EARLY, EventReader, ProgressBar, environment,
-                       error_with_code, tied, wait_or_stop)
+from ._optional import import_optional
+from ._program import (POLL_SECONDS, PROGRAM, STOPPED_EARLY, EventReader, ProgressBar,
+                       environment_without_ranks, error_with_code, killed_with_parent, wait_or_stop)
 from ._run import job_name_from, setting_texts
-from ._temp import scratch
+from ._temp import temporary_path
 
 Value = TypeVar("Value")
 
@@ -51,7 +51,7 @@ def run(function: Callable[..., Value], /, *arguments: Any, nodes: int, name: st
     Raises:
         Error: if the job has failed.
     """
-    ray = needed("ray", "hemiola.ray")
+    ray = import_optional("ray", "hemiola.ray")
     from ._ray import Broker
     from ._ray_node import PrivateFile
     from ._ray_program import RESULT, UserProgram
@@ -61,7 +61,7 @@ def run(function: Callable[..., Value], /, *arguments: Any, nodes: int, name: st
     command = [PROGRAM, "run", "-n", str(nodes), f"job.name={name}", *setting_texts(settings)]
     command += ["--out", os.fspath(folder)] if folder else []
     command += [f"--resume={os.fspath(resume)}"] if resume else []
-    with scratch("call") as call, scratch("events.jsonl") as events:
+    with temporary_path("call") as call, temporary_path("events.jsonl") as events:
         call.write_bytes(ray.cloudpickle.dumps((function, arguments)))
         call_on_node = PrivateFile("call")
         program = UserProgram(["python", "-m", "hemiola._ray_function", call_on_node, RESULT],
@@ -69,7 +69,7 @@ def run(function: Callable[..., Value], /, *arguments: Any, nodes: int, name: st
         with (delivery_to(on_event) as delivery, open(events, "w+b", buffering=0) as file,
               Broker(program) as broker):
             reader = EventReader(file, ProgressBar(False), delivery)
-            status = _launch([*command, "--events", str(events), "--", *broker.words], reader)
+            status = _launch([*command, "--events", str(events), "--", *broker.arguments], reader)
     if status == 0 and program.result is not None:
         return ray.cloudpickle.loads(program.result)
     if reader.failures:
@@ -88,8 +88,9 @@ def _launch(command: list[str], events: EventReader) -> int:
         output_ended.set()
 
     output_ended = threading.Event()
-    with subprocess.Popen(tied(command), env=environment(), start_new_session=True, text=True,
-                          errors="replace", stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+    with subprocess.Popen(killed_with_parent(command), env=environment_without_ranks(),
+                          start_new_session=True, text=True, errors="replace",
+                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT) as process:
         try:
             threading.Thread(target=show_output, daemon=True).start()

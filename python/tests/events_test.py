@@ -114,7 +114,7 @@ def test_an_exiting_script_delivers_its_events_unless_the_callback_is_stuck(is_s
                 print(json.dumps(event), file=file)
 
         if {is_stuck}:
-            hemiola._events.PATIENCE_SECONDS = 0.1
+            hemiola._events.CALLBACK_TIMEOUT_SECONDS = 0.1
         run = hemiola.join(on_event=note)
         for epoch in run.epochs(3):
             run.log(score=epoch)

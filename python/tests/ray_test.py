@@ -50,7 +50,7 @@ def test_the_page_runs():
 def test_data_and_model_are_transferred_when_no_disk_is_shared(monkeypatch):
     ray.init(ignore_reinit_error=True)
     sent = []
-    monkeypatch.setattr(_ray_files, "stamp", lambda path: sent.append(path) or "unseen")
+    monkeypatch.setattr(_ray_files, "file_version", lambda path: sent.append(path) or "unseen")
     remote, local = (hm.Recommender(nodes=nodes, workers=1, refit=False).fit(ratings())
                      for nodes in (4, 1))
     assert len(sent) == 4 and remote.run_.summary["nodes"] == 4

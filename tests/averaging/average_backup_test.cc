@@ -35,29 +35,29 @@ Trial backup_trial(uint64_t seed) {
   trial.network.jitter = microseconds(static_cast<int64_t>(random.below(3) * 400));
   trial.network.latency = microseconds(static_cast<int64_t>(5 + random.below(2) * 600));
   const uint32_t n = trial.workers();
-  trial.time = [seed, n](WorkerId w, uint32_t step) {
+  trial.step_duration = [seed, n](WorkerId w, uint32_t step) {
     return straggling_step_time(seed, n, w, step);
   };
   return trial;
 }
 
-void expect_valid_mixing_weights(const RoundsWatch& watch, uint32_t round) {
+void expect_valid_mixing_weights(const RoundsRecorder& watch, uint32_t round) {
   const auto& records = watch.rounds().at(round);
   watch.used(round);  // checks that both ends of each edge agree
   for (const auto& [w, record] : records) {
-    double sum = record.row.own;
-    for (const double of : record.row.of) sum += of;
+    double sum = record.row.own_weight;
+    for (const double of : record.row.neighbour_weights) sum += of;
     EXPECT_NEAR(sum, 1, 1e-12);
-    EXPECT_GT(record.row.own, 0);
+    EXPECT_GT(record.row.own_weight, 0);
     for (size_t i = 0; i < record.used.size(); ++i) {
       const uint32_t peer = watch.graph().neighbours[w][i];
       if (!record.used[i]) {
-        EXPECT_EQ(record.row.of[i], 0);
+        EXPECT_EQ(record.row.neighbour_weights[i], 0);
         continue;
       }
       const auto& back = watch.graph().neighbours[peer];
       const size_t at = std::find(back.begin(), back.end(), w) - back.begin();
-      EXPECT_EQ(record.row.of[i], records.at(peer).row.of[at]);
+      EXPECT_EQ(record.row.neighbour_weights[i], records.at(peer).row.neighbour_weights[at]);
     }
   }
 }
@@ -65,8 +65,8 @@ void expect_valid_mixing_weights(const RoundsWatch& watch, uint32_t round) {
 TEST(AverageBackup, Both_ends_agree_on_every_edge_and_the_mean_is_preserved) {
   for (uint64_t seed = 1; seed <= 200; ++seed) {
     Trial trial = backup_trial(seed);
-    RoundsWatch watch(trial);
-    const auto starts = scattered_starts(trial);
+    RoundsRecorder watch(trial);
+    const auto starts = set_random_initial_values(trial);
     const Result result = run(trial);
     ASSERT_TRUE(result.outcome.finished) << seed << " " << result.outcome.stuck_reason;
     Vectors x = in_double(starts);
@@ -89,18 +89,18 @@ TEST(AverageBackup, All_replicas_converge_to_the_mean_of_their_initial_values) {
     Trial trial = backup_trial(seed);
     trial.options.topology = seed % 2 ? "random(3)" : "complete";
     trial.steps = 400;
-    const auto wanted = mean_of(scattered_starts(trial));
+    const auto wanted = mean_of(set_random_initial_values(trial));
     const Result result = run(trial);
     ASSERT_TRUE(result.outcome.finished) << seed;
-    EXPECT_LT(result.furthest_from(wanted), 2e-3) << seed;
+    EXPECT_LT(result.max_distance_from(wanted), 2e-3) << seed;
   }
 }
 
 TEST(AverageBackup, Every_cycle_brings_the_replicas_nearer_to_their_mean) {
   for (uint64_t seed = 1; seed <= 200; ++seed) {
     Trial trial = backup_trial(seed);
-    RoundsWatch watch(trial);
-    const auto starts = scattered_starts(trial);
+    RoundsRecorder watch(trial);
+    const auto starts = set_random_initial_values(trial);
     ASSERT_TRUE(run(trial).outcome.finished) << seed;
     Vectors x = in_double(starts);
     const auto cycles = watch.cycles();
@@ -168,10 +168,10 @@ TEST(AverageBackupTree, Each_round_has_the_participants_that_the_oracle_chooses)
     Trial trial =
         fast_network_trial("backup_workers", seed, n, kTopologies[seed % std::size(kTopologies)]);
     trial.steps = 40;
-    trial.time = [seed, n](WorkerId w, uint32_t step) {
+    trial.step_duration = [seed, n](WorkerId w, uint32_t step) {
       return Duration{100 * straggling_step_time(seed, n, w, step).ns};
     };
-    RoundsWatch watch(trial);
+    RoundsRecorder watch(trial);
     const Result result = run(trial);
     ASSERT_TRUE(result.outcome.finished) << seed;
     Oracle oracle(watch.tree());
@@ -182,7 +182,7 @@ TEST(AverageBackupTree, Each_round_has_the_participants_that_the_oracle_chooses)
       std::vector<int64_t> done;
       for (uint32_t w = 0; w < n; ++w) {
         const int64_t began = step[w] == 0 ? 0 : result.step_ends[w][step[w] - 1].ns;
-        done.push_back(began + trial.time(WorkerId{w}, step[w]).ns);
+        done.push_back(began + trial.step_duration(WorkerId{w}, step[w]).ns);
       }
       const int64_t closed = oracle.closes_at(done);
       const int64_t known_to_all = std::max(closed, last_close + kRoundTripNs) + kRoundTripNs;
@@ -212,7 +212,7 @@ TEST(AverageBackup, With_equal_speeds_the_result_has_the_same_bits_as_under_cons
     for (const bool backup : {false, true}) {
       const std::string rule = "backup_workers";
       Trial trial = fast_network_trial(backup ? rule : "consensus", 7, 8, topology);
-      trial.change = [](WorkerId w, uint32_t step, std::span<float> x) {
+      trial.apply_step = [](WorkerId w, uint32_t step, std::span<float> x) {
         for (float& v : x) v += 0.1f * (static_cast<float>(w.value + step % 3) - v);
       };
       const Result result = run(trial);
@@ -225,11 +225,13 @@ TEST(AverageBackup, With_equal_speeds_the_result_has_the_same_bits_as_under_cons
 
 TEST(AverageBackup, Two_workers_wait_for_each_other) {
   Trial trial = fast_network_trial("backup_workers", 3, 2, "complete");
-  trial.time = [](WorkerId w, uint32_t step) { return straggling_step_time(3, 2, w, step); };
-  RoundsWatch watch(trial);
+  trial.step_duration = [](WorkerId w, uint32_t step) {
+    return straggling_step_time(3, 2, w, step);
+  };
+  RoundsRecorder watch(trial);
   ASSERT_TRUE(run(trial).outcome.finished);
   EXPECT_EQ(watch.rounds().size(), trial.steps);
-  EXPECT_EQ(watch.part(0).missed + watch.part(1).missed, 0u);
+  EXPECT_EQ(watch.participation(0).missed + watch.participation(1).missed, 0u);
 }
 
 // Checks the goal in docs/protocols/backup.md, with ten workers on a random graph and some steps
@@ -242,10 +244,10 @@ TEST(AverageBackup, An_iteration_takes_less_than_half_as_long_as_under_consensus
       Trial trial = fast_network_trial(backup ? rule : "consensus", seed, 10, "random(4)");
       trial.steps = 200;
       trial.network.latency = microseconds(20);
-      trial.time = [seed](WorkerId w, uint32_t step) {
+      trial.step_duration = [seed](WorkerId w, uint32_t step) {
         return straggling_step_time(seed, 10, w, step);
       };
-      RoundsWatch watch(trial);
+      RoundsRecorder watch(trial);
       uint32_t rounds = 0;
       Instant end;
       const Result result = run(trial);
@@ -286,10 +288,10 @@ TEST(AverageBackup, Replicas_are_sent_only_along_used_edges_and_control_messages
   trial.workers_per_node = 1;
   trial.floats = 1000;
   trial.has_tiny_chunks = false;
-  RoundsWatch watch(trial);
+  RoundsRecorder watch(trial);
   size_t largest_control_message = 0;
   uint64_t replicas_sent = 0;
-  trial.meddle = [&](std::vector<Outbox::Send>& sends, size_t first) {
+  trial.alter_messages = [&](std::vector<Outbox::Send>& sends, size_t first) {
     for (size_t i = first; i < sends.size(); ++i) {
       if (sends[i].kind == Kind::mix) {
         ++replicas_sent;
@@ -308,7 +310,7 @@ TEST(AverageBackup, Replicas_are_sent_only_along_used_edges_and_control_messages
 
 TEST(AverageBackup, The_same_seed_gives_the_same_bits) {
   Trial trial = backup_trial(9);
-  trial.change = [](WorkerId w, uint32_t step, std::span<float> x) {
+  trial.apply_step = [](WorkerId w, uint32_t step, std::span<float> x) {
     for (float& v : x) v += 0.1f * static_cast<float>(mix(w.value, step) % 100);
   };
   const Result one = run(trial), two = run(trial);

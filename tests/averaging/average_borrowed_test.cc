@@ -29,7 +29,7 @@ Trial borrowed_trial(const char* rule, uint64_t seed) {
   trial.options.outer_rate = 1;
   trial.options.outer_momentum = 0;
   trial.options.idle_workers_count = trial.options.equal_weights = true;
-  if (!trial.options.rule.keeps_replicas_alike() && seed % 4 == 0) {
+  if (!trial.options.rule.keeps_replicas_equal() && seed % 4 == 0) {
     trial.options.codec = "quantise(8)";
   }
   trial.nodes = up_to(4);
@@ -39,13 +39,13 @@ Trial borrowed_trial(const char* rule, uint64_t seed) {
   trial.has_tiny_chunks = random.chance(0.5);
   trial.passes = 3;
   if (trial.options.rule.kind == AverageRule::Kind::diloco) {
-    trial.time = [](WorkerId, uint32_t) { return milliseconds(10); };
+    trial.step_duration = [](WorkerId, uint32_t) { return milliseconds(10); };
     trial.steps = 19;
     return trial;
   }
   trial.network.jitter = milliseconds(up_to(3) - 1);
   trial.steps_of = [seed](WorkerId w) { return static_cast<uint32_t>(mix(seed, w.value) % 10); };
-  trial.time = [seed](WorkerId w, uint32_t step) {
+  trial.step_duration = [seed](WorkerId w, uint32_t step) {
     return microseconds(100 + static_cast<int64_t>(mix(seed, w.value, step) % 3000));
   };
   if (trial.nodes > 1 && random.chance(0.3)) drop_links(trial, random);
@@ -70,7 +70,7 @@ TEST_P(AverageBorrowed, An_idle_worker_finishes_its_exchange_before_it_computes_
     trial.nodes = 4;
     trial.passes = 6;
     trial.takes_mean_after_each_pass = false;
-    trial.change = [](WorkerId w, uint32_t, std::span<float> x) {
+    trial.apply_step = [](WorkerId w, uint32_t, std::span<float> x) {
       for (float& v : x) v += static_cast<float>(w.value);
     };
     const Result result = run(trial);
@@ -87,9 +87,9 @@ TEST_P(AverageBorrowed, A_worker_without_a_model_gets_the_mean_of_the_others) {
     trial.nodes = 4;
     trial.statistics = 2;
     trial.passes = 1;
-    trial.without_model = WorkerId{trial.workers() - 1};
+    trial.worker_without_model = WorkerId{trial.workers() - 1};
     trial.initialise = [&](WorkerId w, std::span<float> x) {
-      std::ranges::fill(x, w == trial.without_model ? NAN : static_cast<float>(w.value));
+      std::ranges::fill(x, w == trial.worker_without_model ? NAN : static_cast<float>(w.value));
     };
     const Result result = run(trial);
     ASSERT_TRUE(result.outcome.finished) << seed << " " << result.outcome.stuck_reason;
@@ -106,7 +106,7 @@ TEST_P(AverageBorrowed, Statistics_are_averaged_by_the_exact_mean_and_by_nothing
     Trial trial = borrowed_trial(GetParam(), seed);
     trial.statistics = 5;
     trial.passes = 1;
-    trial.change = [&](WorkerId w, uint32_t step, std::span<float> x) {
+    trial.apply_step = [&](WorkerId w, uint32_t step, std::span<float> x) {
       for (const float v : x.last(trial.statistics)) EXPECT_EQ(v, step * w.value) << seed;
       for (float& v : x) v += static_cast<float>(w.value);
     };

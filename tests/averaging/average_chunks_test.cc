@@ -20,7 +20,7 @@ Result run_on_slow_links(const char* rule, const char* codec, uint32_t chunks, C
   trial.steps = 4;
   trial.network.link_bytes_per_second = 1e6;
   trial.faults = {sim::clog(Instant{}, NodeId{0}, NodeId{1}, seconds(1000), milliseconds(20))};
-  scattered_starts(trial);
+  set_random_initial_values(trial);
   Result result = run(trial);
   EXPECT_TRUE(result.outcome.finished) << rule << " " << result.outcome.stuck_reason;
   return result;
@@ -35,7 +35,7 @@ TEST(AverageChunks, Message_size_and_bytes_in_flight_do_not_grow_with_the_model)
         const Result result = run_on_slow_links(rule, codec, chunks, kSmallChunks);
         EXPECT_LE(result.largest_message, kChunkBytes) << rule << " " << codec;
         // Under groups, a round, a trade between groups and the answers to both may share a link.
-        EXPECT_LE(result.most_in_flight, 4 * kSmallChunks.window * kChunkBytes)
+        EXPECT_LE(result.max_in_flight, 4 * kSmallChunks.window * kChunkBytes)
             << rule << " " << codec << " " << chunks;
       }
     }
@@ -45,7 +45,7 @@ TEST(AverageChunks, Message_size_and_bytes_in_flight_do_not_grow_with_the_model)
 TEST(AverageChunks, Without_a_window_the_bytes_in_flight_do_grow) {
   for (const char* rule : {"diloco(2)", "gossip", "pushsum", "consensus", "groups(2)"}) {
     const Result result = run_on_slow_links(rule, "none", 200, {kSmallChunks.values, 1000});
-    EXPECT_GT(result.most_in_flight, 16 * kSmallChunks.window * kChunkBytes) << rule;
+    EXPECT_GT(result.max_in_flight, 16 * kSmallChunks.window * kChunkBytes) << rule;
   }
 }
 

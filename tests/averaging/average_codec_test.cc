@@ -39,7 +39,7 @@ Trial codec_trial(const char* rule, const char* codec, uint64_t seed) {
   trial.nodes = 6;
   trial.floats = 200;
   trial.network.jitter = microseconds(200);
-  trial.time = [seed](WorkerId w, uint32_t step) {
+  trial.step_duration = [seed](WorkerId w, uint32_t step) {
     return microseconds(200 + static_cast<int64_t>(mix(seed, w.value, step) % 2000));
   };
   return trial;
@@ -58,7 +58,7 @@ Trial codec_trial_with_faults(const char* rule, uint64_t seed) {
   trial.passes = 1 + static_cast<uint32_t>(random.below(3));
   trial.network.latency = microseconds(20 + static_cast<int64_t>(random.below(2000)));
   trial.steps_of = [seed](WorkerId w) { return static_cast<uint32_t>(mix(seed, w.value) % 30); };
-  if (random.chance(0.4)) trial.meddle = doubling(seed);
+  if (random.chance(0.4)) trial.alter_messages = duplicate_messages(seed);
   if (random.chance(0.5) && trial.nodes > 1) {
     trial.passes = 1;
     trial.steps_of = [seed](WorkerId w) {
@@ -117,7 +117,7 @@ TEST_P(AverageCodec, All_replicas_converge_to_the_mean_even_with_tiny_chunks) {
 Result run_noisy_descent(const char* rule, const char* codec) {
   Trial trial = codec_trial(rule, codec, 3);
   trial.steps = 1500;
-  trial.change = [](WorkerId w, uint32_t step, std::span<float> x) {
+  trial.apply_step = [](WorkerId w, uint32_t step, std::span<float> x) {
     const float rate = (1 + static_cast<float>(w.value % 3)) / (40 + static_cast<float>(step));
     for (size_t i = 0; i < x.size(); ++i) {
       const auto best = static_cast<float>(mix(w.value, i) % 100);
@@ -152,7 +152,7 @@ TEST_P(AverageCodec, With_gradients_a_compressed_run_ends_near_the_uncompressed_
 double bytes_of(const char* rule, const char* codec) {
   Trial trial = codec_trial(rule, codec, 2);
   trial.floats = 20'000;
-  scattered_starts(trial);
+  set_random_initial_values(trial);
   const Result result = run(trial);
   EXPECT_TRUE(result.outcome.finished) << codec;
   return static_cast<double>(result.bytes_sent);
@@ -174,7 +174,7 @@ TEST_P(AverageCodec, Messages_average_at_most_the_encoded_size_plus_a_header) {
     Trial trial = codec_trial(GetParam(), codec, 2);
     trial.floats = 20'000;
     size_t messages = 0, bytes = 0;
-    trial.meddle = [&](std::vector<Outbox::Send>& sends, size_t first) {
+    trial.alter_messages = [&](std::vector<Outbox::Send>& sends, size_t first) {
       for (size_t i = first; i < sends.size(); ++i) {
         const Kind kind = sends[i].kind;
         const bool carries_values = kind == Kind::mix || kind == Kind::propose ||
@@ -184,7 +184,7 @@ TEST_P(AverageCodec, Messages_average_at_most_the_encoded_size_plus_a_header) {
         bytes += sends[i].body.size();
       }
     };
-    scattered_starts(trial);
+    set_random_initial_values(trial);
     ASSERT_TRUE(run(trial).outcome.finished);
     EXPECT_GT(messages, 60u);
     const size_t header_bytes = 36,
@@ -199,7 +199,7 @@ TEST_P(AverageCodec, Values_are_not_compressed_within_a_node) {
   Trial trial = codec_trial(GetParam(), "none", 3);
   trial.nodes = 1;
   trial.workers_per_node = 4;
-  scattered_starts(trial);
+  set_random_initial_values(trial);
   const Result uncompressed = run(trial);
   trial.options.codec = "quantise(4)";
   EXPECT_EQ(run(trial).values, uncompressed.values);
@@ -208,7 +208,7 @@ TEST_P(AverageCodec, Values_are_not_compressed_within_a_node) {
 TEST_P(AverageCodec, The_same_seed_gives_the_same_bits) {
   for (const char* codec : codecs_for(GetParam())) {
     Trial trial = codec_trial(GetParam(), codec, 5);
-    scattered_starts(trial);
+    set_random_initial_values(trial);
     const Result one = run(trial), two = run(trial);
     EXPECT_EQ(one.outcome.trace_hash, two.outcome.trace_hash) << codec;
     EXPECT_EQ(one.values, two.values) << codec;
@@ -219,7 +219,7 @@ TEST(AverageCodecs, An_encoded_answer_that_is_added_twice_moves_the_mean) {
   int caught = 0;
   for (uint64_t seed = 1; seed <= 20; ++seed) {
     Trial trial = codec_trial("gossip", "quantise(8)", seed);
-    trial.meddle = doubling(seed);
+    trial.alter_messages = duplicate_messages(seed);
     trial.options.sabotage = AverageSabotage::answers_twice;
     caught += drift_of_the_mean(trial) > 1e-5;
   }

@@ -23,7 +23,7 @@ Trial consensus_trial(uint64_t seed) {
   trial.workers_per_node = 1 + static_cast<uint32_t>(random.below(3));
   trial.floats = 1 + static_cast<uint32_t>(random.below(40));
   trial.network.jitter = microseconds(200);
-  trial.time = [seed](WorkerId w, uint32_t step) {
+  trial.step_duration = [seed](WorkerId w, uint32_t step) {
     return microseconds(100 + static_cast<int64_t>(mix(seed, w.value, step) % 5000));
   };
   return trial;
@@ -34,8 +34,8 @@ Trial consensus_trial(uint64_t seed) {
 TEST(AverageConsensus, Every_round_is_one_multiplication_by_a_doubly_stochastic_matrix) {
   for (uint64_t seed = 1; seed <= 200; ++seed) {
     Trial trial = consensus_trial(seed);
-    RoundsWatch watch(trial);
-    const auto starts = scattered_starts(trial);
+    RoundsRecorder watch(trial);
+    const auto starts = set_random_initial_values(trial);
     const Result result = run(trial);
     ASSERT_TRUE(result.outcome.finished) << seed << " " << result.outcome.stuck_reason;
     Vectors x = in_double(starts);
@@ -43,14 +43,14 @@ TEST(AverageConsensus, Every_round_is_one_multiplication_by_a_doubly_stochastic_
       ASSERT_EQ(records.size(), trial.workers()) << seed;
       watch.used(round);  // checks that both ends of each edge agree
       for (const auto& [w, record] : records) {
-        double sum = record.row.own;
-        for (const double of : record.row.of) sum += of;
+        double sum = record.row.own_weight;
+        for (const double of : record.row.neighbour_weights) sum += of;
         EXPECT_NEAR(sum, 1, 1e-12);
         for (size_t i = 0; i < record.used.size(); ++i) {
           const uint32_t peer = watch.graph().neighbours[w][i];
           const auto& back = watch.graph().neighbours[peer];
           const size_t at = std::find(back.begin(), back.end(), w) - back.begin();
-          EXPECT_EQ(record.row.of[i], records.at(peer).row.of[at]);
+          EXPECT_EQ(record.row.neighbour_weights[i], records.at(peer).row.neighbour_weights[at]);
         }
       }
       x = watch.mixed(x, round);
@@ -66,8 +66,8 @@ TEST(AverageConsensus, Every_round_is_one_multiplication_by_a_doubly_stochastic_
 TEST(AverageConsensus, The_spread_shrinks_at_the_rate_that_the_graph_guarantees) {
   for (uint64_t seed = 1; seed <= 200; ++seed) {
     Trial trial = consensus_trial(seed);
-    RoundsWatch watch(trial);
-    const auto starts = scattered_starts(trial);
+    RoundsRecorder watch(trial);
+    const auto starts = set_random_initial_values(trial);
     ASSERT_TRUE(run(trial).outcome.finished) << seed;
     const double rho = contraction_of(watch.graph());
     Vectors x = in_double(starts);
@@ -92,11 +92,11 @@ FinalDistances final_distances_of(uint64_t seed, AverageSabotage sabotage) {
   trial.options.topology = "random(3)";
   trial.options.sabotage = sabotage;
   trial.steps = 150;
-  const auto wanted = mean_of(scattered_starts(trial));
+  const auto wanted = mean_of(set_random_initial_values(trial));
   const Result result = run(trial);
   EXPECT_TRUE(result.outcome.finished) << seed << " " << result.outcome.stuck_reason;
   const std::vector<double> first(result.values[0].begin(), result.values[0].end());
-  return {result.furthest_from(first), result.furthest_from(wanted)};
+  return {result.max_distance_from(first), result.max_distance_from(wanted)};
 }
 
 TEST(AverageConsensus, All_replicas_converge_to_the_mean_of_their_initial_values) {
@@ -126,7 +126,7 @@ TEST(AverageConsensus, The_mean_is_preserved_over_ten_thousand_mixes) {
   trial.floats = 16;
   trial.steps = 1000;
   trial.network.jitter = microseconds(50);
-  const auto starts = scattered_starts(trial);
+  const auto starts = set_random_initial_values(trial);
   const auto wanted = mean_of(starts);
   const Result result = run(trial);
   ASSERT_TRUE(result.outcome.finished);
@@ -142,8 +142,8 @@ TEST(AverageConsensus, Neighbours_are_at_most_one_round_apart_even_with_a_slow_w
   trial.nodes = 8;
   trial.workers_per_node = 1;
   trial.options.topology = "ring";
-  trial.time = [](WorkerId w, uint32_t) { return milliseconds(w.value == 0 ? 20 : 1); };
-  RoundsWatch watch(trial);
+  trial.step_duration = [](WorkerId w, uint32_t) { return milliseconds(w.value == 0 ? 20 : 1); };
+  RoundsRecorder watch(trial);
   uint32_t largest_gap = 0;
   watch.on_event = [&](const auto& nodes) {
     for (uint32_t w = 0; w < 8; ++w) {
@@ -163,7 +163,7 @@ TEST(AverageConsensus, A_single_worker_performs_plain_gradient_descent) {
     trial.floats = 3;
     trial.options.rule = parse_average(rule);
     float x = 0;
-    trial.change = [](WorkerId, uint32_t, std::span<float> v) {
+    trial.apply_step = [](WorkerId, uint32_t, std::span<float> v) {
       for (float& at : v) at -= 0.1f * (at - 5);
     };
     for (uint32_t s = 0; s < trial.steps; ++s) x += -0.1f * (x - 5);
@@ -180,13 +180,13 @@ TEST(AverageConsensus, A_complete_graph_gives_the_mean_in_one_round) {
   trial.workers_per_node = 1;
   trial.options.topology = "complete";
   trial.steps = 1;
-  const auto wanted = mean_of(scattered_starts(trial));
-  EXPECT_LT(run(trial).furthest_from(wanted), 1e-4);
+  const auto wanted = mean_of(set_random_initial_values(trial));
+  EXPECT_LT(run(trial).max_distance_from(wanted), 1e-4);
 }
 
 TEST(AverageConsensus, The_same_seed_gives_the_same_bits) {
   Trial trial = consensus_trial(3);
-  trial.change = [](WorkerId w, uint32_t step, std::span<float> x) {
+  trial.apply_step = [](WorkerId w, uint32_t step, std::span<float> x) {
     for (float& v : x) v += 0.1f * static_cast<float>(mix(w.value, step) % 100);
   };
   const Result one = run(trial), two = run(trial);

@@ -19,7 +19,7 @@ Trial slow_trial(const std::string& rule, const std::string& delay, uint64_t see
   trial.options.rule = parse_average(rule);
   trial.options.delay = parse_delay(delay);
   trial.nodes = kWorkers;
-  trial.time = [seed](WorkerId w, uint32_t step) {
+  trial.step_duration = [seed](WorkerId w, uint32_t step) {
     const auto normal_us = 900 + static_cast<int64_t>(mix(seed, w.value, step) % 200);
     return microseconds(w.value == kSlow ? 10 * normal_us : normal_us);
   };
@@ -33,7 +33,7 @@ double curvature_of(WorkerId w) { return w.value == kSlow ? 1.5 : 0.1; }
 
 double error_on_a_quadratic(Trial trial) {
   trial.floats = 4;
-  trial.change = [](WorkerId w, uint32_t step, std::span<float> x) {
+  trial.apply_step = [](WorkerId w, uint32_t step, std::span<float> x) {
     for (size_t i = 0; i < x.size(); ++i) {
       if (step == 0) x[i] += static_cast<float>(i) + 3;
       x[i] -= static_cast<float>(curvature_of(w)) * (x[i] - 1);
@@ -88,7 +88,9 @@ double error_of_logistic_regression(Trial trial, double rate) {
     points.emplace_back(mix(trial.seed, w), w == kSlow ? 6.0 : 1.0);
   }
   trial.floats = Points::kSize;
-  trial.change = [&](WorkerId w, uint32_t, std::span<float> x) { points[w.value].step(rate, x); };
+  trial.apply_step = [&](WorkerId w, uint32_t, std::span<float> x) {
+    points[w.value].step(rate, x);
+  };
   const Result result = run(trial);
   EXPECT_TRUE(result.outcome.finished) << result.outcome.stuck_reason;
   double error = 0;

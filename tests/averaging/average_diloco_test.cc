@@ -33,7 +33,9 @@ void step_towards_own_minimum(WorkerId w, std::span<T> x) {
 }
 
 void use_quadratic_loss(Trial& trial) {
-  trial.change = [](WorkerId w, uint32_t, std::span<float> x) { step_towards_own_minimum(w, x); };
+  trial.apply_step = [](WorkerId w, uint32_t, std::span<float> x) {
+    step_towards_own_minimum(w, x);
+  };
 }
 
 // Records the shared model after each round, and compares it between the nodes.
@@ -75,17 +77,17 @@ TEST(AverageDiloco, All_nodes_agree_on_the_shared_model_despite_uneven_work_and_
     trial.borrowed_arrays = up_to(3) - 1;
     trial.network.jitter = milliseconds(up_to(3) - 1);
     trial.steps_of = [seed](WorkerId w) { return static_cast<uint32_t>(mix(seed, w.value) % 25); };
-    trial.time = [seed](WorkerId w, uint32_t step) {
+    trial.step_duration = [seed](WorkerId w, uint32_t step) {
       const uint64_t draw = mix(seed, w.value, step);
       return microseconds(static_cast<int64_t>((200 + draw % 1000) * (draw % 13 == 0 ? 20 : 1)));
     };
     if (trial.nodes > 1 && random.chance(0.5)) {
-      sim::SwizzleOptions faults;
+      sim::RandomFaultOptions faults;
       faults.nodes = trial.nodes;
       faults.horizon = milliseconds(60);
       faults.longest = milliseconds(6);
       faults.faults_per_node = 6;
-      trial.faults = sim::swizzle(seed, faults);
+      trial.faults = sim::random_faults(seed, faults);
     }
     use_quadratic_loss(trial);
     const SharedModels shared(trial);
@@ -135,10 +137,12 @@ TEST(AverageDiloco, Without_a_codec_the_result_matches_the_paper_under_both_weig
       use_quadratic_loss(trial);
       const Result result = run(trial);
       ASSERT_TRUE(result.outcome.finished) << result.outcome.stuck_reason;
-      EXPECT_LT(result.furthest_from(reference_diloco(trial, equal_weights ? equal : by_examples)),
-                1e-4);
-      EXPECT_GT(result.furthest_from(reference_diloco(trial, equal_weights ? by_examples : equal)),
-                0.1);
+      EXPECT_LT(
+          result.max_distance_from(reference_diloco(trial, equal_weights ? equal : by_examples)),
+          1e-4);
+      EXPECT_GT(
+          result.max_distance_from(reference_diloco(trial, equal_weights ? by_examples : equal)),
+          0.1);
     }
   }
 }
@@ -163,7 +167,7 @@ UpdateErrors update_errors_with(const char* codec, AverageSabotage sabotage) {
   trial.steps = 1200;
   trial.network.latency = microseconds(1200);
   std::vector<double> expected(trial.floats);
-  trial.change = [&](WorkerId w, uint32_t step, std::span<float> x) {
+  trial.apply_step = [&](WorkerId w, uint32_t step, std::span<float> x) {
     for (size_t i = 0; i < x.size() && step < 30; ++i) {
       const auto added = static_cast<float>(mix(w.value, step, i) % 21) - 10;
       x[i] += added;
@@ -208,7 +212,7 @@ TEST(AverageDiloco, A_slow_or_stalled_worker_delays_nobody) {
   for (const char* rule : {"diloco(30)", "diloco(2)", "outer(30)"}) {
     for (const int64_t step_of_worker_2 : {4, 1000}) {
       Trial trial = diloco_trial(rule, "quantise(4)");
-      trial.time = [=](WorkerId w, uint32_t) {
+      trial.step_duration = [=](WorkerId w, uint32_t) {
         return milliseconds(w.value == 2 ? step_of_worker_2 : 1);
       };
       const double end = finish_time_of_worker_0(trial);
@@ -224,11 +228,13 @@ TEST(AverageDiloco, The_change_of_a_slow_worker_is_weighted_by_its_number_of_exa
   trial.options.outer_momentum = 0;
   trial.nodes = trial.floats = 2;
   trial.steps_of = [](WorkerId w) { return w.value == 0 ? 40 : 10; };
-  trial.time = [](WorkerId w, uint32_t) { return microseconds(w.value == 0 ? 1000 : 4100); };
-  trial.change = [](WorkerId w, uint32_t, std::span<float> x) { x[w.value] += 1; };
-  EXPECT_LT(run(trial).furthest_from(std::vector{0.8 * 40, 0.2 * 10}), 1e-4);
+  trial.step_duration = [](WorkerId w, uint32_t) {
+    return microseconds(w.value == 0 ? 1000 : 4100);
+  };
+  trial.apply_step = [](WorkerId w, uint32_t, std::span<float> x) { x[w.value] += 1; };
+  EXPECT_LT(run(trial).max_distance_from(std::vector{0.8 * 40, 0.2 * 10}), 1e-4);
   trial.options.equal_weights = true;
-  EXPECT_LT(run(trial).furthest_from(std::vector{0.5 * 40, 0.5 * 10}), 1e-4);
+  EXPECT_LT(run(trial).max_distance_from(std::vector{0.5 * 40, 0.5 * 10}), 1e-4);
 }
 
 // A round sends 10 KB in each direction, which takes as long as 20 steps.
@@ -250,7 +256,7 @@ TEST(AverageDiloco, A_run_that_resumes_from_a_checkpoint_ends_with_the_same_bits
   trial.workers_per_node = 2;
   trial.has_tiny_chunks = true;
   trial.steps = 19;
-  trial.time = [](WorkerId, uint32_t) { return milliseconds(10); };
+  trial.step_duration = [](WorkerId, uint32_t) { return milliseconds(10); };
   trial.examples_of = [](WorkerId w) { return w.value + 1; };
   use_quadratic_loss(trial);
   Trial uninterrupted = trial;

@@ -18,7 +18,7 @@ Trial gossip_trial(uint64_t seed, uint32_t nodes, const std::string& topology) {
   trial.nodes = nodes;
   trial.floats = 5;
   trial.network.jitter = microseconds(200);
-  trial.time = [seed](WorkerId w, uint32_t step) {
+  trial.step_duration = [seed](WorkerId w, uint32_t step) {
     return microseconds(200 + static_cast<int64_t>(mix(seed, w.value, step) % 2000));
   };
   return trial;
@@ -40,7 +40,7 @@ Trial gossip_trial_with_faults(uint64_t seed) {
   trial.passes = 1 + static_cast<uint32_t>(random.below(3));
   trial.network.latency = microseconds(20 + static_cast<int64_t>(random.below(3000)));
   trial.steps_of = [seed](WorkerId w) { return static_cast<uint32_t>(mix(seed, w.value) % 40); };
-  if (random.chance(0.5)) trial.meddle = doubling(seed);
+  if (random.chance(0.5)) trial.alter_messages = duplicate_messages(seed);
   if (random.chance(0.5) && trial.nodes > 1) {
     trial.passes = 1;
     trial.steps_of = [seed](WorkerId w) {
@@ -76,9 +76,9 @@ TEST(AverageGossip, An_answer_that_is_added_twice_moves_the_mean) {
   int caught = 0;
   for (uint64_t seed = 1; seed <= 20; ++seed) {
     Trial trial = gossip_trial(seed, 5, "");
-    trial.meddle = doubling(seed);
+    trial.alter_messages = duplicate_messages(seed);
     EXPECT_LT(drift_of_the_mean(trial), 1e-5) << seed;
-    trial.meddle = doubling(seed);
+    trial.alter_messages = duplicate_messages(seed);
     trial.options.sabotage = Sabotage::answers_twice;
     caught += drift_of_the_mean(trial) > 1e-5;
   }
@@ -86,13 +86,13 @@ TEST(AverageGossip, An_answer_that_is_added_twice_moves_the_mean) {
 }
 
 TEST(AverageGossip, Crossing_proposals_are_applied_on_both_sides_even_if_one_must_be_resent) {
-  TwoByHand job("gossip");
+  ManualTwoNodeJob job("gossip");
   const auto lost = job.step(0, 8), proposal = job.step(1, 4);
   ASSERT_EQ(lost[0].kind, Kind::propose);
   job.deliver(proposal[0]);
   EXPECT_EQ(job.value(0), 6);
   EXPECT_EQ(job.value(1), 4);
-  const auto resent = job.up_again(0);
+  const auto resent = job.reconnect(0);
   ASSERT_EQ(resent.size(), 1u);
   EXPECT_EQ(resent[0].kind, Kind::propose);
   job.deliver(resent[0]);
@@ -104,23 +104,23 @@ TEST(AverageGossip, Crossing_proposals_are_applied_on_both_sides_even_if_one_mus
 }
 
 TEST(AverageGossip, Nothing_is_resent_after_a_completed_exchange) {
-  TwoByHand job("gossip");
+  ManualTwoNodeJob job("gossip");
   const auto answer = job.deliver(job.step(0, 8)[0]);
   for (const auto& send : job.deliver(answer[0])) job.deliver(send);
-  EXPECT_TRUE(job.up_again(0).empty());
-  EXPECT_TRUE(job.up_again(1).empty());
+  EXPECT_TRUE(job.reconnect(0).empty());
+  EXPECT_TRUE(job.reconnect(1).empty());
 }
 
 // Node 1 answers a proposal, and then makes its own before it knows that its answer was lost.
 TEST(AverageGossip, A_proposal_sent_after_a_lost_answer_is_not_mistaken_for_that_answer) {
-  TwoByHand job("gossip");
+  ManualTwoNodeJob job("gossip");
   const auto proposal = job.step(0, 8);
   job.deliver(proposal[0]);
   EXPECT_EQ(job.value(1), 4);
   const auto later_proposal = job.step(1, 2);
   EXPECT_TRUE(job.deliver(later_proposal[0]).empty());
   EXPECT_EQ(job.value(0), 8);
-  job.deliver(job.up_again(1)[0]);
+  job.deliver(job.reconnect(1)[0]);
   EXPECT_EQ(job.value(0), 4);
   EXPECT_EQ(job.value(1), 6);
 }
@@ -153,7 +153,7 @@ Trial contended_trial(uint64_t seed, uint32_t nodes, const std::string& topology
   Trial trial = gossip_trial(seed, nodes, topology);
   trial.floats = 1;
   trial.network.latency = milliseconds(1);
-  trial.time = [seed](WorkerId w, uint32_t step) {
+  trial.step_duration = [seed](WorkerId w, uint32_t step) {
     return microseconds(500 + static_cast<int64_t>(mix(seed, w.value, step) % 1000));
   };
   trial.steps = nodes > 16 ? 1000 : 3000;
@@ -215,7 +215,7 @@ TEST(AverageGossip, Holding_proposals_instead_of_declining_them_leads_to_deadloc
 double throughput(uint32_t n, int slow) {
   Trial trial = gossip_trial(3, 16, "");
   trial.floats = 10'000;
-  trial.time = [slow](WorkerId w, uint32_t step) {
+  trial.step_duration = [slow](WorkerId w, uint32_t step) {
     const auto duration = static_cast<int64_t>(900 + mix(w.value, step) % 200);
     return microseconds(w.value == 15 ? duration * slow : duration);
   };
@@ -262,7 +262,7 @@ TEST(AverageGossip, A_single_worker_does_plain_gradient_descent) {
   trial.floats = 1;
   trial.steps = 40;
   std::vector<float> seen;
-  trial.change = [&](WorkerId, uint32_t, std::span<float> x) {
+  trial.apply_step = [&](WorkerId, uint32_t, std::span<float> x) {
     x[0] -= 0.25f * (x[0] - 3);
     seen.push_back(x[0]);
   };
@@ -277,7 +277,7 @@ TEST(AverageGossip, Workers_of_equal_speed_converge_to_the_joint_optimum) {
   Trial trial = gossip_trial(5, 8, "");
   trial.floats = 1;
   trial.steps = 2000;
-  trial.change = [](WorkerId w, uint32_t step, std::span<float> x) {
+  trial.apply_step = [](WorkerId w, uint32_t step, std::span<float> x) {
     x[0] -= 1 / (10 + 0.05f * static_cast<float>(step)) * (x[0] - static_cast<float>(w.value));
   };
   EXPECT_NEAR(run(trial).means[0][0], 3.5, 0.05);
@@ -301,8 +301,8 @@ TEST(AverageGossip, Staleness_is_counted_for_every_step) {
 TEST(AverageGossip, The_same_seed_gives_the_same_bits) {
   for (uint64_t seed = 1; seed <= 5; ++seed) {
     Trial trial = gossip_trial_with_faults(seed);
-    scattered_starts(trial);
-    trial.meddle = {};
+    set_random_initial_values(trial);
+    trial.alter_messages = {};
     const Result one = run(trial), two = run(trial);
     EXPECT_EQ(one.outcome.trace_hash, two.outcome.trace_hash);
     EXPECT_EQ(one.values, two.values);

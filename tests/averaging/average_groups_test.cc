@@ -21,13 +21,13 @@ Trial groups_trial(uint64_t seed) {
   AverageRule& rule = trial.options.rule;
   rule.kind = AverageRule::Kind::groups;
   rule.members = 1 + static_cast<uint32_t>(random.below(5));
-  rule.enough = rule.members == 1 ? 1 : 2 + static_cast<uint32_t>(random.below(rule.members - 1));
+  rule.quorum = rule.members == 1 ? 1 : 2 + static_cast<uint32_t>(random.below(rule.members - 1));
   trial.options.group_trade_every = 1 + static_cast<uint32_t>(random.below(3));
   trial.options.group_regroup_every = static_cast<uint32_t>(random.below(3)) * 4;
   trial.floats = 1 + static_cast<uint32_t>(random.below(3) ? random.below(20) : 3000);
   trial.network.jitter = microseconds(300);
   const uint64_t slow = random.below(4) ? random.below(trial.workers()) : UINT64_MAX;
-  trial.time = [seed, slow](WorkerId w, uint32_t step) {
+  trial.step_duration = [seed, slow](WorkerId w, uint32_t step) {
     const int64_t factor = w.value == slow ? 6 : 1;
     return microseconds(factor * (100 + static_cast<int64_t>(mix(seed, w.value, step) % 2000)));
   };
@@ -103,7 +103,7 @@ TEST(AverageGroups, The_mean_is_preserved_despite_failed_links_and_repeated_mess
     if (trial.nodes == 1) continue;
     Random random(seed);
     if (seed % 2) drop_links(trial, random);
-    if (seed % 3) trial.meddle = doubling(seed);
+    if (seed % 3) trial.alter_messages = duplicate_messages(seed);
     Result result;
     EXPECT_LT(drift_of_the_mean(trial, &result), 1e-5)
         << seed << " " << result.outcome.stuck_reason;
@@ -139,7 +139,7 @@ TEST(AverageGroups, A_group_does_not_split_into_halves_that_never_average_with_e
   for (const uint32_t groups : {1u, 2u}) {
     Trial trial = plain_trial("groups(4, 2)", 4 * groups);
     trial.steps = 60;
-    trial.time = [](WorkerId w, uint32_t step) {
+    trial.step_duration = [](WorkerId w, uint32_t step) {
       return microseconds(step == 0 && w.value % 2 ? 5500 : 10'000);
     };
     EXPECT_LT(consensus_of(trial).error, 1e-3);
@@ -227,8 +227,8 @@ TEST(AverageGroups, Overwriting_members_that_were_not_ready_moves_the_mean) {
   for (uint64_t seed = 1; seed <= 80; ++seed) {
     Trial trial = groups_trial(seed);
     const AverageRule& rule = trial.options.rule;
-    if (rule.enough >= first_plan(trial.workers(), rule.members).groups[0].size()) continue;
-    trial.options.sabotage = AverageSabotage::model_to_all;
+    if (rule.quorum >= first_plan(trial.workers(), rule.members).groups[0].size()) continue;
+    trial.options.sabotage = AverageSabotage::overwrites_late_members;
     ++attempts;
     caught += drift_of_the_mean(trial) > 1e-3;
   }
@@ -239,7 +239,7 @@ TEST(AverageGroups, Overwriting_members_that_were_not_ready_moves_the_mean) {
 TEST(AverageGroups, The_same_seed_gives_the_same_bits) {
   for (uint64_t seed = 1; seed <= 10; ++seed) {
     Trial trial = groups_trial(seed);
-    trial.change = [](WorkerId w, uint32_t step, std::span<float> x) {
+    trial.apply_step = [](WorkerId w, uint32_t step, std::span<float> x) {
       for (float& v : x) v += 0.1f * static_cast<float>(mix(w.value, step) % 100);
     };
     const Result one = run(trial), two = run(trial);
@@ -250,7 +250,7 @@ TEST(AverageGroups, The_same_seed_gives_the_same_bits) {
 
 // Each step descends a quadratic loss whose minimum depends on the worker and the step.
 void use_noisy_quadratic_loss(Trial& trial) {
-  trial.change = [](WorkerId w, uint32_t step, std::span<float> x) {
+  trial.apply_step = [](WorkerId w, uint32_t step, std::span<float> x) {
     for (size_t i = 0; i < x.size(); ++i) {
       const auto target = static_cast<float>(mix(w.value, step, i) % 100);
       x[i] -= 0.1f * (x[i] - target);
@@ -263,7 +263,7 @@ TEST(AverageGroups, A_single_group_that_waits_for_all_members_matches_allreduce)
   for (const char* rule : {"allreduce", "groups(6, 6)", "groups(99, 99)"}) {
     Trial trial = plain_trial(rule, 3);
     trial.workers_per_node = 2;
-    trial.time = [](WorkerId w, uint32_t step) {
+    trial.step_duration = [](WorkerId w, uint32_t step) {
       return microseconds(100 + static_cast<int64_t>(mix(w.value, step) % 3000));
     };
     use_noisy_quadratic_loss(trial);
@@ -280,7 +280,7 @@ TEST(AverageGroups, A_single_worker_does_plain_gradient_descent) {
     Trial trial = plain_trial(rule, 1);
     use_noisy_quadratic_loss(trial);
     std::vector<float> x(trial.floats);
-    for (uint32_t step = 0; step < trial.steps; ++step) trial.change(WorkerId{0}, step, x);
+    for (uint32_t step = 0; step < trial.steps; ++step) trial.apply_step(WorkerId{0}, step, x);
     const auto values = run(trial).values[0];
     for (size_t i = 0; i < x.size(); ++i) EXPECT_NEAR(values[i], x[i], 1e-4);
   }
@@ -290,9 +290,9 @@ TEST(AverageGroups, A_single_worker_does_plain_gradient_descent) {
 TEST(AverageGroups, Groups_of_one_worker_amount_to_pairwise_averaging) {
   Trial trial = plain_trial("groups(1)", 2);
   trial.steps = 1;
-  const auto expected = mean_of(scattered_starts(trial));
+  const auto expected = mean_of(set_random_initial_values(trial));
   const Result result = run(trial);
-  EXPECT_LT(result.furthest_from(expected), 1e-5);
+  EXPECT_LT(result.max_distance_from(expected), 1e-5);
   EXPECT_EQ(result.reasons.at("another group was free to trade"), 1u);
 
   Trial many = groups_trial(4);
@@ -307,18 +307,18 @@ TEST(AverageGroups, Groups_of_one_worker_amount_to_pairwise_averaging) {
 TEST(AverageGroups, Trades_are_weighted_by_the_sizes_of_groups) {
   Trial trial = plain_trial("groups(3, 3)", 5);
   trial.steps = 1;
-  const auto expected = mean_of(scattered_starts(trial));
-  EXPECT_LT(run(trial).furthest_from(expected), 1e-4);
+  const auto expected = mean_of(set_random_initial_values(trial));
+  EXPECT_LT(run(trial).max_distance_from(expected), 1e-4);
 }
 
 TEST(AverageGroups, A_round_sends_as_many_bytes_as_a_reduce_scatter_and_an_all_gather) {
   for (const uint32_t m : {2u, 4u, 7u}) {
     Trial trial = plain_trial("allreduce", m);
-    trial.options.rule = {.kind = AverageRule::Kind::groups, .members = m, .enough = m};
+    trial.options.rule = {.kind = AverageRule::Kind::groups, .members = m, .quorum = m};
     trial.floats = 28'000;
     uint64_t round_bytes = 0;
     size_t largest_control_message = 0;
-    trial.meddle = [&](std::vector<Outbox::Send>& sends, size_t first) {
+    trial.alter_messages = [&](std::vector<Outbox::Send>& sends, size_t first) {
       for (size_t i = first; i < sends.size(); ++i) {
         const Kind kind = sends[i].kind;
         const bool is_control =
@@ -355,7 +355,7 @@ TEST(AverageGroups, With_one_straggler_four_groups_are_three_times_as_fast_as_al
     Trial trial = plain_trial(rules[i], 16);
     trial.steps = 150;
     trial.floats = 1000;
-    trial.time = [](WorkerId w, uint32_t step) {
+    trial.step_duration = [](WorkerId w, uint32_t step) {
       const auto base = 1000 + static_cast<int64_t>(mix(w.value, step) % 200);
       return microseconds(w.value == 5 ? 6 * base : base);
     };
@@ -375,7 +375,7 @@ TEST(AverageGroups, Regrouping_puts_the_slow_workers_together_and_doubles_the_th
     Trial trial = plain_trial("groups(4, 4)", 16);
     trial.steps = 200;
     // One slow worker in each of the initial groups.
-    trial.time = [](WorkerId w, uint32_t step) {
+    trial.step_duration = [](WorkerId w, uint32_t step) {
       const auto base = 1000 + static_cast<int64_t>(mix(w.value, step) % 200);
       return microseconds(w.value % 4 == 1 ? 5 * base : base);
     };
@@ -404,7 +404,7 @@ TEST(AverageGroups, After_the_patience_timeout_a_round_proceeds_without_a_stalle
     Trial trial = plain_trial("groups(4, 4)", 4);
     trial.options.group_patience_seconds = patience;
     trial.steps = 30;
-    trial.time = [](WorkerId w, uint32_t step) {
+    trial.step_duration = [](WorkerId w, uint32_t step) {
       return milliseconds(w.value == 2 && step == 3 ? 500 : 1);
     };
     Result result;

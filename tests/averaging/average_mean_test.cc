@@ -19,7 +19,7 @@ Trial mean_trial(const std::string& rule, uint64_t seed) {
   trial.workers_per_node = 1 + static_cast<uint32_t>(random.below(3));
   trial.floats = 1 + static_cast<uint32_t>(random.below(2) ? random.below(64) : 9000);
   trial.network.jitter = microseconds(200);
-  trial.time = [seed](WorkerId w, uint32_t step) {
+  trial.step_duration = [seed](WorkerId w, uint32_t step) {
     return microseconds(100 + static_cast<int64_t>(mix(seed, w.value, step) % 5000));
   };
   return trial;
@@ -29,10 +29,10 @@ TEST(AverageMean, All_replicas_become_the_mean_of_the_initial_values) {
   for (uint64_t seed = 1; seed <= 60; ++seed) {
     Trial trial = mean_trial(seed % 2 ? "allreduce" : "local(3)", seed);
     trial.steps = 7;
-    const auto expected = mean_of(scattered_starts(trial));
+    const auto expected = mean_of(set_random_initial_values(trial));
     const Result result = run(trial);
     ASSERT_TRUE(result.outcome.finished) << seed << " " << result.outcome.stuck_reason;
-    EXPECT_LT(result.furthest_from(expected), 1e-4) << seed;
+    EXPECT_LT(result.max_distance_from(expected), 1e-4) << seed;
     for (const auto& v : result.values) EXPECT_EQ(v, result.values[0]) << seed;
   }
 }
@@ -48,7 +48,7 @@ TEST(AverageMean, Workers_with_unequal_work_finish_every_pass) {
     trial.options.outer_momentum = 0;
     trial.passes = 3;
     trial.steps_of = [seed](WorkerId w) { return static_cast<uint32_t>(mix(seed, w.value) % 9); };
-    const auto starts = scattered_starts(trial);
+    const auto starts = set_random_initial_values(trial);
     const Result result = run(trial);
     ASSERT_TRUE(result.outcome.finished) << seed << " " << result.outcome.stuck_reason;
     ASSERT_EQ(result.means.size(), 3u);
@@ -65,9 +65,9 @@ TEST(AverageMean, Under_merge_nobody_waits_for_a_slow_worker) {
   trial.nodes = 4;
   trial.workers_per_node = 1;
   trial.options.merge_after = 10;
-  trial.time = [](WorkerId w, uint32_t) { return milliseconds(w.value == 2 ? 8 : 1); };
+  trial.step_duration = [](WorkerId w, uint32_t) { return milliseconds(w.value == 2 ? 8 : 1); };
   trial.steps_of = [](WorkerId w) { return w.value == 2 ? 12 : 100; };
-  trial.change = [](WorkerId, uint32_t, std::span<float> x) {
+  trial.apply_step = [](WorkerId, uint32_t, std::span<float> x) {
     for (float& v : x) v += 1;
   };
   const Result result = run(trial);
@@ -84,7 +84,7 @@ TEST(AverageMean, If_idle_workers_count_the_steps_of_the_last_worker_get_no_extr
   trial.workers_per_node = trial.passes = 1;
   trial.options.idle_workers_count = true;
   trial.steps_of = [](WorkerId w) { return w.value == 2 ? 10 : 2; };
-  trial.change = [](WorkerId, uint32_t, std::span<float> x) { x[0] += 1; };
+  trial.apply_step = [](WorkerId, uint32_t, std::span<float> x) { x[0] += 1; };
   EXPECT_EQ(run(trial).means[0][0], (10 + 3 * 2) / 4);
 }
 
@@ -97,11 +97,11 @@ TEST(AverageMean, The_result_does_not_depend_on_the_order_in_which_messages_arri
     trial.passes = 4;
     trial.network.jitter = milliseconds(8);
     trial.steps_of = [](WorkerId w) { return 3 + w.value % 3; };
-    trial.change = [](WorkerId w, uint32_t step, std::span<float> x) {
+    trial.apply_step = [](WorkerId w, uint32_t step, std::span<float> x) {
       for (float& v : x) v += static_cast<float>(1 + (w.value + step) % 7) / 8 - v / 16;
     };
     Trial other = trial;
-    other.time = [](WorkerId w, uint32_t) { return microseconds(5000 - 100 * w.value); };
+    other.step_duration = [](WorkerId w, uint32_t) { return microseconds(5000 - 100 * w.value); };
     const Result result = run(trial), in_other_order = run(other);
     ASSERT_TRUE(result.outcome.finished) << seed << " " << result.outcome.stuck_reason;
     EXPECT_EQ(result.means, in_other_order.means) << seed;
@@ -119,16 +119,16 @@ TEST(AverageMean, Network_faults_and_frozen_nodes_lose_no_updates) {
     trial.options.codec = rule != "gossip" && seed % 2 ? "quantise(8)" : "none";
     trial.passes = 3;
     trial.steps = 6;
-    trial.change = [](WorkerId w, uint32_t step, std::span<float> x) {
+    trial.apply_step = [](WorkerId w, uint32_t step, std::span<float> x) {
       for (float& v : x) v += static_cast<float>(1 + (w.value + step) % 7);
     };
     Trial fault_free = trial;
-    sim::SwizzleOptions options;
+    sim::RandomFaultOptions options;
     options.nodes = trial.nodes;
     options.horizon = milliseconds(80);
     options.longest = milliseconds(6);
     options.faults_per_node = 12;
-    trial.faults = sim::swizzle(seed, options);
+    trial.faults = sim::random_faults(seed, options);
     const Result result = run(trial), undisturbed = run(fault_free);
     ASSERT_TRUE(result.outcome.finished) << seed << " " << result.outcome.stuck_reason;
     ASSERT_EQ(result.means.size(), 3u);
@@ -153,7 +153,7 @@ TEST(AverageMean, Allreduce_is_descent_along_the_mean_gradient) {
   trial.floats = 4;
   trial.steps = 50;
   const auto target = [](uint32_t w, size_t i) { return static_cast<float>(w * 2.0 + i); };
-  trial.change = [&](WorkerId w, uint32_t, std::span<float> x) {
+  trial.apply_step = [&](WorkerId w, uint32_t, std::span<float> x) {
     for (size_t i = 0; i < x.size(); ++i) x[i] -= 0.1f * (x[i] - target(w.value, i));
   };
   const Result result = run(trial);
@@ -165,7 +165,7 @@ TEST(AverageMean, Allreduce_is_descent_along_the_mean_gradient) {
       x[i] -= 0.1 * gradient;
     }
   }
-  EXPECT_LT(result.furthest_from(x), 1e-5);
+  EXPECT_LT(result.max_distance_from(x), 1e-5);
 }
 
 TEST(AverageMean, Outer_with_rate_one_and_no_momentum_equals_local_sgd) {
@@ -174,7 +174,7 @@ TEST(AverageMean, Outer_with_rate_one_and_no_momentum_equals_local_sgd) {
     trial.options.outer_rate = 1;
     trial.options.outer_momentum = 0;
     trial.floats = 3;
-    trial.change = [](WorkerId w, uint32_t, std::span<float> x) {
+    trial.apply_step = [](WorkerId w, uint32_t, std::span<float> x) {
       for (float& v : x) v -= 0.2f * (v - static_cast<float>(w.value));
     };
     static std::vector<float> first;
@@ -186,7 +186,7 @@ TEST(AverageMean, Outer_with_rate_one_and_no_momentum_equals_local_sgd) {
 
 TEST(AverageMean, The_same_seed_gives_the_same_bits) {
   Trial trial = mean_trial("local(2)", 3);
-  trial.change = [](WorkerId w, uint32_t step, std::span<float> x) {
+  trial.apply_step = [](WorkerId w, uint32_t step, std::span<float> x) {
     for (float& v : x) v += 0.1f * static_cast<float>(mix(w.value, step) % 100);
   };
   const Result one = run(trial), two = run(trial);
@@ -210,7 +210,7 @@ TEST(AverageMean, Replicas_that_were_averaged_through_a_codec_are_bitwise_equal)
       const auto target = [](uint32_t w, size_t i) {
         return static_cast<float>(mix(w, i) % 1000) * 1e-3f;
       };
-      trial.change = [&](WorkerId w, uint32_t, std::span<float> x) {
+      trial.apply_step = [&](WorkerId w, uint32_t, std::span<float> x) {
         for (size_t i = 0; i < x.size(); ++i) x[i] -= 0.05f * (x[i] - target(w.value, i));
       };
       const Result result = run(trial);

@@ -22,7 +22,7 @@ Trial merge_trial(uint32_t nodes, uint32_t rows, const std::function<float(uint3
   trial.options.merge_after = 2;
   auto& merges_per_row = trial.options.merge.times.emplace_back();
   for (uint32_t k = 0; k < rows; ++k) merges_per_row.push_back(times(k));
-  trial.change = [](WorkerId, uint32_t, std::span<float> x) {
+  trial.apply_step = [](WorkerId, uint32_t, std::span<float> x) {
     for (float& v : x) v += kAdded;
   };
   return trial;
@@ -42,7 +42,7 @@ TEST(AverageMerge, Each_change_reaches_each_node_once_whatever_the_speeds_and_li
     trial.options.merge_rounds = up_to(12);
     trial.network.jitter = milliseconds(up_to(4) - 1);
     trial.steps_of = [seed](WorkerId w) { return mix(seed, w.value) % 17; };
-    trial.time = [seed](WorkerId w, uint32_t step) {
+    trial.step_duration = [seed](WorkerId w, uint32_t step) {
       return microseconds(100 + static_cast<int64_t>(mix(seed, step, w.value) % 3000));
     };
     if (trial.nodes > 1 && random.chance(0.5)) drop_links(trial, random);
@@ -50,7 +50,7 @@ TEST(AverageMerge, Each_change_reaches_each_node_once_whatever_the_speeds_and_li
     ASSERT_TRUE(result.outcome.finished) << seed << " " << result.outcome.stuck_reason;
     double steps = 0;
     for (uint32_t w = 0; w < trial.workers(); ++w) steps += trial.steps_of(WorkerId{w});
-    EXPECT_EQ(result.furthest_from(std::vector(rows, 3 * steps * kAdded)), 0) << seed;
+    EXPECT_EQ(result.max_distance_from(std::vector(rows, 3 * steps * kAdded)), 0) << seed;
   }
 }
 
@@ -58,7 +58,7 @@ TEST(AverageMerge, Frequent_rows_are_merged_often_and_rare_rows_only_at_the_end_
   Trial trial = merge_trial(4, 3, [](uint32_t k) { return k == 0 ? 8 : k == 1 ? 2 : 1; });
   trial.start_spread = microseconds(1);
   std::vector<float> seen;
-  trial.change = [&, add = trial.change](WorkerId w, uint32_t step, std::span<float> x) {
+  trial.apply_step = [&, add = trial.apply_step](WorkerId w, uint32_t step, std::span<float> x) {
     if (w.value == 0 && step == 14) seen = {x[0] / kAdded, x[1] / kAdded, x[2] / kAdded};
     add(w, step, x);
   };
@@ -71,7 +71,7 @@ TEST(AverageMerge, The_default_plan_averages_the_values_and_state_of_several_tab
   trial.tables = {{"a", 16, 1, 0, {}}, {"b", 8, 2, 1, {}}};
   trial.options.merge = {};
   trial.options.merge_after = 1000;  // only the round that ends the pass
-  trial.change = [](WorkerId w, uint32_t, std::span<float> x) {
+  trial.apply_step = [](WorkerId w, uint32_t, std::span<float> x) {
     for (size_t i = 0; i < x.size(); ++i)
       x[i] += kAdded * static_cast<float>((w.value + 1) * (i + 1));
   };

@@ -20,7 +20,7 @@ struct ParticipationSetup {
   std::string rule;
   double slow = 6;
   bool correct = false;
-  double correction_most = 32;
+  double max_correction = 32;
 };
 
 struct Outcome {
@@ -43,19 +43,19 @@ Outcome run_with_slow_worker(const ParticipationSetup& setup, uint64_t seed) {
   trial.floats = 1;
   trial.options.rule = parse_average(setup.rule);
   trial.options.correct_participation = setup.correct;
-  trial.options.correction_most = setup.correction_most;
+  trial.options.max_correction = setup.max_correction;
   // Unless they wait for worker 0 anyway, the other workers get more steps, so that they do not run
   // out of work long before it does.
   const double step_factor = setup.rule == "consensus" ? 1 : std::min(setup.slow, 8.0);
   trial.steps_of = [&](WorkerId w) {
     return static_cast<uint32_t>(w.value == 0 ? kSteps : step_factor * kSteps);
   };
-  trial.time = [&](WorkerId w, uint32_t step) {
+  trial.step_duration = [&](WorkerId w, uint32_t step) {
     Random random(mix(seed, w.value, step));
     const double ms = 1 - 0.2 * std::log(1 - random.uniform());
     return microseconds(static_cast<int64_t>(1000 * ms * (w.value == 0 ? setup.slow : 1)));
   };
-  trial.change = [&](WorkerId w, uint32_t, std::span<float> x) {
+  trial.apply_step = [&](WorkerId w, uint32_t, std::span<float> x) {
     x[0] -= 0.01f * (x[0] - static_cast<float>(optimum(w.value, seed)));
   };
   double sum = 0, count = 0;
@@ -127,10 +127,10 @@ double variance_of_mean(const std::string& rule, uint32_t n) {
   trial.floats = 4000;
   trial.steps = 150;
   trial.options.rule = parse_average(rule);
-  trial.time = [n](WorkerId w, uint32_t step) {
+  trial.step_duration = [n](WorkerId w, uint32_t step) {
     return microseconds(1000 + static_cast<int64_t>(mix(n, w.value, step) % 1000));
   };
-  trial.change = [](WorkerId w, uint32_t step, std::span<float> x) {
+  trial.apply_step = [](WorkerId w, uint32_t step, std::span<float> x) {
     Random random(mix(w.value, step, 77));
     for (float& v : x) v -= 0.05f * (v + static_cast<float>(random.normal()));
   };

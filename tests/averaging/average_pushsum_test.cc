@@ -38,7 +38,7 @@ void record_push_sum_stats(Trial& trial, PushSumStats& stats) {
         stats.least_mass = std::min(stats.least_mass, std::ranges::min(masses));
         for (size_t chunk = 0; chunk < sums.size(); ++chunk) sums[chunk] += masses[chunk];
       }
-      for (const PushSum::Pushed& p : push_sum.open()) {
+      for (const PushSum::ShareHead& p : push_sum.open()) {
         if (!at(strategies, p.to.value / per_node).has(p)) sums[p.chunk] += p.mass;
       }
     }
@@ -57,7 +57,7 @@ double mass_lower_bound(const Trial& trial) {
   for (const auto& out : graph_of(topology, trial.workers(), 0, trial.seed).out) {
     most = std::max(most, out.size());
   }
-  return std::pow(1.0 + static_cast<double>(most), -2.0 * (trial.options.rule.late + 3.0));
+  return std::pow(1.0 + static_cast<double>(most), -2.0 * (trial.options.rule.max_lag + 3.0));
 }
 
 Trial push_trial(uint64_t seed, uint32_t nodes, const std::string& topology) {
@@ -68,7 +68,7 @@ Trial push_trial(uint64_t seed, uint32_t nodes, const std::string& topology) {
   trial.nodes = nodes;
   trial.floats = 5;
   trial.network.jitter = microseconds(200);
-  trial.time = [seed](WorkerId w, uint32_t step) {
+  trial.step_duration = [seed](WorkerId w, uint32_t step) {
     return microseconds(200 + static_cast<int64_t>(mix(seed, w.value, step) % 2000));
   };
   return trial;
@@ -80,12 +80,12 @@ Trial push_trial_with_faults(uint64_t seed) {
   Trial trial = push_trial(seed, 1 + static_cast<uint32_t>(random.below(7)),
                            topologies[random.below(std::size(topologies))]);
   trial.has_tiny_chunks = seed % 12 == 0;  // recording the masses makes these runs expensive
-  trial.options.rule.late = static_cast<uint32_t>(random.below(5));
+  trial.options.rule.max_lag = static_cast<uint32_t>(random.below(5));
   trial.workers_per_node = 1 + static_cast<uint32_t>(random.below(3));
   trial.passes = 1 + static_cast<uint32_t>(random.below(3));
   trial.network.latency = microseconds(20 + static_cast<int64_t>(random.below(3000)));
   trial.steps_of = [seed](WorkerId w) { return static_cast<uint32_t>(mix(seed, w.value) % 40); };
-  if (random.chance(0.5)) trial.meddle = doubling(seed);
+  if (random.chance(0.5)) trial.alter_messages = duplicate_messages(seed);
   if (random.chance(0.5) && trial.nodes > 1) {
     trial.passes = 1;
     trial.steps_of = [seed](WorkerId w) {
@@ -107,7 +107,7 @@ TEST(AveragePushSum, Mass_is_conserved_despite_idle_workers_and_lost_or_repeated
         << "seed " << seed << " " << result.outcome.stuck_reason;
     ASSERT_LT(stats.mass_drift, 1e-9) << seed;
     ASSERT_GE(stats.least_mass, mass_lower_bound(trial)) << seed << " " << trial.options.topology;
-    ASSERT_LE(stats.lateness.max(), trial.options.rule.late) << seed;
+    ASSERT_LE(stats.lateness.max(), trial.options.rule.max_lag) << seed;
     for (const auto& [reason, times] : result.reasons) reasons[reason] += times;
   }
   EXPECT_EQ(reasons.size(), 2u);
@@ -115,11 +115,11 @@ TEST(AveragePushSum, Mass_is_conserved_despite_idle_workers_and_lost_or_repeated
 }
 
 TEST(AveragePushSum, A_share_that_follows_a_lost_share_is_added_once_after_both_are_resent) {
-  TwoByHand job("pushsum");
+  ManualTwoNodeJob job("pushsum");
   const auto lost = job.step(0, 8), second = job.step(0, 4);
   EXPECT_TRUE(job.deliver(second[0]).empty());
   EXPECT_EQ(job.value(1), 0);
-  const auto resent = job.up_again(0);
+  const auto resent = job.reconnect(0);
   ASSERT_EQ(resent.size(), 2u);
   for (int delivery = 0; delivery < 2; ++delivery) {
     for (const auto& send : resent) {
@@ -130,7 +130,7 @@ TEST(AveragePushSum, A_share_that_follows_a_lost_share_is_added_once_after_both_
   EXPECT_EQ(job.value(1), 8);
   EXPECT_EQ(job.strategy(0).masses(WorkerId{0})[0], 0.25);
   EXPECT_EQ(job.strategy(1).masses(WorkerId{1})[0], 1.75);
-  EXPECT_TRUE(job.up_again(0).empty());
+  EXPECT_TRUE(job.reconnect(0).empty());
 }
 
 // Some workers take 300 steps per pass, while the others become idle after at most two.
@@ -139,7 +139,7 @@ TEST(AveragePushSum, Idle_workers_neither_drain_the_mass_of_others_nor_block_the
     for (const uint32_t nodes : {2u, 3u, 5u, 8u}) {
       for (const uint32_t busy_workers : {1u, 2u, 7u}) {
         Trial trial = push_trial(nodes * 10 + busy_workers, nodes, topology);
-        trial.options.rule.late = busy_workers % 3;
+        trial.options.rule.max_lag = busy_workers % 3;
         trial.passes = 2;
         trial.has_tiny_chunks = nodes == 3 && busy_workers == 2;
         trial.steps_of = [=](WorkerId w) {
@@ -161,7 +161,7 @@ TEST(AveragePushSum, Without_gradients_all_replicas_converge_to_the_initial_mean
   for (const char* topology : {"", "exponential", "ring", "star", "random(3)", "complete"}) {
     for (uint64_t seed = 1; seed <= 10; ++seed) {
       Trial trial = push_trial(seed, 4 + static_cast<uint32_t>(seed % 5), topology);
-      trial.options.rule.late = static_cast<uint32_t>(seed % 5);
+      trial.options.rule.max_lag = static_cast<uint32_t>(seed % 5);
       trial.steps = 300;
       trial.has_tiny_chunks = seed > 8;
       EXPECT_LT(consensus_of(trial).error, 1e-3) << topology << " " << seed;
@@ -171,7 +171,7 @@ TEST(AveragePushSum, Without_gradients_all_replicas_converge_to_the_initial_mean
 
 // A test that only checked the spread would pass with either defect.
 TEST(AveragePushSum, Losing_or_resetting_mass_makes_the_replicas_agree_on_a_wrong_value) {
-  for (const auto sabotage : {Sabotage::restarted_mass, Sabotage::lost_shares}) {
+  for (const auto sabotage : {Sabotage::resets_mass, Sabotage::lost_shares}) {
     for (uint64_t seed = 1; seed <= 10; ++seed) {
       Trial trial = push_trial(seed, 8, "");
       trial.steps = sabotage == Sabotage::lost_shares ? 100 : 300;
@@ -186,16 +186,16 @@ TEST(AveragePushSum, Losing_or_resetting_mass_makes_the_replicas_agree_on_a_wron
 TEST(AveragePushSum, On_the_one_peer_graph_n_workers_reach_the_exact_mean_in_log2_n_steps) {
   for (const uint32_t power : {1u, 2u, 3u, 4u}) {
     Trial trial = push_trial(power, 1u << power, "one-peer");
-    trial.options.rule.late = 0;
+    trial.options.rule.max_lag = 0;
     trial.steps = power;
     // In lockstep: the messages of a step arrive when all workers have sent theirs.
     trial.start_spread = {};
     trial.network.latency = milliseconds(1);
-    trial.time = [](WorkerId, uint32_t) { return milliseconds(5); };
-    const auto expected = mean_of(scattered_starts(trial));
+    trial.step_duration = [](WorkerId, uint32_t) { return milliseconds(5); };
+    const auto expected = mean_of(set_random_initial_values(trial));
     const Result result = run(trial);
     ASSERT_TRUE(result.outcome.finished);
-    EXPECT_EQ(result.furthest_from(expected), 0) << power;
+    EXPECT_EQ(result.max_distance_from(expected), 0) << power;
   }
 }
 
@@ -203,9 +203,9 @@ TEST(AveragePushSum, On_the_one_peer_graph_n_workers_reach_the_exact_mean_in_log
 TEST(AveragePushSum, The_delay_of_messages_reaches_its_bound_but_does_not_exceed_it) {
   for (const uint32_t late : {0u, 1u, 4u, 9u}) {
     Trial trial = push_trial(late, 8, "");
-    trial.options.rule.late = late;
+    trial.options.rule.max_lag = late;
     trial.steps = 200;
-    trial.time = [](WorkerId w, uint32_t step) {
+    trial.step_duration = [](WorkerId w, uint32_t step) {
       return microseconds(static_cast<int64_t>(w.value == 3 && step % 50 < 10 ? 20'000 : 500));
     };
     PushSumStats stats;
@@ -237,7 +237,7 @@ TEST(AveragePushSum, A_worker_sends_its_values_to_each_out_neighbour_once_in_a_s
     trial.floats = 10'000;
     trial.steps = 40;
     // The workers are equally fast, because idle workers would push a few more times.
-    trial.time = [](WorkerId, uint32_t) { return milliseconds(5); };
+    trial.step_duration = [](WorkerId, uint32_t) { return milliseconds(5); };
     const Result result = run(trial);
     const double sends_for_final_mean = 2 * 7;
     const double expected = (40.0 * edges + sends_for_final_mean) * trial.floats * sizeof(float);
@@ -249,7 +249,7 @@ TEST(AveragePushSum, A_single_worker_does_plain_gradient_descent) {
   Trial trial = push_trial(1, 1, "");
   trial.floats = 1;
   trial.steps = 40;
-  trial.change = [&](WorkerId, uint32_t, std::span<float> x) { x[0] -= 0.25f * (x[0] - 3); };
+  trial.apply_step = [&](WorkerId, uint32_t, std::span<float> x) { x[0] -= 0.25f * (x[0] - 3); };
   float plain = 0;
   for (int step = 0; step < 40; ++step) plain -= 0.25f * (plain - 3);
   EXPECT_FLOAT_EQ(run(trial).values[0][0], plain);
@@ -260,7 +260,7 @@ TEST(AveragePushSum, Workers_converge_to_the_joint_optimum) {
   Trial trial = push_trial(5, 8, "");
   trial.floats = 1;
   trial.steps = 2000;
-  trial.change = [](WorkerId w, uint32_t step, std::span<float> x) {
+  trial.apply_step = [](WorkerId w, uint32_t step, std::span<float> x) {
     x[0] -= 1 / (10 + 0.05f * static_cast<float>(step)) * (x[0] - static_cast<float>(w.value));
   };
   EXPECT_NEAR(run(trial).means[0][0], 3.5, 0.05);
@@ -274,15 +274,15 @@ double largest_weight_error(uint64_t seed, bool steps_by_mass) {
   Trial trial = push_trial(seed, 8, "");
   trial.floats = trial.nodes;
   trial.steps = 4000;  // the slow worker ends some steps later, when they no longer matter
-  trial.time = [inner = trial.time](WorkerId w, uint32_t step) {
+  trial.step_duration = [inner = trial.step_duration](WorkerId w, uint32_t step) {
     return Duration{inner(w, step).ns * (w.value == kSlow ? 6 : 1)};
   };
   std::vector<double> masses(trial.nodes, 1);
   trial.after_event = [&](const Strategies& strategies) {
     for (uint32_t w = 0; w < masses.size(); ++w) masses[w] = strategies[w]->masses(WorkerId{w})[0];
   };
-  if (steps_by_mass) trial.options.sabotage = Sabotage::bare_quotient;
-  trial.change = [&](WorkerId w, uint32_t step, std::span<float> x) {
+  if (steps_by_mass) trial.options.sabotage = Sabotage::divides_by_small_mass;
+  trial.apply_step = [&](WorkerId w, uint32_t step, std::span<float> x) {
     const double rate = 2 / (40.0 + step);
     const double times = steps_by_mass ? std::min(1.0, masses[w.value]) : 1;
     for (size_t i = 0; i < x.size(); ++i) {
@@ -317,12 +317,12 @@ double largest_distance_from_optimum(uint64_t seed, float rate, Sabotage sabotag
   };
   trial.network.latency = microseconds(300);
   trial.network.jitter = milliseconds(2);
-  trial.time = [seed](WorkerId w, uint32_t step) {
+  trial.step_duration = [seed](WorkerId w, uint32_t step) {
     const uint64_t draw = mix(seed, w.value, step);
     return microseconds(static_cast<int64_t>((500 + draw % 1000) * (draw % 11 == 0 ? 20 : 1)));
   };
   double furthest = 0;
-  trial.change = [&](WorkerId, uint32_t, std::span<float> x) {
+  trial.apply_step = [&](WorkerId, uint32_t, std::span<float> x) {
     x[0] -= rate * (x[0] - 1);
     const double distance = std::abs(x[0] - 1.0);
     furthest = std::isfinite(distance) ? std::max(furthest, distance) : INFINITY;
@@ -338,7 +338,8 @@ TEST(AveragePushSum, A_worker_with_little_mass_does_not_diverge) {
       EXPECT_LT(largest_distance_from_optimum(seed, rate, Sabotage::none), 1)
           << seed << " " << rate;
     }
-    EXPECT_GT(largest_distance_from_optimum(seed, 1.5f, Sabotage::bare_quotient), 1e3) << seed;
+    EXPECT_GT(largest_distance_from_optimum(seed, 1.5f, Sabotage::divides_by_small_mass), 1e3)
+        << seed;
   }
 }
 
@@ -346,7 +347,7 @@ TEST(AveragePushSum, A_checkpoint_keeps_the_mass_of_every_chunk) {
   Trial trial = push_trial(3, 5, "");
   trial.options.chunking = {.values = 1, .window = 1};
   trial.steps = 3;
-  scattered_starts(trial);
+  set_random_initial_values(trial);
   const Result saved = run(trial);
   trial.resumes_from = saved.checkpoints;
   trial.steps = 0;
@@ -358,8 +359,8 @@ TEST(AveragePushSum, A_checkpoint_keeps_the_mass_of_every_chunk) {
 TEST(AveragePushSum, The_same_seed_gives_the_same_bits) {
   for (uint64_t seed = 1; seed <= 5; ++seed) {
     Trial trial = push_trial_with_faults(seed);
-    scattered_starts(trial);
-    trial.meddle = {};
+    set_random_initial_values(trial);
+    trial.alter_messages = {};
     const Result one = run(trial), two = run(trial);
     EXPECT_EQ(one.outcome.trace_hash, two.outcome.trace_hash);
     EXPECT_EQ(one.values, two.values);

@@ -15,10 +15,10 @@ namespace hemiola::averaging {
 
 using Vectors = std::vector<std::vector<double>>;  // the parameters of each worker's model
 
-class RoundsWatch {
+class RoundsRecorder {
  public:
   // Watches the whole trial (one simulated job), and must outlive it.
-  explicit RoundsWatch(Trial& trial);
+  explicit RoundsRecorder(Trial& trial);
 
   // Called after every event of the simulator, such as the delivery of a message. The argument has
   // each node's instance of the averaging protocol.
@@ -28,7 +28,9 @@ class RoundsWatch {
   // averaged, and the weights that it used.
   const std::map<uint32_t, std::map<uint32_t, MixRecord>>& rounds() const { return rounds_; }
   // In how many rounds the worker has taken part, and how many it has missed.
-  const NeighbourRounds::Participation& part(uint32_t worker) const { return parts_[worker]; }
+  const NeighbourRounds::Participation& participation(uint32_t worker) const {
+    return participation_[worker];
+  }
   const Graph& graph() const { return graph_; }
   const Graph& tree() const { return tree_; }
 
@@ -42,12 +44,12 @@ class RoundsWatch {
 
  private:
   // Collects new records from each node's instance of the averaging protocol (its Strategy).
-  void look(const std::vector<const Strategy*>& strategies);
+  void collect_records(const std::vector<const Strategy*>& strategies);
 
   const uint32_t workers_per_node_;
   Graph graph_, tree_;
   std::map<uint32_t, std::map<uint32_t, MixRecord>> rounds_;
-  std::vector<NeighbourRounds::Participation> parts_;
+  std::vector<NeighbourRounds::Participation> participation_;
 };
 
 // Converts the vectors to double precision.

@@ -31,10 +31,10 @@ Trial rounds_trial(const char* rule, uint64_t seed) {
   trial.network.jitter = microseconds(static_cast<int64_t>(random.below(3) * 400));
   trial.network.latency = microseconds(static_cast<int64_t>(5 + random.below(2) * 600));
   trial.steps_of = [seed](WorkerId w) { return static_cast<uint32_t>(mix(seed, w.value) % 12); };
-  trial.time = [seed](WorkerId w, uint32_t step) {
+  trial.step_duration = [seed](WorkerId w, uint32_t step) {
     return microseconds(100 + static_cast<int64_t>(mix(seed, w.value, step) % 5000));
   };
-  trial.change = [](WorkerId w, uint32_t step, std::span<float> x) {
+  trial.apply_step = [](WorkerId w, uint32_t step, std::span<float> x) {
     for (float& v : x) v += static_cast<float>(1 + (w.value + step) % 7);
   };
   return trial;
@@ -63,7 +63,7 @@ TEST_P(AverageRoundsLoss, Repeated_or_truncated_messages_do_not_change_the_mean)
   for (uint64_t seed = 1; seed <= 200; ++seed) {
     Trial trial = rounds_trial(GetParam(), seed);
     Random random(seed);
-    trial.meddle = [&](std::vector<Outbox::Send>& sends, size_t first) {
+    trial.alter_messages = [&](std::vector<Outbox::Send>& sends, size_t first) {
       for (size_t i = first, n = sends.size(); i < n; ++i) {
         if (sends[i].kind < Kind::mix) continue;
         const bool over_a_link = sends[i].stream.number > 0;
@@ -82,7 +82,7 @@ TEST_P(AverageRoundsLoss, Repeated_or_truncated_messages_do_not_change_the_mean)
 TEST_P(AverageRoundsLoss, Network_faults_and_frozen_nodes_lose_no_updates) {
   for (uint64_t seed = 1; seed <= 200; ++seed) {
     Trial trial = rounds_trial(GetParam(), seed);
-    sim::SwizzleOptions options;
+    sim::RandomFaultOptions options;
     options.nodes = trial.nodes;
     options.horizon = milliseconds(60);
     options.longest = milliseconds(8);
@@ -92,7 +92,7 @@ TEST_P(AverageRoundsLoss, Network_faults_and_frozen_nodes_lose_no_updates) {
     trial.steps_of = [seed](WorkerId w) {
       return static_cast<uint32_t>(w.value == 0 ? 45 : mix(seed, w.value) % 30);
     };
-    if (trial.nodes > 1) trial.faults = sim::swizzle(seed, options);
+    if (trial.nodes > 1) trial.faults = sim::random_faults(seed, options);
     expect_nothing_lost(trial);
   }
 }

@@ -20,7 +20,7 @@ std::vector<Edge> cliques_with_a_bridge(uint32_t size) {
   return parse_edges(text, "cliques");
 }
 
-std::function<void(std::vector<Outbox::Send>&, size_t)> doubling(uint64_t seed) {
+std::function<void(std::vector<Outbox::Send>&, size_t)> duplicate_messages(uint64_t seed) {
   struct Memory {
     Random random;
     std::vector<Outbox::Send> old;
@@ -52,18 +52,18 @@ std::function<void(std::vector<Outbox::Send>&, size_t)> doubling(uint64_t seed) 
   };
 }
 
-double drift_of_the_mean(Trial& trial, Result* kept) {
+double drift_of_the_mean(Trial& trial, Result* result_out) {
   const uint64_t seed = trial.seed;
   const auto added = [seed](WorkerId w, uint32_t step, size_t i) {
     return static_cast<double>(mix(seed, w.value * 1000 + step, i) % 201) - 100;
   };
-  trial.change = [&](WorkerId w, uint32_t step, std::span<float> values) {
+  trial.apply_step = [&](WorkerId w, uint32_t step, std::span<float> values) {
     for (size_t i = 0; i < values.size(); ++i) {
       values[i] += static_cast<float>(added(w, step, i));
     }
   };
   const Result result = run(trial);
-  if (kept) *kept = result;
+  if (result_out) *result_out = result;
   if (!result.outcome.finished) return 1e9;
   double most = 0;
   for (uint32_t pass = 0; pass < trial.passes; ++pass) {
@@ -94,13 +94,13 @@ void drop_links(Trial& trial, Random& random) {
 }
 
 Consensus consensus_of(Trial trial) {
-  const auto expected = mean_of(scattered_starts(trial));
+  const auto expected = mean_of(set_random_initial_values(trial));
   const Result result = run(trial);
   EXPECT_TRUE(result.outcome.finished) << trial.seed << " " << result.outcome.stuck_reason;
-  return {result.furthest_from(expected), result.furthest_from(mean_of(result.values))};
+  return {result.max_distance_from(expected), result.max_distance_from(mean_of(result.values))};
 }
 
-TwoByHand::TwoByHand(const char* rule) {
+ManualTwoNodeJob::ManualTwoNodeJob(const char* rule) {
   AverageOptions options;
   options.rule = parse_average(rule);
   for (uint32_t n = 0; n < 2; ++n) {
@@ -112,24 +112,24 @@ TwoByHand::TwoByHand(const char* rule) {
   }
 }
 
-TwoByHand::Sends TwoByHand::step(uint32_t n, float by) {
+ManualTwoNodeJob::Sends ManualTwoNodeJob::step(uint32_t n, float by) {
   sets_[n]->of(WorkerId{n}).rows()[0] += by;
-  return give(n, CallPosted{&calls_[n]});
+  return handle_event(n, CallPosted{&calls_[n]});
 }
 
-TwoByHand::Sends TwoByHand::deliver(const Outbox::Send& send) {
+ManualTwoNodeJob::Sends ManualTwoNodeJob::deliver(const Outbox::Send& send) {
   const NodeId from{1 - send.to.value};
-  return give(send.to.value,
-              MessageArrived{{from, send.to, Generation{1}, send.kind, send.body, send.stream}});
+  return handle_event(send.to.value, MessageArrived{{from, send.to, Generation{1}, send.kind,
+                                                     send.body, send.stream}});
 }
 
-TwoByHand::Sends TwoByHand::up_again(uint32_t n) {
-  Sends sends = give(n, PeerUp{NodeId{1 - n}, true});
+ManualTwoNodeJob::Sends ManualTwoNodeJob::reconnect(uint32_t n) {
+  Sends sends = handle_event(n, PeerUp{NodeId{1 - n}, true});
   std::erase_if(sends, [](const Outbox::Send& s) { return s.kind == Kind::average_acked; });
   return sends;
 }
 
-TwoByHand::Sends TwoByHand::give(uint32_t n, Event event) {
+ManualTwoNodeJob::Sends ManualTwoNodeJob::handle_event(uint32_t n, Event event) {
   Outbox out;
   machines_[n]->on(event, Instant{}, out);
   return out.sends;

@@ -13,10 +13,10 @@ namespace hemiola::averaging {
 // workers each, connected by one edge.
 std::vector<Edge> cliques_with_a_bridge(uint32_t size);
 
-// Returns a function for Trial::meddle, which gets the list of a node's outgoing messages and the
-// index of the first one that it may change. The returned function repeats some messages, at once
-// or later, and adds truncated duplicates of some.
-std::function<void(std::vector<Outbox::Send>&, size_t)> doubling(uint64_t seed);
+// Returns a function for Trial::alter_messages, which gets the list of a node's outgoing messages
+// and the index of the first one that it may change. The returned function repeats some messages,
+// at once or later, and adds truncated duplicates of some.
+std::function<void(std::vector<Outbox::Send>&, size_t)> duplicate_messages(uint64_t seed);
 
 // Adds faults to the trial that cut eight random network links between nodes early in the run, for
 // 0.7 ms each. Messages in flight are lost.
@@ -26,8 +26,8 @@ void drop_links(Trial& trial, Random& random);
 // each epoch, the mean of all replicas must equal the sum of these numbers divided by the number of
 // workers. Returns the largest relative error of that mean, or 1e9 if the run does not end. The
 // error is relative to the sum of the numbers' absolute values, divided by the number of workers.
-// `kept`, unless it is null, receives the run's result.
-double drift_of_the_mean(Trial& trial, Result* kept = nullptr);
+// `result_out`, unless it is null, receives the run's result.
+double drift_of_the_mean(Trial& trial, Result* result_out = nullptr);
 
 // The largest distance, in any one value, of the replicas from the mean of their initial values
 // (`error`), and from their current mean (`spread`).
@@ -41,14 +41,14 @@ struct Consensus {
 Consensus consensus_of(Trial trial);
 
 // A job of two workers on two nodes, whose replicas consist of one number each. Worker n is on node
-// n. The test delivers the messages itself: step(), deliver() and up_again() return the messages
+// n. The test delivers the messages itself: step(), deliver() and reconnect() return the messages
 // that the node sends in response.
-class TwoByHand {
+class ManualTwoNodeJob {
  public:
   using Sends = std::vector<Outbox::Send>;
 
   // `rule` names the method of averaging, such as "gossip".
-  explicit TwoByHand(const char* rule);
+  explicit ManualTwoNodeJob(const char* rule);
 
   float value(uint32_t n) const { return sets_[n]->of(WorkerId{n}).values()[0]; }
   // The object that implements this method on node n.
@@ -60,10 +60,10 @@ class TwoByHand {
   Sends deliver(const Outbox::Send& send);
   // Tells node n that its link to the other is restored. Messages that only acknowledge others are
   // left out of the result.
-  Sends up_again(uint32_t n);
+  Sends reconnect(uint32_t n);
 
  private:
-  Sends give(uint32_t n, Event event);  // lets node n handle the event
+  Sends handle_event(uint32_t n, Event event);  // lets node n handle the event
 
   std::vector<std::unique_ptr<ReplicaSet>> sets_;  // each node's replica
   std::vector<std::unique_ptr<AverageStateMachine>> machines_;

@@ -25,7 +25,7 @@ struct Job {
   }
 };
 
-// Measures what a state machine sends, and lets Trial::meddle change it.
+// Measures what a state machine sends, and lets Trial::alter_messages change it.
 class SendInterceptor : public StateMachine {
  public:
   SendInterceptor(std::unique_ptr<StateMachine> inner, Job& job, NodeId self)
@@ -42,9 +42,9 @@ class SendInterceptor : public StateMachine {
     for (const Outbox::Send& send : std::span(out.sends).subspan(first)) {
       result.largest_message = std::max(result.largest_message, send.body.size());
       in_flight(self_, send.to) += send.body.size();
-      result.most_in_flight = std::max(result.most_in_flight, in_flight(self_, send.to));
+      result.max_in_flight = std::max(result.max_in_flight, in_flight(self_, send.to));
     }
-    if (job_.trial.meddle) job_.trial.meddle(out.sends, first);
+    if (job_.trial.alter_messages) job_.trial.alter_messages(out.sends, first);
   }
 
  private:
@@ -104,7 +104,7 @@ class Program {
     if (is_borrowed()) {
       if (trial_.initialise) trial_.initialise(worker_, model_);
       mean_.are_equal = !trial_.initialise;
-      mean_.has_model = worker_ != trial_.without_model;
+      mean_.has_model = worker_ != trial_.worker_without_model;
       take_mean();
       mean_.are_equal = false;
       mean_.has_model = true;
@@ -146,9 +146,10 @@ class Program {
   }
 
   void take_step(uint32_t step) {
-    guarded(mix(trial_.seed, worker_.value, step) % 2 == 0,
-            [&] { port_.spend(trial_.time ? trial_.time(worker_, step) : milliseconds(1)); });
-    if (trial_.change) trial_.change(worker_, step, model_);
+    guarded(mix(trial_.seed, worker_.value, step) % 2 == 0, [&] {
+      port_.spend(trial_.step_duration ? trial_.step_duration(worker_, step) : milliseconds(1));
+    });
+    if (trial_.apply_step) trial_.apply_step(worker_, step, model_);
     if (trial_.examples_of) step_.examples = trial_.examples_of(worker_);
     if (trial_.is_hidden_in_call && trial_.is_hidden_in_call(worker_, step)) {
       guarded(true, [&] { call(step_); });
@@ -271,7 +272,7 @@ double Result::mean(size_t at) const {
   return sum / static_cast<double>(values.size());
 }
 
-double Result::furthest_from(std::span<const double> wanted) const {
+double Result::max_distance_from(std::span<const double> wanted) const {
   double most = 0;
   for (const auto& v : values) {
     for (size_t i = 0; i < v.size(); ++i) most = std::max(most, std::abs(v[i] - wanted[i]));
@@ -329,7 +330,7 @@ Result run(const Trial& trial) {
   return result;
 }
 
-std::vector<std::vector<float>> scattered_starts(Trial& trial) {
+std::vector<std::vector<float>> set_random_initial_values(Trial& trial) {
   Random random(mix(trial.seed, 0x5ca77e7));
   std::vector<std::vector<float>> starts(trial.workers());
   for (auto& start : starts) {
@@ -337,7 +338,7 @@ std::vector<std::vector<float>> scattered_starts(Trial& trial) {
       start.push_back(static_cast<float>(random.below(201)) - 100);
     }
   }
-  trial.change = [starts](WorkerId worker, uint32_t step, std::span<float> values) {
+  trial.apply_step = [starts](WorkerId worker, uint32_t step, std::span<float> values) {
     for (size_t i = 0; i < values.size() && step == 0; ++i) values[i] += starts[worker.value][i];
   };
   return starts;

@@ -61,22 +61,22 @@ struct Trial {
   // filled with NaN during that time, so that a read by the engine spoils the results.
   uint32_t borrowed_arrays = 0;
   // The number of values in a borrowed replica that are not trained, like the running statistics of
-  // batch normalisation. They follow the parameters in the spans that `initialise` and `change`
+  // batch normalisation. They follow the parameters in the spans that `initialise` and `apply_step`
   // get, and in Result::after_means.
   uint32_t statistics = 0;
   // Sets the initial values of a borrowed replica. Such replicas take their first mean before any
   // step. If this is empty, all are zeros, and the engine is told that they are equal.
   std::function<void(WorkerId, std::span<float>)> initialise;
   // A worker whose borrowed replica does not count in the first mean, as if it had just joined.
-  WorkerId without_model = kNoWorker;
+  WorkerId worker_without_model = kNoWorker;
   // A worker reports the end of each step by a call to the engine. If this returns true, its
   // borrowed replica is filled with NaN during that call, and the engine must not write to it.
   std::function<bool(WorkerId, uint32_t step)> is_hidden_in_call;
 
   // Changes the worker's replica in a step of the run. Empty: nothing changes.
-  std::function<void(WorkerId, uint32_t step, std::span<float>)> change;
-  // The duration of a step. Empty: a millisecond.
-  std::function<Duration(WorkerId, uint32_t step)> time;
+  std::function<void(WorkerId, uint32_t step, std::span<float>)> apply_step;
+  // If this is empty, each step takes a millisecond.
+  std::function<Duration(WorkerId, uint32_t step)> step_duration;
   // The number of examples in each step of a worker. Empty: one.
   std::function<uint64_t(WorkerId)> examples_of;
   // The number of steps of each worker per pass, if they differ.
@@ -89,7 +89,7 @@ struct Trial {
   Instant deadline{seconds(1000).ns};  // the simulation stops at this time, finished or not
   // Called after each event (a message, a timer or a worker's call) that a node handles. May change
   // the messages that it sends, from sends[first] on.
-  std::function<void(std::vector<Outbox::Send>&, size_t first)> meddle;
+  std::function<void(std::vector<Outbox::Send>&, size_t first)> alter_messages;
   // Called after each event, with each node's Strategy.
   std::function<void(const std::vector<const Strategy*>&)> after_event;
 
@@ -111,9 +111,9 @@ struct Result {
   // finished its steps and waits to average.
   std::map<std::string, uint64_t> reasons;
   uint64_t bytes_sent = 0, messages = 0;
-  // In bytes. `most_in_flight` is the peak on any one connection, and is meaningful only without
+  // In bytes. `max_in_flight` is the peak on any one connection, and is meaningful only without
   // faults.
-  size_t largest_message = 0, most_in_flight = 0;
+  size_t largest_message = 0, max_in_flight = 0;
   // Only if replicas are borrowed. By worker: its replica after each mean. The first mean is taken
   // before any step.
   std::vector<std::vector<std::vector<float>>> after_means;
@@ -122,7 +122,7 @@ struct Result {
   // The mean of element `at` over all workers' replicas.
   double mean(size_t at) const;
   // The largest difference between any worker's numbers and `wanted`.
-  double furthest_from(std::span<const double> wanted) const;
+  double max_distance_from(std::span<const double> wanted) const;
 };
 
 // True for a fifth of the seeds; tests set Trial::has_tiny_chunks from it. It is independent of
@@ -132,9 +132,9 @@ inline bool one_seed_in_five(uint64_t seed) { return mix(seed, 0x3c) % 5 == 0; }
 // Simulates the job. An exception from a worker or from a check propagates to the caller.
 Result run(const Trial& trial);
 
-// Sets trial.change so that each worker adds random whole numbers to its replica in its first step,
-// and nothing later. Returns these numbers by worker.
-std::vector<std::vector<float>> scattered_starts(Trial& trial);
+// Sets trial.apply_step so that each worker adds random whole numbers to its replica in its first
+// step, and nothing later. Returns these numbers by worker.
+std::vector<std::vector<float>> set_random_initial_values(Trial& trial);
 std::vector<double> mean_of(const std::vector<std::vector<float>>& vectors);
 
 }  // namespace hemiola::averaging

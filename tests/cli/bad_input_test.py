@@ -7,7 +7,7 @@ import socket
 
 import pytest
 
-from conftest import ROOT, end, free_port, wait_until
+from conftest import ROOT, free_port, kill_and_wait, wait_until
 
 
 def ratings_job(hemiola, name, text, more=""):
@@ -281,7 +281,7 @@ def test_a_node_with_different_settings_is_rejected(hemiola):
                                   "train.epochs=9", env=torchrun_env(1, 2, port))
         assert "train.epochs = 9" in message and "train.epochs = 4" in message
     finally:
-        end(first)
+        kill_and_wait(first)
 
 
 def test_node_without_the_secret(hemiola):
@@ -293,7 +293,7 @@ def test_node_without_the_secret(hemiola):
                                   env=torchrun_env(1, 2, port))
         assert "secret" in message
     finally:
-        end(first)
+        kill_and_wait(first)
 
 
 def test_a_secret_file_that_other_users_can_read_is_rejected(hemiola):
@@ -327,9 +327,9 @@ def test_garbage_sent_to_the_rendezvous_port_does_not_disturb_a_job(hemiola):
             stranger.close()
         assert hemiola.summary()["nodes"] == 2
     finally:
-        end(first)
+        kill_and_wait(first)
         if second:
-            end(second)
+            kill_and_wait(second)
 
 
 def test_real_data_reach_their_known_quality(hemiola):
@@ -356,7 +356,7 @@ def train_with_limit(hemiola, kind, limit, nodes):
         stderr = run.communicate(timeout=50)[1]
         return run.returncode, stderr
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 @pytest.mark.parametrize("nodes", [1, 3])

@@ -10,7 +10,7 @@ import subprocess
 
 import pytest
 
-from conftest import EVENTS, alive, end, free_port, nodes_of, time_limit, wait_until
+from conftest import EVENTS, alive, free_port, kill_and_wait, nodes_of, time_limit, wait_until
 
 SCHEMES = ["bsp", "bsp strict", "ssp(3)", "essp(3)", "async"]
 AVERAGING_SCHEMES = ["allreduce", "local(4)", "outer(4)", "diloco(4)", "groups(2, 2)",
@@ -202,7 +202,7 @@ def test_all_settings_are_listed_with_their_effect(hemiola):
 def assert_ended_early(hemiola):
     """Checks that the summary reports an early end and covers exactly the epochs in the history."""
     summary = hemiola.summary()
-    history = (hemiola.run_in() / "metrics.jsonl").read_text().splitlines()
+    history = (hemiola.run_folder() / "metrics.jsonl").read_text().splitlines()
     assert summary["ended_early"]
     assert [json.loads(line) for line in history] == summary["epochs"]
     assert summary["final"]["loss"] == summary["epochs"][-1]["loss"]
@@ -242,11 +242,11 @@ def test_the_first_interrupt_shuts_a_run_down_gracefully(hemiola, settings):
         assert stderr.count("hemiola: shutting down gracefully") == 1, stderr
         assert stderr.count("hemiola: interrupted; all nodes have ended") == 1, stderr
         assert_ended_early(hemiola)
-        model = hemiola.run_in() / "model"
+        model = hemiola.run_folder() / "model"
         assert model.exists() == ("train.save=false" not in settings)
         assert folder and not os.path.exists(folder)
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 def test_the_first_interrupt_shuts_a_single_process_down_gracefully(hemiola):
@@ -258,7 +258,7 @@ def test_the_first_interrupt_shuts_a_single_process_down_gracefully(hemiola):
         assert_ended_early(hemiola)
         assert [event["ended_early"] for event in hemiola.events("run_finished")] == [True]
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 @pytest.mark.parametrize("nodes", [1, 3])
@@ -274,9 +274,9 @@ def test_a_signal_that_is_delivered_twice_counts_once(hemiola, nodes):
         stderr = run.communicate(timeout=20)[1]
         assert run.returncode == 130 and len(hemiola.events("stop_requested")) == 1, stderr
         assert_ended_early(hemiola)
-        assert (hemiola.run_in() / "model/manifest.json").exists()
+        assert (hemiola.run_folder() / "model/manifest.json").exists()
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 @pytest.mark.timed
@@ -289,7 +289,7 @@ def test_an_interrupt_before_training_starts_ends_the_job_immediately(hemiola):
         assert run.wait(timeout=time_limit(5)) == 130
         assert run.stderr.read().count("hemiola: interrupted") == 1
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 @pytest.mark.parametrize("nodes", [1, 3])
@@ -309,9 +309,9 @@ def test_a_second_interrupt_ends_a_run_immediately(hemiola, nodes):
         run.send_signal(signal.SIGINT)
         assert run.wait(timeout=time_limit(2)) == 130
         assert "hemiola: interrupted" in run.stderr.read()
-        assert not (hemiola.run_in() / "summary.json").exists()
+        assert not (hemiola.run_folder() / "summary.json").exists()
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 @pytest.mark.timed
@@ -334,7 +334,7 @@ def test_a_killed_node_is_reported_immediately_with_the_status_of_every_node(hem
         assert set(endings.values()) <= {"ended by the launcher", "status 75"}, stderr
         assert not any(alive(pid) for pid in nodes)
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 @pytest.mark.timed
@@ -349,7 +349,7 @@ def test_a_node_that_is_killed_during_startup_also_ends_the_job(hemiola):
         assert hemiola.failure_codes() == {"unavailable"}
         assert not any(alive(pid) for pid in nodes)
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 @pytest.mark.timed
@@ -361,7 +361,7 @@ def test_nodes_do_not_outlive_a_launcher_that_is_killed(hemiola):
         run.kill()
         wait_until(lambda: not any(alive(pid) for pid in nodes), seconds=time_limit(2))
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 @pytest.mark.slow
@@ -381,7 +381,7 @@ def test_a_frozen_node_is_named_in_the_log_and_the_job_continues_when_it_resumes
     finally:
         if frozen:
             os.kill(frozen, signal.SIGCONT) if alive(frozen) else None
-        end(run)
+        kill_and_wait(run)
 
 
 @pytest.mark.slow
@@ -395,7 +395,7 @@ def test_an_interrupt_ends_a_job_with_a_frozen_node_too(hemiola):
         assert run.wait(timeout=10) == 130
         assert not any(alive(pid) for pid in nodes)
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 def test_a_simulated_node_can_be_killed_and_restarted(hemiola):

@@ -5,7 +5,7 @@ import signal
 
 import pytest
 
-from conftest import EVENTS, PACE, end, nodes_of, wait_until
+from conftest import EVENTS, STALL_1MS, kill_and_wait, nodes_of, wait_until
 
 
 @pytest.mark.parametrize("command, nodes", [("train", 1), ("train", 2), ("sim", 2)])
@@ -43,18 +43,18 @@ def test_an_events_file_that_cannot_be_opened_is_refused(hemiola):
 
 
 def test_a_lost_node_and_an_interruption_are_events(hemiola):
-    run = hemiola.start("train", hemiola.job, "--nodes=3", "train.epochs=1000000", *PACE, "--quiet",
-                        EVENTS)
+    run = hemiola.start("train", hemiola.job, "--nodes=3", "train.epochs=1000000", *STALL_1MS,
+                        "--quiet", EVENTS)
     try:
         wait_until(lambda: hemiola.events("progress") and hemiola.events("epoch_finished"),
-                   of=[run])
+                   while_running=[run])
         os.kill(nodes_of(run.pid)[-1], signal.SIGKILL)
         # The launcher replaces the node, and the interruption must not fall into that change.
         wait_until(lambda: any(e["nodes_lost"] == 1 and e["nodes"] == 3
-                               for e in hemiola.events("nodes_changed")), of=[run])
+                               for e in hemiola.events("nodes_changed")), while_running=[run])
         run.send_signal(signal.SIGINT)
         assert run.wait(timeout=60) == 130
     finally:
-        end(run)
+        kill_and_wait(run)
     (finished,) = hemiola.events("run_finished")
     assert finished["ended_early"] and finished["nodes_lost"] == 1

@@ -5,7 +5,7 @@ import signal
 
 import pytest
 
-from conftest import EVENTS, PACE, end, nodes_of, wait_until
+from conftest import EVENTS, STALL_1MS, kill_and_wait, nodes_of, wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -52,36 +52,37 @@ def test_a_run_that_had_to_reset_rows_exits_with_0_only_if_that_is_allowed(hemio
 
 def test_an_interrupted_run_that_could_save_nothing_exits_with_the_retry_code(hemiola):
     hemiola.write("count.toml", "")
-    run = hemiola.start("train", "count.toml", *COUNT, "--nodes=3", "train.epochs=5000", *PACE,
+    run = hemiola.start("train", "count.toml", *COUNT, "--nodes=3", "train.epochs=5000", *STALL_1MS,
                         "--out=out")
     try:
-        wait_until(lambda: hemiola.epochs_done("out") >= 1, of=[run])
+        wait_until(lambda: hemiola.epochs_done("out") >= 1, while_running=[run])
         for node in nodes_of(run.pid)[1:]:
             os.kill(node, signal.SIGSTOP)
         run.send_signal(signal.SIGINT)
         stderr = run.communicate(timeout=60)[1]
         assert run.returncode == 75, stderr
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 def test_rows_that_fell_back_to_a_checkpoint_count_as_lost_also_after_a_resume(hemiola):
     hemiola.write("count.toml", "")
     words = ["train", "count.toml", *COUNT, "--nodes=4", "checkpoint.every=2 epochs", "--out=out"]
-    run = hemiola.start(*words, "train.epochs=5000", *PACE)
+    run = hemiola.start(*words, "train.epochs=5000", *STALL_1MS)
     try:
-        wait_until(lambda: any(hemiola.folder.glob("out/checkpoints/*/manifest.json")), of=[run])
+        wait_until(lambda: any(hemiola.folder.glob("out/checkpoints/*/manifest.json")),
+                   while_running=[run])
         neighbours = nodes_of(run.pid)[1:3]
         for signal_ in (signal.SIGSTOP, signal.SIGKILL):
             for node in neighbours:
                 os.kill(node, signal_)
         before = hemiola.epochs_done("out")
-        wait_until(lambda: hemiola.epochs_done("out") >= before + 2, of=[run])
+        wait_until(lambda: hemiola.epochs_done("out") >= before + 2, while_running=[run])
         run.send_signal(signal.SIGINT)
         stderr = run.communicate(timeout=60)[1]
         assert run.returncode == 130, stderr
     finally:
-        end(run)
+        kill_and_wait(run)
     survived = hemiola.summary("out")["survived"]
     assert survived["rows_lost"] == survived["rows_from_checkpoint"] > 0
     done = hemiola.run(*words, f"train.epochs={hemiola.epochs_done('out') + 2}", "--resume")

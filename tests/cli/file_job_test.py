@@ -4,7 +4,7 @@ import json
 import os
 import random
 
-from model_files import ask
+from model_files import run_predict
 
 BOOKS = [f"{n:09}X" for n in range(60)]
 
@@ -39,8 +39,8 @@ def test_a_model_is_trained_from_a_data_file_and_queried_with_the_ids_in_that_fi
     assert lines[-2] == "job:     runs/books/1/job.toml  repeats this run"
     assert lines[-1] == "next:    hemiola predict runs/books/1 --user 'reader 0'"
 
-    best = json.loads(ask(hemiola, "--user", "reader 4", "--top", "8", "--json",
-                          run="runs/books").stdout)["answers"]
+    best = json.loads(run_predict(hemiola, "--user", "reader 4", "--top", "8", "--json",
+                                  run="runs/books").stdout)["answers"]
     assert len(best) == 8  # of the ten or so that the reader would like and has not rated
     assert sum((4 + BOOKS.index(a["name"].removeprefix("item "))) % 3 == 0 for a in best) >= 7
 
@@ -60,7 +60,7 @@ def test_a_model_trained_on_two_nodes_is_queried_with_the_ids_in_the_file(hemiol
                        "sync.scheme=bsp")
     assert done.returncode == 0, done.stderr
     assert "job:     runs/books/1/job.toml" in done.stdout
-    near = ask(hemiola, "--near", BOOKS[5], "--top", "3", run="runs/books")
+    near = run_predict(hemiola, "--near", BOOKS[5], "--top", "3", run="runs/books")
     assert near.returncode == 0 and near.stdout.count("  item ") == 3
 
 
@@ -158,7 +158,7 @@ def test_test_data_that_choose_the_epoch_are_not_called_held_out(hemiola):
 def test_the_listed_default_dimension_is_the_one_used_for_a_data_file(hemiola):
     hemiola.write("r.csv", "".join(f"u{n % 20},i{n % 21},{1 + n % 5}\n" for n in range(400)))
     assert hemiola.run("train", "r.csv", "train.epochs=1").returncode == 0
-    manifest = json.loads((hemiola.run_in("runs/r") / "model/manifest.json").read_text())
+    manifest = json.loads((hemiola.run_folder("runs/r") / "model/manifest.json").read_text())
     (line,) = [line for line in hemiola.run("options", "mf").stdout.splitlines()
                if line.startswith("  dim ")]
     assert line.split()[-1] == manifest["settings"]["model.dim"]
@@ -167,5 +167,5 @@ def test_the_listed_default_dimension_is_the_one_used_for_a_data_file(hemiola):
 def test_an_old_name_of_a_setting_works_with_a_notice(hemiola):
     done = hemiola.run("train", "job.toml", "model.factors=3", "train.epochs=1")
     assert done.returncode == 0 and done.stderr.count("is now called `model.dim`") == 1
-    manifest = json.loads((hemiola.run_in() / "model/manifest.json").read_text())
+    manifest = json.loads((hemiola.run_folder() / "model/manifest.json").read_text())
     assert manifest["settings"]["model.dim"] == "3"

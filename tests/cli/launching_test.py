@@ -11,7 +11,7 @@ import sys
 
 import pytest
 
-from conftest import EVENTS, PACE, ROOT, alive, end, free_port, wait_until
+from conftest import EVENTS, ROOT, STALL_1MS, alive, free_port, kill_and_wait, wait_until
 from etcd_test import Etcd
 
 pytestmark = pytest.mark.slow
@@ -123,7 +123,7 @@ class Slurm:
         self.run("scancel", "--signal=KILL", "--user=root")
         wait_until(lambda: not self.run("squeue", "--noheader").stdout)
         for daemon in self.daemons:
-            end(daemon)
+            kill_and_wait(daemon)
 
 
 @pytest.fixture(name="slurm")
@@ -166,7 +166,7 @@ def test_a_slurm_run_survives_a_lost_task_and_shuts_down_gracefully(hemiola, slu
     log = (hemiola.folder / f"hemiola-{job}.log").read_text()
     assert hemiola.summary()["survived"]["nodes_lost"] == 1, log
     assert hemiola.summary()["ended_early"], log
-    assert (hemiola.run_in() / "model").exists()
+    assert (hemiola.run_folder() / "model").exists()
 
 
 def children_of(pid):
@@ -253,7 +253,7 @@ def test_a_node_leaves_on_sigterm_under_an_external_launcher(hemiola):
         assert hemiola.summary()["ended_early"]
     finally:
         for node in nodes:
-            end(node)
+            kill_and_wait(node)
 
 
 # ---- ssh
@@ -305,7 +305,7 @@ def test_a_run_over_ssh_restarts_a_lost_node_and_shuts_down_gracefully(hemiola, 
         assert re.search(restarted_row, stderr, re.M), stderr
         assert hemiola.summary()["ended_early"]
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 def test_over_ssh_the_nodes_end_when_the_launcher_is_killed(hemiola):
@@ -314,14 +314,14 @@ def test_over_ssh_the_nodes_end_when_the_launcher_is_killed(hemiola):
     run = hemiola.start("train", hemiola.job, *LONG, "--hosts=localhost", "--nodes=2", "--quiet",
                         "--ssh", str(ssh), env={"NOTES": str(hemiola.folder / "notes")})
     try:
-        wait_until(lambda: hemiola.epochs_done() >= 1, of=[run])
+        wait_until(lambda: hemiola.epochs_done() >= 1, while_running=[run])
         descendant_pids = children_of(run.pid)
         for pid in descendant_pids:
             descendant_pids += children_of(pid)
         run.kill()
         wait_until(lambda: not any(map(alive, descendant_pids)))
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 def test_over_ssh_a_failure_keeps_its_error_code(hemiola):
@@ -367,7 +367,7 @@ class Pods:
         return pod.returncode
 
     def kill(self, index):
-        end(self.pods[index])
+        kill_and_wait(self.pods[index])
 
     def join(self):
         codes = {}
@@ -378,7 +378,7 @@ class Pods:
 
     def end(self):
         for pod in self.pods.values():
-            end(pod)
+            kill_and_wait(pod)
 
 
 def manifest(name="kubernetes.yaml"):
@@ -443,7 +443,7 @@ def test_pods_of_the_manifest_fail_restart_and_change_in_number(hemiola):
         "hemiola-0.hemiola:29400": f"127.0.0.1:{free_port()}",
         "http://hemiola-etcd-0.hemiola-etcd:2379": etcd.urls[0], "/job/job.toml": hemiola.job,
         "/secret/secret": str(secret)})
-    pods.args += ["train.evaluate_every=0", "train.batch_size=64", *PACE, EVENTS]
+    pods.args += ["train.evaluate_every=0", "train.batch_size=64", *STALL_1MS, EVENTS]
     try:
         for index in range(4):
             pods.start(index)
@@ -476,9 +476,9 @@ def test_a_leader_that_was_frozen_until_the_job_ended_does_not_continue_alone(he
     etcd = Etcd(hemiola.folder)
     port = free_port()
     args = [*SMALL, "train.epochs=12", "train.batch_size=64", f"cluster.etcd={etcd.urls[0]}"]
-    nodes = [start_torchrun_rank(hemiola, rank, 2, port, *args, *PACE) for rank in range(2)]
+    nodes = [start_torchrun_rank(hemiola, rank, 2, port, *args, *STALL_1MS) for rank in range(2)]
     try:
-        wait_until(lambda: hemiola.epochs_done() >= 2, of=nodes)
+        wait_until(lambda: hemiola.epochs_done() >= 2, while_running=nodes)
         nodes[0].send_signal(signal.SIGSTOP)
         stderr = nodes[1].communicate(timeout=60)[1]
         assert nodes[1].returncode == 0, stderr
@@ -490,7 +490,7 @@ def test_a_leader_that_was_frozen_until_the_job_ended_does_not_continue_alone(he
         assert hemiola.summary() == summary
     finally:
         for node in nodes:
-            end(node)
+            kill_and_wait(node)
         etcd.stop()
 
 
@@ -499,7 +499,8 @@ def test_with_etcd_a_manually_started_node_joins_and_leaves(hemiola):
     etcd = Etcd(hemiola.folder)
     port = free_port()
     args = [*LONG, "cluster.max_nodes=3", f"cluster.etcd={etcd.urls[0]}"]
-    nodes = [start_torchrun_rank(hemiola, rank, 2, port, *args, *PACE, EVENTS) for rank in range(2)]
+    nodes = [start_torchrun_rank(hemiola, rank, 2, port, *args, *STALL_1MS, EVENTS)
+             for rank in range(2)]
     try:
         wait_until(lambda: hemiola.epochs_done() >= 2)
         nodes.append(hemiola.start("join", hemiola.job, *args, "--node=2", "cluster.nodes=2",
@@ -511,7 +512,7 @@ def test_with_etcd_a_manually_started_node_joins_and_leaves(hemiola):
         hemiola.wait_for_nodes(nodes[0], nodes=2, nodes_left=1, nodes_lost=0)
     finally:
         for node in nodes:
-            end(node)
+            kill_and_wait(node)
         etcd.stop()
 
 
@@ -520,13 +521,13 @@ def test_with_etcd_a_job_can_be_started_again_after_all_its_processes_failed(hem
     etcd = Etcd(hemiola.folder)
     port = free_port()
     args = [*SMALL, "train.batch_size=64", f"cluster.etcd={etcd.urls[0]}"]
-    nodes = [start_torchrun_rank(hemiola, rank, 2, port, *args, *PACE) for rank in range(2)]
+    nodes = [start_torchrun_rank(hemiola, rank, 2, port, *args, *STALL_1MS) for rank in range(2)]
     try:
-        wait_until(lambda: hemiola.epochs_done() >= 1, of=nodes)
+        wait_until(lambda: hemiola.epochs_done() >= 1, while_running=nodes)
         for node in nodes:
             node.send_signal(signal.SIGSTOP)
         for node in nodes:
-            end(node)
+            kill_and_wait(node)
         nodes = [start_torchrun_rank(hemiola, rank, 2, port, *args) for rank in range(2)]
         stderr = [node.communicate(timeout=120)[1] for node in nodes]
         assert [node.returncode for node in nodes] == [0, 0], stderr
@@ -534,5 +535,5 @@ def test_with_etcd_a_job_can_be_started_again_after_all_its_processes_failed(hem
         check_complete_run(hemiola.summary(), nodes=2)
     finally:
         for node in nodes:
-            end(node)
+            kill_and_wait(node)
         etcd.stop()

@@ -4,12 +4,12 @@ import signal
 
 import pytest
 
-from conftest import EVENTS, PACE, Hemiola, end, free_port, nodes_of, wait_until
+from conftest import EVENTS, STALL_1MS, Hemiola, free_port, kill_and_wait, nodes_of, wait_until
 
 pytestmark = pytest.mark.slow
 
 RATINGS = "".join(f"{u}\t{i}\t{(u + i) % 5}\n" for u in range(60) for i in range(50))
-JOB = ["data.kind=ratings", "data.train=ratings.tsv", "train.evaluate_every=0", *PACE]
+JOB = ["data.kind=ratings", "data.train=ratings.tsv", "train.evaluate_every=0", *STALL_1MS]
 
 
 class SlowFile:
@@ -63,7 +63,7 @@ def isolated_nodes(hemiola):
                             "cluster.say_wait_s=1")
     yield cluster
     for node in cluster.nodes:
-        end(node)
+        kill_and_wait(node)
 
 
 @pytest.mark.parametrize("slow", [0, 1])
@@ -71,7 +71,7 @@ def test_the_other_nodes_wait_for_a_node_that_loads_its_data_slowly(cluster, slo
     file = SlowFile(cluster.folders[slow])
     cluster.start()
     # There is one warning a second, so five of them outlast the timeout for joining.
-    wait_until(lambda: len(cluster.runners[0].events("log")) >= 5, of=cluster.nodes)
+    wait_until(lambda: len(cluster.runners[0].events("log")) >= 5, while_running=cluster.nodes)
     assert f"for node {slow}, which still reads its data" in cluster.stderr(0)
     file.feed()
     assert cluster.exit_codes() == [0, 0], cluster.stderr(0) + cluster.stderr(1)
@@ -111,7 +111,7 @@ def test_a_node_that_leaves_while_loading_does_not_disturb_the_others(hemiola, r
     run = hemiola.start("train", "job.toml", *JOB, "--nodes=2", "--max-nodes=3",
                         "train.epochs=1000000", EVENTS)
     try:
-        wait_until(lambda: hemiola.epochs_done() >= 2, of=[run])
+        wait_until(lambda: hemiola.epochs_done() >= 2, while_running=[run])
         SlowFile(hemiola.folder)
         assert hemiola.run("join", "job.toml").returncode == 0
         wait_until(lambda: len(nodes_of(run.pid)) == 3)
@@ -119,9 +119,9 @@ def test_a_node_that_leaves_while_loading_does_not_disturb_the_others(hemiola, r
             assert hemiola.run("leave", "job.toml").returncode == 0
         else:
             os.kill(nodes_of(run.pid)[2], signal.SIGTERM)
-        wait_until(lambda: len(nodes_of(run.pid)) == 2, of=[run])
+        wait_until(lambda: len(nodes_of(run.pid)) == 2, while_running=[run])
         before = hemiola.epochs_done()
-        wait_until(lambda: hemiola.epochs_done() >= before + 2, of=[run])
+        wait_until(lambda: hemiola.epochs_done() >= before + 2, while_running=[run])
     finally:
         run.send_signal(signal.SIGINT)
         stderr = run.communicate(timeout=30)[1]
@@ -138,6 +138,6 @@ def test_a_run_that_is_interrupted_while_loading_ends_at_once(hemiola):
         run.send_signal(signal.SIGINT)
         stderr = run.communicate(timeout=10)[1]
         assert run.returncode == 130, stderr
-        assert not (hemiola.run_in() / "summary.json").exists()
+        assert not (hemiola.run_folder() / "summary.json").exists()
     finally:
-        end(run)
+        kill_and_wait(run)

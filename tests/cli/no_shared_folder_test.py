@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from conftest import end, free_port, wait_until
+from conftest import free_port, kill_and_wait, wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -59,7 +59,7 @@ def isolated_nodes(hemiola):
     cluster = IsolatedNodes(hemiola)
     yield cluster
     for node in cluster.nodes:
-        end(node)
+        kill_and_wait(node)
 
 
 def test_nodes_train_write_checkpoints_survive_a_failure_and_resume(hemiola, cluster):
@@ -68,8 +68,8 @@ def test_nodes_train_write_checkpoints_survive_a_failure_and_resume(hemiola, clu
     checkpoints = run / "checkpoints"
     nodes = cluster.start("train.epochs=60", "checkpoint.every=1 epoch", "--stall-chance=1",
                           "--stall=5ms")
-    wait_until(lambda: len(list(checkpoints.glob("*/manifest.json"))) >= 2, of=nodes)
-    end(nodes[2])
+    wait_until(lambda: len(list(checkpoints.glob("*/manifest.json"))) >= 2, while_running=nodes)
+    kill_and_wait(nodes[2])
     cluster.finish(nodes[:2])
     assert not list((hemiola.folder / "1").glob("**/*.safetensors"))
     assert json.loads((run / "summary.json").read_text())["view_changes"] > 0
@@ -121,6 +121,6 @@ def test_the_run_continues_when_the_only_node_that_sees_the_data_fails(hemiola, 
     nodes = cluster.start("train.epochs=12", "checkpoint.every=1 epoch", "train.save=false",
                           "--stall-chance=1", "--stall=5ms")
     checkpoints = hemiola.folder / "0/runs/job/1/checkpoints"
-    wait_until(lambda: list(checkpoints.glob("*/manifest.json")), of=nodes)
-    end(nodes[2])
+    wait_until(lambda: list(checkpoints.glob("*/manifest.json")), while_running=nodes)
+    kill_and_wait(nodes[2])
     cluster.finish(nodes[:2])

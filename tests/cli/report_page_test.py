@@ -147,7 +147,7 @@ def test_every_panel_has_data_and_a_killed_node_appears(hemiola, page, width, da
 
 def test_a_single_node_has_no_empty_panels(hemiola, page):
     hemiola.train("--nodes=1", "--workers=1")
-    page.open((hemiola.run_in() / "report.html").as_uri())
+    page.open((hemiola.run_folder() / "report.html").as_uri())
     assert page.count("#waiting, #traffic, #sent") == 0
     assert page.has_data("#page")
     assert page.has_data("#memory")
@@ -248,7 +248,7 @@ def test_a_live_page_follows_a_run_from_before_its_start_to_its_end(hemiola, pag
             assert page.text("#header .badge") == "running"
             page.run("document.getElementById('other-settings').open = true; scrollTo(0, 500)")
             os.kill(nodes_of(run.pid)[-1], signal.SIGKILL)
-            wait_until(lambda: page.count("#nodes .badge.failed") == 1, of=[run])
+            wait_until(lambda: page.count("#nodes .badge.failed") == 1, while_running=[run])
             assert page.run("return scrollY") == 500
             assert page.count("#other-settings[open]") == 1
             run.send_signal(signal.SIGINT)

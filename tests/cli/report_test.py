@@ -52,7 +52,7 @@ def test_a_run_that_was_killed_gets_a_report(hemiola):
 
 def test_a_run_writes_a_small_report_automatically(hemiola):
     hemiola.train("--nodes=3")
-    page = hemiola.run_in() / "report.html"
+    page = hemiola.run_folder() / "report.html"
     assert runs_in_page(page)[0]["state"] == "finished"
     assert page.stat().st_size < 250_000
 

@@ -5,7 +5,7 @@ import signal
 
 import pytest
 
-from conftest import PACE, alive, children, end, free_port, nodes_of, wait_until
+from conftest import STALL_1MS, alive, children, free_port, kill_and_wait, nodes_of, wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -32,7 +32,7 @@ OTHER_COMMANDS = [["train", *EXACT], ["train", *EXACT], ["sim", *SIM], ["sim", *
 @pytest.mark.parametrize("at_once", [False, True], ids=["one by one", "at once"])
 def test_runs_and_simulations_do_not_change_each_others_files(hemiola, at_once):
     hemiola.train(*EXACT)
-    first = hemiola.run_in()
+    first = hemiola.run_folder()
     before = content(first)
     assert len(tensor_files(first)) >= 4
     commands = [[subcommand, hemiola.job, *args] for subcommand, *args in OTHER_COMMANDS]
@@ -63,11 +63,11 @@ def test_a_run_that_is_killed_while_it_saves_its_model_damages_no_other(hemiola)
     before = content(hemiola.folder / "runs/job/1")
     run = hemiola.start("train", hemiola.job, *args, "train.epochs=2")
     try:
-        wait_until(lambda: len(nodes_of(run.pid)) == 2, of=[run])
+        wait_until(lambda: len(nodes_of(run.pid)) == 2, while_running=[run])
         started = children(run.pid)
-        wait_until(lambda: (hemiola.folder / "runs/job/2/model").exists(), of=[run])
+        wait_until(lambda: (hemiola.folder / "runs/job/2/model").exists(), while_running=[run])
     finally:
-        end(run)
+        kill_and_wait(run)
     wait_until(lambda: not any(map(alive, started)))
     assert content(hemiola.folder / "runs/job/1") == before
     # A job name refers to the job's newest run that has a model.
@@ -165,14 +165,14 @@ def test_run_folders_of_earlier_versions_can_still_be_used(hemiola):
 def test_a_live_run_is_not_resumed_or_deleted_and_is_the_one_that_nodes_join(hemiola):
     hemiola.train("--quiet")
     run = hemiola.start("train", hemiola.job, "--nodes=2", "--max-nodes=3", "train.epochs=100000",
-                        "train.evaluate_every=0", "--quiet", *PACE)
+                        "train.evaluate_every=0", "--quiet", *STALL_1MS)
     try:
-        wait_until(lambda: hemiola.epochs_done("runs/job/2") >= 2, of=[run])
+        wait_until(lambda: hemiola.epochs_done("runs/job/2") >= 2, while_running=[run])
         failed = hemiola.start("train", hemiola.job, "data.kind=ratings", "data.train=none")
         assert failed.wait(timeout=60) == 1
         assert sorted(os.listdir(hemiola.folder / "runs/job")) == ["1", "2", "latest"]
         assert hemiola.run("join", hemiola.job).returncode == 0
-        wait_until(lambda: len(nodes_of(run.pid)) == 3, of=[run])
+        wait_until(lambda: len(nodes_of(run.pid)) == 3, while_running=[run])
         listed = hemiola.run("runs").stdout.splitlines()
         assert [line.split()[0] for line in listed] == ["job/2", "job/1"]
         assert "alive, epoch " in listed[0] and "epoch 4: loss " in listed[1]
@@ -185,7 +185,7 @@ def test_a_live_run_is_not_resumed_or_deleted_and_is_the_one_that_nodes_join(hem
         run.send_signal(signal.SIGINT)
         assert run.wait(timeout=20) == 130
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 def test_each_run_has_its_own_folder_in_a_custom_checkpoint_dir(hemiola):

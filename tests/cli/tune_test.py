@@ -6,7 +6,7 @@ import signal
 
 import pytest
 
-from conftest import EVENTS, end
+from conftest import EVENTS, kill_and_wait
 
 pytestmark = pytest.mark.slow
 
@@ -67,7 +67,7 @@ def test_a_signal_ends_the_search_and_the_best_settings_are_kept(hemiola):
         process.send_signal(signal.SIGINT)
         process.communicate(timeout=60)
     finally:
-        end(process)
+        kill_and_wait(process)
     assert process.returncode == 130 and (hemiola.folder / "job.tuned.toml").exists()
     first = hemiola.events("trial_finished")[0]
     assert (first["trial"], first["settings"], first["best"]) == (1, [], True)

@@ -6,7 +6,7 @@ import shutil
 
 import pytest
 
-from model_files import ask, rewrite_manifest
+from model_files import rewrite_manifest, run_predict
 
 RATINGS = "".join(f"u{u},i{i},{1 + (u + 2 * i) % 5}\n"
                   for u in range(30) for i in range(20) if (u + i) % 3)
@@ -222,18 +222,18 @@ def test_settings_in_a_run_folder_do_not_change_the_cluster(hemiola, theirs):
 
 def test_a_graph_model_stores_its_triples_and_reads_no_file_outside_its_run(hemiola):
     def new_tails():
-        done = ask(hemiola, "--head", "n3", "--relation", "plus1", "--new", "--top", "99", "--json",
-                   run="graph")
+        done = run_predict(hemiola, "--head", "n3", "--relation", "plus1", "--new", "--top", "99",
+                           "--json", run="graph")
         return done.returncode == 0 and {a["name"] for a in json.loads(done.stdout)["answers"]}
 
     hemiola.write("triples.tsv", TRIPLES)
     hemiola.write("asked.tsv", TRIPLES)
     succeed(hemiola, "train", "triples.tsv", "--out", "graph", "train.epochs=1", "model.dim=4")
-    scores = ask(hemiola, "--input", "asked.tsv", run="graph").stdout
+    scores = run_predict(hemiola, "--input", "asked.tsv", run="graph").stdout
     replace(hemiola.folder / "triples.tsv", os.mkfifo)
     unknown = {f"n{a}" for a in range(34)} - {"n4"}
     assert new_tails() == unknown
-    assert ask(hemiola, "--input", "asked.tsv", run="graph").stdout == scores
+    assert run_predict(hemiola, "--input", "asked.tsv", run="graph").stdout == scores
     # A model of an earlier version stores only the path of its triples. That file is read only if
     # it is a regular file in the run's folder.
     rewrite_manifest(hemiola.folder / "graph/model", lambda m: m.pop("known"))

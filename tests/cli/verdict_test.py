@@ -11,7 +11,7 @@ import subprocess
 import time
 
 import pytest
-from conftest import EVENTS, end, nodes_of, wait_until
+from conftest import EVENTS, kill_and_wait, nodes_of, wait_until
 from support import namespaces
 
 SLEEPING = ["--stall-chance=1", "--stall=10ms", "train.batch_size=1000", "sync.scheme=bsp",
@@ -19,7 +19,7 @@ SLEEPING = ["--stall-chance=1", "--stall=10ms", "train.batch_size=1000", "sync.s
 
 
 def record_of(hemiola, out="runs/job"):
-    return json.loads((hemiola.run_in(out) / "record.json").read_text())
+    return json.loads((hemiola.run_folder(out) / "record.json").read_text())
 
 
 def verdict(hemiola):
@@ -48,8 +48,8 @@ def test_a_repeatedly_frozen_node_is_named_in_the_verdict(hemiola):
     try:
         hemiola.wait_for_event(run, "epoch_finished")
         node = nodes_of(run.pid)[1]
-        record = hemiola.run_in() / "record.json"
-        wait_until(record.exists, of=[run])
+        record = hemiola.run_folder() / "record.json"
+        wait_until(record.exists, while_running=[run])
         # Keep freezing the node for more than twice as long as the run has taken so far.
         for _ in range(3 + int(2 * record_of(hemiola)["processes"][0]["ended"])):
             os.kill(node, signal.SIGSTOP)
@@ -59,7 +59,7 @@ def test_a_repeatedly_frozen_node_is_named_in_the_verdict(hemiola):
         run.send_signal(signal.SIGINT)
         assert run.wait(60) == 130
     finally:
-        end(run)
+        kill_and_wait(run)
     assert verdict(hemiola) == ("stalls", 1)
     assert record_of(hemiola)["run"]["state"] == "stopped"
 

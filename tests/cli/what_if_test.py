@@ -22,13 +22,13 @@ def test_the_schemes_are_ranked_for_a_recorded_run(hemiola):
 
     assert "--kill" in hemiola.refused("sim", "job/1", "--kill", "1:2s")
     assert "train.epochs" in hemiola.refused("sim", "job/1", "train.epochs=3")
-    record = json.loads((hemiola.run_in() / "record.json").read_text())
+    record = json.loads((hemiola.run_folder() / "record.json").read_text())
     record["processes"][0]["step_times"]["micro_batches_per_step"] = 1_000_000
-    (hemiola.run_in() / "record.json").write_text(json.dumps(record))
+    (hemiola.run_folder() / "record.json").write_text(json.dumps(record))
     assert "at most 4096" in hemiola.refused("sim", "job/1")
-    (hemiola.run_in() / "record.json").write_text("{")
+    (hemiola.run_folder() / "record.json").write_text("{")
     assert "record.json" in hemiola.refused("sim", "job/1")
-    (hemiola.run_in() / "record.json").unlink()
+    (hemiola.run_folder() / "record.json").unlink()
     assert "record" in hemiola.refused("sim", "job/1")
 
 

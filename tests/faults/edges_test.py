@@ -15,7 +15,7 @@ import time
 import pytest
 
 import edges
-from conftest import EVENTS, PACE, end, free_port, nodes_of, wait_until
+from conftest import EVENTS, STALL_1MS, free_port, kill_and_wait, nodes_of, wait_until
 from resume_test import checkpoints_of, kill_all, metrics_of, model_of
 
 COUNT = ["model.kind=count", "data.generator=numbers", "data.examples=40000"]
@@ -41,7 +41,7 @@ def wait_for_exit(run, status):
         return output
     finally:
         if run.poll() is None:
-            end(run)
+            kill_and_wait(run)
 
 
 def test_runs_survive_forty_kills_and_freezes_at_critical_moments(hemiola):
@@ -63,9 +63,9 @@ def interrupt_run(hemiola, args, share, signum=signal.SIGINT):
     """Starts a run and sends it the signal when `share` of its second epoch is done. If `share` is
     0, that epoch is about to begin. Returns the run's output."""
     hemiola.train(*args, "train.epochs=1")
-    (hemiola.run_in() / "metrics.jsonl").unlink()
+    (hemiola.run_folder() / "metrics.jsonl").unlink()
     run = hemiola.start("train", hemiola.job, *args, *SLOW_STEPS, "--resume", EVENTS)
-    wait_until(lambda: hemiola.epochs_done() >= 1, of=[run])
+    wait_until(lambda: hemiola.epochs_done() >= 1, while_running=[run])
     if share > 0:
         hemiola.wait_for_event(run, "progress",
                                lambda e: (e["epoch"], e["epoch_share"]) >= (2, share))
@@ -137,12 +137,12 @@ def test_a_resumed_epoch_counts_the_seconds_of_both_its_parts(hemiola, nodes):
 
 
 def test_with_resume_auto_the_same_command_starts_and_continues_a_run(hemiola):
-    args = [*COUNT, "--nodes=2", "train.epochs=3", "train.time=0.5 s", *PACE, "--resume=auto"]
+    args = [*COUNT, "--nodes=2", "train.epochs=3", "train.time=0.5 s", *STALL_1MS, "--resume=auto"]
     codes = []
     while not codes or codes[-1] == 130 and len(codes) < 100:
         codes.append(hemiola.run("train", hemiola.job, *args).returncode)
     assert codes[0] == 130 and codes[-1] == 0
-    assert hemiola.run_in().name == "1"
+    assert hemiola.run_folder().name == "1"
     assert hemiola.summary()["final"]["metrics"] == {"missing": 0, "repeated": 0}
     assert "is no time; write" in hemiola.refused("train", hemiola.job, "train.time=soon")
 
@@ -158,7 +158,7 @@ def test_an_unfinished_epoch_restarts_if_the_resumed_run_has_different_blocks(he
 def test_a_long_epoch_has_checkpoints_within_it(hemiola):
     args = [*COUNT, "--nodes=2", "train.epochs=1", "checkpoint.every=0.2 s"]
     run = hemiola.start("train", hemiola.job, *args, *SLOW_STEPS)
-    wait_until(lambda: newest_checkpoint(hemiola), of=[run])
+    wait_until(lambda: newest_checkpoint(hemiola), while_running=[run])
     kill_all(run)
     assert newest_checkpoint(hemiola)["progress"]["done"]
     hemiola.train(*args, "--resume")
@@ -169,7 +169,7 @@ def test_a_long_epoch_has_checkpoints_within_it(hemiola):
                          ["rotate", "merge", "allreduce", "gossip", "backup_workers", "bsp"])
 def test_an_epoch_continues_after_each_checkpoint_within_it(hemiola, scheme):
     hemiola.train("train.batch_size=64", "--nodes=3", "train.epochs=1", "checkpoint.every=0.01 s",
-                  f"sync.scheme={scheme}", *PACE)
+                  f"sync.scheme={scheme}", *STALL_1MS)
     summary = hemiola.summary()
     assert summary["samples"] == 54_000 and summary["checkpoints"]["written"] > 1
 
@@ -207,11 +207,11 @@ def start_and_fill_disk(hemiola, disk, *args, reserve=False):
     full at the start too, so that the run cannot reserve space for its model."""
     if not reserve:
         (disk / "fill").write_bytes(bytes(990_000))
-    run = hemiola.start("train", hemiola.job, *RATINGS, *PACE, "--nodes=2", "train.epochs=20",
+    run = hemiola.start("train", hemiola.job, *RATINGS, *STALL_1MS, "--nodes=2", "train.epochs=20",
                         "--out=disk/run", *args)
-    wait_until(lambda: hemiola.epochs_done("disk/run") >= 1, of=[run])
+    wait_until(lambda: hemiola.epochs_done("disk/run") >= 1, while_running=[run])
     (disk / "fill").unlink(missing_ok=True)
-    wait_until(lambda: hemiola.epochs_done("disk/run") >= 8, of=[run])
+    wait_until(lambda: hemiola.epochs_done("disk/run") >= 8, while_running=[run])
     fill(disk)
     return run
 
@@ -253,10 +253,10 @@ def test_a_node_may_fail_while_the_folder_for_temporary_files_is_full(hemiola, d
     script = ('touch bound && mount --bind "$0" bound && mount --rbind . /mnt && cd /mnt && '
               'mount --bind disk /tmp && exec ./bound "$@"')
     run = subprocess.Popen(["unshare", "-m", "sh", "-c", script, hemiola.program, "train",
-                            "job.toml", *COUNT, *PACE, "--nodes=3", "train.epochs=8"],
+                            "job.toml", *COUNT, *STALL_1MS, "--nodes=3", "train.epochs=8"],
                            cwd=hemiola.folder, env=hemiola.environment(), text=True,
                            stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-    wait_until(lambda: hemiola.epochs_done() >= 1, of=[run])
+    wait_until(lambda: hemiola.epochs_done() >= 1, while_running=[run])
     fill(disk)
     os.kill(nodes_of(run.pid)[2], signal.SIGKILL)
     assert "folder for temporary files: No space left on device" in wait_for_exit(run, 0)
@@ -285,10 +285,10 @@ def test_nodes_started_by_skypilot_or_kubeflow_train_together(hemiola, launcher)
 def test_a_stalling_node_is_reported_with_the_waiting_nodes_and_their_waiting_time(hemiola):
     log = hemiola.folder / "log"
     with log.open("w") as out:
-        run = hemiola.start("train", hemiola.job, *RATINGS, *PACE, "--nodes=3",
+        run = hemiola.start("train", hemiola.job, *RATINGS, *STALL_1MS, "--nodes=3",
                             "sync.scheme=ssp(3)", "train.epochs=100000", stdout=out)
     try:
-        wait_until(lambda: hemiola.epochs_done() >= 10, of=[run])
+        wait_until(lambda: hemiola.epochs_done() >= 10, while_running=[run])
         slow = nodes_of(run.pid)[2]
 
         def stall_and_see_report():
@@ -300,9 +300,9 @@ def test_a_stalling_node_is_reported_with_the_waiting_nodes_and_their_waiting_ti
             return re.search(r"node 2 holds the job up: nodes 0 and 1 waited \d+ % of the last",
                              log.read_text())
 
-        wait_until(stall_and_see_report, of=[run])
+        wait_until(stall_and_see_report, while_running=[run])
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 def test_progress_lines_fit_a_narrow_terminal_and_include_the_loading_phase(hemiola):

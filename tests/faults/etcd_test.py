@@ -11,12 +11,13 @@ import urllib.request
 
 import pytest
 
-from conftest import EVENTS, PACE, end, free_port, kill_and_await_replacement, nodes_of, wait_until
+from conftest import (EVENTS, STALL_1MS, free_port, kill_and_await_replacement, kill_and_wait,
+                      nodes_of, wait_until)
 from survival_test import kill_all_at_once
 
 COUNT = ["--nodes", "3", "data.kind=synthetic", "data.generator=numbers", "data.examples=40000",
          "model.kind=count", "train.evaluate_every=0", "sync.scheme=async", "sync.copies=2"]
-JOB = [*COUNT, *PACE]
+JOB = [*COUNT, *STALL_1MS]
 
 
 class Etcd:
@@ -39,7 +40,7 @@ class Etcd:
             stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
     def kill(self, m):
-        end(self.members[m])
+        kill_and_wait(self.members[m])
 
     def restart(self, m):
         self.members[m] = self.start(m)
@@ -85,7 +86,7 @@ def test_training_continues_while_etcd_members_and_nodes_fail(hemiola, etcd):
             etcd.kill(m)
         current_epoch = hemiola.epochs_done("runs/count") + 1
         for epoch in range(current_epoch, current_epoch + epochs_without_etcd + 1):
-            wait_until(lambda n=epoch: hemiola.epochs_done("runs/count") >= n, of=[run])
+            wait_until(lambda n=epoch: hemiola.epochs_done("runs/count") >= n, while_running=[run])
         for m in range(3):
             etcd.restart(m)
         kill_and_await_replacement(run, nodes_of(run.pid)[2])
@@ -97,7 +98,7 @@ def test_training_continues_while_etcd_members_and_nodes_fail(hemiola, etcd):
         assert summary["samples"] == 40_000 * epochs
         assert summary["final"]["metrics"]["missing"] == 0, stderr
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 def test_an_unreachable_etcd_is_reported_before_the_run(hemiola):
@@ -112,12 +113,13 @@ def start_blocked_job(hemiola, etcd, victim, *args):
     run = hemiola.start("train", hemiola.job, *args, "cluster.etcd=" + ",".join(etcd.urls),
                         "--quiet")
     try:
-        wait_until(lambda: hemiola.epochs_done() >= 5, of=[run])
+        wait_until(lambda: hemiola.epochs_done() >= 5, while_running=[run])
         etcd.stop()
         os.kill(nodes_of(run.pid)[victim], signal.SIGKILL)
-        wait_until(lambda: any(hemiola.run_in().glob("checkpoints/*/manifest.json")), of=[run])
+        wait_until(lambda: any(hemiola.run_folder().glob("checkpoints/*/manifest.json")),
+                   while_running=[run])
     except BaseException:
-        end(run)
+        kill_and_wait(run)
         raise
     return run
 
@@ -137,18 +139,18 @@ def test_survivors_write_a_checkpoint_and_wait_for_etcd(hemiola, etcd, victim, p
         assert "resumed" not in hemiola.summary()
         assert hemiola.summary()["final"]["metrics"]["missing"] == 0, stderr
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 @pytest.mark.parametrize("scheme", ["rotate", "merge", "allreduce"])
 def test_if_etcd_stays_down_the_run_exits_and_resumes_with_its_progress(hemiola, etcd, scheme):
     args = ["--nodes=3", f"sync.scheme={scheme}", "train.epochs=12", "train.batch_size=64"]
-    run = start_blocked_job(hemiola, etcd, 2, *args, *PACE, "cluster.patience_s=5")
+    run = start_blocked_job(hemiola, etcd, 2, *args, *STALL_1MS, "cluster.patience_s=5")
     try:
         stderr = run.communicate(timeout=60)[1]
         assert run.returncode == 75, stderr
     finally:
-        end(run)
+        kill_and_wait(run)
     hemiola.train(*args, "--resume")
     losses = [e["loss"] for e in hemiola.summary()["epochs"]]
     assert hemiola.summary()["resumed"]["epoch"] >= 5 and max(losses[5:]) < losses[3]
@@ -158,33 +160,34 @@ def test_when_all_nodes_fail_the_job_begins_again_from_the_newest_checkpoint(hem
     run = hemiola.start("train", hemiola.job, *JOB, "cluster.etcd=" + ",".join(etcd.urls),
                         "train.epochs=10", "checkpoint.every=2 epochs", "--quiet")
     try:
-        wait_until(lambda: any(hemiola.run_in().glob("checkpoints/*/manifest.json")), of=[run])
+        wait_until(lambda: any(hemiola.run_folder().glob("checkpoints/*/manifest.json")),
+                   while_running=[run])
         kill_all_at_once(run)
         stderr = run.communicate(timeout=60)[1]
         assert run.returncode == 0, stderr
         assert hemiola.summary()["resumed"]["epoch"] >= 2
         assert hemiola.summary()["final"]["metrics"] == {"missing": 0, "repeated": 0}
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 def test_a_forged_membership_in_etcd_does_not_end_the_job(hemiola, etcd):
     run = hemiola.start("train", hemiola.job, *JOB, "cluster.etcd=" + ",".join(etcd.urls),
                         "train.epochs=12", "--quiet")
     try:
-        wait_until(lambda: hemiola.epochs_done() >= 1, of=[run])
+        wait_until(lambda: hemiola.epochs_done() >= 1, while_running=[run])
         (key, first_membership), = etcd.entries().items()
         job_is_over = struct.pack("<IIIBI", 1000, 0, 0, 0, 0)
         for forged in (job_is_over, first_membership):
             etcd.call("put", key=key, value=forged)
-            wait_until(lambda value=forged: etcd.entries()[key] != value, of=[run])
+            wait_until(lambda value=forged: etcd.entries()[key] != value, while_running=[run])
         stderr = run.communicate(timeout=120)[1]
         assert run.returncode == 0 and "without the job's secret" in stderr, stderr
         assert hemiola.summary()["samples"] == 40_000 * 12
         assert hemiola.summary()["final"]["metrics"]["missing"] == 0, stderr
-        assert (hemiola.run_in() / "model/manifest.json").exists()
+        assert (hemiola.run_folder() / "model/manifest.json").exists()
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 def test_a_single_node_without_a_shared_secret_generates_its_own(hemiola, etcd):
@@ -224,25 +227,26 @@ def etcd_that_demands_client_certificates(hemiola):
          "--trusted-ca-file=ca.pem", "--cert-file=server.pem", "--key-file=server.key"],
         cwd=hemiola.folder, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     yield f"cluster.etcd={url}"
-    end(member)
+    kill_and_wait(member)
 
 
 def test_over_tls_the_job_survives_losing_its_leader_and_then_all_nodes(hemiola, tls_etcd):
     run = hemiola.start("train", hemiola.job, *JOB, tls_etcd, CA, *CLIENT, "train.epochs=12",
                         "checkpoint.every=2 epochs", "--quiet")
     try:
-        wait_until(lambda: hemiola.epochs_done() >= 1, of=[run])
+        wait_until(lambda: hemiola.epochs_done() >= 1, while_running=[run])
         os.kill(nodes_of(run.pid)[0], signal.SIGKILL)
         before = hemiola.epochs_done()
-        wait_until(lambda: hemiola.epochs_done() >= before + 3, of=[run])
-        wait_until(lambda: any(hemiola.run_in().glob("checkpoints/*/manifest.json")), of=[run])
+        wait_until(lambda: hemiola.epochs_done() >= before + 3, while_running=[run])
+        wait_until(lambda: any(hemiola.run_folder().glob("checkpoints/*/manifest.json")),
+                   while_running=[run])
         kill_all_at_once(run)  # only a launcher that can read etcd notices this
         stderr = run.communicate(timeout=60)[1]
         assert run.returncode == 0, stderr
         assert hemiola.summary()["resumed"]["epoch"] >= 2
         assert hemiola.summary()["final"]["metrics"]["missing"] == 0, stderr
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 def test_wrong_certificates_are_refused_with_the_setting_to_correct(hemiola, tls_etcd):

@@ -4,7 +4,7 @@ import os
 import signal
 
 import pytest
-from conftest import EVENTS, end, nodes_of, wait_until
+from conftest import EVENTS, kill_and_wait, nodes_of, wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -20,7 +20,7 @@ def test_a_job_of_64_processes_finishes_after_four_fail_at_once(hemiola, scheme)
                         f"train.epochs={EPOCHS}", "train.evaluate_every=0", "sync.copies=2",
                         "train.batch_size=64", "--stall-chance=1", "--stall=20ms")
     try:
-        wait_until(hemiola.epochs_done, seconds=300, of=[run])
+        wait_until(hemiola.epochs_done, seconds=300, while_running=[run])
         # Freeze all nodes first, so that the job cannot finish even if the kills are delayed.
         nodes = nodes_of(run.pid)
         for pid in nodes:
@@ -33,7 +33,7 @@ def test_a_job_of_64_processes_finishes_after_four_fail_at_once(hemiola, scheme)
                 os.kill(pid, signal.SIGCONT)
         stderr = run.communicate(timeout=600)[1]
     finally:
-        end(run)
+        kill_and_wait(run)
     assert run.returncode == 0, stderr
     summary = hemiola.summary()
     assert summary["survived"]["nodes_lost"] >= len(VICTIMS), stderr

@@ -6,14 +6,14 @@ import subprocess
 
 import pytest
 
-from conftest import PACE, end, wait_until
+from conftest import STALL_1MS, kill_and_wait, wait_until
 from namespaces import ADDRESS, ip, three_machines
 
 NAMESPACES = [f"hemiola-cut-{n}" for n in range(3)]
 SWITCH = "hemiola-cut-switch"
 JOB = ["data.kind=synthetic", "data.generator=numbers", "data.examples=40000", "model.kind=count",
        "train.evaluate_every=0", "sync.scheme=async", "sync.copies=2", "cluster.workers=1",
-       *PACE]
+       *STALL_1MS]
 
 
 @pytest.fixture(name="network")
@@ -44,7 +44,7 @@ def run_etcd(hemiola, namespace, address):
                              "--advertise-client-urls", url, "--data-dir", hemiola.folder / "etcd",
                              "--log-level", "error"])
     yield url
-    end(etcd)
+    kill_and_wait(etcd)
 
 
 @pytest.fixture(name="etcd_at_1")
@@ -85,7 +85,7 @@ class Cluster:
         return max((len(h.read_text().splitlines()) for h in histories), default=0)
 
     def await_epochs(self, count):
-        wait_until(lambda: self.epochs() >= count, of=self.nodes)
+        wait_until(lambda: self.epochs() >= count, while_running=self.nodes)
 
     def wait_for_exit(self, n, seconds):
         """Waits up to `seconds` for node `n` to exit. Returns its stderr and its exit status."""
@@ -94,7 +94,7 @@ class Cluster:
 
     def stop(self):
         for node in self.nodes:
-            end(node)
+            kill_and_wait(node)
 
 
 def test_a_node_cut_off_from_the_leader_exits_and_the_others_continue(hemiola, network):

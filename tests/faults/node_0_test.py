@@ -5,7 +5,7 @@ import os
 import signal
 
 import pytest
-from conftest import EVENTS, PACE, alive, children, end, free_port, wait_until
+from conftest import EVENTS, STALL_1MS, alive, children, free_port, kill_and_wait, wait_until
 from namespaces import host_options, processes_on, three_machines
 
 pytestmark = pytest.mark.slow
@@ -35,7 +35,7 @@ evaluate_every = 0
 
 def wait_for_epochs(hemiola, count, processes):
     target = hemiola.epochs_done() + count
-    wait_until(lambda: hemiola.epochs_done() >= target, of=processes)
+    wait_until(lambda: hemiola.epochs_done() >= target, while_running=processes)
 
 
 def check_every_epoch_is_complete(summary):
@@ -51,14 +51,14 @@ def launcher_of_three_machines(hemiola):
     def launch(*args):
         hemiola.write("job.toml", JOB)
         options = host_options(name, hemiola.folder)
-        started.append(hemiola.start("train", hemiola.job, *PACE, *options, *args))
+        started.append(hemiola.start("train", hemiola.job, *STALL_1MS, *options, *args))
         wait_for_epochs(hemiola, 2, started)
         return started[0]
 
     with three_machines(name):
         yield launch
         for launcher in started:
-            end(launcher)
+            kill_and_wait(launcher)
 
 
 def test_on_hosts_node_0_is_replaced_and_another_node_joins(hemiola, launch_on_hosts):
@@ -89,12 +89,12 @@ def test_on_hosts_a_replacement_that_comes_too_late_is_not_awaited(hemiola):
         try:
             wait_for_epochs(hemiola, 1, [launcher])
             os.kill(children(processes_on(0, hemiola.folder)[0])[0], signal.SIGKILL)
-            wait_until(lambda: len(processes_on(0, hemiola.folder)) == 2, of=[launcher])
+            wait_until(lambda: len(processes_on(0, hemiola.folder)) == 2, while_running=[launcher])
             wait_for_epochs(hemiola, 2, [launcher])
             os.kill(processes_on(1, hemiola.folder)[0], signal.SIGINT)  # this ends the job
             finish([launcher], status=130)
         finally:
-            end(launcher)
+            kill_and_wait(launcher)
 
 
 def test_nodes_give_up_if_the_launcher_is_frozen_when_a_node_fails(hemiola, launch_on_hosts):
@@ -122,7 +122,7 @@ def external_launcher(hemiola):
 
     yield start
     for node in started:
-        end(node)
+        kill_and_wait(node)
 
 
 def finish(nodes, status=0):
@@ -138,14 +138,14 @@ def test_with_a_shared_folder_node_0_may_fail_nodes_join_and_the_job_runs_again(
 
     def wait_for_nodes(count, joined):
         wait_until(lambda: any((event["nodes"], event["nodes_joined"]) == (count, joined)
-                               for event in hemiola.events("nodes_changed")), of=nodes)
+                               for event in hemiola.events("nodes_changed")), while_running=nodes)
         wait_for_epochs(hemiola, 2, nodes)
 
-    nodes = [start_rank(rank, *store, *PACE) for rank in range(2)]
+    nodes = [start_rank(rank, *store, *STALL_1MS) for rank in range(2)]
     wait_for_epochs(hemiola, 2, nodes)
-    end(nodes.pop(0))
+    kill_and_wait(nodes.pop(0))
     wait_for_nodes(1, joined=0)
-    nodes += [start_rank(rank, *store, *PACE) for rank in (0, 2)]
+    nodes += [start_rank(rank, *store, *STALL_1MS) for rank in (0, 2)]
     wait_for_nodes(3, joined=2)
     for node in nodes:
         node.send_signal(signal.SIGTERM)
@@ -159,12 +159,12 @@ def test_with_a_shared_folder_node_0_may_fail_nodes_join_and_the_job_runs_again(
 
 def test_the_files_of_a_job_that_failed_long_ago_do_not_block_the_next(hemiola, start_rank):
     store = "cluster.membership_dir=members"
-    nodes = [start_rank(rank, store, *PACE) for rank in range(2)]
+    nodes = [start_rank(rank, store, *STALL_1MS) for rank in range(2)]
     wait_for_epochs(hemiola, 1, nodes)
     for node in nodes:
         node.send_signal(signal.SIGSTOP)
     for node in nodes:
-        end(node)
+        kill_and_wait(node)
     for file in hemiola.folder.glob("members/*/*"):
         os.utime(file, (0, file.stat().st_mtime - 3600))
     # This timeout is shorter than the lease.

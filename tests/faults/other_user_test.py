@@ -8,7 +8,7 @@ import tempfile
 
 import pytest
 
-from conftest import end, free_port
+from conftest import free_port, kill_and_wait
 
 
 def torchrun_env(rank, port):
@@ -42,4 +42,4 @@ def test_another_user_of_this_machine_cannot_become_a_node(hemiola):
         assert "refused node 1: the two have different secrets" in output, output
         assert hemiola.summary()["nodes"] == 2
     finally:
-        end(first)
+        kill_and_wait(first)

@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from conftest import EVENTS, PACE, children, end, nodes_of, wait_until
+from conftest import EVENTS, STALL_1MS, children, kill_and_wait, nodes_of, wait_until
 from model_files import damage_values, flip_bit, largest_shard
 
 pytestmark = pytest.mark.slow
@@ -33,7 +33,7 @@ EXACT = {
 
 def model_of(hemiola, out):
     """The bytes of each tensor file of a run's model."""
-    folder = hemiola.run_in(out) / "model"
+    folder = hemiola.run_folder(out) / "model"
     return {p.name: p.read_bytes() for p in folder.glob("*.safetensors")}
 
 
@@ -46,7 +46,7 @@ def rmse_of(summary):
 
 
 def checkpoints_of(hemiola, out):
-    return sorted((hemiola.run_in(out) / "checkpoints").glob("ckpt-*"))
+    return sorted((hemiola.run_folder(out) / "checkpoints").glob("ckpt-*"))
 
 
 @pytest.mark.parametrize("args", EXACT.values(), ids=EXACT.keys())
@@ -72,7 +72,7 @@ def test_an_interrupted_run_saves_all_finished_epochs_in_its_checkpoint(hemiola,
     for _ in range(4):
         run = hemiola.start("train", hemiola.job, *args, "train.epochs=1000000", "--resume",
                             "job/1")
-        wait_until(lambda: hemiola.epochs_done() > epochs + 20, of=[run])
+        wait_until(lambda: hemiola.epochs_done() > epochs + 20, while_running=[run])
         run.send_signal(signal.SIGINT)
         output = run.communicate(timeout=20)
         assert run.returncode == 130, output
@@ -263,7 +263,7 @@ LONG = ["--nodes", "3", "train.epochs=40", "data.examples=200000", "checkpoint.e
         "sync.copies=1"]
 
 
-def good_epoch(hemiola):
+def last_intact_checkpoint_epoch(hemiola):
     """The epoch of the newest intact checkpoint, or 0 if there is none."""
     for path in reversed(checkpoints_of(hemiola, "runs/job")):
         try:
@@ -304,7 +304,7 @@ def test_a_job_that_is_repeatedly_killed_and_resumed_matches_a_fault_free_run(
     run = None
     try:
         for kills in range(5):
-            done = good_epoch(hemiola)
+            done = last_intact_checkpoint_epoch(hemiola)
             resume = ["--resume"] if done else []
             run = hemiola.start("train", hemiola.job, *args, *resume)
             if kills == 4:
@@ -319,7 +319,7 @@ def test_a_job_that_is_repeatedly_killed_and_resumed_matches_a_fault_free_run(
         stderr = run.communicate(timeout=120)[1]
         assert run.returncode == 0, stderr
     finally:
-        end(run)
+        kill_and_wait(run)
     killed, fault_free = hemiola.summary(), hemiola.summary("calm")
     assert [e["epoch"] for e in killed["epochs"]] == list(range(1, 41))
     assert killed["samples"] == fault_free["samples"]
@@ -335,10 +335,10 @@ def test_restored_rows_survive_a_failure_right_after_resuming(hemiola, scheme):
     (hemiola.folder / "count.toml").touch()
     args = ["count.toml", "--nodes=3", "data.kind=synthetic", "data.generator=numbers",
             "data.examples=20000", "model.kind=count", "checkpoint.every=1 epoch",
-            "train.evaluate_every=0", "sync.scheme=" + scheme[0], *scheme[1:], *PACE]
+            "train.evaluate_every=0", "sync.scheme=" + scheme[0], *scheme[1:], *STALL_1MS]
     done = hemiola.run("train", *args, "train.epochs=3")
     assert done.returncode == 0, done.stderr
-    (hemiola.run_in("runs/count") / "metrics.jsonl").unlink()
+    (hemiola.run_folder("runs/count") / "metrics.jsonl").unlink()
     run = hemiola.start("train", *args, "train.epochs=12", "--resume")
     try:
         wait_until(lambda: hemiola.epochs_done("runs/count") >= 3)
@@ -350,7 +350,7 @@ def test_restored_rows_survive_a_failure_right_after_resuming(hemiola, scheme):
         assert summary["survived"]["nodes_lost"] == 1, stderr
         assert summary["survived"]["rows_lost"] == 0, stderr
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 @pytest.mark.quick
@@ -432,10 +432,10 @@ def test_resuming_is_refused_with_a_changed_model_setting_or_without_a_checkpoin
 
 @pytest.mark.parametrize("victim, placement", [(0, "static"), (1, "static"), (1, "rotate")])
 def test_with_one_copy_lost_rows_are_restored_from_the_last_checkpoint(hemiola, victim, placement):
-    run = hemiola.start("train", hemiola.job, *LONG, *PACE, "train.batch_size=1000",
+    run = hemiola.start("train", hemiola.job, *LONG, *STALL_1MS, "train.batch_size=1000",
                         "sync.scheme=bsp", f"sync.placement={placement}")
     try:
-        wait_until(lambda: good_epoch(hemiola) >= 3, of=[run])
+        wait_until(lambda: last_intact_checkpoint_epoch(hemiola) >= 3, while_running=[run])
         os.kill(nodes_of(run.pid)[victim], signal.SIGKILL)
         stderr = run.communicate(timeout=120)[1]
         assert run.returncode == 0, stderr
@@ -453,4 +453,4 @@ def test_with_one_copy_lost_rows_are_restored_from_the_last_checkpoint(hemiola, 
         worst = max(after / before for before, after in zip(losses[2:], losses[3:]))
         assert worst < 1.05, losses
     finally:
-        end(run)
+        kill_and_wait(run)

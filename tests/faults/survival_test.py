@@ -7,15 +7,15 @@ import time
 
 import pytest
 
-from conftest import (EVENTS, PACE, children, end, kill_and_await_replacement, nodes_of, time_limit,
-                      wait_until)
-from resume_test import good_epoch
+from conftest import (EVENTS, STALL_1MS, children, kill_and_await_replacement, kill_and_wait,
+                      nodes_of, time_limit, wait_until)
+from resume_test import last_intact_checkpoint_epoch
 
 pytestmark = pytest.mark.slow
 
 EPOCHS = 40
 SLOW = ["--nodes", "3", f"train.epochs={EPOCHS}", "data.examples=20000", "sync.copies=2",
-        "train.batch_size=64", "train.evaluate_every=0", *PACE]
+        "train.batch_size=64", "train.evaluate_every=0", *STALL_1MS]
 SAMPLES = 18_000  # per epoch of SLOW; the other examples are held out
 # For runs whose only fault comes before training or in the first epoch.
 FEW_EPOCHS = 8
@@ -47,7 +47,7 @@ def test_a_run_continues_when_any_node_is_killed_and_replaced(hemiola, scheme):
         assert summary["survived"]["nodes_lost"] == 2, stderr
         assert 0 < summary["survived"]["longest_pause"] < 5, stderr
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 def test_a_leader_killed_before_all_nodes_have_connected_is_restarted(hemiola):
@@ -59,7 +59,7 @@ def test_a_leader_killed_before_all_nodes_have_connected_is_restarted(hemiola):
         assert hemiola.events("node_killed") == [{"event": "node_killed", "node": 0, "signal": 9}]
         assert "node 0 (process" in stderr and "started again" in stderr, stderr
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 @pytest.mark.parametrize("node", [0, 2])
@@ -71,7 +71,7 @@ def test_a_node_asked_to_leave_before_all_have_connected_does_not_block_the_run(
         stderr = run.communicate(timeout=45)[1]
         assert run.returncode == 0, stderr
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 @pytest.mark.timed
@@ -96,7 +96,7 @@ def test_a_frozen_node_is_dropped_and_learns_of_it_when_it_resumes(hemiola):
                 os.kill(frozen, signal.SIGCONT)
             except ProcessLookupError:
                 pass
-        end(run)
+        kill_and_wait(run)
 
 
 def test_a_run_survives_a_restart_of_the_membership_store_and_a_later_node_failure(hemiola):
@@ -110,7 +110,7 @@ def test_a_run_survives_a_restart_of_the_membership_store_and_a_later_node_failu
         stderr, summary = finish(hemiola, run)
         assert summary["survived"]["nodes_lost"] == 1, stderr
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 def test_the_job_fails_as_unavailable_when_fewer_than_min_nodes_remain(hemiola):
@@ -121,11 +121,11 @@ def test_the_job_fails_as_unavailable_when_fewer_than_min_nodes_remain(hemiola):
         stderr = run.communicate(timeout=30)[1]
         assert (run.returncode, hemiola.failure_codes()) == (75, {"unavailable"}), stderr
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 COUNT = ["--nodes", "4", "data.kind=synthetic", "data.generator=numbers", "data.examples=40000",
-         "model.kind=count", "train.evaluate_every=0", "sync.copies=2", *PACE]
+         "model.kind=count", "train.evaluate_every=0", "sync.copies=2", *STALL_1MS]
 
 
 COUNT_SCHEMES = [["async"], ["essp(2)"], ["ssp(1)", "sync.placement=relocate"],
@@ -159,7 +159,7 @@ def test_no_update_of_a_completed_block_is_lost_when_its_node_is_killed(hemiola,
         assert summary["survived"]["nodes_lost"] == 4, stderr
         assert summary["survived"]["rows_lost"] == 0, stderr
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 def run_on_job(hemiola, command, *args):
@@ -195,8 +195,8 @@ def test_a_run_continues_while_nodes_leave_and_join(hemiola, scheme):
         loss, reference = summary["final"]["loss"], hemiola.summary("calm")["final"]["loss"]
         assert loss < reference * 1.1 + 0.001, (loss, reference)
     finally:
-        end(fault_free)
-        end(run)
+        kill_and_wait(fault_free)
+        kill_and_wait(run)
 
 
 @pytest.mark.parametrize("scheme", COUNT_SCHEMES, ids=" ".join)
@@ -222,7 +222,7 @@ def test_nothing_is_lost_when_nodes_leave_with_the_only_copy(hemiola, scheme):
         assert survived["nodes_left"] > 0, stderr
         assert survived["nodes_lost"] == survived["rows_lost"] == 0, stderr
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 def test_at_min_nodes_a_leave_is_refused_and_sigterm_ends_the_run_gracefully(hemiola):
@@ -238,7 +238,7 @@ def test_at_min_nodes_a_leave_is_refused_and_sigterm_ends_the_run_gracefully(hem
         assert hemiola.summary()["ended_early"]
         assert "no run of the job `job` is alive" in hemiola.refused("join", "job.toml")
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 def test_a_node_that_fails_to_join_does_not_end_the_run(hemiola):
@@ -246,7 +246,7 @@ def test_a_node_that_fails_to_join_does_not_end_the_run(hemiola):
     file = hemiola.write("ratings.tsv", ratings)
     run = hemiola.start("train", hemiola.job, "data.kind=ratings", f"data.train={file}",
                         "--nodes=2", "--max-nodes=3", "train.epochs=120", "train.batch_size=64",
-                        "train.evaluate_every=0", *PACE)
+                        "train.evaluate_every=0", *STALL_1MS)
     try:
         wait_until(lambda: hemiola.epochs_done() >= 2)
         with open(file, "a") as grown:
@@ -257,7 +257,7 @@ def test_a_node_that_fails_to_join_does_not_end_the_run(hemiola):
         assert "is not restarted" in stderr, stderr
         assert len(hemiola.summary()["epochs"]) == 120
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 def kill_all_at_once(run):
@@ -271,14 +271,15 @@ def test_if_all_nodes_fail_at_once_the_job_resumes_from_its_last_checkpoint(hemi
     run = hemiola.start("train", hemiola.job, *SLOW, "sync.scheme=essp(2)",
                         "checkpoint.every=2 epochs", EVENTS)
     try:
-        wait_until(lambda: hemiola.epochs_done() >= 8 and good_epoch(hemiola) >= 4)
+        wait_until(lambda: hemiola.epochs_done() >= 8 and
+                   last_intact_checkpoint_epoch(hemiola) >= 4)
         kill_all_at_once(run)
         stderr, summary = finish(hemiola, run)
         assert summary["resumed"]["epoch"] >= 4, stderr
         restart = hemiola.events("run_started")[-1]
         assert restart["resumed_from"] == summary["resumed"]["checkpoint"], stderr
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 def test_if_all_nodes_fail_before_any_checkpoint_the_job_restarts_from_scratch(hemiola):
@@ -291,7 +292,7 @@ def test_if_all_nodes_fail_before_any_checkpoint_the_job_restarts_from_scratch(h
         restarts = hemiola.events("run_started")[1:]
         assert {event["resumed_from"] for event in restarts} == {""}, stderr
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 @pytest.mark.parametrize("node", [0, 2])
@@ -305,7 +306,7 @@ def test_a_worker_that_throws_ends_only_its_own_node(hemiola, node):
         assert "failed" in stderr and "Traceback" not in stderr, stderr
         assert summary["survived"]["nodes_lost"] == 1, stderr
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 def test_a_worker_that_throws_ends_the_job_if_too_few_nodes_remain(hemiola):
@@ -316,7 +317,7 @@ def test_a_worker_that_throws_ends_the_job_if_too_few_nodes_remain(hemiola):
 
 BIG = ["--nodes=4", "data.users=150000", "data.items=100000", "model.dim=32",
        "data.examples=40000", "train.batch_size=64", "train.evaluate_every=0", "train.save=false",
-       "sync.scheme=async", "checkpoint.every=2 s", *PACE]
+       "sync.scheme=async", "checkpoint.every=2 s", *STALL_1MS]
 
 
 def peak_megabytes(pid):
@@ -359,7 +360,7 @@ def peaks_of(hemiola, epochs, kills):
         assert run.returncode == 0 and killed == kills, run.communicate()[1]
         return peaks
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 def test_peak_memory_stays_bounded_under_repeated_node_failures(hemiola):
@@ -376,14 +377,14 @@ def kill_while_rotating(hemiola, epochs, *settings):
     run = hemiola.start("train", hemiola.job, "--nodes=3", "--workers=1", "sync.scheme=rotate",
                         "train.epochs=100000", "train.evaluate_every=1", *settings)
     try:
-        wait_until(lambda: hemiola.epochs_done() >= epochs, of=[run])
+        wait_until(lambda: hemiola.epochs_done() >= epochs, while_running=[run])
         os.kill(nodes_of(run.pid)[-1], signal.SIGKILL)
         until = hemiola.epochs_done() + 20
-        wait_until(lambda: hemiola.epochs_done() >= until, of=[run])
+        wait_until(lambda: hemiola.epochs_done() >= until, while_running=[run])
         run.send_signal(signal.SIGINT)
         return run.communicate(timeout=60)[1]
     finally:
-        end(run)
+        kill_and_wait(run)
 
 
 def test_a_failure_during_the_evaluation_of_rotated_rows_ends_no_other_node(hemiola):

@@ -59,17 +59,17 @@ void ratings(std::string_view text, const RatingsOptions& options) {
 }
 
 void triples(std::string_view text, bool skip_bad) {
-  const TripleData read = read_triples(File(text).path(), "", "", in_order, {{}, skip_bad});
+  const TripleData read = read_triples(File(text).path(), "", "", run_sequentially, {{}, skip_bad});
   for (const uint32_t e : read.train.tail) HEMIOLA_CHECK(e < read.entities.size());
 }
 
-// Splitting a text at the boundary that whole_records() finds must not change its records. The
-// first byte chooses the RecordForm, and the second where the text is cut off.
+// Splitting a text at the boundary that complete_records_length() finds must not change its
+// records. The first byte chooses the RecordForm, and the second where the text is cut off.
 void records(std::string_view text) {
   if (text.size() < 2) return;
   const RecordForm form{"\t,;| :"[static_cast<uint8_t>(text[0]) % 6], (text[0] & 0x80) != 0};
   const size_t end = 2 + (text.size() - 2) * static_cast<uint8_t>(text[1]) / 255;
-  const size_t cut = whole_records(text.substr(2, end - 2), form);
+  const size_t cut = complete_records_length(text.substr(2, end - 2), form);
   text.remove_prefix(2);
   HEMIOLA_CHECK(cut <= end - 2);
   RecordReader whole(text, form), before(text.substr(0, cut), form);
@@ -96,7 +96,7 @@ void words(std::string_view text) {
   const File file(text);
   const std::vector<std::string> paths = {file.path()};
   Corpus corpus;
-  read_text(paths, {.min_count = 2}, in_order, corpus);
+  read_text(paths, {.min_count = 2}, run_sequentially, corpus);
 }
 
 // The first byte says where the images end and their labels begin.

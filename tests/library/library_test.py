@@ -12,7 +12,7 @@ import signal
 import subprocess
 
 import pytest
-from conftest import EVENTS, ROOT, Hemiola, children, end, free_port, wait_until
+from conftest import EVENTS, ROOT, Hemiola, children, free_port, kill_and_wait, wait_until
 
 EXAMPLES = ROOT / "examples/library"
 PAGE = (ROOT / "docs/guides/own-programs.md").read_text()
@@ -173,12 +173,12 @@ def start(here):
 
     def start_job(*args):
         started.append(here.start("run", EVENTS, "--out=out", *args, stdout=subprocess.DEVNULL))
-        wait_until(lambda: here.events("epoch_finished"), of=started[-1:])
+        wait_until(lambda: here.events("epoch_finished"), while_running=started[-1:])
         return started[-1]
 
     yield start_job
     for process in started:
-        end(process)
+        kill_and_wait(process)
 
 
 def run(here, command):
@@ -393,10 +393,10 @@ def test_ctrl_c_stops_a_program_that_has_no_launcher(here):
     job = subprocess.Popen(["./ratings", "ratings.tsv", "1000000"], cwd=here.folder,
                            env=here.environment(), stdout=subprocess.DEVNULL)
     try:
-        wait_until(lambda: here.epochs_done("runs/ratings") > 0, of=[job])
+        wait_until(lambda: here.epochs_done("runs/ratings") > 0, while_running=[job])
         interrupt(job)
     finally:
-        end(job)
+        kill_and_wait(job)
     epochs = len(here.summary("runs/ratings")["epochs"])
     run(here, f"hemiola run -n 1 --resume ./ratings ratings.tsv {epochs + 1}")
     assert here.summary("runs/ratings")["resumed"]["epoch"] == epochs
@@ -479,7 +479,7 @@ def test_a_node_of_another_job_is_refused_and_does_no_harm(here):
         assert start_node(1, "ours").wait(120) == 0
         assert first.communicate(timeout=120)[0] == "right\n"
     finally:
-        end(first)
+        kill_and_wait(first)
 
 
 def test_hemiola_run_starts_any_command_line(hemiola):

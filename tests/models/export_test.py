@@ -54,14 +54,14 @@ def test_two_strict_runs_on_two_nodes_save_the_same_model(hemiola):
 def test_no_model_is_saved_if_saving_is_switched_off(hemiola):
     hemiola.train("train.save=false", EVENTS)
     assert not hemiola.events("model_saved")
-    assert not (hemiola.run_in() / "model").exists()
+    assert not (hemiola.run_folder() / "model").exists()
     assert hemiola.refused("export", "job", "--to", "npy").startswith(
         "there is no saved model in runs/job/1: ")
 
 
 def test_a_run_that_resumes_with_fewer_nodes_removes_the_old_shards(hemiola):
     hemiola.train("--nodes", "3")
-    (hemiola.run_in() / "model/mine.txt").write_text("kept")
+    (hemiola.run_folder() / "model/mine.txt").write_text("kept")
     hemiola.train("--nodes", "2", "train.epochs=5", "--resume")
     assert sorted(p.name for p in (hemiola.folder / "runs/job/1/model").iterdir()) == [
         "factors.0.safetensors", "factors.1.safetensors", "known.txt", "manifest.json", "mine.txt"]
@@ -86,7 +86,7 @@ def small_disk():
 @pytest.mark.parametrize("nodes", ["1", "2"])
 def test_a_full_disk_leaves_the_earlier_model_and_no_partial_files(hemiola, nodes):
     hemiola.train("--quiet", "model.dim=16")
-    model = hemiola.run_in() / "model"
+    model = hemiola.run_folder() / "model"
     before = model_rows(model)
     process = hemiola.start("train", hemiola.job, "--nodes", nodes, "model.dim=16",
                             "train.epochs=5", "--resume", preexec_fn=small_disk,
@@ -144,7 +144,7 @@ def test_exported_weights_are_named_after_the_features_of_the_data_file(hemiola)
                               '[model]\nkind = "linear"\n')
     hemiola.train("--quiet")
     export(hemiola, "--to", "csv")
-    with open(hemiola.run_in() / "export/weights.csv", newline="") as file:
+    with open(hemiola.run_folder() / "export/weights.csv", newline="") as file:
         rows = {name: float(value) for name, value in list(csv.reader(file))[1:]}
     assert list(rows) == ["1", "2", "3", "4", "5", "bias"]
     assert max(rows, key=rows.get) == "3" and rows["bias"] < 0

@@ -17,7 +17,7 @@ def write_graph(hemiola, entities, density):
 
 
 def saved_settings(hemiola, out="runs/job"):
-    settings = json.loads((hemiola.run_in(out) / "model/manifest.json").read_text())["settings"]
+    settings = json.loads((hemiola.run_folder(out) / "model/manifest.json").read_text())["settings"]
     return {key: float(settings[key]) for key in AUTOMATIC_SETTINGS}
 
 

@@ -35,7 +35,7 @@ def write_job(hemiola, common=0.0):
 
 def weights_of(hemiola, run="job"):
     assert hemiola.run("export", run, "--to", "csv").returncode == 0
-    with open(hemiola.run_in(f"runs/{run}") / "export/weights.csv", newline="") as file:
+    with open(hemiola.run_folder(f"runs/{run}") / "export/weights.csv", newline="") as file:
         return {name: float(value) for name, value in list(csv.reader(file))[1:]}
 
 

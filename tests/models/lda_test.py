@@ -9,8 +9,8 @@ import signal
 
 import pytest
 
-from conftest import PACE, ROOT, end, nodes_of, wait_until
-from model_files import ask, model_rows
+from conftest import ROOT, STALL_1MS, kill_and_wait, nodes_of, wait_until
+from model_files import model_rows, run_predict
 
 pytestmark = pytest.mark.slow
 
@@ -47,7 +47,7 @@ train = {{ epochs = 30, evaluate_every = 1, batch_size = 200 }}
 
 
 def saved(hemiola, table, out="runs/job"):
-    return model_rows(hemiola.run_in(out) / "model", table)
+    return model_rows(hemiola.run_folder(out) / "model", table)
 
 
 def check_run(hemiola, out="runs/job"):
@@ -96,14 +96,14 @@ def test_counts_are_exact_with_several_workers_in_one_process(hemiola):
 @pytest.mark.parametrize("victim, placement", [(0, "static"), (2, "intent")])
 def test_killing_a_node_loses_neither_counts_nor_training_progress(hemiola, victim, placement):
     run = hemiola.start("train", hemiola.job, "--nodes=3", "--workers=1", "sync.scheme=ssp(3)",
-                        f"sync.placement={placement}", "train.epochs=100", *PACE)
+                        f"sync.placement={placement}", "train.epochs=100", *STALL_1MS)
     try:
-        wait_until(lambda: hemiola.epochs_done() >= 30, of=[run])
+        wait_until(lambda: hemiola.epochs_done() >= 30, while_running=[run])
         os.kill(nodes_of(run.pid)[victim], signal.SIGKILL)
         stderr = run.communicate(timeout=120)[1]
         assert run.returncode == 0, stderr
     finally:
-        end(run)
+        kill_and_wait(run)
     summary = check_run(hemiola)
     assert summary["survived"]["nodes_lost"] >= 1
     assert max(e["loss"] for e in summary["epochs"][29:]) < summary["epochs"][28]["loss"] + 0.05
@@ -137,13 +137,13 @@ def test_only_a_successful_resume_replaces_the_saved_job_file(hemiola):
 def test_a_run_that_learns_nothing_is_advised_to_train_longer_unless_interrupted(hemiola):
     assert "; train longer\n" in hemiola.train("model.beta=1000", "train.epochs=2").stderr
     run = hemiola.start("train", hemiola.job, "model.beta=1000", "train.epochs=100000",
-                        "--out=long", *PACE)
+                        "--out=long", *STALL_1MS)
     try:
-        wait_until(lambda: hemiola.epochs_done("long") >= 2, of=[run])
+        wait_until(lambda: hemiola.epochs_done("long") >= 2, while_running=[run])
         run.send_signal(signal.SIGINT)
         assert "learnt nothing" not in run.communicate(timeout=120)[1]
     finally:
-        end(run)
+        kill_and_wait(run)
     assert hemiola.summary("long")["ended_early"]
 
 
@@ -178,12 +178,12 @@ def test_topic_shares_and_perplexity_match_a_reference_implementation(hemiola):
               for d in TEST for shares in [fit(d[::2])] for w in d[1::2]]
     perplexity = hemiola.summary()["final"]["metrics"]["perplexity"]
     assert perplexity == pytest.approx(math.exp(sum(losses) / len(losses)), rel=1e-4)
-    done = ask(hemiola, "--input", "-", lines=text_of(TEST) + "unheard of\n")
+    done = run_predict(hemiola, "--input", "-", lines=text_of(TEST) + "unheard of\n")
     for line, document in zip(done.stdout.splitlines(), [*TEST, []], strict=True):
         assert [float(x) for x in line.split("\t")] == pytest.approx(fit(document), abs=1e-4)
     assert float(done.stderr.split("perplexity ")[1].split()[0]) == pytest.approx(perplexity, 1e-3)
     assert "no known word in 1 of the documents" in done.stderr
-    numbered = ask(hemiola, "--input", "-", "--json", lines="0 1:2 7:1\n").stdout
+    numbered = run_predict(hemiola, "--input", "-", "--json", lines="0 1:2 7:1\n").stdout
     assert json.loads(numbered)["shares"] == pytest.approx(fit([0, 0, 6]), abs=1e-4)
 
 
@@ -191,11 +191,11 @@ def test_training_on_a_plain_text_file_stops_by_itself_and_finds_the_subjects(he
     done = hemiola.run("train", "train.txt", "model.kind=lda", "model.topics=8", "--workers=1")
     assert done.returncode == 0, done.stderr
     assert 20 < hemiola.epochs_done("runs/train") < 300
-    lines = ask(hemiola, "--topic", "all", "--top", "5", run="train").stdout.splitlines()
+    lines = run_predict(hemiola, "--topic", "all", "--top", "5", run="train").stdout.splitlines()
     topics = [line.split() for line in lines[1:]]
     assert sum(float(topic[0]) for topic in topics) == pytest.approx(1, abs=1e-3)
     assert {"".join(w[0] for w in topic[2:]) for topic in topics} >= {5 * s for s in "abcd"}
-    one = ask(hemiola, "--topic", topics[0][1].rstrip(":"), "--top", "5", run="train")
+    one = run_predict(hemiola, "--topic", topics[0][1].rstrip(":"), "--top", "5", run="train")
     assert one.stdout.split()[3::2] == topics[0][2:]
     assert hemiola.refused("predict", "train", "--topic", "8") == (
         "there is no topic `8`; write a number from 0 to 7, or all")
@@ -214,5 +214,5 @@ def test_the_example_finds_a_topic_about_plants_in_wordnet(hemiola):
     hemiola.job = hemiola.write("examples/topics.toml", (ROOT / "examples/topics.toml").read_text())
     assert hemiola.run("data", "wordnet").returncode == 0
     hemiola.train("train.epochs=40", "--workers=1")
-    topics = ask(hemiola, "--topic", "all", run="topics").stdout.splitlines()
+    topics = run_predict(hemiola, "--topic", "all", run="topics").stdout.splitlines()
     assert any({"flowers", "leaves"} <= set(topic.split()) for topic in topics)

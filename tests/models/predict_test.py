@@ -9,8 +9,8 @@ import subprocess
 
 import pytest
 
-from model_files import (DATA, USERS, ask, export, in_folder, model_rows, rewrite_manifest,
-                         train_small)
+from model_files import (DATA, USERS, export, model_rows, rewrite_manifest, run_predict,
+                         runner_in_folder, train_small)
 
 
 @pytest.fixture(scope="module")
@@ -27,7 +27,7 @@ def forget_the_range_of_ratings(hemiola):
     def forget(manifest):
         del manifest["facts"]["lowest_rating"], manifest["facts"]["highest_rating"]
 
-    rewrite_manifest(hemiola.run_in() / "model", forget)
+    rewrite_manifest(hemiola.run_folder() / "model", forget)
 
 
 def test_ratings_are_clipped_and_recommendations_are_sorted_by_their_rank_score(hemiola):
@@ -41,10 +41,11 @@ def test_ratings_are_clipped_and_recommendations_are_sorted_by_their_rank_score(
     assert hemiola.run("train", "job.csv", "train.epochs=30", "model.dim=1").returncode == 0
 
     def scores():
-        return [float(line) for line in ask(hemiola, "--input", "all.csv").stdout.splitlines()]
+        return [float(line)
+                for line in run_predict(hemiola, "--input", "all.csv").stdout.splitlines()]
 
     def listed():
-        heading, *lines = ask(hemiola, "--user", "u4", "--top", "40").stdout.splitlines()
+        heading, *lines = run_predict(hemiola, "--user", "u4", "--top", "40").stdout.splitlines()
         assert heading.split() == ["rank_score", "rating", "name"]
         return [line.split() for line in lines]
 
@@ -62,7 +63,7 @@ def test_resuming_on_narrower_ratings_keeps_the_range(hemiola):
         hemiola.write("job.csv", "".join(f"u{u},i{i},{ratings[(u + i) % 2]}\n"
                                          for u in range(20) for i in range(20)))
         assert hemiola.run("train", "job.csv", "train.epochs=1", *more).returncode == 0
-    saved = json.loads((hemiola.run_in() / "model/manifest.json").read_text())["facts"]
+    saved = json.loads((hemiola.run_folder() / "model/manifest.json").read_text())["facts"]
     assert (saved["lowest_rating"], saved["highest_rating"]) == (1, 5)
 
 
@@ -78,8 +79,8 @@ def test_the_saved_model_is_the_one_that_was_evaluated(hemiola):
     hemiola.train("--nodes", "2")
     forget_the_range_of_ratings(hemiola)
     pairs = [line.split("\t") for line in held_out]
-    done = ask(hemiola, "--user", "-", "--item", "-", "--json",
-               lines="".join(f"{u}\t{i}\n" for u, i, _ in pairs))
+    done = run_predict(hemiola, "--user", "-", "--item", "-", "--json",
+                       lines="".join(f"{u}\t{i}\n" for u, i, _ in pairs))
     assert done.returncode == 0, done.stderr
     predicted = [json.loads(line)["answers"][0]["rating"] for line in done.stdout.splitlines()]
     squares = [(float(r) - p) ** 2 for (_, _, r), p in zip(pairs, predicted)]
@@ -97,7 +98,8 @@ def test_predicted_ratings_and_cosine_similarities_match_the_saved_rows(trained)
         value = saved["mean"] + u[4] + i[4] + sum(a * b for a, b in zip(u[:4], i[:4]))
         return max(saved["lowest_rating"], min(saved["highest_rating"], value))
 
-    best = json.loads(ask(trained, "--user", "3", "--top", "300", "--json").stdout)["answers"]
+    best = json.loads(run_predict(trained, "--user", "3", "--top", "300",
+                                  "--json").stdout)["answers"]
     known = {int(user): {int(i) for i in items.split()} for user, items in
              (line.split(":") for line in
               (trained.folder / "runs/job/1/model/known.txt").read_text().splitlines())}
@@ -112,7 +114,7 @@ def test_predicted_ratings_and_cosine_similarities_match_the_saved_rows(trained)
         dot = sum(x * y for x, y in zip(a[:4], b[:4]))
         return dot / (sum(x * x for x in a[:4]) * sum(x * x for x in b[:4])) ** 0.5
 
-    heading, *near = ask(trained, "--near", "item 7", "--top", "3").stdout.splitlines()
+    heading, *near = run_predict(trained, "--near", "item 7", "--top", "3").stdout.splitlines()
     assert heading.split() == ["cosine", "name"] and len(near) == 3
     for line in near:
         score, name = line.split(maxsplit=1)
@@ -126,11 +128,12 @@ def test_an_id_of_both_a_user_and_an_item_is_rejected_with_unambiguous_names(hem
     assert hemiola.run("train", "job.csv", "train.epochs=1").returncode == 0
     offered = hemiola.refused("predict", "job", "--near", "5").split('"')[1::2]
     assert offered == ["item 5", "user 5"]
-    assert all(ask(hemiola, "--near", name).returncode == 0 for name in offered)
+    assert all(run_predict(hemiola, "--near", name).returncode == 0 for name in offered)
 
 
 def test_each_input_line_is_answered_and_invalid_lines_are_reported(trained):
-    done = ask(trained, "--user", "-", "--item", "-", "--json", lines="0\t1\n2\n3 4\n0\t999\n")
+    done = run_predict(trained, "--user", "-", "--item", "-", "--json",
+                       lines="0\t1\n2\n3 4\n0\t999\n")
     assert done.returncode == 1
     results = [json.loads(line) for line in done.stdout.splitlines()]
     assert [("error" in s) for s in results] == [False, True, False, True]
@@ -164,7 +167,7 @@ def test_predict_rejects_invalid_arguments(trained):
 def nations(request, tmp_path_factory):
     if not (DATA / "nations/train.txt.zst").exists():
         pytest.skip("the data set nations is not beside the project")
-    hemiola = in_folder(request, tmp_path_factory.mktemp("nations"))
+    hemiola = runner_in_folder(request, tmp_path_factory.mktemp("nations"))
     files = "\n".join(f'{part} = "{(DATA / "nations" / part).resolve()}.txt.zst"'
                       for part in ["train", "valid", "test"])
     hemiola.write("job.toml", f'[data]\nkind = "triples"\n{files}\n[model]\nkind = "kge"\n'
@@ -180,7 +183,8 @@ def test_a_knowledge_graph_model_saves_names_and_predicts_with_its_scorer(nation
     relations = (folder / "names.relations.txt").read_text().splitlines()
     assert "usa" in names and len(set(names)) == len(names) == 14
     entities, rows = model_rows(folder, "entities"), model_rows(folder, "relations")
-    done = ask(nations, "--head", "usa", "--relation", relations[3], "--top", "14", "--json")
+    done = run_predict(nations, "--head", "usa", "--relation", relations[3], "--top", "14",
+                       "--json")
     assert done.returncode == 0, done.stderr
     answers = json.loads(done.stdout)["answers"]
     assert sorted(a["name"] for a in answers) == sorted(names)
@@ -190,8 +194,8 @@ def test_a_knowledge_graph_model_saves_names_and_predicts_with_its_scorer(nation
         wanted = sum(h * r * t for h, r, t in zip(usa, relation, tail))
         assert a["score"] == pytest.approx(wanted, abs=1e-4)
     # distmult scores both directions alike
-    heads = json.loads(ask(nations, "--relation", relations[3], "--tail", "usa", "--top", "14",
-                           "--json").stdout)["answers"]
+    heads = json.loads(run_predict(nations, "--relation", relations[3], "--tail", "usa",
+                                   "--top", "14", "--json").stdout)["answers"]
     assert [a["name"] for a in heads] == [a["name"] for a in answers]
 
 
@@ -215,8 +219,8 @@ def test_ranks_of_predictions_give_the_mrr_that_the_run_reported(nations, settin
     known = set(test) | set(triples("train")) | set(triples("valid"))
 
     def ranks(options, line_of, fact_of, answer_of):
-        done = ask(nations, *options, "--top", "14", "--json", run="ranked",
-                   lines="".join("\t".join(line_of(t)) + "\n" for t in test))
+        done = run_predict(nations, *options, "--top", "14", "--json", run="ranked",
+                           lines="".join("\t".join(line_of(t)) + "\n" for t in test))
         assert done.returncode == 0, done.stderr
         for t, line in zip(test, done.stdout.splitlines()):
             scores = {a["name"]: a["score"] for a in json.loads(line)["answers"]}
@@ -253,7 +257,7 @@ def test_an_unknown_name_is_reported_with_similar_names(nations):
     for typed in ["usb", "USA"]:
         assert nations.refused("predict", "runs/job", "--near", typed) == (
             f"no row of table `entities` is called `{typed}`; near it are `usa`")
-    near = ask(nations, "--near", "-", "--top", "1", lines="usa\nnowhere\nuk\n")
+    near = run_predict(nations, "--near", "-", "--top", "1", lines="usa\nnowhere\nuk\n")
     assert near.returncode == 1 and near.stderr.count("\n") == 1
     assert [line for line in near.stdout.splitlines() if not line.startswith(" ")] == ["usa", "uk"]
 
@@ -267,14 +271,14 @@ def test_the_nearest_word_vectors_are_those_of_words_with_the_same_contexts(hemi
     hemiola.write("job.toml", '[data]\nkind = "text"\ntrain = "text.txt"\n[model]\n'
                               'kind = "word2vec"\ndim = 8\nsubsample = 0\n[train]\nepochs = 3\n')
     hemiola.train("--nodes", "2", "--quiet")
-    done = ask(hemiola, "--near", "-", "--top", "3", "--json",
-               lines="".join(word + "\n" for kind in kinds for word in kind))
+    done = run_predict(hemiola, "--near", "-", "--top", "3", "--json",
+                       lines="".join(word + "\n" for kind in kinds for word in kind))
     assert done.returncode == 0, done.stderr
     for line in done.stdout.splitlines():
         result = json.loads(line)
         (kind,) = [k for k in kinds if result["near"] in k]
         assert {a["name"] for a in result["answers"]} | {result["near"]} == set(kind)
-    done = ask(hemiola, "--analogy", "cat dog cow", "--top", "1", "--json")
+    done = run_predict(hemiola, "--analogy", "cat dog cow", "--top", "1", "--json")
     assert json.loads(done.stdout)["answers"][0]["name"] == "hen"
     output = export(hemiola, "--to", "word2vec", "--out", "v.txt")
     assert output[0].startswith("v.txt: 8 x 8 floats")
@@ -287,11 +291,12 @@ def test_the_new_option_leaves_out_known_triples(nations):
     known = {(h, r, t) for h, r, t in triples("train")}
     head, relation, _ = sorted(known)[0]
     words = ["--head", head, "--relation", relation, "--top", "14", "--json"]
-    every = {a["name"] for a in json.loads(ask(nations, *words).stdout)["answers"]}
-    new = {a["name"] for a in json.loads(ask(nations, *words, "--new").stdout)["answers"]}
+    every = {a["name"] for a in json.loads(run_predict(nations, *words).stdout)["answers"]}
+    new = {a["name"] for a in json.loads(run_predict(nations, *words, "--new").stdout)["answers"]}
     assert every - new == {t for h, r, t in known if (h, r) == (head, relation)} and new < every
     nations.write("mine.txt", f"{head}\t{relation}\tusa\n")
-    mine = json.loads(ask(nations, *words, "--new", "--facts", "mine.txt").stdout)["answers"]
+    mine = json.loads(run_predict(nations, *words, "--new",
+                                  "--facts", "mine.txt").stdout)["answers"]
     assert {a["name"] for a in mine} == every - {"usa"}
     assert "mine2.txt" in nations.refused("predict", "runs/job", *words, "--new", "--facts",
                                           "mine2.txt")
@@ -351,7 +356,7 @@ def test_a_file_is_scored_line_by_line_with_the_metrics_that_the_run_reported(he
     hemiola.train("--nodes", "2", "sync.scheme=bsp", "--quiet")
     if kind == "mf":
         forget_the_range_of_ratings(hemiola)
-    done = ask(hemiola, "--input", "test.txt")
+    done = run_predict(hemiola, "--input", "test.txt")
     assert done.returncode == 0, done.stderr
     scores = done.stdout.splitlines()
     assert len(scores) == len(heading) + held_out
@@ -364,16 +369,16 @@ def test_a_file_is_scored_line_by_line_with_the_metrics_that_the_run_reported(he
     words = quality.split()
     assert dict(zip(words[::2], map(float, words[1::2]))) == pytest.approx(
         hemiola.summary()["final"]["metrics"], rel=1e-3)
-    piped = ask(hemiola, "--input", "-", lines=(hemiola.folder / "test.txt").read_text())
+    piped = run_predict(hemiola, "--input", "-", lines=(hemiola.folder / "test.txt").read_text())
     assert piped.stdout == done.stdout and piped.stderr == done.stderr.replace(
         "test.txt", "standard input")
-    objects = ask(hemiola, "--input", "test.txt", "--json").stdout.splitlines()
+    objects = run_predict(hemiola, "--input", "test.txt", "--json").stdout.splitlines()
     assert len(objects) == held_out and all(len(json.loads(line)) == columns for line in objects)
     # Output lines stay aligned with input lines, also after empty lines and comments.
     lines = (hemiola.folder / "test.txt").read_text().splitlines()
     comment = "" if kind == "kge" else "# a comment"
     hemiola.write("gaps.txt", "\n".join(["", *lines[:7], "", comment, *lines[7:], ""]) + "\n")
-    assert ask(hemiola, "--input", "gaps.txt").stdout.split("\n") == [
+    assert run_predict(hemiola, "--input", "gaps.txt").stdout.split("\n") == [
         "", *scores[:7], "", "", *scores[7:], "", ""]
 
 
@@ -384,7 +389,7 @@ def test_a_file_without_a_rating_column_is_scored_too(hemiola):
                               '[model]\nkind = "mf"\ndim = 4\n')
     hemiola.train("--quiet")
     hemiola.write("new.csv", "film,reviewer\nfilm 3,ann1\nfilm 2,ann1\nfilm 3,bob\n")
-    done = ask(hemiola, "--input", "new.csv")
+    done = run_predict(hemiola, "--input", "new.csv")
     assert done.returncode == 0, done.stderr
     heading, liked, disliked, unknown = done.stdout.splitlines()
     assert heading == "rating" and float(liked) > float(unknown) > float(disliked)
@@ -400,7 +405,7 @@ def test_labels_that_the_model_does_not_have_are_reported(hemiola):
     hemiola.write("train.svm", "\n".join(lines) + "\n")
     hemiola.write("new.svm", "\n".join(f"{1 + n % 2}{line[1:]}" for n, line in enumerate(lines)))
     assert hemiola.run("train", "train.svm", "--quiet").returncode == 0
-    done = ask(hemiola, "--input", "new.svm", run="runs/train")
+    done = run_predict(hemiola, "--input", "new.svm", run="runs/train")
     assert done.stderr.splitlines()[1] == (
         "not measured: 500 lines of new.svm, with labels that are none of the model's: 2")
 
@@ -418,19 +423,19 @@ def test_a_table_with_three_classes_is_learnt_and_classes_are_predicted_by_name(
     hemiola.write("new.csv", "\n".join(["length,lake,kind"] + new) + "\n")
     trained = hemiola.run("train", "fish.csv", "data.test=new.csv", "--quiet")
     assert trained.returncode == 0, trained.stderr
-    done = ask(hemiola, "--input", "new.csv", run="runs/fish")
+    done = run_predict(hemiola, "--input", "new.csv", run="runs/fish")
     heading, *lines = done.stdout.splitlines()
     assert heading == "class\tprobability"
     accuracy = sum(a.split("\t")[0] == b.split(",")[2] for a, b in zip(lines, new)) / len(new)
     assert accuracy > 0.95
     assert accuracy == pytest.approx(hemiola.summary("runs/fish")["final"]["metrics"]["accuracy"])
     hemiola.write("new.csv", "\n".join(["length,lake,kind", *new[:9], "", "31,a,eel", *new[9:]]))
-    done = ask(hemiola, "--input", "new.csv", run="runs/fish")
+    done = run_predict(hemiola, "--input", "new.csv", run="runs/fish")
     assert done.stdout.splitlines()[:11] == [heading, *lines[:9], ""]
     assert done.stderr == ("not measured: 1 line of new.csv, with labels that are missing or none "
                            "of the model's\n")
     hemiola.write("new.csv", "lake,length\nc,31\n")
-    done = ask(hemiola, "--input", "new.csv", "--json", run="runs/fish")
+    done = run_predict(hemiola, "--input", "new.csv", "--json", run="runs/fish")
     assert json.loads(done.stdout)["class"] == "bream"
     assert done.stderr == ("1 value is not in the training data and counted for nothing; "
                            "the first: lake=c\n")
@@ -453,7 +458,7 @@ def test_the_classes_of_images_are_predicted(hemiola):
     hemiola.write("job.toml", '[data]\nkind = "images"\ntrain = "train-images-idx3"\n'
                               'test = "test-images-idx3"\n[model]\nkind = "dense"\nhidden = "8"\n')
     hemiola.train("--quiet")
-    done = ask(hemiola, "--input", "test-images-idx3")
+    done = run_predict(hemiola, "--input", "test-images-idx3")
     found = [line.split("\t") for line in done.stdout.splitlines()]
     accuracy = sum(int(c) == label for (c, _), label in zip(found, labels)) / len(labels)
     assert accuracy > 0.9 and all(0.5 <= float(share) <= 1 for _, share in found)

@@ -11,11 +11,11 @@ from conftest import ROOT
 
 sys.path.append(str(ROOT / "bench"))
 from reproduction import data
-from reproduction.claims import WORKS
-from reproduction.lab import Lab, reaches
+from reproduction.claims import EXPERIMENTS
+from reproduction.lab import Lab, target_reached_at
 
-# Negative controls. Each has a key of WORKS, a phrase that identifies one of its claims, and a
-# pattern and a replacement that switch the mechanism off in the arguments of its runs.
+# Negative controls. Each has a key of EXPERIMENTS, a phrase that identifies one of its claims, and
+# a pattern and a replacement that switch the mechanism off in the arguments of its runs.
 CONTROLS = {
     "no slack": ("staleness", "bsp takes", r"ssp\(10\)", "bsp"),
     "no bound": ("staleness", "without a bound", r"ssp\(10\)", "ssp(1000)"),
@@ -34,16 +34,16 @@ CONTROLS = {
 def reproduce(request, tmp_path_factory):
     folder = tmp_path_factory.mktemp("runs")
 
-    def finding(work, without=None):
+    def finding(work, ablation=None):
         if work not in ("staleness", "placement") and not data.FASHION.exists():
             pytest.skip("needs Debian's package dataset-fashion-mnist")
         program = request.config.getoption("--program")
-        return WORKS[work](Lab(program, folder, short=True, without=without))
+        return EXPERIMENTS[work](Lab(program, folder, short=True, ablation=ablation))
 
     return finding
 
 
-@pytest.mark.parametrize("work", WORKS)
+@pytest.mark.parametrize("work", EXPERIMENTS)
 def test_the_claims_hold_as_the_page_says(reproduce, work):
     finding = reproduce(work)
     page = (ROOT / "docs/reference/reproduction.md").read_text(encoding="utf-8")
@@ -57,11 +57,11 @@ def test_the_claims_hold_as_the_page_says(reproduce, work):
 
 @pytest.mark.parametrize("control", CONTROLS)
 def test_a_claim_fails_without_its_mechanism(reproduce, control):
-    work, words, *without = CONTROLS[control]
-    finding = reproduce(work, without)
+    work, words, *ablation = CONTROLS[control]
+    finding = reproduce(work, ablation)
     assert {holds for claim, holds in finding.holds.items() if words in claim} == {False}
 
 
 def test_a_target_counts_as_reached_only_once_the_curve_stays_below_it():
     points = [(1, 9), (2, 4), (3, 6), (4, 2)]
-    assert [reaches(points, target) for target in (10, 5, 1)] == [1, 3.25, math.inf]
+    assert [target_reached_at(points, target) for target in (10, 5, 1)] == [1, 3.25, math.inf]

@@ -148,9 +148,9 @@ TEST_F(TransferProcesses, Files_arrive_intact) {
 
 TEST_F(TransferProcesses, A_sender_that_fails_leaves_no_partial_file) {
   const pid_t client = start_client([](const CallRunner& run_call) {
-    for (const auto what : {FileRequest::What::create, FileRequest::What::write}) {
+    for (const auto kind : {FileRequest::Kind::create, FileRequest::Kind::write}) {
       AskFile half;
-      half.request = {what, "half", 0, 0, Bytes::copy_of("a part")};
+      half.request = {kind, "half", 0, 0, Bytes::copy_of("a part")};
       run_call(half);
     }
     ::pause();

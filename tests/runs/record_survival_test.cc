@@ -66,14 +66,14 @@ std::string trial(uint64_t seed, RecordSabotage sabotage) {
             .cluster = simulated_cluster(setup.engine(), id, processes.size() + 1),
             .now = [&] { return world ? world->now() : now; },
             .record_sabotage = sabotage,
-            .attachment = {.comes_later = processes.size() >= nodes}});
+            .attachment = {.joins_later = processes.size() >= nodes}});
     return std::pair(
         process.take_core(),
         std::function<void(WorkerPort&)>([&process](WorkerPort& port) { process.serve(port); }));
   };
   constexpr size_t kFailures = 4;
   size_t failures = 0;
-  sim::WorldOptions options{.seed = seed, .membership_store = true, .reborn = start};
+  sim::WorldOptions options{.seed = seed, .membership_store = true, .create_process = start};
   options.after_event = [&] {
     now = world->now();
     if (failures == kFailures || now.ns < seconds(kSecondsBetweenFailures * (failures + 1.0)).ns)

@@ -49,7 +49,7 @@ Config config_of(const Trial& trial, const Job& job, const std::string& folder) 
 // before it had finished, and throws after any other failure.
 bool run_attempt(const Trial& trial, const std::string& folder) {
   const Job job = job_of(trial);
-  const LoadedTask loaded = load_task(job, in_order);
+  const LoadedTask loaded = load_task(job, run_sequentially);
   try {
     simulate(config_of(trial, job, folder), [&](Run& run) { train(run, job, loaded); });
   } catch (const Error& error) {
@@ -172,7 +172,7 @@ TEST(Resuming, Nodes_that_start_from_different_epochs_fail_the_job_with_that_rea
   ASSERT_TRUE(run_attempt(trial, folder.path("run")));
   trial.epochs = 4;
   const Job job = job_of(trial);
-  const LoadedTask loaded = load_task(job, in_order);
+  const LoadedTask loaded = load_task(job, run_sequentially);
   runtime::NodeSetup setup = runtime::setup_of(config_of(trial, job, folder.path("run")));
   const auto run_folder = runtime::choose_run(setup, /*simulated=*/true);
   std::list<runtime::SimulatedNode> nodes;

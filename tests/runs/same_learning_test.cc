@@ -56,9 +56,9 @@ const WiderTolerance kWiderTolerances[] = {
 class SameLearning : public testing::TestWithParam<std::string> {
  protected:
   std::vector<Learner> learners() {
-    const auto [train_images, labels] = test::images(6000, 1);
-    const auto [test_images, test_labels] = test::images(1500, 2);
-    const auto [facts, questions] = test::graph(400, 10, 4);
+    const auto [train_images, labels] = test::make_images(6000, 1);
+    const auto [test_images, test_labels] = test::make_images(1500, 2);
+    const auto [facts, questions] = test::make_graph(400, 10, 4);
     const std::string train = folder_.write("train-images-idx3-ubyte", train_images);
     const std::string test = folder_.write("t10k-images-idx3-ubyte", test_images);
     folder_.write("train-labels-idx1-ubyte", labels);
@@ -84,7 +84,7 @@ class SameLearning : public testing::TestWithParam<std::string> {
         {"word2vec",
          "held_out_loss",
          false,
-         {"data.kind=text", "data.train=" + folder_.write("text", test::text(6000, 100)),
+         {"data.kind=text", "data.train=" + folder_.write("text", test::make_text(6000, 100)),
           "data.min_count=1", "model.dim=16", "model.subsample=0", "train.epochs=6"}},
         {"dense",
          "accuracy",

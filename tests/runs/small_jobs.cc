@@ -22,7 +22,7 @@ RunFinished simulate_job(const Job& job, double ns_per_example) {
   const auto listener = [&](const RunEvent& event) {
     if (const auto* finished = std::get_if<RunFinished>(&event)) result = *finished;
   };
-  const LoadedTask loaded = load_task(job, in_order);
+  const LoadedTask loaded = load_task(job, run_sequentially);
   simulate(config_for(job, {.writes_files = false,
                             .output = {.quiet = true},
                             .listener = listener,
@@ -31,7 +31,8 @@ RunFinished simulate_job(const Job& job, double ns_per_example) {
   return result;
 }
 
-std::pair<std::string, std::string> graph(uint32_t entities, uint32_t relations, uint32_t answers) {
+std::pair<std::string, std::string> make_graph(uint32_t entities, uint32_t relations,
+                                               uint32_t answers) {
   std::vector<std::string> facts;
   Random random(1);
   for (uint32_t r = 0; r < relations; ++r) {
@@ -50,7 +51,7 @@ std::pair<std::string, std::string> graph(uint32_t entities, uint32_t relations,
   return parts;
 }
 
-std::string text(uint32_t lines, uint32_t topics) {
+std::string make_text(uint32_t lines, uint32_t topics) {
   std::string text;
   Random random(4);
   for (uint32_t line = 0; line < lines; ++line) {
@@ -65,7 +66,7 @@ std::string text(uint32_t lines, uint32_t topics) {
   return text;
 }
 
-std::pair<std::string, std::string> images(uint32_t count, uint64_t seed) {
+std::pair<std::string, std::string> make_images(uint32_t count, uint64_t seed) {
   constexpr uint32_t kClasses = 10, kPatterns = 3, kPixels = 64;
   std::array<std::array<uint64_t, kPixels>, kClasses * kPatterns> patterns;
   Random pattern_random(7), random(seed);

@@ -27,12 +27,12 @@ sim::WorldOptions faulty_world(const Config& config) {
 
 // The faults begin when training does, and end long before a node would count as failed.
 void inject_faults(sim::World& world, const TableConditions& conditions) {
-  const sim::SwizzleOptions swizzle{.nodes = static_cast<uint32_t>(world.nodes()),
-                                    .horizon = milliseconds(80),
-                                    .longest = milliseconds(10),
-                                    .faults_per_node = 4,
-                                    .drops = conditions.loses_connections};
-  for (sim::Fault fault : sim::swizzle(world.options().seed, swizzle)) {
+  const sim::RandomFaultOptions fault_options{.nodes = static_cast<uint32_t>(world.nodes()),
+                                              .horizon = milliseconds(80),
+                                              .longest = milliseconds(10),
+                                              .faults_per_node = 4,
+                                              .drops = conditions.loses_connections};
+  for (sim::Fault fault : sim::random_faults(world.options().seed, fault_options)) {
     fault.at = world.now() + Duration{fault.at.ns};
     world.inject(fault);
   }

@@ -38,8 +38,9 @@ Job run_job(const Config& config, const std::function<void(Run&, Observations&)>
 }
 
 Job run_job(const Config& config, const Training& training) {
-  return run_job(
-      config, [&](hemiola::Run& run, Observations& seen) { train_exactly(run, training, seen); });
+  return run_job(config, [&](hemiola::Run& run, Observations& seen) {
+    run_training_program(run, training, seen);
+  });
 }
 
 void expect_same_as_one_worker(const Job& job, const Training& training) {

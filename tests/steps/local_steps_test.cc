@@ -32,7 +32,7 @@ Config config_of(const Training& training, int nodes) {
 Job simulate_job(const Config& config, const Training& training) {
   Job job{std::vector<Observations>(static_cast<size_t>(config.nodes))};
   job.result = simulate(config, [&](Run& run) {
-    train_exactly(run, training, job.seen[static_cast<size_t>(run.id())]);
+    run_training_program(run, training, job.seen[static_cast<size_t>(run.id())]);
   });
   for (const Observations& seen : job.seen) EXPECT_EQ(first_difference(seen, job.seen[0]), "");
   return job;

@@ -134,7 +134,7 @@ class FaultyJob {
     options.deadline = Instant{} + kTimeLimit;
     options.hashes_messages = false;
     options.membership_store = true;
-    options.reborn = [this](NodeId node) { return start_process(node); };
+    options.create_process = [this](NodeId node) { return start_process(node); };
     options.after_event = [this] { kill_if_due(); };
     if (!verbose_) return options;
     for (const sim::Fault& fault : options.faults) std::puts(to_string(fault).c_str());
@@ -152,7 +152,7 @@ class FaultyJob {
   std::vector<sim::Fault> draw_faults() {
     // A long fault makes the job remove a node that is still running.
     const Duration longest = random_.chance(0.25) ? seconds(6) : milliseconds(100);
-    auto faults = sim::swizzle(
+    auto faults = sim::random_faults(
         seed_,
         {.nodes = nodes_, .horizon = kFaultWindow, .longest = longest, .faults_per_node = 1});
     const auto any_node = [&] { return NodeId{static_cast<uint32_t>(random_.below(kMaxNodes))}; };
@@ -175,11 +175,11 @@ class FaultyJob {
   std::pair<std::unique_ptr<NodeCore>, std::function<void(WorkerPort&)>> start_process(NodeId id) {
     Process& process = processes_.emplace_back(id, processes_.size() + 1);
     process.node = std::make_unique<runtime::SimulatedNode>(
-        setup_, [this, &process](Run& run) { train_exactly(run, training_, process.seen); },
+        setup_, [this, &process](Run& run) { run_training_program(run, training_, process.seen); },
         runtime::SimulatedNode::Options{
             .cluster = runtime::simulated_cluster(setup_.engine(), id, process.instance),
             .attachment = {.flags = setup_.flags,
-                           .comes_later = process.instance > nodes_,
+                           .joins_later = process.instance > nodes_,
                            .steps = {.chunk_values = 8,
                                      .state_chunk_bytes = 48,
                                      .window = 2,

@@ -145,7 +145,7 @@ class Trainer {
     if (!exact_.is_up_to_date()) {
       ++seen_.replayed_steps;
     } else if (counts.empty() || !std::ranges::all_of(counts, [](float n) { return n == 1; })) {
-      seen_.wrong = fmt::format("a micro-batch of step {} did not count exactly once", step);
+      seen_.violation = fmt::format("a micro-batch of step {} did not count exactly once", step);
     }
     update(exact_.result(kDense));
     const auto rare = exact_.result(kRare);
@@ -168,7 +168,8 @@ class Trainer {
     if (error >= best_) return;
     best_ = error;
     run_.once([&] {
-      if (!exact_.is_up_to_date()) seen_.wrong = "once() has run with a model that is out of date";
+      if (!exact_.is_up_to_date())
+        seen_.violation = "once() has run with a model that is out of date";
     });
   }
 
@@ -183,19 +184,19 @@ class Trainer {
 
 }  // namespace
 
-void train_exactly(Run& run, const Training& training, Observations& seen) {
+void run_training_program(Run& run, const Training& training, Observations& seen) {
   Trainer(run, training, seen).train();
 }
 
 Observations train_alone(const Training& training) {
   Observations seen;
   simulate({.writes_files = false, .output = {.quiet = true}},
-           [&](Run& run) { train_exactly(run, training, seen); });
+           [&](Run& run) { run_training_program(run, training, seen); });
   return seen;
 }
 
 std::string first_difference(const Observations& seen, const Observations& expected) {
-  if (!seen.wrong.empty()) return seen.wrong;
+  if (!seen.violation.empty()) return seen.violation;
   for (const auto& [position, hash] : seen.hashes) {
     const auto found = expected.hashes.find(position);
     if (found == expected.hashes.end() || found->second != hash) {

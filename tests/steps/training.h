@@ -49,7 +49,7 @@ struct Observations {
   // Hashes of the program's training state, such as its weights and learning rate, and of the
   // results of evaluations. The key is the position in the program, such as "step 3".
   std::map<std::string, uint64_t> hashes;
-  std::string wrong;  // describes a broken guarantee that the process has noticed itself
+  std::string violation;  // describes a broken guarantee that the process has noticed itself
   // The number of micro-batches that it has computed, and how many of these were not counted in
   // their step, for example because another node had computed them first.
   uint64_t computed = 0, rejected = 0;
@@ -66,12 +66,12 @@ struct Observations {
 inline constexpr uint64_t kExamplesPerMicroBatch = 10;
 
 // Runs the program in one worker, in exact or local steps, and fills `seen`.
-void train_exactly(Run& run, const Training& training, Observations& seen);
+void run_training_program(Run& run, const Training& training, Observations& seen);
 
 // The observations of one worker that trains alone and without faults.
 Observations train_alone(const Training& training);
-// Returns `seen.wrong`, or else describes the first of the hashes in `seen` that `expected` lacks
-// or contradicts. Empty if there is neither.
+// Returns `seen.violation`, or else describes the first of the hashes in `seen` that `expected`
+// lacks or contradicts. Empty if there is neither.
 std::string first_difference(const Observations& seen, const Observations& expected);
 
 }  // namespace hemiola::test

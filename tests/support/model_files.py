@@ -88,7 +88,7 @@ def rewrite_manifest(folder, change):
         f'{text},\n  "checksum": {zlib.crc32(text.encode())}\n}}\n')
 
 
-def in_folder(request, folder):
+def runner_in_folder(request, folder):
     """Returns a Hemiola runner that works in a folder which several tests share."""
     program = pathlib.Path(request.config.getoption("--program")).resolve()
     if not program.exists():
@@ -98,7 +98,7 @@ def in_folder(request, folder):
 
 def train_small(request, folder):
     """Trains conftest.SMALL_JOB on three nodes in `folder`, and returns the Hemiola runner."""
-    hemiola = in_folder(request, folder)
+    hemiola = runner_in_folder(request, folder)
     hemiola.train("--nodes", "3", "--workers", "2", "sync.scheme=bsp", "--quiet")
     return hemiola
 
@@ -109,7 +109,7 @@ def export(hemiola, *words, run="runs/job"):
     return done.stdout.splitlines()
 
 
-def ask(hemiola, *words, run="runs/job", lines=None):
+def run_predict(hemiola, *words, run="runs/job", lines=None):
     return subprocess.run([hemiola.program, "predict", run, *words], cwd=hemiola.folder, text=True,
                           input=lines, capture_output=True, timeout=60, check=False,
                           env=hemiola.environment())

@@ -5,16 +5,16 @@ import os
 import re
 import signal
 
-from conftest import PACE, wait_until
+from conftest import STALL_1MS, wait_until
 
 
 @contextlib.contextmanager
 def endless_run(hemiola, out, *arguments):
     """Starts a training run, yields it once record.json exists, and kills its processes on exit."""
     run = hemiola.start("train", hemiola.job, "--quiet", "--out", out, "train.epochs=1000000",
-                        *PACE, *arguments, start_new_session=True)
+                        *STALL_1MS, *arguments, start_new_session=True)
     try:
-        wait_until((hemiola.folder / out / "record.json").exists, of=[run])
+        wait_until((hemiola.folder / out / "record.json").exists, while_running=[run])
         yield run
     finally:
         with contextlib.suppress(ProcessLookupError):

@@ -118,7 +118,7 @@ ClusterOptions TrialRun::cluster_options(const WatchedProcess& process) const {
   o.allow_row_reset = true;  // the oracles decide whether a loss could have been avoided
   o.join_timeout = kJoinTimeout;
   o.sabotage = trial_.sabotage;
-  if (trial_.large_job_heartbeats) o.most_nodes_always_alert = 2;
+  if (trial_.large_job_heartbeats) o.max_nodes_always_alert = 2;
   return o;
 }
 
@@ -127,7 +127,7 @@ TrialRun::CoreAndMain TrialRun::create_process(NodeId node) {
   runtime::SimulatedNode::Options options{
       .cluster = cluster_options(process),
       .leave = [this, node] { world_->inject(sim::leave(world_->now(), node)); },
-      .attachment = {.flags = setup_.flags, .comes_later = process.instance > trial_.nodes}};
+      .attachment = {.flags = setup_.flags, .joins_later = process.instance > trial_.nodes}};
   if (trial_.has_large_tables()) options.attachment.large_bytes = 64;
   auto& simulated = simulated_nodes_.emplace_back(setup_, program_of(process), std::move(options));
   auto core = simulated.take_core();
@@ -270,8 +270,8 @@ void TrialRun::advance_total_failure() {
     for (NodeId n{0}; n.value < trial_.nodes; ++n.value) {
       if (n != first_restarted_) world_->inject(sim::restart(within(seconds(5)), n));
     }
-    ++outcome_.faults[sim::Fault::Kind::store_forgets];
-    world_->inject(sim::store_forgets(within(kMaxStoreLossDelay)));
+    ++outcome_.faults[sim::Fault::Kind::store_data_loss];
+    world_->inject(sim::store_data_loss(within(kMaxStoreLossDelay)));
   } else if (total_failure_ == TotalFailure::all_failed &&
              world_->membership_in_store().generation == Generation{0}) {
     total_failure_ = TotalFailure::none;
@@ -367,8 +367,8 @@ void TrialRun::track_migration() {
   const bool wants_kill =
       outcome_.failures_during_migration < trial_.kills_during_migration && rings_.size() > 1;
   if (!wants_kill || !membership_is_stable() || !random_.chance(0.02)) return;
-  pending_exits_.push_back(
-      sim::kill(world_->now(), membership.party(random_.below(membership.parties())).node));
+  pending_exits_.push_back(sim::kill(
+      world_->now(), membership.participant(random_.below(membership.participants())).node));
 }
 
 // Called after a kill, to decide whether rows may have been lost. Only killed nodes count, because
@@ -448,8 +448,8 @@ Outcome TrialRun::run() {
   world_options.seed = trial_.seed;
   world_options.hashes_messages = false;
   world_options.membership_store = true;
-  world_options.store_takes_all = trial_.store_accepts_all;
-  world_options.reborn = [this](NodeId node) { return create_process(node); };
+  world_options.store_accepts_all = trial_.store_accepts_all;
+  world_options.create_process = [this](NodeId node) { return create_process(node); };
   world_options.after_event = [this] { after_event(); };
   world_options.computer.spread = 0.2;
   world_options.faults = schedule_faults();
@@ -478,7 +478,7 @@ Outcome TrialRun::run() {
     const sim::Outcome result = world_->run();
     outcome_.events = result.events;
     if (!result.finished) outcome_.error = result.stuck_reason;
-    outcome_.lost = !job_can_finish() || watch_.early() || watch_.given_up();
+    outcome_.lost = !job_can_finish() || watch_.ended_early() || watch_.given_up();
     if (outcome_.lost) {
       outcome_.error.clear();
     } else if (result.finished && !watch_.finished())
@@ -515,7 +515,7 @@ TrialRunner::Entry& TrialRunner::entry(const Trial& t) {
     entry.task =
         t.is_counting() || t.copying
             ? std::make_unique<LoadedTask>(LoadedTask{nullptr, count_task(nullptr, {}), "", {}})
-            : std::make_unique<LoadedTask>(load_task(entry.job, in_order));
+            : std::make_unique<LoadedTask>(load_task(entry.job, run_sequentially));
   }
   return entry;
 }

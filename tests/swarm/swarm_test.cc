@@ -136,7 +136,7 @@ TEST(Swarm, A_job_is_done_right_whatever_happens_to_its_nodes) {
   if (todo.size() < 1000 || seconds) return;
   // With fewer memberships, the faults would not have had the intended effect.
   EXPECT_GT(stats.memberships, 2 * stats.seeds);
-  EXPECT_GT(stats.faults[sim::Fault::Kind::store_forgets], stats.seeds / 10);
+  EXPECT_GT(stats.faults[sim::Fault::Kind::store_data_loss], stats.seeds / 10);
   EXPECT_LT(stats.lost, stats.seeds / 20);
 }
 
@@ -249,7 +249,7 @@ TEST(SlowSwarm, A_failure_during_migration_loses_rows_only_if_owner_and_backup_b
   EXPECT_GE(during_migration, todo.size() / 2);
 }
 
-TEST(Swarm, Lent_rows_are_found_again_whatever_happens_to_the_nodes) {
+TEST(Swarm, Rotated_rows_are_recovered_whatever_happens_to_the_nodes) {
   TrialRunner runner;
   const Seeds todo = seeds(20, 700);
   for (const uint64_t seed : todo) {
@@ -364,16 +364,20 @@ uint64_t seeds_until_caught(const std::function<void(Trial&)>& sabotage) {
 }
 
 TEST(SlowSwarm, A_leader_that_assigns_finished_blocks_again_is_caught) {
-  EXPECT_GT(seeds_until_caught([](Trial& t) { t.sabotage = ClusterSabotage::assigns_again; }), 0u);
+  EXPECT_GT(
+      seeds_until_caught([](Trial& t) { t.sabotage = ClusterSabotage::reassigns_finished_blocks; }),
+      0u);
 }
 
 TEST(SlowSwarm, A_deputy_that_ignores_reports_of_finished_blocks_is_caught) {
-  EXPECT_GT(seeds_until_caught([](Trial& t) { t.sabotage = ClusterSabotage::deputy_forgets; }), 0u);
+  EXPECT_GT(
+      seeds_until_caught([](Trial& t) { t.sabotage = ClusterSabotage::successor_ignores_blocks; }),
+      0u);
 }
 
 TEST(SlowSwarm, A_leader_that_drops_requests_sent_before_it_took_over_is_caught) {
-  EXPECT_GT(seeds_until_caught([](Trial& t) { t.sabotage = ClusterSabotage::deaf_until_it_leads; }),
-            0u);
+  EXPECT_GT(
+      seeds_until_caught([](Trial& t) { t.sabotage = ClusterSabotage::drops_early_requests; }), 0u);
 }
 
 TEST(SlowSwarm, A_store_that_accepts_any_membership_is_caught) {
@@ -384,7 +388,7 @@ TEST(SlowSwarm, At_the_copying_level_a_block_that_is_done_twice_is_caught) {
   EXPECT_GT(seeds_until_caught([](Trial& t) {
               t = counting_trial(t.seed);
               t.copying = true;
-              t.sabotage = ClusterSabotage::assigns_again;
+              t.sabotage = ClusterSabotage::reassigns_finished_blocks;
             }),
             0u);
 }
@@ -449,10 +453,10 @@ Instant at(Duration time) { return Instant{} + time; }
 TEST(Swarm, A_job_is_lost_when_only_new_processes_remain_and_one_node_never_returns) {
   for (const uint32_t thrower : {0u, 2u}) {
     Trial trial = small_trial(3);
-    trial.faults = {sim::store_away(at(milliseconds(300)), seconds(4)),
+    trial.faults = {sim::store_outage(at(milliseconds(300)), seconds(4)),
                     sim::kill(at(milliseconds(500)), NodeId{1}),
                     sim::kill(at(milliseconds(600)), NodeId{2 - thrower}),
-                    sim::store_forgets(at(milliseconds(700)))};
+                    sim::store_data_loss(at(milliseconds(700)))};
     trial.restart_delay = milliseconds(50);
     trial.throwing_node = thrower, trial.throwing_step = 5;  // soon after both kills
     const Outcome outcome = TrialRunner().run(trial);
@@ -489,7 +493,7 @@ TEST(Swarm, There_are_blocks_of_data_for_several_workers) {
   for (const char* model : {"mf", "linear"}) {
     Trial trial = small_trial(5);
     trial.model = model;
-    const LoadedTask loaded = load_task(job_of(trial), in_order);
+    const LoadedTask loaded = load_task(job_of(trial), run_sequentially);
     EXPECT_GE(loaded.task->plan(5).blocks.size(), 5U) << model;
   }
 }

@@ -61,7 +61,7 @@ void draw_total_failure_and_store_loss(Trial& trial) {
   Random random(mix(trial.seed, 0x776f727374));
   if (random.chance(0.1)) trial.all_fail_at = Instant{seconds(random.uniform(0, 8)).ns};
   if (random.chance(0.1)) {
-    trial.faults.push_back(sim::store_forgets(Instant{seconds(random.uniform(0, 12)).ns}));
+    trial.faults.push_back(sim::store_data_loss(Instant{seconds(random.uniform(0, 12)).ns}));
   }
 }
 
@@ -91,7 +91,7 @@ void draw_storage(Trial& trial) {
 }
 
 void draw_faults(Trial& trial, Random& random) {
-  sim::SwizzleOptions o;
+  sim::RandomFaultOptions o;
   o.nodes = trial.nodes;
   o.horizon = seconds(random.uniform(3, 15));
   o.longest = random.chance(0.5) ? milliseconds(300) : seconds(6);
@@ -104,8 +104,8 @@ void draw_faults(Trial& trial, Random& random) {
   o.slows = random.chance(0.5);
   o.half_opens = random.chance(0.5);
   o.kills = std::min(static_cast<uint32_t>(random.below(4)), trial.nodes);
-  o.store_away = static_cast<uint32_t>(random.below(3) / 2);
-  trial.faults = sim::swizzle(trial.seed, o);
+  o.store_outages = static_cast<uint32_t>(random.below(3) / 2);
+  trial.faults = sim::random_faults(trial.seed, o);
   trial.joining_nodes = static_cast<uint32_t>(random.below(6) / 2);
   for (uint32_t n = 0; n < trial.joining_nodes; ++n) {
     const NodeId joining_node{trial.nodes + n};
@@ -161,13 +161,13 @@ Trial counting_trial(uint64_t seed, uint32_t nodes) {
   draw_table_scheme(trial, random);
   trial.compress = "none";  // compression would not preserve the exact counts
   trial.copies = 2;
-  sim::SwizzleOptions o;
+  sim::RandomFaultOptions o;
   o.nodes = trial.nodes;
   o.horizon = seconds(6);
   o.longest = milliseconds(300);
   o.drops = o.cuts = o.freezes = o.slows = false;
   o.kills = std::min(static_cast<uint32_t>(1 + random.below(4)), trial.nodes);
-  trial.faults = sim::swizzle(trial.seed, o);
+  trial.faults = sim::random_faults(trial.seed, o);
   trial.restart_delay = milliseconds(static_cast<int64_t>(20 + random.below(2000)));
   draw_leave_requests(trial);
   draw_storage(trial);

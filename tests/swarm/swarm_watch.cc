@@ -126,9 +126,9 @@ void Watch::handle_notice(WatchedProcess& process, const Notice& notice) {
     const bool given_up = over->code == ErrorCode::state_lost;
     const bool threw = over->reason.find("throws, as --throw asks") != std::string::npos;
     if ((given_up && !any_member_has_model(process.membership)) ||
-        (threw && !over->alone && !any_other_member_runs())) {
+        (threw && !over->node_only_failure && !any_other_member_runs())) {
       given_up_ = true;
-    } else if (!over->ok && !over->fenced && !(over->alone && threw) && !finished_) {
+    } else if (!over->ok && !over->fenced && !(over->node_only_failure && threw) && !finished_) {
       report_error(name(process) + " ended the job: " + over->reason);
     }
     process.left = over->left;
@@ -213,14 +213,14 @@ void Watch::check_epoch(const EpochRecord& record) {
 
 void Watch::check_result(const RunFinished& result) {
   finished_ = true;
-  early_ = result.ended_early;
+  ended_early_ = result.ended_early;
   uint32_t expected = 0;
   for (const EpochRecord& record : result.summary->epochs) {
     if (record.epoch != ++expected)
       report_error("the summary lacks epoch " + std::to_string(expected));
     check_epoch(record);
   }
-  if (early_) {
+  if (ended_early_) {
     for (const auto& [node, process] : latest_) {
       if (process->asked_to_leave && !process->left) return;
     }

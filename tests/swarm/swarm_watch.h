@@ -65,7 +65,7 @@ class Watch {
   bool finished() const { return finished_; }  // the job has reported its final results
   // The job shut down gracefully before its end, because only nodes remained that had been asked to
   // leave.
-  bool early() const { return early_; }
+  bool ended_early() const { return ended_early_; }
   // The job ended with an error that is justified, because no node that had trained remained.
   bool given_up() const { return given_up_; }
   // Declares that the test makes this node's workers throw an exception.
@@ -126,7 +126,7 @@ class Watch {
   std::map<std::pair<uint32_t, uint32_t>, Completion> done_;  // by pass and block
   std::optional<NodeId> throwing_node_;                       // see expect_throws_of()
   bool finished_ = false;
-  bool early_ = false;
+  bool ended_early_ = false;
   bool given_up_ = false;
   std::map<uint32_t, double> epoch_end_times_;  // by epoch: when it ended, in seconds
   uint64_t rows_lost_ = 0;

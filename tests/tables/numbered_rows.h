@@ -67,8 +67,8 @@ class NumberedClient {
   // The same for the current step only.
   void prefetch(TableId table, Numbers numbers) { client_.prefetch(table, keys(table, numbers)); }
   // Whether the row can be used on this node without waiting.
-  bool here(TableId table, Key number) {
-    return client_.here(table, key_of(spec(table), number.value));
+  bool is_available(TableId table, Key number) {
+    return client_.is_available(table, key_of(spec(table), number.value));
   }
 
  private:

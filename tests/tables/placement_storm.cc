@@ -139,7 +139,7 @@ void Worker::half_round(bool subtracting) {
       subtract_additions(remaining.back());
     if (clock + 1 < storm_.clocks) client_->tick();
     if (!random_.chance(storm_.burst_chance)) continue;
-    for (int32_t i = 0; i < storm_.early; ++i) client_->tick();
+    for (int32_t i = 0; i < storm_.max_clocks_ahead; ++i) client_->tick();
   }
   publish_totals();
   client_->barrier();
@@ -156,8 +156,8 @@ void Worker::one_clock() {
     due_keys_.insert(due_keys_.end(), intent.keys.begin(), intent.keys.end());
     const bool in_time = intent.announced_at < intent.first && now < intent.last;
     for (const Key key : intent.keys) {
-      ledger_.due += in_time ? 1 : 0;
-      ledger_.kept += in_time && client_.here(kTable, key) ? 1 : 0;
+      ledger_.intended_rows += in_time ? 1 : 0;
+      ledger_.intended_rows_present += in_time && client_.is_available(kTable, key) ? 1 : 0;
     }
     return true;
   });
@@ -231,12 +231,12 @@ void Worker::drain() {
   while (client_->clock() < last_intent_end_) client_->tick();
   for (int i = 0; i < 4; ++i) {
     client_->tick();
-    port_.sleep(storm_.calm);
+    port_.sleep(storm_.drain_time);
   }
   client_->barrier();
   for (int i = 0; i < 2; ++i) {
     client_->tick();
-    port_.sleep(storm_.calm);
+    port_.sleep(storm_.drain_time);
   }
 }
 
@@ -268,12 +268,12 @@ void Worker::intend() {
   if (kind == 5) return announce_intent(keys, now + (-1 - upto(5)), now + upto(2), true);  // late
   if (kind == 6)
     return announce_intent(keys, now + upto(3), now + (3 + upto(3)), false);  // not used
-  if (kind == 7 && storm_.early > 0) {
-    const int32_t ahead = upto(static_cast<uint64_t>(storm_.early));
+  if (kind == 7 && storm_.max_clocks_ahead > 0) {
+    const int32_t ahead = upto(static_cast<uint64_t>(storm_.max_clocks_ahead));
     return announce_intent(keys, now + ahead, now + (ahead + 1), true);
   }
   if (kind == 8) return announce_intent(keys, now + 1, now + upto(2), false);  // empty
-  if (kind == 9 && storm_.for_good) return announce_intent(keys, now, kClockNever, true);
+  if (kind == 9 && storm_.endless_intents) return announce_intent(keys, now, kClockNever, true);
   announce_intent(keys, now, now + (2 + upto(6)), true);  // over several clocks, overlapping others
 }
 

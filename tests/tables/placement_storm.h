@@ -41,17 +41,18 @@ struct Storm {
   // If it is not empty, workers also use keys that the table draws at random, as for negative
   // sampling. It names the method of drawing, such as "independent" (table/options/sampling.h).
   std::string sampling;
-  double intents = 0.6;     // probability that a worker announces an intent before a call
-  int32_t early = 0;        // some intents are announced up to this many clocks ahead
-  double burst_chance = 0;  // probability that a clock is followed by `early` clocks without calls
-  bool for_good = false;    // some intents never end
+  double intents = 0.6;          // probability that a worker announces an intent before a call
+  int32_t max_clocks_ahead = 0;  // some intents are announced up to this many clocks ahead
+  // The probability that a clock is followed by `max_clocks_ahead` clocks without calls.
+  double burst_chance = 0;
+  bool endless_intents = false;  // some intents never end
   // A worker that has got a pointer to a row sometimes writes through it only at the end of the
   // step.
   bool late_writes = true;
   // Before each call, a worker computes for a random time up to this.
   Duration work = microseconds(200);
   // At the end, workers sleep for this long several times, so that all messages arrive.
-  Duration calm = milliseconds(40);
+  Duration drain_time = milliseconds(40);
   bool sleeps = false;          // workers sleep instead of computing
   TableOptions table;           // the tested table's settings; make_setup() fills in its shape
   oracle::Variation variation;  // further choices, such as a tiny cache
@@ -71,8 +72,10 @@ struct Ledger {
   std::vector<float> added;
   uint64_t reads = 0;    // rows checked
   uint64_t intents = 0;  // intents announced
-  uint64_t kept = 0;     // of the rows in `due`, those on the worker's node when their range began
-  uint64_t due = 0;      // rows whose intent was announced before the first clock of its range
+  // Rows whose intent was announced before the first clock of its range, and how many of them were
+  // on the worker's node when that range began.
+  uint64_t intended_rows = 0;
+  uint64_t intended_rows_present = 0;
 };
 
 // Runs one worker's whole workload. `port` connects the worker to its node, and `tables` are that

@@ -59,7 +59,7 @@ TEST_P(PlacementStress, Growing_values_never_shrink_and_subtraction_restores_the
   storm.rounds = 2;
   storm.clocks = 150 / kLengthDivisor;
   storm.calls = 6;
-  storm.early = 100;
+  storm.max_clocks_ahead = 100;
   storm.work = microseconds(300);
   storm.sleeps = true;
   storm.table = options(c, 0, 0);

@@ -55,15 +55,15 @@ Storm random_storm(uint64_t seed, const Case& c) {
   storm.intents = random.uniform();
   if (random.chance(0.4)) {
     const int32_t spans[] = {10, 100, 1000};
-    storm.early = spans[random.below(3)];
-    storm.burst_chance = storm.early < 1000 ? 0.1 : 0.01;
+    storm.max_clocks_ahead = spans[random.below(3)];
+    storm.burst_chance = storm.max_clocks_ahead < 1000 ? 0.1 : 0.01;
   }
-  storm.for_good = random.chance(0.1);
+  storm.endless_intents = random.chance(0.1);
   const char* rules[] = {"independent", "pool(4, 10)", "postponed", "local"};
   if (random.chance(0.3)) storm.sampling = rules[random.below(4)];
   storm.table.placement = parse_placement(c.placement);
   storm.table.staleness = parse_staleness(c.scheme);
-  storm.table.pace = random.chance(0.4) ? Duration{} : microseconds(random.below(20'000));
+  storm.table.sync_interval = random.chance(0.4) ? Duration{} : microseconds(random.below(20'000));
   return storm;
 }
 
@@ -76,7 +76,7 @@ Storm varied_storm(uint64_t seed, const Case& c) {
   storm.workers_per_node = storm.rounds = 1;
   storm.rows = std::min(storm.rows, 24U);
   storm.calls = 2;
-  storm.early = std::min(storm.early, 10);
+  storm.max_clocks_ahead = std::min(storm.max_clocks_ahead, 10);
   return storm;
 }
 
@@ -100,9 +100,9 @@ StormResult run(const Storm& storm, sim::WorldOptions world) {
     watch.after_event(nodes, active);
   };
   job.at_end = [&](const SimulatedJob::Nodes& nodes) {
-    watch.one_holder_each(nodes);
-    if (storm.table.placement.adapts() && !storm.for_good)
-      watch.copies_at_most(nodes, max_copies_at_end(storm));
+    watch.check_one_holder_each(nodes);
+    if (storm.table.placement.adapts() && !storm.endless_intents)
+      watch.check_copies_at_most(nodes, max_copies_at_end(storm));
   };
   result.outcome = oracle::simulate(job, std::move(world));
   result.moves = watch.moves();
@@ -113,7 +113,7 @@ StormResult run(const Storm& storm, sim::WorldOptions world) {
 class PlacementSweep : public testing::TestWithParam<Case> {};
 
 TEST_P(PlacementSweep, Updates_are_not_lost_or_duplicated_and_reads_never_go_backwards) {
-  uint64_t reads = 0, moves = 0, copies = 0, due = 0, kept = 0;
+  uint64_t reads = 0, moves = 0, copies = 0, intended_rows = 0, intended_rows_present = 0;
   const Seeds all = seeds(100, 270);
   for (const uint64_t seed : all) {
     const std::string replay_command = replay(seed);
@@ -125,12 +125,13 @@ TEST_P(PlacementSweep, Updates_are_not_lost_or_duplicated_and_reads_never_go_bac
     reads += result.ledger.reads;
     moves += result.moves;
     copies += result.copies;
-    due += result.ledger.due;
-    kept += result.ledger.kept;
+    intended_rows += result.ledger.intended_rows;
+    intended_rows_present += result.ledger.intended_rows_present;
   }
   std::cout << name_of(GetParam()) << ": " << all.size() << " seeds, " << reads
-            << " reads checked, " << moves << " moves, " << copies << " copies; of " << due
-            << " rows that were intended in time " << kept << " were here\n";
+            << " reads checked, " << moves << " moves, " << copies << " copies; of "
+            << intended_rows << " rows that were intended in time " << intended_rows_present
+            << " were here\n";
   if (all.size() < 10) return;
   if (!parse_placement(GetParam().placement).moves()) return;
   EXPECT_GT(moves, all.size());
@@ -190,7 +191,7 @@ TEST_P(PlacementControl, The_defect_is_caught_by_a_storm) {
     Storm storm = random_storm(seed, GetParam().setting);
     storm.nodes = 3;
     storm.intents = std::max(storm.intents, 0.5);
-    storm.for_good = false;
+    storm.endless_intents = false;
     storm.table.sabotage = GetParam().sabotage;
     const StormResult result = run(storm, oracle::random_world(seed, storm.nodes));
     if (result.outcome.violation.empty()) continue;

@@ -48,14 +48,14 @@ void Watch::after_event(const Nodes& nodes, NodeId active) {
   copies_ = std::max(copies_, copies);
 }
 
-void Watch::one_holder_each(const Nodes& nodes) const {
+void Watch::check_one_holder_each(const Nodes& nodes) const {
   for (uint32_t row = 0; row < keys_.size(); ++row) {
     if (exclusive_holder(nodes, row)) continue;
     throw oracle::Violation("at the end no node holds row " + std::to_string(row) + " exclusively");
   }
 }
 
-void Watch::copies_at_most(const Nodes& nodes, uint32_t most) const {
+void Watch::check_copies_at_most(const Nodes& nodes, uint32_t most) const {
   for (const TableSet* node : nodes) {
     const uint32_t copies = copies_on(*node);
     if (copies <= most) continue;

@@ -27,9 +27,9 @@ class Watch {
   void after_event(const Nodes& nodes, NodeId active);
 
   // Checks that exactly one node holds each row exclusively. Call it when no message is in flight.
-  void one_holder_each(const Nodes& nodes) const;
+  void check_one_holder_each(const Nodes& nodes) const;
   // Checks that no node has more than `most` cached rows.
-  void copies_at_most(const Nodes& nodes, uint32_t most) const;
+  void check_copies_at_most(const Nodes& nodes, uint32_t most) const;
 
   uint64_t moves() const { return moves_; }  // how often a row's exclusive holder has changed
   // The peak number of cached rows on all nodes together. They are counted only now and then.

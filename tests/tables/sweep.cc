@@ -74,11 +74,11 @@ sim::WorldOptions random_world(uint64_t seed, uint32_t nodes) {
   world.computer.stall = milliseconds(5);
   world.deadline = Instant{seconds(600).ns};
   if (nodes > 1 && random.chance(0.7)) {
-    sim::SwizzleOptions swizzle;
-    swizzle.nodes = nodes;
-    swizzle.horizon = milliseconds(40);
-    swizzle.longest = milliseconds(10);
-    world.faults = sim::swizzle(seed, swizzle);
+    sim::RandomFaultOptions fault_options;
+    fault_options.nodes = nodes;
+    fault_options.horizon = milliseconds(40);
+    fault_options.longest = milliseconds(10);
+    world.faults = sim::random_faults(seed, fault_options);
   }
   return world;
 }

@@ -26,7 +26,7 @@ TEST_P(Sweep, Every_read_sees_what_the_scheme_promises) {
     ASSERT_EQ(result.violation, "") << replay_command;
     const StalenessRule rule = plan.tables[0].staleness;
     if (rule.bounded() && rule.bound >= 1) {
-      ASSERT_LE(result.ledger.missing_and_extra,
+      ASSERT_LE(result.ledger.max_inexact_cells,
                 2u * static_cast<uint64_t>(rule.bound) * (plan.workers() - 1))
           << "too many inexact cells for the bound 2s(P - 1) of Ho et al., seed " << seed;
     }

@@ -111,7 +111,7 @@ Peak measure_peak(const Case& c, uint32_t steps) {
   table.spec = {.name = "rows", .rows = 0, .row_length = kRowLength};
   table.placement = parse_placement(c.placement);
   table.staleness = parse_staleness(c.scheme);
-  table.pace = milliseconds(2);
+  table.sync_interval = milliseconds(2);
   SimulatedJob job;
   job.nodes = 3;
   job.setup = {.tables = {table}, .copies = 2, .cache_bytes = kCacheBytes};

@@ -46,7 +46,7 @@ class SimulatedCluster::Observer : public StateMachine {
     progress.rebalance_asked |= std::holds_alternative<RebalanceReady>(notice);
     const auto* ready = std::get_if<StateReady>(&notice);
     if (!ready) return false;
-    cluster_.lost_ += ready_ ? 0 : ready->rows.lost();
+    cluster_.rows_lost_ += ready_ ? 0 : ready->rows.lost();
     progress.need_leavers += ready->needs_leaving_nodes;
     progress.need_leavers -= std::exchange(needs_leavers_, ready->needs_leaving_nodes);
     return std::exchange(ready_, true);
@@ -153,9 +153,9 @@ class SimulatedCluster::Worker {
   void secure() {
     if (pending_point_ == 0 && random_.chance(0.5)) {
       const bool wait = random_.chance(0.2);
-      pending_point_ = client_->secure(wait);
+      pending_point_ = client_->request_safe_point(wait);
       if (wait && client_->safe_point() < pending_point_)
-        throw Violation("secure() returned too soon");
+        throw Violation("request_safe_point() returned too soon");
       covered_.clear();
       for (uint32_t k = 0; k < scenario_.rows; ++k) {
         covered_.push_back(cluster_.count(cell_, Key{k}).added);
@@ -195,11 +195,11 @@ SimulatedCluster::SimulatedCluster(Scenario scenario)
     : scenario_(std::move(scenario)),
       setup_(scenario_.make_setup()),
       counts_(size_t{scenario_.cells()} * scenario_.rows),
-      start_(size_t{scenario_.rows} * scenario_.cells()) {
+      initial_values_(size_t{scenario_.rows} * scenario_.cells()) {
   const TableSpec& spec = setup_.tables[0].spec;
   for (uint32_t k = 0; k < scenario_.rows; ++k) {
     initialise_row(spec, oracle::key_of(spec, k),
-                   {start_.data() + size_t{k} * scenario_.cells(), scenario_.cells()});
+                   {initial_values_.data() + size_t{k} * scenario_.cells(), scenario_.cells()});
   }
   for (uint32_t n = 0; n < scenario_.nodes; ++n) join();
 }
@@ -216,7 +216,7 @@ void SimulatedCluster::leave(uint32_t name) {
   members_.erase(leaver);
 }
 
-ClusterNode& SimulatedCluster::party(uint32_t position) {
+ClusterNode& SimulatedCluster::participant(uint32_t position) {
   return position < members_.size() ? members_[position] : leavers_[position - members_.size()];
 }
 
@@ -244,12 +244,12 @@ bool SimulatedCluster::is_needed(uint32_t name) const {
 // ---- a generation
 
 // The simulator has no notion of leaving nodes, so they are added as members without workers.
-void SimulatedCluster::add_parties(sim::World& world) {
+void SimulatedCluster::add_participants(sim::World& world) {
   const uint32_t each = scenario_.workers_per_node;
   Membership membership{Generation{generation_}, {}};
   machines_.clear();
-  for (uint32_t position = 0; position < parties(); ++position) {
-    ClusterNode& node = party(position);
+  for (uint32_t position = 0; position < participant_count(); ++position) {
+    ClusterNode& node = participant(position);
     const Place place{NodeId{position}, static_cast<uint32_t>(members_.size()), each,
                       static_cast<uint32_t>(leavers_.size())};
     if (node.tables) {
@@ -271,9 +271,9 @@ void SimulatedCluster::add_parties(sim::World& world) {
   world.start_without_cluster(membership, true);
 }
 
-SimulatedCluster::Ending SimulatedCluster::run_generation(sim::WorldOptions options,
-                                                          const std::vector<Kill>& kills,
-                                                          Instant end) {
+SimulatedCluster::GenerationResult SimulatedCluster::run_generation(sim::WorldOptions options,
+                                                                    const std::vector<Kill>& kills,
+                                                                    Instant end) {
   ++generation_;
   progress_ = {};
   options.deadline = end;
@@ -291,7 +291,7 @@ SimulatedCluster::Ending SimulatedCluster::run_generation(sim::WorldOptions opti
   };
   sim::World world(std::move(options));
   running_world = &world;
-  add_parties(world);
+  add_participants(world);
   const sim::Outcome outcome = world.run();
   note_bookkeeping(world);
   replicated_ = progress_.started && is_replicated();
@@ -340,15 +340,15 @@ bool SimulatedCluster::is_at_rest() const {
 }
 
 void SimulatedCluster::note_bookkeeping(const sim::World& world) {
-  left_ = {};
+  final_bookkeeping_ = {};
   for (uint32_t rank = 0; rank < members_.size(); ++rank) {
     if (!world.alive(NodeId{rank})) continue;
     using Bookkeeping = TableStateMachine::Bookkeeping;
     const Bookkeeping now = machines_[rank]->bookkeeping();
     for (const auto count : {&Bookkeeping::log_bytes, &Bookkeeping::directory_entries,
                              &Bookkeeping::retained_partitions}) {
-      most_.*count = std::max(most_.*count, now.*count);
-      left_.*count += now.*count;
+      peak_bookkeeping_.*count = std::max(peak_bookkeeping_.*count, now.*count);
+      final_bookkeeping_.*count += now.*count;
     }
   }
 }
@@ -360,8 +360,8 @@ void SimulatedCluster::allow_loss_of_updates(uint32_t name) {
       Count& count = this->count(name * scenario_.workers_per_node + w, Key{k});
       const int64_t older_than_lag = std::ranges::count_if(
           count.when, [&](Instant at) { return at + scenario_.lag < failed_at_; });
-      count.may_lack =
-          std::max(count.may_lack, count.added - std::max(older_than_lag, count.secured));
+      count.may_be_missing =
+          std::max(count.may_be_missing, count.added - std::max(older_than_lag, count.secured));
     }
   }
 }
@@ -382,7 +382,7 @@ void SimulatedCluster::allow_loss_of_rows(const sim::World& world) {
                               ? std::ranges::any_of(survivors, holds)
                               : owners_[k] != kNoOwner && world.alive(NodeId{owners_[k]});
     if (survives) continue;
-    for (uint32_t c = 0; c < scenario_.cells(); ++c) count(c, Key{k}).may_lack = 1'000'000;
+    for (uint32_t c = 0; c < scenario_.cells(); ++c) count(c, Key{k}).may_be_missing = 1'000'000;
   }
 }
 
@@ -395,8 +395,8 @@ void SimulatedCluster::end_generation(const sim::World& world) {
   for (Count& count : counts_) count.in_call = 0;
   departed_.clear();
   std::vector<ClusterNode> members, leavers;
-  for (uint32_t position = 0; position < parties(); ++position) {
-    ClusterNode& node = party(position);
+  for (uint32_t position = 0; position < participant_count(); ++position) {
+    ClusterNode& node = participant(position);
     const bool leaves = position >= members_.size();
     const bool failed = !world.alive(NodeId{position});
     if (failed) allow_loss_of_updates(node.name);
@@ -418,9 +418,9 @@ void SimulatedCluster::run_until_balanced(const sim::WorldOptions& world) {
   for (int extra = 0; extra <= 1; ++extra) {
     sim::WorldOptions options = world;
     std::erase_if(options.faults, [&](const sim::Fault& fault) {
-      return std::max(fault.a, fault.b).value >= parties();  // a node that has left since
+      return std::max(fault.a, fault.b).value >= participant_count();  // a node that has left since
     });
-    const Ending ending = run_generation(std::move(options), {}, kNoEnd);
+    const GenerationResult ending = run_generation(std::move(options), {}, kNoEnd);
     if (!ending.finished) {
       throw Violation(fmt::format("generation {} is stuck: {}", generation_, ending.stuck));
     }
@@ -437,9 +437,9 @@ void SimulatedCluster::check_read(uint32_t cell, Key row, const float* values) {
   ++reads_;
   for (uint32_t c = 0; c < scenario_.cells(); ++c) {
     const Count& count = this->count(c, row);
-    const auto contained = static_cast<int64_t>(values[c] - start(row, c));
+    const auto contained = static_cast<int64_t>(values[c] - initial_value(row, c));
     const int64_t most = count.added + count.in_call;
-    const int64_t least = c == cell ? std::max<int64_t>(0, count.added - count.may_lack) : 0;
+    const int64_t least = c == cell ? std::max<int64_t>(0, count.added - count.may_be_missing) : 0;
     if (contained >= least && contained <= most) continue;
     throw Violation(fmt::format(
         "generation {}: the worker of cell {} reads {} in cell {} of row {}, not {} to {}",
@@ -459,13 +459,13 @@ void SimulatedCluster::check_owned_rows() {
   for (uint32_t k = 0; k < scenario_.rows; ++k) {
     for (uint32_t c = 0; c < scenario_.cells(); ++c) {
       const Count& count = this->count(c, Key{k});
-      const auto contained = static_cast<int64_t>(rows[k][c] - start(Key{k}, c));
-      if (contained >= std::max<int64_t>(0, count.added - count.may_lack) &&
+      const auto contained = static_cast<int64_t>(rows[k][c] - initial_value(Key{k}, c));
+      if (contained >= std::max<int64_t>(0, count.added - count.may_be_missing) &&
           contained <= count.added)
         continue;
       throw Violation(fmt::format(
           "at the end cell {} of row {} holds {}, where {} were added, of which {} may lack", c, k,
-          contained, count.added, count.may_lack));
+          contained, count.added, count.may_be_missing));
     }
   }
   if (!progress_.rebalance_asked) check_backups(rows);
@@ -489,7 +489,7 @@ void SimulatedCluster::check_backups(const std::vector<std::vector<float>>& rows
   const uint32_t wanted = members_[0].tables->copies();
   for (uint32_t k = 0; k < scenario_.rows; ++k) {
     const auto initial =
-        std::span(start_).subspan(size_t{k} * scenario_.cells(), scenario_.cells());
+        std::span(initial_values_).subspan(size_t{k} * scenario_.cells(), scenario_.cells());
     if (equal_copies[k] == wanted || std::ranges::equal(rows[k], initial)) continue;
     throw Violation(
         fmt::format("at the end row {} is on {} nodes, not on {}", k, equal_copies[k], wanted));

@@ -8,7 +8,8 @@
 // either by a *push*, which sends an update, or directly through a pointer to the row. So each cell
 // shows how many updates of that worker the row contains. All updates of a node that has not failed
 // must be there exactly once. A failed node may lose those that were not *secured*, that is,
-// confirmed by Client::secure() to be in the backups. A Client is a worker's interface to tables.
+// confirmed by Client::request_safe_point() to be in the backups. A Client is a worker's interface
+// to tables.
 #pragma once
 
 #include <cstdint>
@@ -28,14 +29,14 @@ struct Scenario {
   uint64_t seed = 1;
   uint32_t nodes = 3;  // in the first generation
   // How many processes may join later.
-  uint32_t newcomers = 0;
+  uint32_t joining_nodes = 0;
   uint32_t workers_per_node = 1;
   uint32_t rows = 12;
   uint32_t clocks = 8;  // steps of each worker per generation
   uint32_t calls = 6;   // accesses of each worker per step
   // Steps between two barriers; 0: no barriers.
   uint32_t barrier_every = 0;
-  bool secures = false;  // workers call Client::secure() now and then
+  bool secures = false;  // workers call Client::request_safe_point() now and then
   // Partitions are not copied to new owners or backups while workers train, as in a job that is
   // short of memory.
   bool pauses_copying = false;
@@ -45,7 +46,7 @@ struct Scenario {
   // Further options of the table. `copies` is the number of nodes that store each row.
   oracle::Variation variation = {.copies = 2};
 
-  uint32_t cells() const { return (nodes + newcomers) * workers_per_node; }
+  uint32_t cells() const { return (nodes + joining_nodes) * workers_per_node; }
   TableSetup make_setup() const;  // the table's configuration, which all nodes get
 };
 
@@ -60,17 +61,17 @@ struct ClusterNode {
 // How much was added to a cell of a row, and how much of it may be missing.
 struct Count {
   int64_t added = 0;
-  int64_t in_call = 0;        // being added by a push that has not returned yet
-  int64_t secured = 0;        // this much of `added` survives the failure of the worker's node
-  int64_t may_lack = 0;       // this much of `added` may be missing, because a node has failed
-  std::vector<Instant> when;  // the time of each addition, if Scenario::lag is below its default
+  int64_t in_call = 0;         // being added by a push that has not returned yet
+  int64_t secured = 0;         // this much of `added` survives the failure of the worker's node
+  int64_t may_be_missing = 0;  // how much of `added` a failure may have destroyed
+  std::vector<Instant> when;   // the time of each addition, if Scenario::lag is below its default
 };
 
 class SimulatedCluster {
  public:
   explicit SimulatedCluster(Scenario scenario);
 
-  struct Ending {
+  struct GenerationResult {
     bool finished = false;  // all workers have finished
     // Why the simulation could not continue, if it got stuck.
     std::string stuck;
@@ -85,7 +86,8 @@ class SimulatedCluster {
   // Runs one generation of the members and the leaving nodes, with these failures. It ends at `end`
   // even if the workers have not finished, and then the failed nodes are removed. `world` has the
   // simulator's options. Throws Violation.
-  Ending run_generation(sim::WorldOptions world, const std::vector<Kill>& kills, Instant end);
+  GenerationResult run_generation(sim::WorldOptions world, const std::vector<Kill>& kills,
+                                  Instant end);
   // Runs a generation to its end, and a further one if a node reports that partitions have been
   // copied to their homes (RebalanceReady), because they change owners only when a generation
   // begins. Afterwards every partition is at its home and has all its copies. Throws Violation.
@@ -103,22 +105,25 @@ class SimulatedCluster {
   // rows of each are backed up on the next. So this is the case if the node before or after it has
   // gone since all rows last had two copies.
   bool is_needed(uint32_t name) const;
-  // Whether Scenario::newcomers allows another process to join.
-  bool has_newcomer() const { return next_name_ < scenario_.nodes + scenario_.newcomers; }
+  // Whether Scenario::joining_nodes allows another process to join.
+  bool can_join() const { return next_name_ < scenario_.nodes + scenario_.joining_nodes; }
   // Sets the number of steps of each worker in the following generations.
-  void shorten(uint32_t clocks) { scenario_.clocks = clocks; }
+  void set_clocks(uint32_t clocks) { scenario_.clocks = clocks; }
 
   const Scenario& scenario() const { return scenario_; }
   const std::vector<ClusterNode>& members() const { return members_; }  // by rank
   // The number of members and leaving nodes.
-  uint32_t parties() const { return static_cast<uint32_t>(members_.size() + leavers_.size()); }
+  uint32_t participant_count() const {
+    return static_cast<uint32_t>(members_.size() + leavers_.size());
+  }
   uint32_t generations() const { return generation_; }
-  uint64_t lost() const { return lost_; }    // rows that nodes restored, but that may lack updates
+  // The number of rows that nodes have restored, but that may lack updates.
+  uint64_t rows_lost() const { return rows_lost_; }
   uint64_t reads() const { return reads_; }  // reads of rows that were checked
   // How much the table's state machines store besides rows, such as updates kept for resending: the
   // peak on any node, and what remained on all nodes together at the end of the last generation.
-  const TableStateMachine::Bookkeeping& most() const { return most_; }
-  const TableStateMachine::Bookkeeping& left() const { return left_; }
+  const TableStateMachine::Bookkeeping& peak_bookkeeping() const { return peak_bookkeeping_; }
+  const TableStateMachine::Bookkeeping& final_bookkeeping() const { return final_bookkeeping_; }
 
   // These describe the last generation.
   bool started() const { return progress_.started; }  // whether workers have run
@@ -143,14 +148,16 @@ class SimulatedCluster {
   };
 
   Count& count(uint32_t cell, Key row) { return counts_[cell * scenario_.rows + row.value]; }
-  float start(Key row, uint32_t cell) const { return start_[row.value * scenario_.cells() + cell]; }
+  float initial_value(Key row, uint32_t cell) const {
+    return initial_values_[row.value * scenario_.cells() + cell];
+  }
   // Positions count the members first, and then the leaving nodes.
-  ClusterNode& party(uint32_t position);
+  ClusterNode& participant(uint32_t position);
   uint32_t rank_of(uint32_t name) const;
   Roster roster() const;  // the members' NodeIds by rank
 
   // Adds the members and the leaving nodes to the simulator.
-  void add_parties(sim::World& world);
+  void add_participants(sim::World& world);
   // Records who owns each row at the moment when the workers start.
   void note_start();
   // Whether the leaving nodes may exit.
@@ -159,13 +166,13 @@ class SimulatedCluster {
   bool is_replicated() const;
   // Whether nothing is left to copy or hand over in this generation.
   bool is_at_rest() const;
-  void note_bookkeeping(const sim::World& world);  // updates most_ and left_
+  void note_bookkeeping(const sim::World& world);  // updates the peak and final sizes
   // Checks the `values` of a row that the worker with this cell has read.
   void check_read(uint32_t cell, Key row, const float* values);
   void check_owned_rows();
   void check_backups(const std::vector<std::vector<float>>& rows) const;
-  // These two raise Count::may_lack: for the updates that a failed node has made, and, in a table
-  // without backups, for the rows that failed nodes have owned.
+  // These two raise Count::may_be_missing: for the updates that a failed node has made, and, in a
+  // table without backups, for the rows that failed nodes have owned.
   void allow_loss_of_updates(uint32_t name);
   void allow_loss_of_rows(const sim::World& world);
   void end_generation(const sim::World& world);
@@ -183,13 +190,13 @@ class SimulatedCluster {
   bool replicated_ = true;                    // at the end of the last generation
   // The members' names in each generation since all rows last had their copies.
   std::vector<std::vector<uint32_t>> rings_;
-  Instant failed_at_;          // the last failure
-  std::vector<Count> counts_;  // by cell and row
-  std::vector<float> start_;   // by row and cell: the initial values
-  uint64_t lost_ = 0;
+  Instant failed_at_;                  // the last failure
+  std::vector<Count> counts_;          // by cell and row
+  std::vector<float> initial_values_;  // by row and cell
+  uint64_t rows_lost_ = 0;
   uint64_t reads_ = 0;
-  TableStateMachine::Bookkeeping most_;
-  TableStateMachine::Bookkeeping left_;
+  TableStateMachine::Bookkeeping peak_bookkeeping_;
+  TableStateMachine::Bookkeeping final_bookkeeping_;
 };
 
 }  // namespace hemiola::survival

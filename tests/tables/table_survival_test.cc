@@ -41,7 +41,8 @@ Scenario random_scenario(uint64_t seed, const Case& c, Random& random) {
   scenario.barrier_every = random.chance(0.3) ? 3 : 0;
   scenario.table.staleness = parse_staleness(c.scheme);
   scenario.table.placement = parse_placement(c.placement);
-  scenario.table.pace = random.chance(0.3) ? Duration{} : microseconds(random.below(20'000));
+  scenario.table.sync_interval =
+      random.chance(0.3) ? Duration{} : microseconds(random.below(20'000));
   // bf16 represents whole numbers exactly only up to 256, and with few rows the counts exceed that.
   const bool compressed =
       !scenario.table.staleness.strict && scenario.rows >= 6 && mix(seed, 13) % 3 == 0;
@@ -94,8 +95,8 @@ constexpr Instant kNoEnd{seconds(600).ns};
 
 // Runs the last generations without node failures, and then checks all rows and their backups.
 void finish_and_check(SimulatedCluster& cluster, uint64_t seed) {
-  cluster.run_until_balanced(oracle::random_world(mix(seed, 6), cluster.parties()));
-  cluster.check_rows(oracle::random_world(mix(seed, 7), cluster.parties()));
+  cluster.run_until_balanced(oracle::random_world(mix(seed, 6), cluster.participant_count()));
+  cluster.check_rows(oracle::random_world(mix(seed, 7), cluster.participant_count()));
 }
 
 // Runs one generation for each change of the plan. A node may fail during the generation, and nodes
@@ -105,7 +106,7 @@ uint64_t run_generations(SimulatedCluster& cluster, uint64_t seed, Random& rando
   uint64_t failures = 0;
   for (uint32_t change = 0; change < fault_plan.changes; ++change) {
     const size_t nodes = cluster.members().size();
-    auto world = oracle::random_world(mix(seed, 5, change), cluster.parties());
+    auto world = oracle::random_world(mix(seed, 5, change), cluster.participant_count());
     std::vector<SimulatedCluster::Kill> kills;
     const Instant at = random_instant(random, 30'000);
     const Instant end = at + microseconds(static_cast<int64_t>(random.below(30'000)));
@@ -115,7 +116,7 @@ uint64_t run_generations(SimulatedCluster& cluster, uint64_t seed, Random& rando
     if (nodes > 1 && fault_plan.kill) kills.push_back({victim, at, once_started});
     cluster.run_generation(world, kills, once_started ? end + milliseconds(80) : end);
     failures += nodes - cluster.members().size();
-    if (cluster.has_newcomer()) cluster.join();
+    if (cluster.can_join()) cluster.join();
     if (random.chance(fault_plan.leave_chance) && cluster.members().size() > 1) {
       cluster.leave(random_member(cluster, random));
     }
@@ -140,13 +141,13 @@ class Survival : public testing::TestWithParam<Case> {
       try {
         totals.failures += run(cluster, random);
         const bool may_lose = scenario.variation.copies == 1 && totals.failures > 0;
-        if (cluster.lost() > 0 && !may_lose) throw Violation("rows were lost");
+        if (cluster.rows_lost() > 0 && !may_lose) throw Violation("rows were lost");
       } catch (const std::exception& violation) {
         ADD_FAILURE() << violation.what() << "\n" << describe(cluster) << replay_command;
         return totals;
       }
       totals.reads += cluster.reads();
-      totals.lost += cluster.lost();
+      totals.lost += cluster.rows_lost();
       totals.generations += cluster.generations();
     }
     std::cout << totals.failures << " failures in " << totals.generations << " generations, "
@@ -171,7 +172,7 @@ class Survival : public testing::TestWithParam<Case> {
 
 TEST_P(Survival, With_two_copies_one_failure_at_a_time_loses_no_row_and_duplicates_no_update) {
   const Totals totals = sweep([](Scenario& scenario, Random& random) {
-    scenario.newcomers = static_cast<uint32_t>(random.below(3));
+    scenario.joining_nodes = static_cast<uint32_t>(random.below(3));
     return FaultPlan{.changes = 1 + static_cast<uint32_t>(random.below(3)), .leave_chance = 0.2};
   });
   EXPECT_EQ(totals.lost, 0u);
@@ -183,7 +184,7 @@ TEST_P(Survival, With_two_copies_one_failure_at_a_time_loses_no_row_and_duplicat
 TEST_P(Survival, With_one_copy_no_update_is_lost_or_duplicated_when_nodes_join_or_leave) {
   const Totals totals = sweep([](Scenario& scenario, Random& random) {
     scenario.variation.copies = 1;
-    scenario.newcomers = 2;
+    scenario.joining_nodes = 2;
     if (random.chance(0.4)) scenario.table.large_bytes = random.below(200);
     return FaultPlan{
         .changes = 1 + static_cast<uint32_t>(random.below(3)), .kill = false, .leave_chance = 0.4};
@@ -194,7 +195,7 @@ TEST_P(Survival, With_one_copy_no_update_is_lost_or_duplicated_when_nodes_join_o
 TEST_P(Survival, With_one_copy_only_the_rows_of_a_failed_node_are_reset) {
   const Totals totals = sweep([](Scenario& scenario, Random& random) {
     scenario.variation.copies = 1;
-    scenario.newcomers = static_cast<uint32_t>(random.below(2));
+    scenario.joining_nodes = static_cast<uint32_t>(random.below(2));
     return FaultPlan{.changes = 1, .once_started = true};
   });
   if (seeds_.size() > 10) {
@@ -206,7 +207,7 @@ TEST_P(Survival, With_one_copy_only_the_rows_of_a_failed_node_are_reset) {
 void make_large(Scenario& scenario, Random& random) {
   scenario.nodes =
       std::max(scenario.variation.many_nodes, 3 + static_cast<uint32_t>(random.below(3)));
-  scenario.newcomers = 2;
+  scenario.joining_nodes = 2;
   scenario.rows = 40 + static_cast<uint32_t>(random.below(200));
   scenario.table.large_bytes = random.below(800);
   scenario.pauses_copying = scenario.seed % 3 == 0;
@@ -229,11 +230,11 @@ uint64_t run_with_migrations(SimulatedCluster& cluster, Random& random, uint32_t
       const bool at_start = mix(seed, 17, change) % 3 == 0;
       kills.push_back({victim, Instant{at_start ? 0 : end.ns / 10 * 9}, at_start});
     }
-    const auto world = oracle::random_world(mix(seed, 5, change), cluster.parties());
+    const auto world = oracle::random_world(mix(seed, 5, change), cluster.participant_count());
     cluster.run_generation(world, kills, end);
     failures += nodes - cluster.members().size();
     cut_short += cluster.cut_short();
-    if (cluster.has_newcomer() && random.chance(0.4)) cluster.join();
+    if (cluster.can_join() && random.chance(0.4)) cluster.join();
     if (cluster.members().size() > 2 && random.chance(0.1)) {
       cluster.leave(random_member(cluster, random));
     }
@@ -271,7 +272,7 @@ TEST(SurvivalDuringMigration, An_incomplete_handover_is_caught) {
 // A joining node follows node 2 in the ring, so the backups of node 2 move to it from node 0. Node
 // 2 fails during that move. Returns whether all rows have survived.
 bool survives_while_its_backups_move(uint64_t seed, Sabotage sabotage) {
-  Scenario scenario{.seed = seed, .nodes = 3, .newcomers = 1, .rows = 1000, .clocks = 20};
+  Scenario scenario{.seed = seed, .nodes = 3, .joining_nodes = 1, .rows = 1000, .clocks = 20};
   scenario.variation.copies = 2;
   scenario.table.staleness = parse_staleness("async");
   scenario.table.large_bytes = 0;
@@ -285,7 +286,7 @@ bool survives_while_its_backups_move(uint64_t seed, Sabotage sabotage) {
     cluster.run_generation(world, {{2, at, true}}, at + milliseconds(5));
     EXPECT_EQ(cluster.members().size(), 3u);
     finish_and_check(cluster, seed);
-    return cluster.lost() == 0;
+    return cluster.rows_lost() == 0;
   } catch (const Violation&) {
     return false;
   }
@@ -306,14 +307,15 @@ uint64_t fail_repeatedly(SimulatedCluster& cluster, Random& random, uint32_t& du
   uint32_t generation = 0;
   const auto run = [&](const std::vector<SimulatedCluster::Kill>& kills, Instant end) {
     const size_t nodes = cluster.members().size();
-    const auto world = oracle::random_world(mix(seed, 5, generation++), cluster.parties());
+    const auto world =
+        oracle::random_world(mix(seed, 5, generation++), cluster.participant_count());
     cluster.run_generation(world, kills, end);
     return cluster.members().size() < nodes;
   };
   const Instant first = random_instant(random, 30'000);
   if (!run({{number, first, true}}, first + milliseconds(80))) return 0;
   uint64_t failures = 1;
-  for (bool failed = true; failed && cluster.has_newcomer(); failures += failed) {
+  for (bool failed = true; failed && cluster.can_join(); failures += failed) {
     if (random.chance(0.5))
       run({}, random_instant(random, 20'000));  // a generation without the node
     cluster.rejoin(number);
@@ -329,7 +331,7 @@ TEST_P(Survival, A_node_that_fails_rejoins_and_fails_again_during_the_restore_lo
   const Seeds seed_range = seeds(8, 16);
   uint32_t during_restore = 0;
   const auto customise = [](Scenario& scenario, Random& random) {
-    scenario.newcomers = 2;
+    scenario.joining_nodes = 2;
     if (random.chance(0.5)) make_large(scenario, random);
   };
   const Totals totals =
@@ -356,7 +358,7 @@ void expect_equal_shares(const SimulatedCluster& cluster) {
 TEST(SurvivalBalance, Partitions_are_spread_evenly_after_a_node_joins_and_after_one_leaves) {
   for (uint64_t seed = 0; seed < 8; ++seed) {
     const bool large = seed & 1;
-    Scenario scenario{.seed = seed, .nodes = 3, .newcomers = 1, .rows = 1000, .clocks = 20};
+    Scenario scenario{.seed = seed, .nodes = 3, .joining_nodes = 1, .rows = 1000, .clocks = 20};
     scenario.variation = {.sparse = (seed & 2) != 0, .copies = seed & 4 ? 2U : 1U};
     scenario.table.staleness = parse_staleness("ssp(2)");
     if (large) scenario.table.large_bytes = 0;
@@ -369,10 +371,10 @@ TEST(SurvivalBalance, Partitions_are_spread_evenly_after_a_node_joins_and_after_
     expect_equal_shares(cluster);
     cluster.leave(1);
     cluster.run_until_balanced(world);
-    EXPECT_EQ(cluster.parties(), 3u) << seed;
+    EXPECT_EQ(cluster.participant_count(), 3u) << seed;
     expect_equal_shares(cluster);
     cluster.check_rows(world);
-    EXPECT_EQ(cluster.lost(), 0u) << seed;
+    EXPECT_EQ(cluster.rows_lost(), 0u) << seed;
   }
 }
 
@@ -383,7 +385,7 @@ TEST_P(Survival, Only_the_last_changes_of_a_failed_node_are_lost) {
     Random random(mix(seed, 12));
     Scenario scenario = varied_scenario(seed, GetParam(), random);
     scenario.secures = false;
-    scenario.table.pace = milliseconds(2);
+    scenario.table.sync_interval = milliseconds(2);
     scenario.clocks = 150;
     scenario.lag = milliseconds(50);
     SimulatedCluster cluster(scenario);
@@ -393,7 +395,7 @@ TEST_P(Survival, Only_the_last_changes_of_a_failed_node_are_lost) {
       sim::WorldOptions world;
       world.seed = seed;
       cluster.run_generation(world, {{victim, at, false}}, at + milliseconds(5));
-      cluster.shorten(5);
+      cluster.set_clocks(5);
       ASSERT_EQ(cluster.members().size(), scenario.nodes - 1);
       cluster.run_until_balanced(world);
       cluster.check_rows(world);
@@ -410,16 +412,16 @@ TEST_P(Survival, The_bookkeeping_does_not_grow_with_time) {
     Scenario scenario = random_scenario(7, GetParam(), random);
     scenario.nodes = 3;
     scenario.rows = 30;
-    scenario.table.pace = milliseconds(2);
+    scenario.table.sync_interval = milliseconds(2);
     scenario.clocks = longer == 0 ? 40 : 400;
     SimulatedCluster cluster(scenario);
     sim::WorldOptions world;
     world.seed = 7;
     ASSERT_TRUE(cluster.run_generation(world, {}, kNoEnd).finished);
-    most[longer] = cluster.most();
-    EXPECT_EQ(cluster.left().log_bytes, 0u);
+    most[longer] = cluster.peak_bookkeeping();
+    EXPECT_EQ(cluster.final_bookkeeping().log_bytes, 0u);
     // The backup of a rotated partition is a retained copy, and it must be the only one.
-    EXPECT_LE(cluster.left().retained_partitions,
+    EXPECT_LE(cluster.final_bookkeeping().retained_partitions,
               scenario.table.placement.rotates() ? scenario.rows : 0);
   }
   EXPECT_LT(most[1].directory_entries, 2 * most[0].directory_entries + 200);
@@ -446,7 +448,7 @@ TEST_P(SurvivalControl, The_defect_is_caught_by_the_oracle) {
     try {
       SimulatedCluster cluster(scenario);
       run_generations(cluster, seed, random, {.changes = 2, .once_started = true});
-      if (cluster.lost() > 0) throw Violation("rows were lost");
+      if (cluster.rows_lost() > 0) throw Violation("rows were lost");
     } catch (const std::exception& violation) {
       ++caught;
       example = violation.what();

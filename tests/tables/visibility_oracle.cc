@@ -272,7 +272,7 @@ void Worker::check(uint32_t table, Key key, const float* row) {
     uint64_t& hash = ledger_.hashes[self().value];
     for (const float count : seen) hash = mix(hash, std::bit_cast<uint32_t>(count));
   }
-  ledger_.missing_and_extra = std::max(ledger_.missing_and_extra, missing_and_extra_);
+  ledger_.max_inexact_cells = std::max(ledger_.max_inexact_cells, missing_and_extra_);
 }
 
 void Worker::check_cell(uint32_t table, WorkerId writer, uint32_t clock, float seen,

@@ -79,7 +79,7 @@ struct Ledger {
   // The largest number of inexact cells in a row that was read under a staleness bound. Another
   // worker's cell is inexact if it is of an earlier clock than the reader's and lacks updates, or
   // if it is of the same or a later clock and is not zero.
-  uint64_t missing_and_extra = 0;
+  uint64_t max_inexact_cells = 0;
   // By worker: a hash of all that it has read. Filled only if the test has resized it.
   std::vector<uint64_t> hashes;
   // The sum and the number of the staleness values (lags in clocks) that the tables have measured

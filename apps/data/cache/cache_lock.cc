@@ -38,9 +38,10 @@ ProcessActivity activity_of(const std::string& process) {
 
 }  // namespace
 
-CacheLock::CacheLock(const std::string& path, const std::string& does, const Say& say)
+CacheLock::CacheLock(const std::string& path, const std::string& holder_action,
+                     const OnProgress& on_progress)
     : file_(open_regular_file(path, O_RDWR | O_CREAT)) {
-  held_ = file_ >= 0 && wait(does, say);
+  held_ = file_ >= 0 && wait(holder_action, on_progress);
   if (!held_) return;
   const std::string pid_line = fmt::format("{}\n", ::getpid());
   [[maybe_unused]] const bool written =
@@ -52,18 +53,19 @@ CacheLock::~CacheLock() {
 }
 
 // Returns false if the file system has no locks, or if the holder makes no progress.
-bool CacheLock::wait(const std::string& does, const Say& say) const {
+bool CacheLock::wait(const std::string& holder_action, const OnProgress& on_progress) const {
   std::string previous_cpu_time;
   for (int polls = 0, idle = 0; ::flock(file_, LOCK_EX | LOCK_NB) != 0; ++polls) {
     if (errno != EWOULDBLOCK && errno != EINTR) return false;
-    const std::string process = holder(), holder_text = "process " + process + ", which " + does;
+    const std::string process = holder(),
+                      holder_text = "process " + process + ", which " + holder_action;
     const ProcessActivity activity = activity_of(process);
     const bool is_active = activity.cpu_time.empty() || activity.cpu_time != previous_cpu_time;
     idle = is_active ? 0 : idle + (activity.stopped ? kStoppedPollWeight : 1);
     previous_cpu_time = activity.cpu_time;
-    if (polls == kPollsBeforeReport && say) say("waiting for " + holder_text);
+    if (polls == kPollsBeforeReport && on_progress) on_progress("waiting for " + holder_text);
     if (idle >= kMaxIdlePolls) {
-      if (say) say("no longer waiting for " + holder_text + ": it is stopped");
+      if (on_progress) on_progress("no longer waiting for " + holder_text + ": it is stopped");
       return false;
     }
     ::usleep(kPollUs);

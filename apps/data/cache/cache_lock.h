@@ -11,12 +11,13 @@ namespace hemiola {
 
 class CacheLock {
  public:
-  using Say = std::function<void(const std::string&)>;  // shows a message to the user
+  using OnProgress = std::function<void(const std::string&)>;  // shows a message to the user
 
-  // Waits for the lock on the file `path`. Messages that tell the user about the wait go to `say`
-  // if it is set. `does` is the phrase in them for what the holder is doing, such as "fetches the
-  // data".
-  CacheLock(const std::string& path, const std::string& does, const Say& say);
+  // Waits for the lock on the file `path`. Messages that tell the user about the wait go to
+  // `on_progress` if it is set. `holder_action` is the phrase in them for what the holder is doing,
+  // such as "fetches the data".
+  CacheLock(const std::string& path, const std::string& holder_action,
+            const OnProgress& on_progress);
   ~CacheLock();
   CacheLock(const CacheLock&) = delete;
   CacheLock& operator=(const CacheLock&) = delete;
@@ -24,7 +25,8 @@ class CacheLock {
   bool held() const { return held_; }  // false if it stopped waiting, or locking is impossible
 
  private:
-  bool wait(const std::string& does, const Say& say) const;  // true if it got the lock
+  // Returns whether it got the lock.
+  bool wait(const std::string& holder_action, const OnProgress& on_progress) const;
   std::string holder() const;  // the process id that is written in the lock file
 
   const int file_;  // the descriptor of the lock file

@@ -84,8 +84,8 @@ class ChecksumComputer final : public Digest {
   const Runner& run_;
 };
 
-// Attaches the stored checksums to the mapped arrays, and verifies all but the large in_parts()
-// ones.
+// Attaches the stored checksums to the mapped arrays, and verifies all but the large
+// verified_lazily() ones.
 class ChecksumVerifier final : public Digest {
  public:
   ChecksumVerifier(const Runner& run, std::vector<uint32_t> sums, bool verify_all)
@@ -99,7 +99,7 @@ class ChecksumVerifier final : public Digest {
     at_ += pages;
     add(name, array_sums);
     bytes.expect({array_sums.begin(), array_sums.end()});
-    if (!verify_all_ && in_parts_ && bytes.size() > kVerifyLazilyFrom) return;
+    if (!verify_all_ && verified_lazily_ && bytes.size() > kVerifyLazilyFrom) return;
     std::atomic<bool> intact = true;
     for_parts(run_, bytes.size(), [&](size_t begin, size_t end) {
       if (!bytes.verify(begin, end)) intact = false;
@@ -219,16 +219,17 @@ std::optional<uint64_t> try_map_cache(const std::string& folder, const Runner& r
   try {
     return map_cache(folder, run, visit);
   } catch (const Error& e) {
-    if (options.say) options.say(std::string(e.what()) + "; the data cache is rebuilt");
+    if (options.on_progress)
+      options.on_progress(std::string(e.what()) + "; the data cache is rebuilt");
     return {};
   }
 }
 
 // Wraps a Runner so that it reports progress. In parse_lines(), every task but one parses a chunk.
 Runner with_progress(const Runner& run, const CacheOptions& options, const CacheSource& from) {
-  if (!options.say) return run;
+  if (!options.on_progress) return run;
   const std::string what = "caching " + from.title + " for this and later runs";
-  options.say(what + ", " + human_bytes(from.bytes));
+  options.on_progress(what + ", " + human_bytes(from.bytes));
   auto chunks = std::make_shared<uint64_t>(0), reported = std::make_shared<uint64_t>(0);
   return [=, &run, &options](size_t count, const std::function<void(size_t)>& task) {
     run(count, task);
@@ -236,7 +237,7 @@ Runner with_progress(const Runner& run, const CacheOptions& options, const Cache
     const uint64_t read = *chunks * Chunks::kChunkBytes;
     if (read < *reported + std::max<uint64_t>(from.bytes / 10, uint64_t{256} << 20)) return;
     *reported = read;
-    options.say(what + ": " + human_bytes(read) + " of text read");
+    options.on_progress(what + ": " + human_bytes(read) + " of text read");
   };
 }
 
@@ -343,7 +344,7 @@ uint64_t read_cached(const CacheOptions& options, const CacheSource& from, const
     read(run);
     return from.is_derived ? 0 : digest_of(visit, run);
   };
-  if (options.folder.empty() || from.version.empty() || from.bytes < options.from_bytes) {
+  if (options.folder.empty() || from.version.empty() || from.bytes < options.min_bytes) {
     return in_memory();
   }
   const std::string prefix = options.folder + "/" + from.name + "-" +
@@ -356,7 +357,7 @@ uint64_t read_cached(const CacheOptions& options, const CacheSource& from, const
     return from.is_derived ? 0 : digest;
   };
   const std::string title = from.title.empty() ? "the data" : from.title;
-  const CacheLock lock(prefix + ".lock", "caches " + title, options.say);
+  const CacheLock lock(prefix + ".lock", "caches " + title, options.on_progress);
   if (const auto digest = try_map_cache(folder, run, options, visit))
     return offer_to_peers(*digest);
   clear();
@@ -383,7 +384,8 @@ uint64_t read_cached(const CacheOptions& options, const CacheSource& from, const
   } catch (const DiskError& e) {
     clear();
     fs::remove_all(unfinished, error);
-    if (options.say) options.say(std::string(e.what()) + "; the data stay in memory");
+    if (options.on_progress)
+      options.on_progress(std::string(e.what()) + "; the data stay in memory");
     return in_memory();
   } catch (...) {
     clear();

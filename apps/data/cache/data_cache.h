@@ -30,8 +30,8 @@ namespace hemiola {
 // A visitor for the fields of a data set. A data set is a struct that lists them in its method
 // fields(), which takes a DataFields& f, as in `f("user", user), f("names", names)`. Checksums are
 // normally verified when a cache is mapped, but not those of a large array that is listed with
-// f.in_parts("user", user). Its readers must instead call BigArray::check(), which verifies the
-// checksums, on each range before they read it.
+// f.verified_lazily("user", user). Its readers must instead call BigArray::check(), which verifies
+// the checksums, on each range before they read it.
 class DataFields {
  public:
   virtual ~DataFields() = default;
@@ -56,10 +56,10 @@ class DataFields {
   }
 
   template <class T>
-  void in_parts(const char* name, BigArray<T>& array) {
-    in_parts_ = true;
+  void verified_lazily(const char* name, BigArray<T>& array) {
+    verified_lazily_ = true;
     (*this)(name, array);
-    in_parts_ = false;
+    verified_lazily_ = false;
   }
 
  protected:
@@ -67,7 +67,7 @@ class DataFields {
   virtual void number(const std::string& name, double& value) = 0;  // integers must be below 2^53
   virtual void text(const std::string& name, std::string& value) = 0;
 
-  bool in_parts_ = false;  // whether the current array was listed with in_parts()
+  bool verified_lazily_ = false;  // whether the current array was listed with verified_lazily()
 
  private:
   std::string path_;  // the name of the current field, such as "train.user"
@@ -92,18 +92,18 @@ class CachePeers {
 struct CacheOptions {
   std::string folder;    // holds all caches; empty disables caching
   std::string settings;  // the parser's settings as text; different settings get different caches
-  uint64_t from_bytes = uint64_t{64} << 20;  // smaller data are parsed in every run
-  uint64_t memory = 0;  // limit on the resident bytes of caches; 0 for no limit
-  std::function<void(const std::string&)> say;  // receives progress messages; may be empty
-  CachePeers* peers = nullptr;                  // null if the data are not shared with other nodes
+  uint64_t min_bytes = uint64_t{64} << 20;  // smaller data are parsed in every run
+  uint64_t memory = 0;                      // limit on the resident bytes of caches; 0 for no limit
+  std::function<void(const std::string&)> on_progress;  // receives progress messages; may be empty
+  CachePeers* peers = nullptr;  // null if the data are not shared with other nodes
 };
 
 // Identifies the input from which a data set is built.
 struct CacheSource {
-  std::string name;     // the name of its cache
-  std::string version;  // changes when the cache is out of date; empty if unknown
-  uint64_t bytes = 0;   // the size of the input, which is compared with CacheOptions::from_bytes
-  std::string title;    // shown in progress messages; empty for no messages
+  std::string name;         // the name of its cache
+  std::string version;      // changes when the cache is out of date; empty if unknown
+  uint64_t bytes = 0;       // the size of the input, which is compared with CacheOptions::min_bytes
+  std::string title;        // shown in progress messages; empty for no messages
   bool is_derived = false;  // derived from another data set, not read from files
 };
 // For a data set that is read from `files`. `source` is what the user has specified, such as a
@@ -124,9 +124,9 @@ inline constexpr const char* kCacheManifest = "manifest.json";
 inline constexpr const char* kCachePageSums = "page-sums";
 
 // Maps the cache in `folder` into the data set and returns its digest. Large arrays that were
-// declared with in_parts() are verified only when they are read, unless `verify_all` is set. Throws
-// Error if the cache is missing or damaged, or if its folder is a copy of the one that Hemiola
-// wrote.
+// declared with verified_lazily() are verified only when they are read, unless `verify_all` is set.
+// Throws Error if the cache is missing or damaged, or if its folder is a copy of the one that
+// Hemiola wrote.
 uint64_t map_cache(const std::string& folder, const Runner& run, const VisitFields& visit,
                    bool verify_all = false);
 

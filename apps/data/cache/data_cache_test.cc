@@ -35,7 +35,7 @@ class Cached : public testing::Test {
   Cached() { source_ = folder_.write("source.txt", "1"); }
 
   uint64_t read(Set& set) {
-    return read_cached(options_, cache_source_of_files({source_}), in_order, set,
+    return read_cached(options_, cache_source_of_files({source_}), run_sequentially, set,
                        [&](Set& into, const Runner&) {
                          ++parsed_;
                          for (uint32_t i = 0; i < 100'000; ++i) into.numbers.push_back(i * i);
@@ -65,7 +65,7 @@ class Cached : public testing::Test {
 
   const test::TempFolder folder_;
   std::string source_;
-  CacheOptions options_{.folder = folder_.path("cached"), .settings = "", .from_bytes = 0};
+  CacheOptions options_{.folder = folder_.path("cached"), .settings = "", .min_bytes = 0};
   int parsed_ = 0;
 };
 
@@ -118,7 +118,7 @@ TEST_F(Cached, Resident_pages_are_released_when_the_memory_limit_is_reached) {
 TEST_F(Cached, A_small_file_is_parsed_each_time_and_has_the_same_digest) {
   Set cached, plain;
   const uint64_t digest = read(cached);
-  options_.from_bytes = 100;
+  options_.min_bytes = 100;
   EXPECT_EQ(read(plain), digest);
   expect_all(plain);
   EXPECT_EQ(parsed_, 2);
@@ -164,7 +164,7 @@ void damage(const std::string& folder, const std::string& name) {
 
 TEST_F(Cached, A_damaged_cache_is_rebuilt) {
   std::string messages;
-  options_.say = [&](const std::string& line) { messages += line + "\n"; };
+  options_.on_progress = [&](const std::string& line) { messages += line + "\n"; };
   Set first;
   read(first);
   int damaged_files = 0;
@@ -192,8 +192,8 @@ TEST_F(Cached, A_parse_error_leaves_no_cache_behind) {
     into.numbers.push_back(1);
     throw Error("source.txt:1: expected a number");
   };
-  EXPECT_THROW(read_cached(options_, cache_source_of_files({source_}), in_order, set, fails),
-               Error);
+  EXPECT_THROW(
+      read_cached(options_, cache_source_of_files({source_}), run_sequentially, set, fails), Error);
   EXPECT_EQ(cache_count(), 0U);
 }
 
@@ -201,7 +201,7 @@ TEST_F(Cached, The_data_stay_in_memory_if_the_cache_folder_is_unusable) {
   folder_.write("file", "");
   options_.folder = folder_.path("file");
   std::string messages;
-  options_.say = [&](const std::string& line) { messages = line; };
+  options_.on_progress = [&](const std::string& line) { messages = line; };
   Set set;
   read(set);
   expect_all(set);

@@ -122,9 +122,9 @@ std::optional<uint64_t> RemoteCache::fetch(const CacheOptions& options, const Ru
   std::error_code error;
   std::filesystem::create_directories(options.folder, error);
   // The nodes of one machine share the download.
-  const CacheLock lock(prefix + ".lock", "fetches the data", options.say);
+  const CacheLock lock(prefix + ".lock", "fetches the data", options.on_progress);
   if (!map_if_intact(folder, *digest, run, visit)) {
-    if (options.say) options.say("fetching the data from another node");
+    if (options.on_progress) options.on_progress("fetching the data from another node");
     const std::string unfinished = fmt::format("{}.part{}", folder, ::getpid());
     std::filesystem::remove_all(unfinished, error);
     try {

@@ -9,12 +9,12 @@
 // transferred, because every node can compute them.
 //
 // In this example, load() stands for the caller's function that loads the data with the given
-// CacheOptions. Data smaller than `from_bytes` are not cached, and `peers` is the object through
+// CacheOptions. Data smaller than `min_bytes` are not cached, and `peers` is the object through
 // which the cache is shared; load() passes it to read_cached() in data_cache.h. `exchange` is the
 // FileExchange, which transfers files between nodes, and `data` has the settings that name the data
 // files.
 //
-//   RemoteCache remote(exchange, data, [&] { load({.from_bytes = 0, .peers = &remote}); });
+//   RemoteCache remote(exchange, data, [&] { load({.min_bytes = 0, .peers = &remote}); });
 //   load({.peers = &remote});  // calls remote.fetch() and remote.offer()
 //   remote.finish_loading();
 //
@@ -39,7 +39,7 @@ bool sees_files(const DataOptions& data);
 class RemoteCache final : public CachePeers {
  public:
   // Small data sets are normally not cached. If a peer asks for one, `build_cache` is called in the
-  // exchange's thread, and must load the data again with `from_bytes = 0` and `peers = this`.
+  // exchange's thread, and must load the data again with `min_bytes = 0` and `peers = this`.
   RemoteCache(std::shared_ptr<FileExchange> exchange, const DataOptions& data,
               std::function<void()> build_cache);
   ~RemoteCache() override;

@@ -17,7 +17,9 @@ struct RemoteSet {
   BigArray<uint64_t> none;
   std::string text;
 
-  void fields(DataFields& f) { f.in_parts("numbers", numbers), f("none", none), f("text", text); }
+  void fields(DataFields& f) {
+    f.verified_lazily("numbers", numbers), f("none", none), f("text", text);
+  }
 };
 
 // Copies files from a single peer in the same process.
@@ -62,9 +64,9 @@ struct CachingNode {
     return options;
   }
 
-  uint64_t read(RemoteSet& into, uint64_t from_bytes) {
-    const CacheOptions options{.folder = data.cache, .from_bytes = from_bytes, .peers = &remote};
-    return read_cached(options, cache_source_of_job(data), in_order, into,
+  uint64_t read(RemoteSet& into, uint64_t min_bytes) {
+    const CacheOptions options{.folder = data.cache, .min_bytes = min_bytes, .peers = &remote};
+    return read_cached(options, cache_source_of_job(data), run_sequentially, into,
                        [this](RemoteSet& parsed, const Runner&) {
                          parsed.text = text_in(data.train);
                          if (parsed.text.empty()) throw MissingFile(data.train);

@@ -34,12 +34,12 @@ bool is_unix_time(double value) {
          (value >= 1e3 * kYear1980 && value < 1e3 * kYear2100);
 }
 
-DetectedColumn::DetectedColumn(const Records& records, size_t place) : lines_(records.size()) {
+DetectedColumn::DetectedColumn(const Records& records, size_t position) : lines_(records.size()) {
   constexpr size_t kLongestId = 100, kMinBlanksInProse = 3;
   constexpr float kMaxRating = 100;
   for (const std::vector<std::string>& record : records) {
-    if (place >= record.size()) continue;
-    const std::string_view text = record[place];
+    if (position >= record.size()) continue;
+    const std::string_view text = record[position];
     ++counts_[text];
     float value = 0;
     if (number::is_float(text, value)) {
@@ -53,7 +53,7 @@ DetectedColumn::DetectedColumn(const Records& records, size_t place) : lines_(re
     amounts_ += is_amount(text);
     const bool date = is_date(text);
     dates_ += date;
-    moments_ += date && text.find(':') != text.npos;
+    date_times_ += date && text.find(':') != text.npos;
     const auto blanks = static_cast<size_t>(std::count(text.begin(), text.end(), ' '));
     texts_ += text.size() > kLongestId || blanks >= kMinBlanksInProse;
   }
@@ -65,11 +65,11 @@ bool DetectedColumn::are_classes() const {
          counts_.size() <= kMaxDistinctClasses && lines_ >= kMinLinesPerClass * counts_.size();
 }
 
-bool DetectedColumn::are_names() const {
+bool DetectedColumn::are_mostly_unique() const {
   return lines_ >= kMinLinesToJudge && 10 * counts_.size() >= 9 * lines_;
 }
 
-std::string_view DetectedColumn::always() const {
+std::string_view DetectedColumn::constant_value() const {
   return lines_ >= kMinLinesToJudge && counts_.size() == 1 ? counts_.begin()->first : "";
 }
 

@@ -17,8 +17,8 @@ bool is_unix_time(double value);
 
 class DetectedColumn {
  public:
-  // Examines the column with the index `place`. `records` must outlive this object.
-  DetectedColumn(const Records& records, size_t place);
+  // Examines the column with the index `position`. `records` must outlive this object.
+  DetectedColumn(const Records& records, size_t position);
 
   // The following hold if at least 90 % of the lines have such a value, so a few may be malformed.
   bool are_numbers() const { return most(numbers_); }
@@ -28,7 +28,7 @@ class DetectedColumn {
   bool are_amounts() const { return most(amounts_); }
   bool are_dates() const { return most(dates_); }
   // Dates with a time of day.
-  bool are_moments() const { return most(moments_); }
+  bool are_date_times() const { return most(date_times_); }
   // Seconds or milliseconds since 1970.
   bool are_unix_times() const { return most(unix_times_); }
   // Text with at least three spaces or more than 100 characters.
@@ -39,12 +39,12 @@ class DetectedColumn {
   bool are_classes() const;
   // The values seem to identify their lines: there are at least 50 lines, and at least 90 % as many
   // distinct values.
-  bool are_names() const;
+  bool are_mostly_unique() const;
   // Whether the values are too large to be ratings, and so are probably counts: more than 1 %
   // of the lines have a number with a magnitude above 100.
   bool exceeds_rating_scale() const { return 100 * beyond_scale_ > lines_; }
   // The value that all lines share, if there are at least 50 lines. Otherwise it is empty.
-  std::string_view always() const;
+  std::string_view constant_value() const;
   bool has(std::string_view value) const { return counts_.contains(value); }
   bool shares_value_with(const DetectedColumn& other) const;
 
@@ -52,7 +52,7 @@ class DetectedColumn {
   bool most(size_t lines) const { return lines_ > 0 && 10 * lines >= 9 * lines_; }
 
   // The number of all lines, and of those whose value is of each kind.
-  size_t lines_ = 0, numbers_ = 0, ids_ = 0, amounts_ = 0, dates_ = 0, moments_ = 0,
+  size_t lines_ = 0, numbers_ = 0, ids_ = 0, amounts_ = 0, dates_ = 0, date_times_ = 0,
          unix_times_ = 0, texts_ = 0, beyond_scale_ = 0;
   std::unordered_map<std::string_view, size_t> counts_;  // how often each value occurs
 };

@@ -27,8 +27,8 @@ TEST(ColumnDetectionTest, Dates_and_times_are_recognised_in_several_formats) {
   for (const char* other : {"1997", "1-2", "555-12-3456", "B003L2P8ZG", "1.2.3.4", "1997-09/20"}) {
     EXPECT_FALSE(dates(other)) << other;
   }
-  EXPECT_TRUE(DetectedColumn(column({"1997-09-20 03:05"}), 0).are_moments());
-  EXPECT_FALSE(DetectedColumn(column({"1997-09-20"}), 0).are_moments());
+  EXPECT_TRUE(DetectedColumn(column({"1997-09-20 03:05"}), 0).are_date_times());
+  EXPECT_FALSE(DetectedColumn(column({"1997-09-20"}), 0).are_date_times());
   EXPECT_TRUE(DetectedColumn(column({"874724710", "874724710123"}), 0).are_unix_times());
   EXPECT_FALSE(DetectedColumn(column({"242", "5000000000"}), 0).are_unix_times());
 }
@@ -37,14 +37,15 @@ TEST(ColumnDetectionTest, Classes_repeat_names_are_unique_and_constants_are_neit
   std::vector<std::string> names;
   for (int i = 0; i < 100; ++i) names.push_back("n" + std::to_string(i));
   const Records many = column(names), few = column({"yes", "no"}, 50), one = column({"1"}, 100);
-  EXPECT_TRUE(DetectedColumn(many, 0).are_names());
+  EXPECT_TRUE(DetectedColumn(many, 0).are_mostly_unique());
   EXPECT_FALSE(DetectedColumn(many, 0).are_classes());
   EXPECT_TRUE(DetectedColumn(few, 0).are_classes());
-  EXPECT_FALSE(DetectedColumn(few, 0).are_names());
+  EXPECT_FALSE(DetectedColumn(few, 0).are_mostly_unique());
   EXPECT_FALSE(DetectedColumn(one, 0).are_classes());
-  EXPECT_EQ(DetectedColumn(one, 0).always(), "1");
-  EXPECT_EQ(DetectedColumn(few, 0).always(), "");
-  EXPECT_EQ(DetectedColumn(column({"1"}), 0).always(), "") << "one line is too little evidence";
+  EXPECT_EQ(DetectedColumn(one, 0).constant_value(), "1");
+  EXPECT_EQ(DetectedColumn(few, 0).constant_value(), "");
+  EXPECT_EQ(DetectedColumn(column({"1"}), 0).constant_value(), "")
+      << "one line is too little evidence";
 }
 
 TEST(ColumnDetectionTest, Values_above_100_exceed_the_rating_scale) {

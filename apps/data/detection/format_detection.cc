@@ -21,7 +21,7 @@
 namespace hemiola {
 namespace {
 
-using Holds = DetectedFormat::Holds;
+using Content = DetectedFormat::Content;
 
 constexpr size_t kMaxSampledRecords = 2000;
 constexpr size_t kMaxLabels = 2;
@@ -111,16 +111,16 @@ std::string common_word(const Records& records) {
   return found == counts.end() || found->second < 5 ? "" : found->first;
 }
 
-// Names of columns that hold counts and not ratings, in the syntax of ColumnRole::usual.
+// Names of columns that hold counts and not ratings, in the syntax of ColumnRole::usual_names.
 constexpr std::string_view kCountColumnNames =
     "*count *counts *plays *clicks *views *visits *listens *purchases *orders quantity qty";
 
 // Records the detected columns as settings, in case the reader's defaults would choose others.
 void name_columns(DetectedFormat& format) {
   const Columns& columns = format.columns;
-  for (size_t r = 0; r < columns.places.size(); ++r) {
-    if (columns.places[r] == Columns::kNone) continue;
-    format.named[std::string(rating_roles()[r].name)] = {columns.called(r)};
+  for (size_t r = 0; r < columns.positions.size(); ++r) {
+    if (columns.positions[r] == Columns::kNone) continue;
+    format.named[std::string(rating_roles()[r].name)] = {columns.selector_of(r)};
   }
 }
 
@@ -130,8 +130,8 @@ class FirstLines {
  public:
   FirstLines(Records records, const Columns& ratings, const Columns& triples, bool has_label)
       : records_(std::move(records)), ratings_(ratings), triples_(triples), has_label_(has_label) {
-    const bool heading = ratings.heading > 0 || triples.heading > 0;
-    if (heading && !records_.empty()) records_.erase(records_.begin());
+    const bool has_header = ratings.header_line > 0 || triples.header_line > 0;
+    if (has_header && !records_.empty()) records_.erase(records_.begin());
     for (size_t c = 0; c < std::min(ratings.count, kMaxUnnamedColumns); ++c) {
       columns_.emplace_back(records_, c);
     }
@@ -139,33 +139,33 @@ class FirstLines {
 
   DetectedFormat detect() const {
     const size_t count = ratings_.count;
-    if (triples_.by_name) return make_format(Holds::triples, triples_);
+    if (triples_.by_name) return make_format(Content::triples, triples_);
     if (ratings_.by_name) return ratings_or_clicks();
     const bool ids = columns_[0].are_ids() && columns_[1].are_ids();
     if (count == 2) return format_of_two_columns(ids);
     if (count > kMaxUnnamedColumns || !ids || has_label_)
-      return make_format(Holds::table, ratings_);
+      return make_format(Content::table, ratings_);
     if (begins_with_time()) return format_after_time_column();
-    if (ends_in_class() || has_amounts()) return make_format(Holds::table, ratings_);
+    if (ends_in_class() || has_amounts()) return make_format(Content::table, ratings_);
     // A header that does not mention users, above numeric columns, indicates a table:
     // `age,town,price`.
     const bool named_as_rating = has_rating_name();
-    const bool header_suggests_table =
-        ratings_.heading > 0 && !named_as_rating && has_numbers() && !columns_[2].are_unix_times();
+    const bool header_suggests_table = ratings_.header_line > 0 && !named_as_rating &&
+                                       has_numbers() && !columns_[2].are_unix_times();
     // A header that names a rating column outweighs missing values in that column.
-    if (!(named_as_rating && ratings_.heading > 0) && !columns_[2].are_numbers()) {
+    if (!(named_as_rating && ratings_.header_line > 0) && !columns_[2].are_numbers()) {
       if (columns_[2].are_dates() && !header_suggests_table)
-        return with_places({0, 1, Columns::kNone});
-      return make_format(count == 3 && !header_suggests_table ? Holds::triples : Holds::table,
+        return with_positions({0, 1, Columns::kNone});
+      return make_format(count == 3 && !header_suggests_table ? Content::triples : Content::table,
                          triples_);
     }
     if (header_suggests_table) {
-      DetectedFormat format = make_format(Holds::table, ratings_);
+      DetectedFormat format = make_format(Content::table, ratings_);
       format.ambiguous = true;
       return format;
     }
     DetectedFormat format =
-        third_column_holds_tails() ? make_format(Holds::triples, triples_) : ratings_or_clicks();
+        third_column_holds_tails() ? make_format(Content::triples, triples_) : ratings_or_clicks();
     format.ambiguous = count == 3 && columns_[0].are_numbers() && columns_[1].are_numbers();
     return format;
   }
@@ -177,13 +177,13 @@ class FirstLines {
            });
   }
 
-  DetectedFormat make_format(Holds holds, const Columns& columns) const {
+  DetectedFormat make_format(Content content, const Columns& columns) const {
     DetectedFormat format;
-    format.holds = holds;
+    format.content = content;
     format.columns = columns;
-    for (const size_t place : columns.places) {
-      const bool present = !records_.empty() && place < records_[0].size();
-      format.first.push_back(present ? records_[0][place] : "");
+    for (const size_t position : columns.positions) {
+      const bool present = !records_.empty() && position < records_[0].size();
+      format.sample_values.push_back(present ? records_[0][position] : "");
     }
     return format;
   }
@@ -194,8 +194,8 @@ class FirstLines {
   static constexpr size_t kMaxUnnamedColumns = 5;
 
   bool has_rating_name() const {
-    return ratings_.places[2] != Columns::kNone &&
-           place_by_usual_name({ratings_.names[2]}, rating_roles()[2].usual) == 0;
+    return ratings_.positions[2] != Columns::kNone &&
+           position_by_usual_name({ratings_.names[2]}, rating_roles()[2].usual_names) == 0;
   }
 
   bool has_numbers() const {
@@ -209,29 +209,29 @@ class FirstLines {
 
   // The file has users and items. It holds ratings if a numeric column is plausible as such.
   DetectedFormat ratings_or_clicks() const {
-    const size_t place = ratings_.places[2];
-    if (place == Columns::kNone) return make_format(Holds::clicks, ratings_);
-    const DetectedColumn values(records_, place);
+    const size_t position = ratings_.positions[2];
+    if (position == Columns::kNone) return make_format(Content::clicks, ratings_);
+    const DetectedColumn values(records_, position);
     std::string why;
-    if (values.are_numbers() && !values.always().empty()) {
-      why = std::string(kAlwaysPrefix) + std::string(values.always());
-    } else if (!(ratings_.heading > 0 && has_rating_name()) &&
-               (values.exceeds_rating_scale() || names_no_ratings(ratings_.names[2]))) {
+    if (values.are_numbers() && !values.constant_value().empty()) {
+      why = std::string(kAlwaysPrefix) + std::string(values.constant_value());
+    } else if (!(ratings_.header_line > 0 && has_rating_name()) &&
+               (values.exceeds_rating_scale() || is_time_or_count_name(ratings_.names[2]))) {
       why = "does not look like ratings";
     }
-    DetectedFormat format = make_format(why.empty() ? Holds::ratings : Holds::clicks, ratings_);
-    format.no_ratings = why;
+    DetectedFormat format = make_format(why.empty() ? Content::ratings : Content::clicks, ratings_);
+    format.why_not_ratings = why;
     return format;
   }
 
   // Two columns hold either clicks or a table, such as texts and their classes.
   DetectedFormat format_of_two_columns(bool ids) const {
     const DetectedColumn &first = columns_[0], &last = columns_[1];
-    const bool classes = last.are_classes() && (first.are_names() || first.is_prose());
+    const bool classes = last.are_classes() && (first.are_mostly_unique() || first.is_prose());
     if (ids && !classes && !(first.are_classes() && last.is_prose())) {
-      return make_format(Holds::clicks, ratings_);
+      return make_format(Content::clicks, ratings_);
     }
-    DetectedFormat format = make_format(Holds::table, ratings_);
+    DetectedFormat format = make_format(Content::table, ratings_);
     format.ambiguous = ids;
     return format;
   }
@@ -239,21 +239,22 @@ class FirstLines {
   // Whether a time precedes the user and the item, as in `1997-09-20 03:05:10,ann,dune`.
   bool begins_with_time() const {
     const DetectedColumn &time = columns_[0], &user = columns_[1], &item = columns_[2];
-    if (ratings_.heading > 0 || !item.are_ids() || item.are_classes()) return false;
+    if (ratings_.header_line > 0 || !item.are_ids() || item.are_classes()) return false;
     const bool words = !user.are_numbers() && !item.are_numbers();
-    return time.are_moments() || (words && (time.are_dates() || time.are_unix_times()));
+    return time.are_date_times() || (words && (time.are_dates() || time.are_unix_times()));
   }
   DetectedFormat format_after_time_column() const {
     const bool has_rating = columns_.size() > 3 && columns_[3].are_numbers() &&
-                            !columns_[3].exceeds_rating_scale() && columns_[3].always().empty();
-    return with_places({1, 2, has_rating ? 3 : Columns::kNone});
+                            !columns_[3].exceeds_rating_scale() &&
+                            columns_[3].constant_value().empty();
+    return with_positions({1, 2, has_rating ? 3 : Columns::kNone});
   }
 
-  DetectedFormat with_places(std::vector<size_t> places) const {
+  DetectedFormat with_positions(std::vector<size_t> positions) const {
     Columns columns = ratings_;
-    columns.places = std::move(places);
-    const bool has_rating = columns.places[2] != Columns::kNone;
-    DetectedFormat format = make_format(has_rating ? Holds::ratings : Holds::clicks, columns);
+    columns.positions = std::move(positions);
+    const bool has_rating = columns.positions[2] != Columns::kNone;
+    DetectedFormat format = make_format(has_rating ? Content::ratings : Content::clicks, columns);
     name_columns(format);
     return format;
   }
@@ -263,7 +264,7 @@ class FirstLines {
   bool ends_in_class() const {
     if (ratings_.count == 3) {
       const bool table =
-          ratings_.heading > 0 || columns_[0].are_dates() || columns_[1].are_numbers();
+          ratings_.header_line > 0 || columns_[0].are_dates() || columns_[1].are_numbers();
       return table && !columns_[2].are_numbers() && columns_[2].are_classes() &&
              !columns_[2].shares_value_with(columns_[0]);
     }
@@ -301,7 +302,7 @@ class FirstLines {
 // Whether all ratings in a large prefix of the files are equal.
 bool all_ratings_equal(const std::vector<std::string>& files, const Columns& columns) {
   constexpr size_t kMaxBytes = 256 << 20;
-  const size_t place = columns.places[2];
+  const size_t position = columns.positions[2];
   std::optional<float> common_value;
   size_t bytes = 0;
   for (const std::string& path : files) {
@@ -313,7 +314,8 @@ bool all_ratings_equal(const std::vector<std::string>& files, const Columns& col
       RecordReader reader(chunk.text(), columns.form);
       while (next_record(reader)) {
         float value = 0;
-        if (place >= reader.columns().size() || !number::is_float(reader.columns()[place], value)) {
+        if (position >= reader.columns().size() ||
+            !number::is_float(reader.columns()[position], value)) {
           continue;
         }
         if (value != common_value.value_or(value)) return false;
@@ -326,8 +328,8 @@ bool all_ratings_equal(const std::vector<std::string>& files, const Columns& col
 
 }  // namespace
 
-bool names_no_ratings(const std::string& name) {
-  return is_time_name(name) || place_by_usual_name({name}, kCountColumnNames) == 0;
+bool is_time_or_count_name(const std::string& name) {
+  return is_time_name(name) || position_by_usual_name({name}, kCountColumnNames) == 0;
 }
 
 DetectedFormat detect_text_format(std::string_view head) {
@@ -337,13 +339,13 @@ DetectedFormat detect_text_format(std::string_view head) {
   DetectedFormat format;
   const Records words = records_of(complete_lines, {});
   if (is_libsvm(words)) {
-    format.holds = Holds::libsvm;
+    format.content = Content::libsvm;
     format.two_classes = has_two_labels(words);
     return format;
   }
   const Columns ratings = find_columns(complete_lines, rating_roles(), {}, ""),
                 triples = find_columns(complete_lines, triple_roles(), {}, "");
-  const bool has_label = ratings.heading > 0 && ratings.count > 2 &&
+  const bool has_label = ratings.header_line > 0 && ratings.count > 2 &&
                          find_columns(complete_lines, table_roles(), {}, "").by_name;
   const FirstLines first_lines(records_of(complete_lines, ratings.form), ratings, triples,
                                has_label);
@@ -352,13 +354,13 @@ DetectedFormat detect_text_format(std::string_view head) {
     return first_lines.detect();
   }
   if (text || is_prose(complete_lines)) {
-    format.holds = Holds::text;
-    format.first = {common_word(words)};
+    format.content = Content::text;
+    format.sample_values = {common_word(words)};
   }
   return format;
 }
 
-DetectedFormat look_at(const std::string& path) {
+DetectedFormat detect_file_format(const std::string& path) {
   const std::vector<std::string> files = listed_files(path);
   Chunks file(files[0]);
   const std::string_view head = file.head();
@@ -372,49 +374,51 @@ DetectedFormat look_at(const std::string& path) {
   }
   DetectedFormat format = detect_text_format(head);
   // Equal ratings in the first lines prove nothing, because the file may be sorted by rating.
-  if (format.no_ratings.starts_with(kAlwaysPrefix) && !all_ratings_equal(files, format.columns)) {
-    format.holds = Holds::ratings;
-    format.no_ratings.clear();
+  if (format.why_not_ratings.starts_with(kAlwaysPrefix) &&
+      !all_ratings_equal(files, format.columns)) {
+    format.content = Content::ratings;
+    format.why_not_ratings.clear();
   }
   return format;
 }
 
 DetectedFormat detect_ratings_format(const std::string& path, const DetectedFormat& seen,
                                      const ColumnNames& asked, bool clicks) {
-  const bool known = seen.holds == Holds::ratings || seen.holds == Holds::clicks;
+  const bool known = seen.content == Content::ratings || seen.content == Content::clicks;
   DetectedFormat format = seen;
   if (!known || !asked.empty()) {
     Chunks file(listed_files(path)[0]);
     const std::string_view head = file.head();
     const Columns columns = find_columns(head, rating_roles(), asked, path);
-    if (asked.empty() && columns.heading > 0 && columns.count > 3 && !seen.ambiguous) {
+    if (asked.empty() && columns.header_line > 0 && columns.count > 3 && !seen.ambiguous) {
       throw Error(
           fmt::format("{} has {} columns, and their names do not say which are users and items; "
                       "name them by data.columns.user and data.columns.item",
                       path, columns.count));
     }
     format = FirstLines(records_of(head, columns.form), columns, columns, false)
-                 .make_format(Holds::ratings, columns);
+                 .make_format(Content::ratings, columns);
   }
   format.ambiguous = false;
-  std::vector<size_t>& places = format.columns.places;
+  std::vector<size_t>& positions = format.columns.positions;
   // Naming only the user and item columns does not mean that the file has no ratings.
-  const size_t rating = seen.holds == Holds::ratings ? seen.columns.places[2] : Columns::kNone;
+  const size_t rating =
+      seen.content == Content::ratings ? seen.columns.positions[2] : Columns::kNone;
   const bool rating_is_unassigned =
-      rating != Columns::kNone && rating != places[0] && rating != places[1];
-  if (!clicks && places[2] == Columns::kNone && rating_is_unassigned) {
-    places[2] = rating;
+      rating != Columns::kNone && rating != positions[0] && rating != positions[1];
+  if (!clicks && positions[2] == Columns::kNone && rating_is_unassigned) {
+    positions[2] = rating;
     format.columns.names[2] = seen.columns.names[2];
-    format.named["rating"] = {format.columns.called(2)};
+    format.named["rating"] = {format.columns.selector_of(2)};
   }
   if (clicks && asked.empty()) {
-    places[2] = Columns::kNone;
+    positions[2] = Columns::kNone;
     name_columns(format);
   }
   const bool has_rating =
-      !clicks && places[2] != Columns::kNone && places[2] < format.columns.count;
-  format.holds = has_rating ? Holds::ratings : Holds::clicks;
-  format.no_ratings.clear();
+      !clicks && positions[2] != Columns::kNone && positions[2] < format.columns.count;
+  format.content = has_rating ? Content::ratings : Content::clicks;
+  format.why_not_ratings.clear();
   return format;
 }
 

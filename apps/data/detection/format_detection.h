@@ -15,36 +15,36 @@ struct DetectedFormat {
   // `triples` are the (head, relation, tail) of a knowledge graph, `libsvm` is LIBSVM's format for
   // sparse examples, and `text` is natural language. `table` is a CSV file or similar with a label
   // column.
-  enum class Holds : uint8_t { ratings, clicks, triples, libsvm, text, table, unknown };
+  enum class Content : uint8_t { ratings, clicks, triples, libsvm, text, table, unknown };
 
-  Holds holds = Holds::unknown;
-  // `holds` is only a guess, because the lines also fit another format. For example, three columns
-  // of numbers may be ratings or triples, and two columns of ids may be clicks or a table.
+  Content content = Content::unknown;
+  // `content` is only a guess, because the lines also fit another format. For example, three
+  // columns of numbers may be ratings or triples, and two columns of ids may be clicks or a table.
   bool ambiguous = false;
   Columns columns;    // the separator, and which column holds what; not for libsvm or text
   ColumnNames named;  // these columns' names or numbers, as in the setting data.columns
   // For clicks in a file that also has a numeric column: why that column was not taken for ratings,
   // as part of a message to the user, such as "is always 1".
-  std::string no_ratings;
-  // Sample values: those of the first line in the selected columns (such as user and item), or for
+  std::string why_not_ratings;
+  // The values of the first line in the selected columns (such as user and item), or for
   // text, a word that is frequent in it.
-  std::vector<std::string> first;
+  std::vector<std::string> sample_values;
   bool two_classes = false;  // for LIBSVM: there are exactly two labels
 };
 
 // Detects the format of the file. Throws Error if it cannot be read, or is not text.
-DetectedFormat look_at(const std::string& path);
+DetectedFormat detect_file_format(const std::string& path);
 
 // Detects the format from the first bytes of a file.
 DetectedFormat detect_text_format(std::string_view head);
 
 // Whether this column name, such as "quantity", suggests timestamps or counts, and thus not
 // ratings.
-bool names_no_ratings(const std::string& name);
+bool is_time_or_count_name(const std::string& name);
 
 // Finds the columns of a file when the user has said what the file holds: clicks if `clicks` is
 // set, and otherwise ratings. `asked` holds any columns that the user has named. `seen` is what
-// look_at() has returned for the file.
+// detect_file_format() has returned for the file.
 DetectedFormat detect_ratings_format(const std::string& path, const DetectedFormat& seen,
                                      const ColumnNames& asked, bool clicks);
 

@@ -107,45 +107,45 @@ class ColumnFinder {
       : leading_(leading), roles_(roles), asked_(asked), path_(path) {}
 
   void find(Columns& columns) const {
-    const bool heading = has_heading();
-    std::vector<size_t>& places = columns.places;
-    places.assign(roles_.size(), Columns::kNone);
+    const bool header = has_header();
+    std::vector<size_t>& positions = columns.positions;
+    positions.assign(roles_.size(), Columns::kNone);
     for (size_t r = 0; r < roles_.size(); ++r) {
       const auto asked = asked_.find(std::string(roles_[r].name));
       if (asked != asked_.end()) {
-        places[r] = place_asked(asked->first, asked->second.text,
-                                heading ? leading_.first : std::vector<std::string>(),
-                                leading_.first.size(), path_);
+        positions[r] = position_of_selected_column(
+            asked->first, asked->second.text, header ? leading_.first : std::vector<std::string>(),
+            leading_.first.size(), path_);
       }
     }
-    for (size_t r = 0; r < roles_.size() && heading; ++r) {
-      if (places[r] != Columns::kNone) continue;
-      const size_t place = place_by_usual_name(leading_.first, roles_[r].usual);
-      if (!is_assigned(places, place)) places[r] = place;
+    for (size_t r = 0; r < roles_.size() && header; ++r) {
+      if (positions[r] != Columns::kNone) continue;
+      const size_t position = position_by_usual_name(leading_.first, roles_[r].usual_names);
+      if (!is_assigned(positions, position)) positions[r] = position;
     }
     columns.by_name = true;
     for (size_t r = 0; r < roles_.size(); ++r) {
-      if (places[r] == Columns::kNone && roles_[r].needed) columns.by_name = false;
+      if (positions[r] == Columns::kNone && roles_[r].needed) columns.by_name = false;
       // If the user names some columns, optional columns that are not named are ignored.
       const bool wanted = roles_[r].needed || asked_.empty();
-      if (places[r] == Columns::kNone && wanted) {
-        places[r] = next_free(places, roles_[r], heading);
+      if (positions[r] == Columns::kNone && wanted) {
+        positions[r] = next_free(positions, roles_[r], header);
       }
-      const bool named = heading && places[r] < leading_.first.size();
-      columns.names.emplace_back(named ? leading_.first[places[r]] : roles_[r].name);
+      const bool named = header && positions[r] < leading_.first.size();
+      columns.names.emplace_back(named ? leading_.first[positions[r]] : roles_[r].name);
     }
-    columns.heading = heading ? leading_.line : 0;
+    columns.header_line = header ? leading_.line : 0;
     columns.count = leading_.first.size();
   }
 
-  bool has_heading() const {
+  bool has_header() const {
     const std::vector<std::string>&first = leading_.first, &second = leading_.second;
     if (std::any_of(first.begin(), first.end(), is_number)) return false;
     for (const auto& [role, column] : asked_) {
       if (std::find(first.begin(), first.end(), column.text) != first.end()) return true;
     }
     const bool usual = std::all_of(roles_.begin(), roles_.end(), [&](const ColumnRole& role) {
-      return !role.needed || place_by_usual_name(first, role.usual) != Columns::kNone;
+      return !role.needed || position_by_usual_name(first, role.usual_names) != Columns::kNone;
     });
     if (usual || leading_.first_is_distinct) return true;
     // Column names are not dates, and are not repeated in the next line.
@@ -161,22 +161,23 @@ class ColumnFinder {
   }
 
  private:
-  static bool is_assigned(const std::vector<size_t>& places, size_t place) {
-    return std::find(places.begin(), places.end(), place) != places.end();
+  static bool is_assigned(const std::vector<size_t>& positions, size_t position) {
+    return std::find(positions.begin(), positions.end(), position) != positions.end();
   }
 
   // Returns the first unassigned column that suits the role. A required role gets a column even if
   // the first line is too short.
-  size_t next_free(const std::vector<size_t>& places, const ColumnRole& role, bool heading) const {
+  size_t next_free(const std::vector<size_t>& positions, const ColumnRole& role,
+                   bool header) const {
     for (size_t c = 0; c < leading_.first.size(); ++c) {
-      if (is_assigned(places, c)) continue;
+      if (is_assigned(positions, c)) continue;
       const bool is_not_number = c < leading_.second.size() && !is_number(leading_.second[c]);
-      if (heading && role.number && (is_time_name(leading_.first[c]) || is_not_number)) continue;
+      if (header && role.number && (is_time_name(leading_.first[c]) || is_not_number)) continue;
       return c;
     }
     if (!role.needed) return Columns::kNone;
     size_t beyond_end = leading_.first.size();
-    while (is_assigned(places, beyond_end)) ++beyond_end;
+    while (is_assigned(positions, beyond_end)) ++beyond_end;
     return beyond_end;
   }
 
@@ -208,7 +209,7 @@ RecordForm find_form(std::string_view head, size_t max_wanted, size_t least_want
   return best;
 }
 
-std::string plain_word(std::string_view name) {
+std::string normalised_column_name(std::string_view name) {
   std::string word;
   for (const char c : name) {
     if (c >= 'A' && c <= 'Z') word += static_cast<char>(c - 'A' + 'a');
@@ -219,35 +220,36 @@ std::string plain_word(std::string_view name) {
 }
 
 bool is_time_name(std::string_view name) {
-  const std::string word = plain_word(name);
+  const std::string word = normalised_column_name(name);
   return word.ends_with("time") || word.ends_with("timestamp") || word.ends_with("date") ||
          word == "ts";
 }
 
-size_t place_by_usual_name(const std::vector<std::string>& heading, std::string_view words) {
+size_t position_by_usual_name(const std::vector<std::string>& header, std::string_view words) {
   for (size_t at = 0; at < words.size();) {
     const size_t end = std::min(words.find(' ', at), words.size());
     const std::string_view word = words.substr(at, end - at);
     at = end + 1;
-    for (size_t c = 0; c < heading.size(); ++c) {
-      const std::string name = plain_word(heading[c]);
+    for (size_t c = 0; c < header.size(); ++c) {
+      const std::string name = normalised_column_name(header[c]);
       if (word[0] == '*' ? name.ends_with(word.substr(1)) : name == word) return c;
     }
   }
   return Columns::kNone;
 }
 
-size_t place_asked(const std::string& role, const std::string& column,
-                   const std::vector<std::string>& heading, size_t count, const std::string& path) {
-  const auto named = std::find(heading.begin(), heading.end(), column);
-  if (named != heading.end()) return static_cast<size_t>(named - heading.begin());
+size_t position_of_selected_column(const std::string& role, const std::string& column,
+                                   const std::vector<std::string>& header, size_t count,
+                                   const std::string& path) {
+  const auto named = std::find(header.begin(), header.end(), column);
+  if (named != header.end()) return static_cast<size_t>(named - header.begin());
   size_t number = 0;
   if (parse_all(column, number) && number >= 1 && number <= count) return number - 1;
   std::string text =
       "`data.columns." + role + "` is \"" + column + "\", but the columns of " + path + " are ";
-  if (heading.empty()) throw Error(fmt::format("{}1 to {}", text, count));
-  for (size_t c = 0; c < count; ++c) text += (c == 0 ? "`" : ", `") + heading[c] + "`";
-  const std::vector<std::string_view> names(heading.begin(), heading.end());
+  if (header.empty()) throw Error(fmt::format("{}1 to {}", text, count));
+  for (size_t c = 0; c < count; ++c) text += (c == 0 ? "`" : ", `") + header[c] + "`";
+  const std::vector<std::string_view> names(header.begin(), header.end());
   const auto near = nearest_name(column, names);
   throw Error(text + (near ? ": did you mean `" + *near + "`?" : ""));
 }
@@ -260,7 +262,7 @@ bool is_number(std::string_view text) {
 std::string_view skip_header(std::string_view text, const Columns& columns, uint64_t& lines) {
   text = skip_byte_order_mark(text);
   RecordReader reader(text, columns.form);
-  while (reader.line() < columns.heading && reader.next()) continue;
+  while (reader.line() < columns.header_line && reader.next()) continue;
   lines = reader.lines();
   return text.substr(reader.end());
 }
@@ -276,21 +278,23 @@ bool next_record(RecordReader& reader) {
   return false;
 }
 
-std::string Columns::called(size_t role) const {
-  return heading > 0 ? names[role] : std::to_string(places[role] + 1);
+std::string Columns::selector_of(size_t role) const {
+  return header_line > 0 ? names[role] : std::to_string(positions[role] + 1);
 }
 
 std::string Columns::expected() const {
   const std::string separator_text = form.separator == ':'    ? "::"
                                      : form.separator == '\t' ? " TAB "
                                                               : std::string(1, form.separator);
-  std::vector<std::pair<size_t, std::string>> in_order;
-  for (size_t r = 0; r < places.size(); ++r) {
-    if (places[r] != kNone && !names[r].empty()) in_order.emplace_back(places[r], names[r]);
+  std::vector<std::pair<size_t, std::string>> by_position;
+  for (size_t r = 0; r < positions.size(); ++r) {
+    if (positions[r] != kNone && !names[r].empty())
+      by_position.emplace_back(positions[r], names[r]);
   }
-  std::sort(in_order.begin(), in_order.end());
+  std::sort(by_position.begin(), by_position.end());
   std::string text;
-  for (const auto& [place, name] : in_order) text += (text.empty() ? "" : separator_text) + name;
+  for (const auto& [position, name] : by_position)
+    text += (text.empty() ? "" : separator_text) + name;
   return text;
 }
 
@@ -311,9 +315,10 @@ Columns find_columns(std::string_view head, std::span<const ColumnRole> roles,
   columns.form = find_form(head, roles.size(), needed);
   const LeadingRecords leading(head, columns.form);
   const ColumnFinder finder(leading, roles, asked, path);
-  if (like && like->heading > 0 && like->count == leading.first.size() && !finder.has_heading()) {
+  if (like && like->header_line > 0 && like->count == leading.first.size() &&
+      !finder.has_header()) {
     columns.count = like->count;
-    columns.places = like->places;
+    columns.positions = like->positions;
     columns.names = like->names;
   } else {
     finder.find(columns);

@@ -19,7 +19,7 @@ struct ColumnRole {
   std::string_view name;
   // Conventional column names for it, separated by spaces, best first, in lower case and without
   // a final "id". So `user` also matches User-ID. A leading `*` matches any prefix, as in `*score`.
-  std::string_view usual;
+  std::string_view usual_names;
   bool number = false;  // its values are numeric
   bool needed = true;   // false if a file may lack this column
 };
@@ -39,9 +39,9 @@ struct Columns {
 
   // How a line is split into columns, for example by which separator.
   RecordForm form;
-  uint64_t heading = 0;        // the header's line number, from 1; 0 if there is none
-  size_t count = 0;            // the number of columns in the first record (line)
-  std::vector<size_t> places;  // the column index of each role, or kNone if it is absent
+  uint64_t header_line = 0;       // counted from 1; 0 if there is no header
+  size_t count = 0;               // the number of columns in the first record (line)
+  std::vector<size_t> positions;  // the column index of each role, or kNone if it is absent
   // For each role, its name in the header or else the role's name. It is empty if expected() should
   // omit the role, as for "rating" when the data are only clicks (pairs of user and item).
   std::vector<std::string> names;
@@ -50,7 +50,7 @@ struct Columns {
   // What the user would write in data.columns to select the column of this role: its name, or its
   // number from 1 if the file has no header.
   // REQUIRES: the file has such a column.
-  std::string called(size_t role) const;
+  std::string selector_of(size_t role) const;
   // Shows the form of a valid line in error messages, such as "user_id,isbn,stars".
   std::string expected() const;
 };
@@ -72,20 +72,21 @@ std::string_view skip_header(std::string_view file_begin, const Columns& columns
 RecordForm find_form(std::string_view head, size_t max_wanted, size_t least_wanted);
 
 // Normalises a column name, so that "User-ID" becomes "user".
-std::string plain_word(std::string_view name);
+std::string normalised_column_name(std::string_view name);
 
 // Whether the name denotes a time, as `timestamp` and `order_date` do.
 bool is_time_name(std::string_view name);
 
-// Returns the index of the column whose name in the header line `heading` matches `words` (a list
-// of names as in ColumnRole::usual), or Columns::kNone.
-size_t place_by_usual_name(const std::vector<std::string>& heading, std::string_view words);
+// Returns the index of the column whose name in the `header` matches `words` (a list
+// of names as in ColumnRole::usual_names), or Columns::kNone.
+size_t position_by_usual_name(const std::vector<std::string>& header, std::string_view words);
 
 // Returns the index of the column that data.columns.ROLE selects by name or by number. `column` is
 // the value of that setting, and `count` is the number of columns in the file. Throws Error if
 // there is no such column.
-size_t place_asked(const std::string& role, const std::string& column,
-                   const std::vector<std::string>& heading, size_t count, const std::string& path);
+size_t position_of_selected_column(const std::string& role, const std::string& column,
+                                   const std::vector<std::string>& header, size_t count,
+                                   const std::string& path);
 
 // Whether the whole text is a finite number.
 bool is_number(std::string_view text);

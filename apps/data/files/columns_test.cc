@@ -16,11 +16,11 @@ std::string roles(std::string_view head, std::span<const ColumnRole> all = ratin
   for (size_t c = 0; c < columns.count; ++c) {
     std::string role = "-";
     for (size_t r = 0; r < all.size(); ++r) {
-      if (columns.places[r] == c) role = all[r].name;
+      if (columns.positions[r] == c) role = all[r].name;
     }
     text += (c == 0 ? "" : " ") + role;
   }
-  return text + (columns.heading > 0 ? " below names" : "");
+  return text + (columns.header_line > 0 ? " below names" : "");
 }
 
 // These are headers as they occur in real data sets.

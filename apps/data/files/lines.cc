@@ -30,7 +30,7 @@ void refuse_other_formats(const std::string& path, std::string_view head) {
 
 }  // namespace
 
-void in_order(size_t count, const std::function<void(size_t)>& task) {
+void run_sequentially(size_t count, const std::function<void(size_t)>& task) {
   for (size_t i = 0; i < count; ++i) task(i);
 }
 
@@ -64,7 +64,7 @@ bool PartLines::skip(LineError wrong, bool skips_bad) {
 
 void SkippedLines::add(const std::string& path, const PartLines& part) {
   if (count == 0 && part.first_skipped) {
-    first = line_error_text(path, part.before, *part.first_skipped);
+    first = line_error_text(path, part.lines_before, *part.first_skipped);
   }
   count += part.skipped;
   if (gaps) gaps->add(part.gaps);
@@ -123,8 +123,8 @@ void Chunks::put_back(std::string_view tail) {
 
 // Returns the length of the complete lines or words. The first `searched` bytes are known to
 // contain no boundary.
-size_t Chunks::whole(std::string_view text, size_t searched) const {
-  if (records_ && records_->quotes) return whole_records(text, *records_);
+size_t Chunks::complete_length(std::string_view text, size_t searched) const {
+  if (records_ && records_->quotes) return complete_records_length(text, *records_);
   const std::string_view unsearched = text.substr(searched);
   const size_t last =
       cut_ == Cut::lines ? unsearched.rfind('\n') : unsearched.find_last_of(" \t\n\r");
@@ -143,7 +143,7 @@ bool Chunks::next(TextBuffer& chunk) {
       chunk.resize(chunk.size() + got);
     }
     const std::string_view text = chunk.text();
-    if (const size_t end = whole(text, searched); end > 0) {
+    if (const size_t end = complete_length(text, searched); end > 0) {
       put_back(text.substr(end));
       chunk.resize(end);
       return true;
@@ -159,7 +159,7 @@ bool Chunks::next(TextBuffer& chunk) {
   }
 }
 
-void Wave::read_from(Chunks& from) noexcept {
+void ChunkBatch::read_from(Chunks& from) noexcept {
   filled = 0;
   failure = nullptr;
   try {

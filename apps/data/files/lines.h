@@ -26,7 +26,7 @@ namespace hemiola {
 using Runner = std::function<void(size_t count, const std::function<void(size_t)>& task)>;
 
 // A Runner that runs the tasks sequentially in the calling thread.
-void in_order(size_t count, const std::function<void(size_t)>& task);
+void run_sequentially(size_t count, const std::function<void(size_t)>& task);
 
 // A parse error. `line` counts from 1 within the chunk.
 struct LineError {
@@ -48,7 +48,7 @@ inline constexpr std::string_view kSkipBad = "; data.skip_bad=true skips such li
 
 // The base class for the result of parsing one chunk, which is called a part.
 struct PartLines {
-  uint64_t before = 0;             // lines before this part; parse_lines() sets it before `append`
+  uint64_t lines_before = 0;       // parse_lines() sets it before `append`
   uint64_t lines = 0;              // lines in this part
   std::optional<LineError> error;  // the error at which parsing stopped
   uint64_t skipped = 0;            // malformed lines that were skipped
@@ -124,7 +124,7 @@ class Chunks {
  private:
   // The length of the complete lines, words or records at the beginning of `text`. The first
   // `searched` bytes are known to contain no boundary.
-  size_t whole(std::string_view text, size_t searched) const;
+  size_t complete_length(std::string_view text, size_t searched) const;
   size_t read(char* to, size_t bytes);
   void put_back(std::string_view tail);  // makes read() return these last bytes again
 
@@ -139,9 +139,9 @@ class Chunks {
   uint64_t added_lines_ = 0;
 };
 
-// A Wave is a batch of chunks, which is read while the previous batch is parsed. A read error is
+// A batch of chunks, which is read while the previous batch is parsed. A read error is
 // stored instead of thrown, so that errors in earlier lines are reported first.
-struct Wave {
+struct ChunkBatch {
   std::vector<TextBuffer> chunks;
   size_t filled = 0;  // how many of `chunks` hold text
   std::exception_ptr failure;
@@ -155,9 +155,9 @@ struct Wave {
 template <class Part, class Parse, class Append>
 uint64_t parse_lines(Chunks& file, const Runner& run, Parse&& parse, Append&& append,
                      SkippedLines* skipped = nullptr) {
-  const auto* const plain = run.target<decltype(&in_order)>();
-  const size_t width = plain && *plain == in_order ? 1 : 8;  // chunks per batch
-  Wave now{std::vector<TextBuffer>(width)}, next{std::vector<TextBuffer>(width)};
+  const auto* const plain = run.target<decltype(&run_sequentially)>();
+  const size_t width = plain && *plain == run_sequentially ? 1 : 8;  // chunks per batch
+  ChunkBatch now{std::vector<TextBuffer>(width)}, next{std::vector<TextBuffer>(width)};
   std::vector<Part> parts(width);
   uint64_t lines = 0;
   now.read_from(file);
@@ -175,8 +175,8 @@ uint64_t parse_lines(Chunks& file, const Runner& run, Parse&& parse, Append&& ap
       }
     });
     for (size_t i = 0; i < now.filled; ++i) {
-      parts[i].before = lines - file.added_lines();
-      if (parts[i].error) throw_line_error(file.path(), parts[i].before, *parts[i].error);
+      parts[i].lines_before = lines - file.added_lines();
+      if (parts[i].error) throw_line_error(file.path(), parts[i].lines_before, *parts[i].error);
       if (skipped) skipped->add(file.path(), parts[i]);
       append(parts[i]);
       lines += parts[i].lines;

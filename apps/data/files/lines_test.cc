@@ -61,7 +61,7 @@ TEST(LinesTest, Parts_arrive_in_file_order_from_any_number_of_threads) {
   const test::TempFolder folder;
   const std::string text = numbered_lines(20'000);
   const std::string path = folder.write("lines", text);
-  for (const Runner& run : {Runner(in_order), Runner(test::on_threads)}) {
+  for (const Runner& run : {Runner(run_sequentially), Runner(test::on_threads)}) {
     Chunks chunks(path, 10'000);
     std::string all;
     const uint64_t lines = parse_lines<CountedPart>(
@@ -75,7 +75,7 @@ TEST(LinesTest, The_first_broken_line_is_named_by_its_number_in_the_file) {
   const test::TempFolder folder;
   const std::string head = numbered_lines(12'345);
   const std::string path = folder.write("lines", head + "bad\n" + head + "bad\n");
-  for (const Runner& run : {Runner(in_order), Runner(test::on_threads)}) {
+  for (const Runner& run : {Runner(run_sequentially), Runner(test::on_threads)}) {
     Chunks chunks(path, 10'000);
     EXPECT_EQ(
         error_of([&] { parse_lines<CountedPart>(chunks, run, count, [](const CountedPart&) {}); }),
@@ -90,7 +90,7 @@ TEST(LinesTest, A_read_error_is_reported_after_the_preceding_lines_are_parsed) {
   Chunks chunks(path, 10'000);
   size_t seen = 0;
   EXPECT_EQ(error_of([&] {
-              parse_lines<CountedPart>(chunks, in_order, count,
+              parse_lines<CountedPart>(chunks, run_sequentially, count,
                                        [&](const CountedPart& part) { seen += part.lines; });
             }),
             path + " ends in the middle of the compressed data");

@@ -81,7 +81,7 @@ size_t record_end(std::string_view text, size_t from, char separator) {
 
 }  // namespace
 
-size_t whole_records(std::string_view text, const RecordForm& form) {
+size_t complete_records_length(std::string_view text, const RecordForm& form) {
   size_t whole = 0;
   for (size_t at = 0; form.quotes;) {
     const size_t quote = find(text, '"', at);
@@ -135,7 +135,7 @@ void RecordReader::split(std::string_view line, char separator) {
   }
   size_t begin = 0;
   const auto end_at = [&](size_t end, size_t width) {
-    columns_.push_back(with_point(trimmed(line.substr(begin, end - begin))));
+    columns_.push_back(with_decimal_point(trimmed(line.substr(begin, end - begin))));
     begin = end + width;
   };
   if (separator == ':') {
@@ -143,7 +143,7 @@ void RecordReader::split(std::string_view line, char separator) {
   } else {
     for_each_occurrence(line, separator, [&](size_t end) { end_at(end, 1); });
   }
-  columns_.push_back(with_point(trimmed(line.substr(begin))));
+  columns_.push_back(with_decimal_point(trimmed(line.substr(begin))));
 }
 
 // Like split(), but columns may be quoted. If anything follows the closing quote, the quotes are
@@ -156,14 +156,14 @@ void RecordReader::split_quoted(std::string_view line) {
       const size_t after = close == line.npos ? close : line.find_first_not_of(' ', close + 1);
       const bool last = after == line.npos;
       if (close != line.npos && (last || line[after] == form_.separator)) {
-        columns_.push_back(with_point(unquoted(line.substr(open + 1, close - open - 1))));
+        columns_.push_back(with_decimal_point(unquoted(line.substr(open + 1, close - open - 1))));
         if (last) return;
         at = after + 1;
         continue;
       }
     }
     const size_t end = find(line, form_.separator, at);
-    columns_.push_back(with_point(trimmed(line.substr(at, end - at))));
+    columns_.push_back(with_decimal_point(trimmed(line.substr(at, end - at))));
     if (end == line.npos) return;
     at = end + 1;
   }
@@ -179,7 +179,7 @@ std::string_view RecordReader::unquoted(std::string_view inside) {
   return plain;
 }
 
-std::string_view RecordReader::with_point(std::string_view column) {
+std::string_view RecordReader::with_decimal_point(std::string_view column) {
   if (form_.separator != ';') return column;
   constexpr std::string_view kDigits = "0123456789";
   const size_t sign = column.starts_with('-') || column.starts_with('+') ? 1 : 0;

@@ -51,7 +51,7 @@ class RecordReader {
   void split_quoted(std::string_view line);
   std::string_view unquoted(std::string_view inside);  // replaces each "" by one quote
   // Replaces a decimal comma by a point.
-  std::string_view with_point(std::string_view column);
+  std::string_view with_decimal_point(std::string_view column);
 
   std::string_view text_, record_;
   const RecordForm form_;
@@ -68,6 +68,6 @@ inline std::string_view skip_byte_order_mark(std::string_view text) {
 
 // Returns the total length of the complete records in a text that may be cut off anywhere, or 0 if
 // even the first record is incomplete.
-size_t whole_records(std::string_view text, const RecordForm& form);
+size_t complete_records_length(std::string_view text, const RecordForm& form);
 
 }  // namespace hemiola

@@ -61,7 +61,7 @@ TEST(RecordsTest, Cutting_a_text_after_its_whole_records_never_splits_a_record) 
     text += "\"\n\"x\",y\n";
     const Records all = read(text, csv);
     for (size_t cut = 0; cut <= text.size(); ++cut) {
-      const size_t whole = whole_records(std::string_view(text).substr(0, cut), csv);
+      const size_t whole = complete_records_length(std::string_view(text).substr(0, cut), csv);
       ASSERT_LE(whole, cut);
       Records parts = read(std::string_view(text).substr(0, whole), csv);
       for (auto& record : read(std::string_view(text).substr(whole), csv)) {

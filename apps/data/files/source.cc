@@ -243,13 +243,13 @@ bool is_documentation(const std::string& path) {
 
 }  // namespace
 
-Packing compression_of(std::string_view head) {
-  if (head.starts_with("\x1F\x8B")) return Packing::gzip;
-  if (head.starts_with("\x28\xB5\x2F\xFD")) return Packing::zstd;
+Compression compression_of(std::string_view head) {
+  if (head.starts_with("\x1F\x8B")) return Compression::gzip;
+  if (head.starts_with("\x28\xB5\x2F\xFD")) return Compression::zstd;
   if (head.starts_with("BZh") && head.size() > 3 && head[3] >= '1' && head[3] <= '9') {
-    return Packing::bzip2;
+    return Compression::bzip2;
   }
-  return Packing::none;
+  return Compression::none;
 }
 
 std::unique_ptr<Source> open_source(const std::string& path) {
@@ -257,13 +257,13 @@ std::unique_ptr<Source> open_source(const std::string& path) {
   const std::string_view head = file->peek(8);
   reject_unsupported_compression(path, head);
   switch (compression_of(head)) {
-    case Packing::gzip:
+    case Compression::gzip:
       return std::make_unique<GzipFile>(std::move(file));
-    case Packing::zstd:
+    case Compression::zstd:
       return std::make_unique<ZstdFile>(std::move(file));
-    case Packing::bzip2:
+    case Compression::bzip2:
       return std::make_unique<Bzip2File>(std::move(file));
-    case Packing::none:
+    case Compression::none:
       break;
   }
   return file;

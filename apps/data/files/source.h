@@ -18,10 +18,10 @@ class MissingFile : public Error {
 };
 
 // The compression format of a file.
-enum class Packing : uint8_t { none, gzip, zstd, bzip2 };
+enum class Compression : uint8_t { none, gzip, zstd, bzip2 };
 
 // Detects the compression from `head`, the beginning of the file. Four bytes are enough.
-Packing compression_of(std::string_view head);
+Compression compression_of(std::string_view head);
 
 // Thread safety: one thread at a time.
 class Source {

@@ -8,7 +8,7 @@
 namespace hemiola {
 
 Runner thread_runner(uint32_t threads) {
-  if (threads <= 1) return in_order;
+  if (threads <= 1) return run_sequentially;
   return [threads](size_t count, const std::function<void(size_t)>& task) {
     std::atomic<size_t> next{0};
     const auto work = [&] {

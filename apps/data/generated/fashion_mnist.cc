@@ -34,7 +34,7 @@ FashionMnist read_fashion_mnist() {
   require_fashion_mnist(fashion_mnist_test());
   data.train = read_images(fashion_mnist_train(), "");
   data.test = read_images(fashion_mnist_test(), "");
-  check_same_kind(data.train, fashion_mnist_train(), data.test, fashion_mnist_test());
+  check_compatible_images(data.train, fashion_mnist_train(), data.test, fashion_mnist_test());
   return data;
 }
 

@@ -4,8 +4,8 @@
 //
 // Rows (examples) are independent; the last ones, a fraction `test_share` of all, are the test set.
 // The Runner (files/lines.h), which supplies threads, affects only the speed. The default one,
-// in_order, uses only the calling thread. Logarithms and exponentials come from the C library, so
-// the last bits of the generated numbers may differ with another library.
+// run_sequentially, uses only the calling thread. Logarithms and exponentials come from the C
+// library, so the last bits of the generated numbers may differ with another library.
 #pragma once
 
 #include <cstdint>
@@ -42,7 +42,8 @@ struct GeneratedRatings {
   double floor = 0;    // RMSE of the planted model on the test set; close to `noise`
 };
 
-GeneratedRatings make_ratings(const SyntheticRatings& settings, const Runner& run = in_order);
+GeneratedRatings make_ratings(const SyntheticRatings& settings,
+                              const Runner& run = run_sequentially);
 
 // Rows of `nonzeros` distinct features with value 1, drawn by a power law. The label is +1 with
 // probability sigmoid(bias + the sum of the planted weights of the row's features). The weights are
@@ -97,10 +98,12 @@ struct GeneratedExamples : SparseSplit {
 };
 
 // These throw Error if a setting is invalid, and name it.
-GeneratedExamples make_logistic(const SyntheticLogistic& settings, const Runner& run = in_order);
-GeneratedExamples make_clicks(const SyntheticClicks& settings, const Runner& run = in_order);
+GeneratedExamples make_logistic(const SyntheticLogistic& settings,
+                                const Runner& run = run_sequentially);
+GeneratedExamples make_clicks(const SyntheticClicks& settings,
+                              const Runner& run = run_sequentially);
 GeneratedExamples make_regression(const SyntheticRegression& settings,
-                                  const Runner& run = in_order);
+                                  const Runner& run = run_sequentially);
 
 // These register the members of `o` as settings in the [data] section of a training job's
 // configuration file. The seed comes from the job.

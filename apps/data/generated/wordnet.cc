@@ -142,8 +142,8 @@ class Numbering {
     const WordnetSynset& s = files_.synsets[synset];
     const std::string name = synset_name(s);
     id = into_.data.entities.add(name);
-    if (id != into_.about.size()) throw Error("two synsets of WordNet are called " + name);
-    into_.about.push_back(synset_description(s));
+    if (id != into_.descriptions.size()) throw Error("two synsets of WordNet are called " + name);
+    into_.descriptions.push_back(synset_description(s));
     return id;
   }
 
@@ -203,7 +203,10 @@ void write_wordnet(const std::string& folder, const Wordnet& wordnet) {
   write_triples(folder + "/test.txt", data, data.test);
   std::string synsets;
   for (uint32_t id = 0; id < data.entities.size(); ++id) {
-    synsets.append(data.entities.name(id)).append("\t").append(wordnet.about[id]).append("\n");
+    synsets.append(data.entities.name(id))
+        .append("\t")
+        .append(wordnet.descriptions[id])
+        .append("\n");
   }
   write_text(folder + "/synsets.tsv", synsets);
 }

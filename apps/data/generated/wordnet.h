@@ -37,14 +37,14 @@ struct Wordnet {
   TripleData data;
   // For each entity, its WordNet id, its words and its definition, separated by tabs:
   // "02084071-n TAB dog, domestic dog TAB a member of the genus Canis ...".
-  std::vector<std::string> about;
+  std::vector<std::string> descriptions;
 };
 
 // Throws Error if the files are missing or are not WordNet's. For missing files, the message names
 // the Debian package.
 Wordnet read_wordnet(const WordnetOptions& options = {});
 
-// Writes train.txt, valid.txt, test.txt and synsets.tsv (each entity's name and its `about` text)
+// Writes train.txt, valid.txt, test.txt and synsets.tsv (each entity's name and its description)
 // into a folder, which is created if missing; each file appears atomically. Throws Error.
 void write_wordnet(const std::string& folder, const Wordnet& wordnet);
 

@@ -34,7 +34,7 @@ TEST(Wordnet, Inverse_relations_are_dropped_and_symmetric_ones_keep_both_directi
                              "dog.v.01 verb_group follow.v.01"}));
   EXPECT_EQ(wordnet.data.train.size(), 5u);  // two words with the same pointer are one fact
   const uint32_t dog = wordnet.data.entities.find("dog.n.02");
-  EXPECT_EQ(wordnet.about[dog], "00000200-n\tDog, domestic dog\tit barks; \"a | dog\"");
+  EXPECT_EQ(wordnet.descriptions[dog], "00000200-n\tDog, domestic dog\tit barks; \"a | dog\"");
 }
 
 TEST(Wordnet, The_best_connected_synsets_are_kept) {

@@ -12,7 +12,7 @@ Zipf::Zipf(uint64_t n, double skew) : n_(n), skew_(skew) {
   HEMIOLA_CHECK(n > 0 && skew >= 0);
   low_ = integral(1.5) - 1;
   high_ = integral(static_cast<double>(n) + 0.5);
-  sure_ = 2 - inverse(integral(2.5) - weight(2));
+  accept_threshold_ = 2 - inverse(integral(2.5) - weight(2));
 }
 
 uint64_t Zipf::operator()(Random& random) const {
@@ -20,7 +20,8 @@ uint64_t Zipf::operator()(Random& random) const {
     const double area = high_ + random.uniform() * (low_ - high_);
     const double x = inverse(area);
     const double k = std::clamp(std::floor(x + 0.5), 1.0, static_cast<double>(n_));
-    if (k - x <= sure_ || area >= integral(k + 0.5) - weight(k)) return static_cast<uint64_t>(k);
+    if (k - x <= accept_threshold_ || area >= integral(k + 0.5) - weight(k))
+      return static_cast<uint64_t>(k);
   }
 }
 

@@ -33,7 +33,8 @@ class Zipf {
   uint64_t n_;
   double skew_;
   double low_ = 0, high_ = 0;  // the range of the uniform number
-  double sure_ = 0;            // a rank k is accepted without the test if k - x <= sure_
+  // A rank k is accepted without the test if k - x is at most this.
+  double accept_threshold_ = 0;
 };
 
 // A permutation of 0 .. n-1 that maps consecutive numbers far apart, so that frequent items do not

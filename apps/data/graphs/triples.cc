@@ -38,9 +38,9 @@ struct TriplesPart : PartLines {
   bool add(std::span<const std::string_view> record, const TriplesForm& form) {
     std::string_view names[3];
     for (int i = 0; i < 3; ++i) {
-      const size_t place = form.columns.places[i];
-      if (place >= record.size()) return false;
-      names[i] = record[place];
+      const size_t position = form.columns.positions[i];
+      if (position >= record.size()) return false;
+      names[i] = record[position];
       // Names are saved one per line, so they must not contain a line break.
       if (names[i].empty() || names[i].find('\n') != names[i].npos) return false;
     }
@@ -77,9 +77,9 @@ class TriplesReader {
     form_.columns =
         find_columns(file.head(), kTripleRoles, options_.columns, path, previous_columns);
     form_.skip_bad = options_.skip_bad;
-    all_.heading = form_.columns.heading > 0;
-    has_heading_ = has_heading_ || form_.columns.heading > 0;
-    form_.exact = !has_heading_ && options_.columns.empty();
+    all_.has_header = form_.columns.header_line > 0;
+    has_header_ = has_header_ || form_.columns.header_line > 0;
+    form_.exact = !has_header_ && options_.columns.empty();
     file.cut_at_records(form_.columns.form);
     const size_t size_before = into.size();
     const uint64_t lines = parse_lines<TriplesPart>(
@@ -106,7 +106,7 @@ class TriplesReader {
   const TripleOptions& options_;
   const Runner& run_;
   TriplesForm form_;  // of the last file
-  bool has_heading_ = false;
+  bool has_header_ = false;
   std::vector<uint32_t> entity_of_, relation_of_;  // map the part's ids to global ids
 };
 
@@ -125,10 +125,10 @@ void read_triples(const std::string& train, const std::string& valid, const std:
   read(valid, all.valid);
   read(test, all.test);
   all.trained_entities =
-      order_by_use(all.entities, {&all.train.head, &all.train.tail},
-                   {&all.valid.head, &all.valid.tail, &all.test.head, &all.test.tail});
-  all.trained_relations =
-      order_by_use(all.relations, {&all.train.relation}, {&all.valid.relation, &all.test.relation});
+      renumber_by_frequency(all.entities, {&all.train.head, &all.train.tail},
+                            {&all.valid.head, &all.valid.tail, &all.test.head, &all.test.tail});
+  all.trained_relations = renumber_by_frequency(all.relations, {&all.train.relation},
+                                                {&all.valid.relation, &all.test.relation});
 }
 
 void hold_out(TripleData& data, double share) {

@@ -42,8 +42,8 @@ struct TripleData {
   // `valid` or `test`.
   uint32_t trained_entities = 0;
   uint32_t trained_relations = 0;
-  bool heading = false;  // whether the last file that was read has a header
-  SkippedLines skipped;  // the malformed lines that were left out (see skip_bad)
+  bool has_header = false;  // whether the last file that was read has a header
+  SkippedLines skipped;     // the malformed lines that were left out (see skip_bad)
 
   template <class Fields>
   void fields(Fields& f) {
@@ -65,13 +65,13 @@ struct TripleOptions {
 std::span<const ColumnRole> triple_roles();
 
 // Reads the three files into `into`, which must be empty. A set whose path is empty stays empty.
-// `run` is the parallel for loop that is used for parsing; in_order is a sequential one. Throws an
+// `run` is the parallel for loop that is used for parsing. Throws an
 // Error that names the file and line if the data are invalid. A file without any triple is also an
 // error.
 void read_triples(const std::string& train, const std::string& valid, const std::string& test,
                   const Runner& run, const TripleOptions& options, TripleData& into);
 inline TripleData read_triples(const std::string& train, const std::string& valid,
-                               const std::string& test, const Runner& run = in_order,
+                               const std::string& test, const Runner& run = run_sequentially,
                                const TripleOptions& options = {}) {
   TripleData data;
   read_triples(train, valid, test, run, options, data);

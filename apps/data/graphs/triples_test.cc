@@ -56,7 +56,8 @@ TEST(Triples, A_name_may_contain_spaces_if_the_separator_is_a_tab) {
 TEST(Triples, Other_separators_and_column_orders_give_the_same_facts) {
   TempFolder folder;
   const auto facts = [&](const std::string& text, const TripleOptions& options = {}) {
-    const TripleData data = read_triples(folder.write("t", text), "", "", in_order, options);
+    const TripleData data =
+        read_triples(folder.write("t", text), "", "", run_sequentially, options);
     std::string all;
     for (size_t i = 0; i < data.train.size(); ++i) all += fact(data, data.train, i) + ";";
     return all;
@@ -73,7 +74,7 @@ TEST(Triples, Other_separators_and_column_orders_give_the_same_facts) {
 TEST(Triples, Malformed_lines_can_be_skipped_and_are_counted) {
   TempFolder folder;
   const std::string path = folder.write("t", "a\tr\tb\na\tr\t\nc\n");
-  const TripleData data = read_triples(path, "", "", in_order, {.skip_bad = true});
+  const TripleData data = read_triples(path, "", "", run_sequentially, {.skip_bad = true});
   EXPECT_EQ(data.train.size(), 1u);
   EXPECT_EQ(data.skipped.count, 2u);
   EXPECT_EQ(data.skipped.first, path + ":2: expected `head TAB relation TAB tail`, found `a r `");

@@ -88,8 +88,8 @@ Images read_images_to_score(const std::string& images) {
   return labelled ? read_images(images, "") : read_idx(paths[0], "");
 }
 
-void check_same_kind(const Images& train, const std::string& train_path, const Images& test,
-                     const std::string& test_path) {
+void check_compatible_images(const Images& train, const std::string& train_path, const Images& test,
+                             const std::string& test_path) {
   if (shape_text(train) != shape_text(test)) {
     throw Error("images of " + test_path + " are " + shape_text(test) + ", but those of " +
                 train_path + " are " + shape_text(train));

@@ -44,8 +44,8 @@ std::vector<std::string> files_of_images(const std::string& images, const std::s
 Images read_images_to_score(const std::string& images);
 
 // Throws Error if the images of the sets differ in shape, or a test label is >= train.classes.
-void check_same_kind(const Images& train, const std::string& train_path, const Images& test,
-                     const std::string& test_path);
+void check_compatible_images(const Images& train, const std::string& train_path, const Images& test,
+                             const std::string& test_path);
 
 // Removes about the fraction `share` of the images from the training set, and returns them for use
 // as a test set.

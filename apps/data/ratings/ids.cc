@@ -18,16 +18,16 @@ uint32_t IdColumn::row_of(std::string_view id) {
   if (!named()) {
     const uint32_t number = plain_id(id);
     if (number != Dictionary::kNone) return number;
-    name_numbers();
+    convert_ids_to_names();
   }
   return names_.add(id);
 }
 
-void IdColumn::name_numbers() {
-  for (BigArray<uint32_t>* set : sets_) name_numbers(*set, 0);
+void IdColumn::convert_ids_to_names() {
+  for (BigArray<uint32_t>* set : sets_) convert_ids_to_names(*set, 0);
 }
 
-void IdColumn::name_numbers(BigArray<uint32_t>& set, size_t from) {
+void IdColumn::convert_ids_to_names(BigArray<uint32_t>& set, size_t from) {
   constexpr uint32_t kMaxCachedIds = 1 << 26;
   char text[16];
   for (size_t i = from; i < set.size(); ++i) {
@@ -48,7 +48,7 @@ void IdColumn::name_numbers(BigArray<uint32_t>& set, size_t from) {
 void IdColumn::append(const IdColumn& part) {
   std::vector<uint32_t> row_of_name;
   if (part.named()) {
-    if (!named()) name_numbers();
+    if (!named()) convert_ids_to_names();
     names_.add_all(part.names_, row_of_name);
   }
   for (int s = 0; s < 2; ++s) {
@@ -59,14 +59,14 @@ void IdColumn::append(const IdColumn& part) {
     if (part.named()) {
       for (size_t i = before; i < to.size(); ++i) to[i] = row_of_name[to[i]];
     } else if (named()) {
-      name_numbers(to, before);
+      convert_ids_to_names(to, before);
     }
   }
 }
 
-uint32_t IdColumn::settle() {
-  if (!named()) name_numbers();
-  order_by_use(names_, {sets_[0]}, {sets_[1]});
+uint32_t IdColumn::finish() {
+  if (!named()) convert_ids_to_names();
+  renumber_by_frequency(names_, {sets_[0]}, {sets_[1]});
   return names_.size();
 }
 

@@ -13,7 +13,7 @@ namespace hemiola {
 
 // While a file is being read, small integer ids (see plain_id()) are stored as they are, which
 // avoids hashing. They are converted to *names* (strings in a Dictionary, which numbers them) when
-// the first id appears that is not such an integer, or at the latest in settle().
+// the first id appears that is not such an integer, or at the latest in finish().
 class IdColumn {
  public:
   // `train` and `test` are the id columns of the two sets of ratings, and `names` numbers the ids
@@ -22,7 +22,7 @@ class IdColumn {
       : sets_{&train, &test}, names_(names) {}
 
   // Returns the provisional row of an id, which the caller then appends to `train` or `test`. It is
-  // provisional because settle() renumbers the rows.
+  // provisional because finish() renumbers the rows.
   uint32_t row_of(std::string_view id);
   uint32_t row_of(int64_t id) {
     const bool itself = id >= 0 && id < Dictionary::kNone && !named();
@@ -35,14 +35,14 @@ class IdColumn {
 
   // Call this after all parts have been appended. Renumbers the rows by how often their ids occur
   // in `train` (order.h), and returns how many there are.
-  uint32_t settle();
+  uint32_t finish();
 
  private:
   bool named() const { return names_.size() > 0; }
   // Converts the integer ids that were stored as they are to entries of `names_`: in both sets, or
   // in one set from the index `from` on.
-  void name_numbers();
-  void name_numbers(BigArray<uint32_t>& set, size_t from);
+  void convert_ids_to_names();
+  void convert_ids_to_names(BigArray<uint32_t>& set, size_t from);
 
   BigArray<uint32_t>* const sets_[2];
   Dictionary& names_;

@@ -49,7 +49,7 @@ TEST(IdsTest, Only_numeric_ids_that_occur_get_a_row) {
   Dictionary names, part_names;
   IdColumn all(all_train, all_test, names);
   all.append(IdColumn(train, test, part_names));
-  EXPECT_EQ(all.settle(), 3u);
+  EXPECT_EQ(all.finish(), 3u);
   EXPECT_EQ(names.name(1), "400000000");
   EXPECT_EQ(all_train, (Rows{0, 1, 0}));
   EXPECT_EQ(all_test, (Rows{2}));

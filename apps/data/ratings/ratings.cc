@@ -28,7 +28,7 @@ class RatingsReader {
     Chunks file(path);
     if (options_.to_score) all_.skipped.gaps.emplace();
     detect_columns(file.head(), path, columns_.count > 0 ? &columns_ : nullptr);
-    all_.heading = columns_.heading > 0;
+    all_.has_header = columns_.header_line > 0;
     check_rating_column(path);
     check_fold_column();
     file.cut_at_records(columns_.form);
@@ -49,8 +49,8 @@ class RatingsReader {
 
   void finish(const std::string& path) {
     if (options_.fold_column > 0) require_train_and_test(path);
-    all_.train.users = all_.test.users = users_.settle();
-    all_.train.items = all_.test.items = items_.settle();
+    all_.train.users = all_.test.users = users_.finish();
+    all_.train.items = all_.test.items = items_.finish();
   }
 
  private:
@@ -62,7 +62,7 @@ class RatingsReader {
       ColumnNames others = options_.columns;
       if (!options_.to_score || others.erase("rating") == 0) throw;
       columns_ = find_columns(head, std::span(kRatingRoles).first(2), others, path);
-      columns_.places.push_back(Columns::kNone);
+      columns_.positions.push_back(Columns::kNone);
       columns_.names.emplace_back();
     }
   }
@@ -77,17 +77,17 @@ class RatingsReader {
 
   // Handles a file in which no column of ratings was found, which is valid only for clicks.
   void check_rating_column(const std::string& path) {
-    if (columns_.places[2] != Columns::kNone) return;
+    if (columns_.positions[2] != Columns::kNone) return;
     if (columns_.count > 2 && !options_.clicks) {
       throw Error("no column of " + path + " looks like ratings; name it with data.columns.rating");
     }
-    if (columns_.count <= 2) columns_.places[2] = 2;
+    if (columns_.count <= 2) columns_.positions[2] = 2;
     if (options_.clicks) columns_.names[2].clear();
   }
 
   void check_fold_column() const {
-    for (size_t r = 0; r < columns_.places.size() && options_.fold_column > 0; ++r) {
-      if (columns_.places[r] + 1 != options_.fold_column) continue;
+    for (size_t r = 0; r < columns_.positions.size() && options_.fold_column > 0; ++r) {
+      if (columns_.positions[r] + 1 != options_.fold_column) continue;
       throw Error(fmt::format(
           "data.fold_column = {} is the column of the {}s; folds need a column of their own",
           options_.fold_column, kRatingRoles[r].name));
@@ -99,7 +99,7 @@ class RatingsReader {
     std::sort(folds_.begin(), folds_.end());
     std::string list;
     for (const int32_t fold : folds_) list += (list.empty() ? "" : ", ") + std::to_string(fold);
-    if (folds_.size() == kManyFolds) list += ", ...";
+    if (folds_.size() == kMaxListedFolds) list += ", ...";
     const std::string fold =
         fmt::format("fold {} in column {}", options_.test_fold, options_.fold_column);
     if (all_.test.size() == 0) {

@@ -40,8 +40,8 @@ struct RatingsSplit {
   Ratings train, test;
   // For each user and item number, its id in the file. Both are empty for synthetic ratings.
   Dictionary user_names, item_names;
-  bool heading = false;  // whether the last file that was read has a header line
-  SkippedLines skipped;  // the malformed lines that RatingsOptions::skip_bad has skipped
+  bool has_header = false;  // whether the last file that was read has a header line
+  SkippedLines skipped;     // the malformed lines that RatingsOptions::skip_bad has skipped
 
   template <class Fields>
   void fields(Fields& f) {
@@ -72,8 +72,7 @@ struct RatingsOptions {
 std::span<const ColumnRole> rating_roles();
 
 // Fills `into`, which must be empty, from a training file and an optional test file. The reading is
-// divided into tasks, which `run` executes, possibly on several threads. The Runner `in_order`
-// executes them one after the other.
+// divided into tasks, which `run` executes, possibly on several threads.
 //
 // Throws Error, naming the file and line, for malformed input. It is also an error if a file has no
 // ratings, if the test fold is empty or contains all lines, or if both a test fold and a test file
@@ -81,7 +80,7 @@ std::span<const ColumnRole> rating_roles();
 void read_ratings(const std::string& train, const std::string& test, const RatingsOptions& options,
                   const Runner& run, RatingsSplit& into);
 inline RatingsSplit read_ratings(const std::string& path, const RatingsOptions& options = {},
-                                 const Runner& run = in_order) {
+                                 const Runner& run = run_sequentially) {
   RatingsSplit split;
   read_ratings(path, "", options, run, split);
   return split;

@@ -27,8 +27,8 @@ class NumericLineParser {
         part_(part) {}
 
   static bool applies_to(std::string_view text, const RatingsForm& form) {
-    const std::vector<size_t>& places = form.columns.places;
-    return places == std::vector<size_t>{0, 1, 2} &&
+    const std::vector<size_t>& positions = form.columns.positions;
+    return positions == std::vector<size_t>{0, 1, 2} &&
            !(form.columns.form.quotes && std::memchr(text.data(), '"', text.size()));
   }
 
@@ -144,13 +144,13 @@ class RatingRecordParser {
  private:
   // Returns an error message, or an empty string on success.
   std::string add(std::span<const std::string_view> columns) {
-    const std::vector<size_t>& places = form_.columns.places;
+    const std::vector<size_t>& positions = form_.columns.positions;
     std::string_view texts[3];
     for (int r = 0; r < 3; ++r) {
-      if (places[r] >= columns.size() && r == 2 && form_.options.clicks) break;
-      if (form_.options.to_score && r == 2 && columns[places[r]].empty()) break;
-      if (places[r] >= columns.size()) return expected();
-      texts[r] = columns[places[r]];
+      if (positions[r] >= columns.size() && r == 2 && form_.options.clicks) break;
+      if (form_.options.to_score && r == 2 && columns[positions[r]].empty()) break;
+      if (positions[r] >= columns.size()) return expected();
+      texts[r] = columns[positions[r]];
       // Names are saved one per line, so they must not contain a line break.
       if (texts[r].empty() || texts[r].find('\n') != texts[r].npos) return expected();
     }
@@ -206,7 +206,7 @@ void clear(RatingsPart& part) {
 }  // namespace
 
 void add_fold(std::vector<int32_t>& folds, int32_t fold) {
-  if (folds.size() < kManyFolds && (folds.empty() || folds.back() != fold) &&
+  if (folds.size() < kMaxListedFolds && (folds.empty() || folds.back() != fold) &&
       std::find(folds.begin(), folds.end(), fold) == folds.end()) {
     folds.push_back(fold);
   }

@@ -27,11 +27,11 @@ struct RatingsPart : PartLines {
   // The chunk's training and test ratings. The counts of users, items and skipped lines in `split`
   // are not set.
   RatingsSplit split;
-  std::vector<int32_t> folds;  // up to kManyFolds distinct fold numbers, for an error message
+  std::vector<int32_t> folds;  // up to kMaxListedFolds distinct fold numbers, for an error message
 };
 
-inline constexpr size_t kManyFolds = 32;
-// Adds `fold` unless it is already listed or the list has kManyFolds entries.
+inline constexpr size_t kMaxListedFolds = 32;
+// Adds `fold` unless it is already listed or the list has kMaxListedFolds entries.
 void add_fold(std::vector<int32_t>& folds, int32_t fold);
 
 // These return references to the user column, or the item column, of the training and test ratings

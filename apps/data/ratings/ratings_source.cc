@@ -20,8 +20,8 @@ namespace {
 
 RatingsSplit take_memory_ratings(MemoryData& memory) {
   RatingsSplit& all = memory.ratings;
-  all.train.users = all.test.users = memory.users.settle();
-  all.train.items = all.test.items = memory.items.settle();
+  all.train.users = all.test.users = memory.users.finish();
+  all.train.items = all.test.items = memory.items.finish();
   return std::move(all);
 }
 
@@ -63,7 +63,7 @@ void declare(Settings& s, RatingsSource& o, const DataOptions& data) {
         .only("data.kind=ratings");
     return;
   }
-  declare(s, o.made);
+  declare(s, o.synthetic);
 }
 
 void check(const RatingsSource& o, const DataOptions& data) {
@@ -76,10 +76,10 @@ void check(const RatingsSource& o, const DataOptions& data) {
   }
 }
 
-SourcedRatings load_ratings(const RatingsSource& from, const DataOptions& data, uint64_t seed,
-                            const CacheOptions& cache_options, const Dictionary& before,
-                            const Runner& run) {
-  SourcedRatings loaded;
+LoadedRatings load_ratings(const RatingsSource& from, const DataOptions& data, uint64_t seed,
+                           const CacheOptions& cache_options, const Dictionary& before,
+                           const Runner& run) {
+  LoadedRatings loaded;
   std::string extra_text;
   if (data.kind == DataOptions::Kind::ratings) {
     RatingsOptions options = from.file;
@@ -103,7 +103,7 @@ SourcedRatings load_ratings(const RatingsSource& from, const DataOptions& data, 
     if (users + items > 0) loaded.facts = {{"kept_users", users}, {"kept_items", items}};
     extra_text = kept_text(users, "users", "rating") + kept_text(items, "items", "rating");
   } else {
-    SyntheticRatings settings = from.made;
+    SyntheticRatings settings = from.synthetic;
     settings.seed = seed;
     GeneratedRatings generated = make_ratings(settings, run);
     loaded.split = std::move(generated.split);
@@ -115,7 +115,7 @@ SourcedRatings load_ratings(const RatingsSource& from, const DataOptions& data, 
                        human_count(train.users) + " users, " + human_count(train.items) + " items" +
                        extra_text + loaded.split.skipped.text();
   loaded.held_out = data.test.empty() && from.file.test_fold == 0 && loaded.split.test.size() > 0;
-  loaded.evaluated_on = measured_text(loaded.split.test.size(), "ratings");
+  loaded.evaluated_on = evaluated_on_text(loaded.split.test.size(), "ratings");
   return loaded;
 }
 

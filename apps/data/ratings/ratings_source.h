@@ -14,10 +14,10 @@
 
 namespace hemiola {
 
-// The settings for reading a file, and those for generating ratings (`made`).
+// The settings for reading a file, and those for generating ratings.
 struct RatingsSource {
   RatingsOptions file;
-  SyntheticRatings made{.users = 6'000, .items = 4'000};
+  SyntheticRatings synthetic{.users = 6'000, .items = 4'000};
 };
 
 // Binds the fields of `o` to the names of their settings in `s`. It declares only the settings that
@@ -28,7 +28,7 @@ void declare(Settings& s, RatingsSource& o, const DataOptions& data);
 // Throws Error for settings that do not fit together.
 void check(const RatingsSource& o, const DataOptions& data);
 
-struct SourcedRatings {
+struct LoadedRatings {
   RatingsSplit split;  // the training set and the test set
   // The next two are texts for the user.
   std::string description;   // "900 k ratings to train on, 100 k to test; 6000 users, 4000 items"
@@ -46,9 +46,9 @@ struct SourcedRatings {
 // the highest numbers. `cache_options` configures the disk cache of parsed data. `run` executes
 // parts of the loading, possibly on several threads. `seed` is used only to generate ratings.
 // Throws Error, naming the file and the line.
-SourcedRatings load_ratings(const RatingsSource& from, const DataOptions& data, uint64_t seed,
-                            const CacheOptions& cache_options, const Dictionary& before,
-                            const Runner& run);
+LoadedRatings load_ratings(const RatingsSource& from, const DataOptions& data, uint64_t seed,
+                           const CacheOptions& cache_options, const Dictionary& before,
+                           const Runner& run);
 
 // Returns a function that gives the name of each row of an embedding table that holds all users and
 // then all items, as in "user ann" and "item 17". The returned function is empty for generated

@@ -15,13 +15,13 @@ using test::error_of;
 class RatingsTest : public testing::Test {
  protected:
   static RatingsSplit read_ratings(const std::string& path, const RatingsOptions& options = {},
-                                   const Runner& run = in_order) {
+                                   const Runner& run = run_sequentially) {
     return test::as_written(hemiola::read_ratings(path, options, run));
   }
   static RatingsSplit read_both(const std::string& train, const std::string& test,
                                 const RatingsOptions& options = {}) {
     RatingsSplit split;
-    hemiola::read_ratings(train, test, options, in_order, split);
+    hemiola::read_ratings(train, test, options, run_sequentially, split);
     return test::as_written(std::move(split));
   }
   Ratings read(const std::string& text) {
@@ -135,7 +135,7 @@ TEST_F(RatingsTest, A_name_late_in_a_large_file_turns_the_earlier_numeric_ids_in
     text += std::to_string(i % 5000) + "\t" + std::to_string(i % 977) + "\t1\n";
   }
   const std::string path = folder_.write("many", text + "ann\t5\t1\n7\t5\t1\n");
-  for (const Runner& run : {Runner(in_order), Runner(test::on_threads)}) {
+  for (const Runner& run : {Runner(run_sequentially), Runner(test::on_threads)}) {
     const RatingsSplit split = read_ratings(path, {}, run);
     EXPECT_EQ(split.train.users, 5001u);
     EXPECT_EQ(split.user_names.name(4999), "4999");

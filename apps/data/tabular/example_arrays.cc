@@ -88,16 +88,16 @@ void ExampleRows::check(const std::string& name) {
   }
 }
 
-void ExampleRows::add_to(WeightedExamples& into, double tested) const {
+void ExampleRows::add_to(WeightedExamples& into, double test_fraction) const {
   std::vector<uint32_t> features;
   std::vector<float> values;
   for (size_t row = 0; row < rows(); ++row, features.clear(), values.clear()) {
     for_entries(row, [&](uint32_t f, float x) { features.push_back(f), values.push_back(x); });
     if (arrays_.value.empty() && arrays_.wide_value.empty()) values.clear();
     const bool held_out =
-        tested >= 1 ||
-        (tested > 0 &&
-         is_held_out(row, mix(hash_of_array(features), hash_of_array(values)), tested));
+        test_fraction >= 1 ||
+        (test_fraction > 0 &&
+         is_held_out(row, mix(hash_of_array(features), hash_of_array(values)), test_fraction));
     SparseExamples& to = held_out ? into.test : into.train;
     to.index.append(features), to.value.append(values);
     to.offset.push_back(to.index.size()), to.label.push_back(labels()[row]);
@@ -106,13 +106,13 @@ void ExampleRows::add_to(WeightedExamples& into, double tested) const {
   }
 }
 
-void read_example_arrays(const std::string& path, double tested, WeightedExamples& into) {
+void read_example_arrays(const std::string& path, double test_fraction, WeightedExamples& into) {
   const SafetensorsFile file(path);
   const auto integers = [&](const char* name) { return array_in<uint32_t>(file, path, name); };
   const auto floats = [&](const char* name) { return array_in<float>(file, path, name); };
   const ExampleArrays arrays{integers("length"), integers("index"), floats("label"),
                              floats("weight"), floats("value")};
-  ExampleRows(arrays, path).add_to(into, tested);
+  ExampleRows(arrays, path).add_to(into, test_fraction);
 }
 
 }  // namespace hemiola

@@ -71,8 +71,8 @@ class ExampleRows {
     }
   }
 
-  // Copies the examples. About the fraction `tested` goes to the test set, which ignores weights.
-  void add_to(WeightedExamples& into, double tested) const;
+  // Copies the examples. About `test_fraction` of them go to the test set, without weights.
+  void add_to(WeightedExamples& into, double test_fraction) const;
 
  private:
   void check(const std::string& name);
@@ -91,6 +91,6 @@ inline bool holds_arrays(const std::string& path) { return path.ends_with(".safe
 
 // Adds the file's examples, as add_to() does. Throws an Error that names the file and the invalid
 // example.
-void read_example_arrays(const std::string& path, double tested, WeightedExamples& into);
+void read_example_arrays(const std::string& path, double test_fraction, WeightedExamples& into);
 
 }  // namespace hemiola

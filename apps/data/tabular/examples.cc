@@ -91,7 +91,7 @@ void centre_labels(NamedExamples& examples) {
   }
   double squares = 0;
   for (const double label : labels) squares += label * label;
-  examples.spread = squares > 0 ? std::sqrt(squares / count) : 1;
+  examples.deviation = squares > 0 ? std::sqrt(squares / count) : 1;
 }
 
 void keep_features(const std::vector<bool>& kept, NamedExamples& examples) {

@@ -31,22 +31,22 @@ struct ExamplesForm {
 struct NamedExamples : SparseSplit {
   Dictionary names;  // by feature; empty if features are only numbered
   // For numeric labels: the mean that was subtracted from them, and their standard deviation.
-  double mean = 0, spread = 1;
+  double mean = 0, deviation = 1;
   // A text that is appended to the description of the data that the user sees, such as the name of
   // the label's column and its positive and negative class: "; the label is click, 1 against 0".
-  std::string about;
+  std::string description_suffix;
   std::string form;  // ExamplesForm::text()
 
   // Lists the fields that are saved when the parsed data are cached on disk.
   template <class Fields>  // DataFields (data/cache/data_cache.h)
   void fields(Fields& f) {
     SparseSplit::fields(f);
-    f("names", names), f("mean", mean), f("spread", spread), f("about", about);
+    f("names", names), f("mean", mean), f("spread", deviation), f("about", description_suffix);
     f("form", form);
   }
 };
 
-// Subtracts the mean from the labels and sets `mean` and `spread`. Without this, a model that
+// Subtracts the mean from the labels and sets `mean` and `deviation`. Without this, a model that
 // starts at 0 would need many steps to reach labels such as 2001.
 void centre_labels(NamedExamples& examples);
 

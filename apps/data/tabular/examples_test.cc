@@ -30,7 +30,7 @@ TEST(ExamplesTest, Labels_are_centred_by_the_mean_of_the_training_set) {
   EXPECT_EQ(years.train.label, (BigArray<float>{-2, 2}));
   EXPECT_EQ(years.test.label, (BigArray<float>{1}));
   EXPECT_EQ(years.mean, 2002);
-  EXPECT_EQ(years.spread, 2);
+  EXPECT_EQ(years.deviation, 2);
 }
 
 }  // namespace

@@ -288,9 +288,9 @@ class LibsvmJoiner {
     for (const auto& [label, line] : part.labels_seen) {
       const auto same = [l = label](const auto& s) { return s.first == l; };
       if (std::any_of(seen_.begin(), seen_.end(), same)) continue;
-      seen_.emplace_back(label, part.before + line);
+      seen_.emplace_back(label, part.lines_before + line);
       if (labels_fit()) continue;
-      throw_line_error(path_, part.before, LineError{line, bad_class_text(label)});
+      throw_line_error(path_, part.lines_before, LineError{line, bad_class_text(label)});
     }
   }
 

@@ -46,12 +46,13 @@ struct SparseExamples {
   // show that they are damaged.
   void check(std::span<const Rows> rows) const;
 
-  // Lists the fields that the cache file stores (data_cache.h). in_parts() marks an array that, if
-  // it is large, is verified range by range in check() instead of as a whole when it is mapped.
+  // Lists the fields that the cache file stores (data_cache.h). verified_lazily() marks an array
+  // that, if it is large, is verified range by range in check() instead of as a whole when it is
+  // mapped.
   template <class Fields>
   void fields(Fields& f) {
-    f.in_parts("offset", offset), f.in_parts("index", index);
-    f.in_parts("value", value), f.in_parts("label", label);
+    f.verified_lazily("offset", offset), f.verified_lazily("index", index);
+    f.verified_lazily("value", value), f.verified_lazily("label", label);
     f("features", features);
   }
 };
@@ -111,7 +112,7 @@ std::optional<Classes> read_libsvm(const std::string& train, const std::string& 
                                    SparseSplit& into);
 // Reads one file, and holds nothing out. The default for `run` parses in the calling thread.
 LibsvmFile read_libsvm(const std::string& path, const LibsvmOptions& options = {},
-                       const Runner& run = in_order);
+                       const Runner& run = run_sequentially);
 
 // The result of parsing one chunk (a sequence of whole lines), for callers that split the file
 // themselves. The base class counts the lines and keeps parse errors.

@@ -124,7 +124,7 @@ TEST_F(LibsvmTest, Malformed_lines_can_be_skipped_and_are_counted) {
   const std::string path =
       folder_.write("bad", "+1 1:1 4:1\n+1 99:1 x\nabc 1:1\n-1\n1 5:2 5:3\n+1 9:1\n1 99:1 100:nan");
   SparseSplit split;
-  read_libsvm(path, "", {.skip_bad = true}, in_order, split);
+  read_libsvm(path, "", {.skip_bad = true}, run_sequentially, split);
   EXPECT_EQ(split.train, ones_);
   EXPECT_EQ(split.skipped.count, 4u);
   EXPECT_EQ(split.skipped.first, path + ":2: expected `index:value`, found `x`");
@@ -187,8 +187,8 @@ TEST_F(LibsvmTest, A_fraction_of_the_examples_is_held_out_as_whole_rows) {
   }
   const SparseExamples all = read(text, {.classify = false});
   SparseSplit split;
-  read_libsvm(folder_.write("all", text), "", {.classify = false, .hold_out = 0.1}, in_order,
-              split);
+  read_libsvm(folder_.write("all", text), "", {.classify = false, .hold_out = 0.1},
+              run_sequentially, split);
   const SparseExamples &train = split.train, &test = split.test;
   EXPECT_NEAR(static_cast<double>(test.rows()), 500, 80);
   EXPECT_EQ(train.rows() + test.rows(), all.rows());
@@ -208,7 +208,7 @@ TEST_F(LibsvmTest, The_same_dense_examples_are_held_out_after_reordering_the_lin
     std::string text;
     for (const std::string& line : lines) text += line;
     SparseSplit split;
-    read_libsvm(folder_.write("dense", text), "", {.hold_out = 0.1}, in_order, split);
+    read_libsvm(folder_.write("dense", text), "", {.hold_out = 0.1}, run_sequentially, split);
     std::set<float> values;
     for (size_t i = 0; i < split.test.rows(); ++i) values.insert(split.test.value[2 * i]);
     return values;

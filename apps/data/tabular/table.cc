@@ -31,7 +31,7 @@ class TableReader {
     const bool is_first_file = plan_.columns.empty();
     if (is_first_file) make_plan(file);
     const TableForm form = options_.to_score ? form_to_score(file) : form_of(file, is_first_file);
-    has_heading_ = form.file.heading > 0;
+    has_header_ = form.file.header_line > 0;
     file.cut_at_records(form.file.form);
     parse_lines<TablePart>(
         file, run_,
@@ -52,16 +52,16 @@ class TableReader {
   // Reads a file to score, and returns whether it has a header.
   bool score(const std::string& path, const std::vector<std::string>& classes) {
     for (const std::string& name : classes) classes_.add(name);
-    plan_ = planned_before(before_, all_.names, options_.use);
+    plan_ = plan_from_saved_model(before_, all_.names, options_.use);
     label_ = plan_.columns[plan_.label];
     read(path, true);
     if (unknown_ > 0) {
-      all_.about =
+      all_.description_suffix =
           human_count(static_cast<double>(unknown_)) +
           (unknown_ == 1 ? " value is" : " values are") +
           " not in the training data and counted for nothing; the first: " + first_unknown_;
     }
-    return has_heading_;
+    return has_header_;
   }
 
   // Completes the examples. For a neural network, returns the names of the classes.
@@ -77,8 +77,8 @@ class TableReader {
                                      : for_net()
                                          ? fmt::format(", one of {} classes", classes.size())
                                          : make_binary_labels(form);
-    all_.about = "; the label is " + label_.name + classes_text +
-                 (plan_.left_out.empty() ? "" : "; without " + plan_.left_out);
+    all_.description_suffix = "; the label is " + label_.name + classes_text +
+                              (plan_.left_out.empty() ? "" : "; without " + plan_.left_out);
     all_.form = form.text();
     for (SparseExamples* set : {&all_.train, &all_.test}) {
       // Categorical data often have only the value 1, in which case no values are stored.
@@ -94,13 +94,13 @@ class TableReader {
   bool for_net() const { return options_.use == TableUse::net; }
 
   void make_plan(Chunks& file) {
-    plan_ = plan_table(file.head(kTableHead), options_.columns, file.path(), options_.use);
+    plan_ = plan_table(file.head(kTableHeadBytes), options_.columns, file.path(), options_.use);
     label_ = plan_.columns[plan_.label];
-    if (options_.before) reuse_encoding(*options_.before, plan_);
+    if (options_.previous_features) reuse_encoding(*options_.previous_features, plan_);
     for (const TableColumn& column : plan_.columns) {
-      for (const Scale& scale : column.scales) {
-        for (uint32_t f = 0; f < scale.features(); ++f) {
-          all_.names.add(scale.feature_name(scale.first + f));
+      for (const NumericEncoding& encoding : column.encodings) {
+        for (uint32_t f = 0; f < encoding.features(); ++f) {
+          all_.names.add(encoding.feature_name(encoding.first + f));
         }
       }
     }
@@ -111,7 +111,7 @@ class TableReader {
     TableForm form{plan_, options_, plan_.file, {}, all_.names};
     for (size_t c = 0; c < plan_.columns.size(); ++c) form.columns.push_back(c);
     if (first) return form;
-    form.file.heading = 0;
+    form.file.header_line = 0;
     RecordReader reader(skip_byte_order_mark(file.head()), plan_.file.form);
     next_record(reader);
     std::vector<size_t> columns;
@@ -121,8 +121,8 @@ class TableReader {
       if (found == plan_.columns.end()) return form;
       columns.push_back(static_cast<size_t>(found - plan_.columns.begin()));
     }
-    if (plan_.file.heading == 0 || columns.size() != plan_.columns.size()) return form;
-    form.file.heading = reader.line();
+    if (plan_.file.header_line == 0 || columns.size() != plan_.columns.size()) return form;
+    form.file.header_line = reader.line();
     form.columns = columns;
     return form;
   }
@@ -153,7 +153,7 @@ class TableReader {
         throw Error(file.path() + " has no column `" + known[c].name +
                     "`, which the model learnt from");
       }
-      form.file.heading = reader.line();
+      form.file.header_line = reader.line();
       form.columns = places;
       known.emplace_back().kind = Kind::left_out;
       return form;
@@ -171,7 +171,7 @@ class TableReader {
       if (options_.to_score) {
         const uint32_t known = classes_.find(name);
         class_of_.push_back(!for_net()                   ? before_.class_of(name)
-                            : known == Dictionary::kNone ? kNoNumber
+                            : known == Dictionary::kNone ? kMissingValue
                                                          : static_cast<float>(known));
         continue;
       }
@@ -184,7 +184,7 @@ class TableReader {
                         label_.name, path, kMaxClasses));
       }
       throw_line_error(
-          path, part.before,
+          path, part.lines_before,
           LineError{part.class_lines[c], "column `" + label_.name + "` has a third class, " +
                                              shown(name) + ", after " + shown(classes_.name(0)) +
                                              " and " + shown(classes_.name(1)) +
@@ -194,14 +194,15 @@ class TableReader {
 
   void append(TablePart& part, bool test) {
     if (test) {
-      for (const size_t place : part.new_at) {
+      for (const size_t place : part.new_word_positions) {
         const auto name = part.words.name(part.index[place]);
         if (loses_column(name) && unknown_++ == 0) first_unknown_ = name;
         part.index[place] = Dictionary::kNone;
       }
     } else {
       all_.names.add_all(part.words, feature_of_);
-      for (const size_t place : part.new_at) part.index[place] = feature_of_[part.index[place]];
+      for (const size_t place : part.new_word_positions)
+        part.index[place] = feature_of_[part.index[place]];
     }
     size_t begin = 0;
     for (size_t row = 0; row < part.label.size(); begin = part.end[row], ++row) {
@@ -257,7 +258,7 @@ class TableReader {
     constexpr size_t kMaxWords = 5000;
     std::vector<uint32_t> uses(all_.names.size()), words;
     for (const uint32_t feature : all_.train.index) ++uses[feature];
-    for (uint32_t f = plan_.numbers; f < uses.size(); ++f) {
+    for (uint32_t f = plan_.numeric_features; f < uses.size(); ++f) {
       if (is_from_column(Kind::text, all_.names.name(f), ':')) words.push_back(f);
     }
     if (words.size() <= kMaxWords) return;
@@ -317,7 +318,7 @@ class TableReader {
   TableColumn label_;
   NamedExamples& all_;
   const ExamplesForm before_{all_.form};  // for a file to score
-  bool has_heading_ = false;              // of the last file
+  bool has_header_ = false;               // of the last file
   uint64_t rows_ = 0;
   uint64_t unknown_ = 0;  // values in test files that the training data do not have
   std::string first_unknown_;

@@ -27,7 +27,7 @@ struct TableFileOptions {
   // encoded with the same knots. Otherwise null. Knots are chosen values of a column; each is a
   // feature, and a number is split between the two nearest ones, so that 27 becomes 0.3 of "age 20"
   // and 0.7 of "age 30" (table_plan.h).
-  const Dictionary* before = nullptr;
+  const Dictionary* previous_features = nullptr;
   // The file is read in order to *score* it, that is, to compute a saved model's predictions. Only
   // read_table_to_score() sets this.
   bool to_score = false;
@@ -47,9 +47,9 @@ std::vector<std::string> read_table(const std::string& train, const std::string&
 // Reads a file to be scored into `into.test`. On entry, `into` holds the model's feature names and
 // the description of its training table's columns (ExamplesForm). If the file has a header line
 // that names the columns, they may be in a different order. A missing label becomes NaN.
-// `into.about`, a text for the user, reports how many categories and words the model does not know.
-// Pass the class names (`classes`) for a neural network, and the kind of model (`use`) for other
-// models. Returns whether the file has a header.
+// `into.description_suffix`, a text for the user, reports how many categories and words the model
+// does not know. Pass the class names (`classes`) for a neural network, and the kind of model
+// (`use`) for other models. Returns whether the file has a header.
 bool read_table_to_score(const std::string& path, const Runner& run, NamedExamples& into,
                          const std::vector<std::string>& classes = {},
                          TableUse use = TableUse::linear);

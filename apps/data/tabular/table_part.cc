@@ -35,17 +35,17 @@ class TableParser {
                          shown(reader_.text()));
     }
     const size_t begin = part_.index.size();
-    float label = kNoNumber;
+    float label = kMissingValue;
     words_.clear(), word_positions_.clear();
     for (size_t place = 0; place < record.size(); ++place) {
       const TableColumn& column = plan.columns[form_.columns[place]];
       add_numbers(record[place], column);
-      if (column.kind == Kind::word || column.kind == Kind::code) {
+      if (column.kind == Kind::category || column.kind == Kind::code) {
         add_word(column.name, '=', is_missing(record[place]) ? "" : record[place]);
       } else if (column.kind == Kind::text) {
         add_words(column.name, record[place]);
       } else if (column.kind == Kind::label && !read_label(record[place], label)) {
-        label = kNoNumber;
+        label = kMissingValue;
         if (form_.options.to_score) continue;
         part_.index.resize(begin), part_.value.resize(begin);
         return "expected " + std::string(form_.options.classify ? "a class" : "a number") +
@@ -65,35 +65,35 @@ class TableParser {
   }
 
   void add_numbers(std::string_view text, const TableColumn& column) {
-    if (column.scales.empty()) return;
-    float values[TableColumn::kMaxScales];
+    if (column.encodings.empty()) return;
+    float values[TableColumn::kMaxEncodings];
     const bool is_present = column.read(text, values);
-    for (size_t i = 0; i < column.scales.size(); ++i) {
-      const Scale& scale = column.scales[i];
-      if (scale.knots.empty()) {
-        add_feature(scale.first, is_present ? values[i] : kNoNumber);
+    for (size_t i = 0; i < column.encodings.size(); ++i) {
+      const NumericEncoding& encoding = column.encodings[i];
+      if (encoding.knots.empty()) {
+        add_feature(encoding.first, is_present ? values[i] : kMissingValue);
       } else if (is_present) {
-        add_knot_weights(scale, values[i]);
+        add_knot_weights(encoding, values[i]);
       } else {
-        add_feature(scale.first + static_cast<uint32_t>(scale.knots.size()), 1);
+        add_feature(encoding.first + static_cast<uint32_t>(encoding.knots.size()), 1);
       }
     }
   }
 
   // Adds the interpolation weights of the two knots around the value.
-  void add_knot_weights(const Scale& scale, float value) {
+  void add_knot_weights(const NumericEncoding& encoding, float value) {
     // Like std::upper_bound, but without unpredictable branches.
-    const float* const knots = scale.knots.data();
-    size_t at = 0, left = scale.knots.size();
+    const float* const knots = encoding.knots.data();
+    size_t at = 0, left = encoding.knots.size();
     while (left > 1) {
       const size_t half = left / 2;
       at += knots[at + half - 1] <= value ? half : 0;
       left -= half;
     }
     at += knots[at] <= value;  // the first knot that is larger
-    const auto feature = scale.first + static_cast<uint32_t>(at);
+    const auto feature = encoding.first + static_cast<uint32_t>(at);
     if (at == 0) return add_feature(feature, 1);
-    const bool last = at == scale.knots.size();
+    const bool last = at == encoding.knots.size();
     const float weight = last ? 0 : (value - knots[at - 1]) / (knots[at] - knots[at - 1]);
     add_feature(feature - 1, 1 - weight);
     if (weight > 0) add_feature(feature, weight);
@@ -137,7 +137,7 @@ class TableParser {
       feature = found_[w];
       if (feature != Dictionary::kNone) continue;
       feature = part_.words.add(words_[w]);
-      part_.new_at.push_back(word_positions_[w]);
+      part_.new_word_positions.push_back(word_positions_[w]);
     }
   }
 

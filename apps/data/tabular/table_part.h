@@ -12,7 +12,7 @@
 namespace hemiola {
 
 // Stands for a missing value.
-constexpr float kNoNumber = std::numeric_limits<float>::quiet_NaN();
+constexpr float kMissingValue = std::numeric_limits<float>::quiet_NaN();
 
 // How all lines of a file are read.
 struct TableForm {
@@ -37,7 +37,7 @@ struct TablePart : PartLines {
   Dictionary words, classes;
   // Positions in `index` that hold an id of `words`, in place of a feature, because the word is not
   // yet in TableForm::names.
-  std::vector<size_t> new_at;
+  std::vector<size_t> new_word_positions;
   std::vector<uint64_t> class_lines;  // the line, from 1, where each class first occurs
   // By row: a hash of its text, which decides whether the example is held out for testing. If most
   // lines occur more than once (TablePlan::lines_repeat), the row's number decides instead. Empty
@@ -46,7 +46,7 @@ struct TablePart : PartLines {
 
   void clear() {
     index.clear(), value.clear(), end.clear(), label.clear(), words.clear(), classes.clear();
-    new_at.clear(), class_lines.clear(), content.clear();
+    new_word_positions.clear(), class_lines.clear(), content.clear();
     static_cast<PartLines&>(*this) = {};
   }
 };

@@ -137,10 +137,10 @@ std::string label_text(TableUse use) {
 }
 
 size_t find_label(const std::vector<ColumnSample>& samples, const std::vector<std::string>& names,
-                  bool heading, const std::string& path, TableUse use) {
+                  bool has_header, const std::string& path, TableUse use) {
   const size_t last = samples.size() - 1;
-  if (heading) {
-    const size_t named = place_by_usual_name(names, kTableRoles[0].usual);
+  if (has_header) {
+    const size_t named = position_by_usual_name(names, kTableRoles[0].usual_names);
     if (named != Columns::kNone && samples[named].can_be_label(use)) return named;
   } else {
     for (const size_t c : {size_t{0}, last}) {
@@ -159,70 +159,71 @@ size_t find_label(const std::vector<ColumnSample>& samples, const std::vector<st
 // Whether the name suggests an id column, like `id`, `customer_id` and `PassengerId`, or is empty,
 // like that of the index column that some programs write.
 bool is_id(std::string_view name) {
-  if (plain_word(name).empty()) return true;
+  if (normalised_column_name(name).empty()) return true;
   return name.ends_with("_id") || name.ends_with("_ID") || name.ends_with(" id") ||
          name.ends_with("Id") || name.ends_with("ID");
 }
 
 // Marks the columns that the user has excluded, as in data.columns.ignore = "name, ticket".
 std::vector<bool> columns_ignored(const ColumnNames& asked, const std::vector<std::string>& names,
-                                  bool heading, const std::string& path) {
+                                  bool has_header, const std::string& path) {
   std::vector<bool> ignored(names.size());
   const auto found = asked.find(kIgnored);
   if (found == asked.end()) return ignored;
   std::istringstream list(found->second.text);
   for (std::string name; std::getline(list >> std::ws, name, ',');) {
     name.resize(name.find_last_not_of(' ') + 1);
-    ignored[place_asked(kIgnored, name, heading ? names : std::vector<std::string>(), names.size(),
-                        path)] = true;
+    ignored[position_of_selected_column(
+        kIgnored, name, has_header ? names : std::vector<std::string>(), names.size(), path)] =
+        true;
   }
   return ignored;
 }
 
 // Renames a feature "bias", because the last row of a linear model has that name.
-std::string scale_name(const std::string& name, TableUse use) {
+std::string encoding_name(const std::string& name, TableUse use) {
   return use == TableUse::plain && name == "bias" ? "bias (column)" : name;
 }
 
-void add_scale(TableColumn& column, const char* part, std::vector<float> numbers, size_t lines,
-               TableUse use) {
-  Scale& scale = column.scales.emplace_back();
-  scale.name = scale_name(column.name + part, use);
-  scale.days = column.kind == TableColumn::Kind::date && column.scales.size() == 1;
+void add_encoding(TableColumn& column, const char* part, std::vector<float> numbers, size_t lines,
+                  TableUse use) {
+  NumericEncoding& encoding = column.encodings.emplace_back();
+  encoding.name = encoding_name(column.name + part, use);
+  encoding.days = column.kind == TableColumn::Kind::date && column.encodings.size() == 1;
   std::sort(numbers.begin(), numbers.end());
-  if (use == TableUse::linear) scale.knots = knots_for(numbers, lines);
+  if (use == TableUse::linear) encoding.knots = knots_for(numbers, lines);
 }
 
-constexpr const char* kDateParts[TableColumn::kMaxScales] = {"", " month", " weekday", " hour"};
+constexpr const char* kDateParts[TableColumn::kMaxEncodings] = {"", " month", " weekday", " hour"};
 
 void store_date_parts(const Date& date, float* values) {
   values[0] = static_cast<float>(date.day), values[1] = static_cast<float>(date.month);
   values[2] = static_cast<float>(date.weekday), values[3] = static_cast<float>(date.hour);
 }
 
-void add_date_scales(TableColumn& column, const std::vector<Date>& dates, size_t lines,
-                     TableUse use) {
-  std::vector<float> numbers[TableColumn::kMaxScales];
+void add_date_encodings(TableColumn& column, const std::vector<Date>& dates, size_t lines,
+                        TableUse use) {
+  std::vector<float> numbers[TableColumn::kMaxEncodings];
   bool has_time = false;
   for (const Date& date : dates) {
-    float values[TableColumn::kMaxScales];
+    float values[TableColumn::kMaxEncodings];
     store_date_parts(date, values);
     for (size_t i = 0; i < std::size(values); ++i) numbers[i].push_back(values[i]);
     has_time = has_time || date.has_time;
   }
   for (size_t i = 0; i < (has_time ? 4U : 3U); ++i) {
-    add_scale(column, kDateParts[i], std::move(numbers[i]), lines, use);
+    add_encoding(column, kDateParts[i], std::move(numbers[i]), lines, use);
   }
 }
 
-// Infers the column's kind and scales. `lines` counts all lines of the head, sampled or not.
+// Infers the column's kind and encodings. `lines` counts all lines of the head, sampled or not.
 void set_kind(TableColumn& column, const ColumnSample& sample, size_t lines, TableUse use) {
   if (sample.is_number()) {
     // An id column that merely numbers the lines carries no information.
     const bool is_line_id = is_id(column.name) && sample.is_integer() && sample.is_mostly_unique();
     column.kind = is_line_id ? TableColumn::Kind::left_out : TableColumn::Kind::number;
     if (is_line_id) return;
-    add_scale(column, "", sample.numbers, lines, use);
+    add_encoding(column, "", sample.numbers, lines, use);
     // A column of many distinct integers that all recur often holds codes.
     const size_t knots = knots_for(sample.numbers, lines).size();
     const bool codes = sample.is_integer() && sample.words.size() > knots &&
@@ -231,12 +232,12 @@ void set_kind(TableColumn& column, const ColumnSample& sample, size_t lines, Tab
   } else if (const auto order = sample.order()) {
     column.kind = TableColumn::Kind::date;
     column.order = kOrders[*order];
-    add_date_scales(column, sample.dates[*order], lines, use);
+    add_date_encodings(column, sample.dates[*order], lines, use);
   } else if (sample.is_text()) {
     column.kind = TableColumn::Kind::text;
   } else {
     column.kind = sample.is_mostly_unique() || sample.filled == 0 ? TableColumn::Kind::left_out
-                                                                  : TableColumn::Kind::word;
+                                                                  : TableColumn::Kind::category;
   }
 }
 
@@ -244,32 +245,32 @@ void set_kind(TableColumn& column, const ColumnSample& sample, size_t lines, Tab
 constexpr const char* kKinds[] = {"label", "left out", "number", "code", "date", "word", "text"};
 constexpr const char* kOrderNames[] = {"", " m/d", " d/m"};
 
-// Recovers the knots of a scale from the names of their features, which directly precede the
+// Recovers the knots of an encoding from the names of their features, which directly precede the
 // feature `missing`.
-void read_knots(const Dictionary& features, uint32_t missing, Scale& scale) {
-  scale.knots.clear();
+void read_knots(const Dictionary& features, uint32_t missing, NumericEncoding& encoding) {
+  encoding.knots.clear();
   for (uint32_t f = missing; f-- > 0;) {
     std::string_view name = features.name(f);
-    if (!name.starts_with(scale.name + " ")) break;
-    name.remove_prefix(scale.name.size() + 1);
+    if (!name.starts_with(encoding.name + " ")) break;
+    name.remove_prefix(encoding.name.size() + 1);
     float knot = 0;
     Date date;
-    if (scale.days && read_date(name, DateOrder::year_first, date)) {
+    if (encoding.days && read_date(name, DateOrder::year_first, date)) {
       knot = static_cast<float>(date.day);
     } else if (!parse_all(name, knot)) {
       break;
     }
-    scale.knots.push_back(knot);
+    encoding.knots.push_back(knot);
   }
-  std::reverse(scale.knots.begin(), scale.knots.end());
+  std::reverse(encoding.knots.begin(), encoding.knots.end());
 }
 
 void number_features(TablePlan& plan) {
-  plan.numbers = 0;
+  plan.numeric_features = 0;
   for (TableColumn& column : plan.columns) {
-    for (Scale& scale : column.scales) {
-      scale.first = plan.numbers;
-      plan.numbers += scale.features();
+    for (NumericEncoding& encoding : column.encodings) {
+      encoding.first = plan.numeric_features;
+      plan.numeric_features += encoding.features();
     }
   }
 }
@@ -278,7 +279,7 @@ void number_features(TablePlan& plan) {
 
 std::span<const ColumnRole> table_roles() { return kTableRoles; }
 
-std::string Scale::feature_name(uint32_t feature) const {
+std::string NumericEncoding::feature_name(uint32_t feature) const {
   if (knots.empty()) return name;
   const size_t knot = feature - first;
   if (knot == knots.size()) return name + " missing";
@@ -299,39 +300,40 @@ std::string TableColumn::form() const {
 }
 
 std::string TablePlan::text() const {
-  return (file.heading > 0 ? "" : "column ") + columns[label].name + " from the other " +
+  return (file.header_line > 0 ? "" : "column ") + columns[label].name + " from the other " +
          (columns.size() == 2 ? "column" : fmt::format("{} columns", columns.size() - 1)) +
          (left_out.empty() ? "" : " without " + left_out);
 }
 
 TablePlan plan_table(std::string_view head, const ColumnNames& asked, const std::string& path,
                      TableUse use) {
-  if (head.size() >= kTableHead) head = head.substr(0, head.rfind('\n') + 1);
+  if (head.size() >= kTableHeadBytes) head = head.substr(0, head.rfind('\n') + 1);
   head = skip_byte_order_mark(head);
   TablePlan plan;
   plan.file.form = find_form(head, 3, 2);
   TableRows rows = sample_table_rows(head, plan.file.form);
   if (rows.empty()) throw Error(path + " is empty");
-  const bool heading = table_has_header(rows);
+  const bool has_header = table_has_header(rows);
   std::vector<std::string> names = rows[0];
   plan.file.count = names.size();
   plan.lines = static_cast<size_t>(std::count(head.begin(), head.end(), '\n'));
-  if (!heading) {
+  if (!has_header) {
     for (size_t c = 0; c < names.size(); ++c) names[c] = std::to_string(c + 1);
   } else {
     RecordReader reader(head, plan.file.form);
     next_record(reader);
-    plan.file.heading = reader.line();
+    plan.file.header_line = reader.line();
     rows.erase(rows.begin());
   }
   std::vector<ColumnSample> samples;
   for (size_t c = 0; c < names.size(); ++c) samples.emplace_back(rows, c);
   const auto named = asked.find("label");
   plan.label = named != asked.end()
-                   ? place_asked("label", named->second.text,
-                                 heading ? names : std::vector<std::string>(), names.size(), path)
-                   : find_label(samples, names, heading, path, use);
-  const std::vector<bool> ignored = columns_ignored(asked, names, heading, path);
+                   ? position_of_selected_column("label", named->second.text,
+                                                 has_header ? names : std::vector<std::string>(),
+                                                 names.size(), path)
+                   : find_label(samples, names, has_header, path, use);
+  const std::vector<bool> ignored = columns_ignored(asked, names, has_header, path);
   const ColumnSample& labels = samples[plan.label];
   if (!labels.can_be_label(use)) {
     throw Error(fmt::format("column `{}` of {} has {} different words; {}", names[plan.label], path,
@@ -359,7 +361,8 @@ TablePlan plan_table(std::string_view head, const ColumnNames& asked, const std:
   return plan;
 }
 
-TablePlan planned_before(const ExamplesForm& form, const Dictionary& features, TableUse use) {
+TablePlan plan_from_saved_model(const ExamplesForm& form, const Dictionary& features,
+                                TableUse use) {
   TablePlan plan;
   for (const std::string& text : form.columns) {
     TableColumn& column = plan.columns.emplace_back();
@@ -382,20 +385,21 @@ TablePlan planned_before(const ExamplesForm& form, const Dictionary& features, T
     const bool is_date = column.kind == TableColumn::Kind::date;
     const bool is_number =
         column.kind == TableColumn::Kind::number || column.kind == TableColumn::Kind::code;
-    for (size_t part = 0; part < (is_date     ? TableColumn::kMaxScales
+    for (size_t part = 0; part < (is_date     ? TableColumn::kMaxEncodings
                                   : is_number ? 1U
                                               : 0U);
          ++part) {
-      Scale scale{scale_name(column.name + kDateParts[part], use), {}, 0, is_date && part == 0};
+      NumericEncoding encoding{
+          encoding_name(column.name + kDateParts[part], use), {}, 0, is_date && part == 0};
       const bool knots = use == TableUse::linear;
-      const uint32_t last = features.find(scale.name + (knots ? " missing" : ""));
+      const uint32_t last = features.find(encoding.name + (knots ? " missing" : ""));
       if (last == Dictionary::kNone) continue;
-      if (knots) read_knots(features, last, scale);
-      column.scales.push_back(std::move(scale));
+      if (knots) read_knots(features, last, encoding);
+      column.encodings.push_back(std::move(encoding));
     }
   }
   number_features(plan);
-  if (plan.columns.empty() || plan.numbers > features.size()) {
+  if (plan.columns.empty() || plan.numeric_features > features.size()) {
     throw Error("the model is damaged: its list of columns does not fit its features");
   }
   return plan;
@@ -408,9 +412,9 @@ void reuse_encoding(const Dictionary& features, TablePlan& plan) {
     prefixes.insert(name.substr(0, name.find('=')));
   }
   for (TableColumn& column : plan.columns) {
-    for (Scale& scale : column.scales) {
-      const uint32_t missing = features.find(scale.name + " missing");
-      if (missing != Dictionary::kNone) read_knots(features, missing, scale);
+    for (NumericEncoding& encoding : column.encodings) {
+      const uint32_t missing = features.find(encoding.name + " missing");
+      if (missing != Dictionary::kNone) read_knots(features, missing, encoding);
     }
     const bool was_categorical = prefixes.contains(column.name);
     if (column.kind == TableColumn::Kind::code && !was_categorical) {
@@ -424,7 +428,7 @@ void reuse_encoding(const Dictionary& features, TablePlan& plan) {
 
 TablePlan plan_table(const std::string& path, const ColumnNames& asked, TableUse use) {
   Chunks file(listed_files(path)[0]);
-  return plan_table(file.head(kTableHead), asked, path, use);
+  return plan_table(file.head(kTableHeadBytes), asked, path, use);
 }
 
 }  // namespace hemiola

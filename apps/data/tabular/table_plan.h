@@ -8,7 +8,7 @@
 // numbers: the days since 1970, the month, the day of the week and the hour.
 //
 // Any other column is categorical, and each distinct value gets a feature of its own (one-hot
-// encoding). The code calls such a value a "word" (Kind::word), even if it is "New York". A column
+// encoding). Such a value (Kind::category) may have several words, as "New York" does. A column
 // of free text (Kind::text) is instead split into its words, with one feature for each.
 #pragma once
 
@@ -32,7 +32,7 @@ enum class TableUse : uint8_t { linear, net, plain };
 constexpr size_t kMaxClasses = 256;
 
 // The encoding of one numeric quantity as features.
-struct Scale {
+struct NumericEncoding {
   std::string name;          // "age"; for a component of the date "born", "born weekday"
   std::vector<float> knots;  // ascending; empty: the number is taken as it is
   // Each knot has a feature, and one more feature stands for a missing value. They are numbered
@@ -48,17 +48,17 @@ struct Scale {
 
 struct TableColumn {
   // A `code` is a number that is also treated as a category, such as the number of a shop.
-  enum class Kind : uint8_t { label, left_out, number, code, date, word, text };
-  static constexpr size_t kMaxScales = 4;
+  enum class Kind : uint8_t { label, left_out, number, code, date, category, text };
+  static constexpr size_t kMaxEncodings = 4;
 
   std::string name;  // from the header, or else the column number from 1
-  Kind kind = Kind::word;
+  Kind kind = Kind::category;
   // For a date: the order in which year, month and day are written.
   DateOrder order = DateOrder::year_first;
-  std::vector<Scale> scales;  // one for a number; one per component for a date
+  std::vector<NumericEncoding> encodings;  // one for a number; one per component for a date
 
-  // Parses one value per scale, and returns false if the text is invalid. REQUIRES: there are
-  // scales.
+  // Parses one value per encoding, and returns false if the text is invalid. REQUIRES: there are
+  // encodings.
   bool read(std::string_view text, float* values) const;
   // The text by which a saved model describes the column: its name and kind, separated by a tab
   // character, as in "age\tnumber".
@@ -76,7 +76,7 @@ struct TablePlan {
   bool lines_repeat = false;  // most lines occur more than once
   // The number of features that encode numbers and dates. They are numbered from 0, and the
   // features of categorical values and text follow them.
-  uint32_t numbers = 0;
+  uint32_t numeric_features = 0;
   // The names of the columns that are not used, for messages: "id, name".
   std::string left_out;
 
@@ -91,7 +91,7 @@ std::span<const ColumnRole> table_roles();
 constexpr const char* kIgnored = "ignore";
 
 // This many bytes at the beginning of a file are examined.
-constexpr size_t kTableHead = 8 << 20;
+constexpr size_t kTableHeadBytes = 8 << 20;
 
 // `head` holds the first lines of the file `path`, and `asked` is the setting data.columns. Throws
 // Error if no column can be the label.
@@ -102,7 +102,7 @@ TablePlan plan_table(const std::string& path, const ColumnNames& asked, TableUse
 // Reconstructs the plan of an earlier training run from the columns and feature names that were
 // saved with its model. Throws Error if they were saved by an incompatible earlier version of this
 // program.
-TablePlan planned_before(const ExamplesForm& form, const Dictionary& features, TableUse use);
+TablePlan plan_from_saved_model(const ExamplesForm& form, const Dictionary& features, TableUse use);
 
 // Makes `plan` use the knots of an earlier run. `features` has that run's feature names, which
 // contain the knots.

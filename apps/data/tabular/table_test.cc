@@ -31,7 +31,8 @@ class TableTest : public testing::Test {
                      const TableFileOptions& options = {}) {
     NamedExamples table;
     const std::string path = folder_.write("table", text);
-    read_table(path, test.empty() ? "" : folder_.write("test", test), options, in_order, table);
+    read_table(path, test.empty() ? "" : folder_.write("test", test), options, run_sequentially,
+               table);
     return table;
   }
   std::string error(const std::string& text, const TableFileOptions& options = {}) {
@@ -101,7 +102,7 @@ TEST_F(TableTest, A_number_is_split_between_two_knots_and_each_category_is_a_fea
   EXPECT_EQ(row(table, table.train, 43), "age 99, job=painter");
   EXPECT_EQ(table.train.label[0], -1);
   EXPECT_EQ(table.train.label[41], 1);
-  EXPECT_EQ(table.about, "; the label is rich, yes against no");
+  EXPECT_EQ(table.description_suffix, "; the label is rich, yes against no");
   EXPECT_EQ(table.train.features, table.names.size());
 }
 
@@ -114,11 +115,11 @@ TEST_F(TableTest, Repeating_integers_get_a_knot_each_and_values_out_of_range_are
   EXPECT_TRUE(table.train.value.empty());
   NamedExamples file;
   file.names = table.names, file.form = table.form;
-  read_table_to_score(folder_.write("score", "age\n80\n21.5\n3\n"), in_order, file);
+  read_table_to_score(folder_.write("score", "age\n80\n21.5\n3\n"), run_sequentially, file);
   EXPECT_EQ(row(file, file.test, 0), "age 64");
   EXPECT_EQ(row(file, file.test, 1), "0.5 age 21, 0.5 age 22");
   EXPECT_EQ(row(file, file.test, 2), "age 18");
-  EXPECT_EQ(file.about, "");
+  EXPECT_EQ(file.description_suffix, "");
 }
 
 TEST_F(TableTest, A_date_is_encoded_as_day_month_weekday_and_hour) {
@@ -134,7 +135,7 @@ TEST_F(TableTest, A_date_is_encoded_as_day_month_weekday_and_hour) {
   NamedExamples file;
   file.names = table.names, file.form = table.form;
   const std::string later = folder_.write("later", "sold,y\n2031-02-01 23:00,0\nsoon,1\n");
-  read_table_to_score(later, in_order, file);
+  read_table_to_score(later, run_sequentially, file);
   EXPECT_EQ(row(file, file.test, 0), "sold 2022-07-26, sold month 2, sold weekday 6, sold hour 23");
   EXPECT_EQ(row(file, file.test, 1),
             "sold missing, sold month missing, sold weekday missing, sold hour missing");
@@ -169,7 +170,7 @@ TEST_F(TableTest, A_net_uses_only_the_most_frequent_words_of_free_text) {
             std::to_string(i % 3) + "\n";
   }
   NamedExamples table;
-  read_table(folder_.write("table", text), "", {.use = TableUse::net}, in_order, table);
+  read_table(folder_.write("table", text), "", {.use = TableUse::net}, run_sequentially, table);
   EXPECT_EQ(table.names.size(), 5000u);
   EXPECT_EQ(table.train.features, 5000u);
   for (const char* word : {"text:the", "text:is", "text:2", "text:w0"}) {
@@ -187,7 +188,7 @@ TEST_F(TableTest, A_resumed_run_encodes_numbers_with_the_knots_of_the_earlier_ru
   for (int i = 0; i < 4000; ++i) text += line(i);
   const NamedExamples old = read(text);
   for (int i = 4000; i < 9000; ++i) text += line(i);
-  const NamedExamples grown = read(text, "", {.before = &old.names});
+  const NamedExamples grown = read(text, "", {.previous_features = &old.names});
   EXPECT_EQ(row(grown, grown.train, 17), row(old, old.train, 17));
   EXPECT_EQ(grown.names.size(), old.names.size());
   EXPECT_GT(read(text).names.size(), old.names.size());
@@ -198,7 +199,7 @@ TEST_F(TableTest, A_model_from_an_older_version_is_rejected) {
   file.names.add("age ..20"), file.names.add("age missing");
   file.form = "rich\nno\nyes\nage\nrich\n";
   const std::string path = folder_.write("score", "age,rich\n20,no\n");
-  EXPECT_EQ(error_of([&] { read_table_to_score(path, in_order, file); }),
+  EXPECT_EQ(error_of([&] { read_table_to_score(path, run_sequentially, file); }),
             "the model is of an older version, which read tables in another way; train it again");
 }
 
@@ -222,20 +223,21 @@ TEST_F(TableTest, A_net_gets_unchanged_numbers_and_can_have_more_than_two_classe
   const ColumnNames label = {{"label", {"kind"}}};
   EXPECT_EQ(kinds(text, label, TableUse::net), "number label word");
   NamedExamples table;
-  const auto classes = read_table(folder_.write("table", text), "",
-                                  {.columns = label, .use = TableUse::net}, in_order, table);
+  const auto classes =
+      read_table(folder_.write("table", text), "", {.columns = label, .use = TableUse::net},
+                 run_sequentially, table);
   EXPECT_EQ(classes, (std::vector<std::string>{"a", "b", "c"}));
   EXPECT_EQ(table.train.label, (BigArray<float>{1, 0, 2, 1, 0, 2}));
   EXPECT_EQ(row(table, table.train, 0), "1.5 size, job=cook");
   EXPECT_EQ(table.train.value[0], 1.5F);
   EXPECT_EQ(table.train.value[1], 1);
   EXPECT_TRUE(std::isnan(table.train.value[2]));
-  EXPECT_EQ(table.about, "; the label is kind, one of 3 classes");
+  EXPECT_EQ(table.description_suffix, "; the label is kind, one of 3 classes");
 
   NamedExamples file;
   file.names = table.names, file.form = table.form;
   const std::string path = folder_.write("score", "job,size,kind\nking,7,c\ncook,NA,d\n");
-  EXPECT_TRUE(read_table_to_score(path, in_order, file, classes));
+  EXPECT_TRUE(read_table_to_score(path, run_sequentially, file, classes));
   EXPECT_EQ(row(file, file.test, 0), "7 size, job=king");
   EXPECT_EQ(file.test.value[0], 7);
   EXPECT_EQ(file.test.label[0], 2);
@@ -260,9 +262,9 @@ TEST_F(TableTest, The_files_of_a_folder_are_read_as_one_table) {
   folder_.write("parts/2.csv", "b,y,a\nz,no,2.5\n");
   folder_.write("parts/3.csv", "1.5,x,yes\n");
   NamedExamples all, one;
-  read_table(folder_.path("parts"), "", {}, in_order, all);
+  read_table(folder_.path("parts"), "", {}, run_sequentially, all);
   read_table(folder_.write("one", "a,b,y\n1.5,x,no\n2.5,y,yes\n2.5,z,no\n1.5,x,yes\n"), "", {},
-             in_order, one);
+             run_sequentially, one);
   EXPECT_EQ(all.train.label, one.train.label);
   for (size_t i = 0; i < 4; ++i) EXPECT_EQ(row(all, all.train, i), row(one, one.train, i));
 }
@@ -276,7 +278,7 @@ TEST_F(TableTest, A_malformed_line_is_reported_with_its_number_or_skipped_and_co
   const NamedExamples table = read(text, "", {.skip_bad = true, .classify = false});
   EXPECT_EQ(table.train.rows(), 202u);
   EXPECT_EQ(table.train.label[2], 1.5F);
-  EXPECT_EQ(table.about, "; the label is y");
+  EXPECT_EQ(table.description_suffix, "; the label is y");
   EXPECT_EQ(table.skipped.text(), "; skipped 3 lines, first " + folder_.path("table") +
                                       ":4: expected 2 columns, found 1: `3`");
   EXPECT_EQ(error("a,y\n1,no\n2,yes\n3,no\n4,perhaps\n", {.columns = {{"label", {"y"}}}}),
@@ -309,8 +311,8 @@ TEST_F(TableTest, Categories_that_are_not_in_the_training_data_are_reported) {
   NamedExamples table = read("code,y\n7,1.5\n8,2.5\nx,3.5\n", "", {.classify = false});
   NamedExamples file;
   file.names = table.names, file.form = table.form;
-  read_table_to_score(folder_.write("score", "code\n7\n9\n\n10\n"), in_order, file);
-  EXPECT_EQ(file.about,
+  read_table_to_score(folder_.write("score", "code\n7\n9\n\n10\n"), run_sequentially, file);
+  EXPECT_EQ(file.description_suffix,
             "2 values are not in the training data and counted for nothing; the first: code=9");
 }
 
@@ -323,7 +325,7 @@ TEST_F(TableTest, Threads_do_not_change_what_is_read) {
   }
   const std::string path = folder_.write("many", text);
   NamedExamples one, many;
-  read_table(path, "", {.hold_out = 0.1}, in_order, one);
+  read_table(path, "", {.hold_out = 0.1}, run_sequentially, one);
   read_table(path, "", {.hold_out = 0.1}, test::on_threads, many);
   EXPECT_EQ(one.train.rows() + one.test.rows(), 200'000u);
   EXPECT_NEAR(static_cast<double>(one.test.rows()), 20'000, 500);

@@ -146,7 +146,7 @@ class BagFiles {
 
  private:
   static std::string limit_text() {
-    return fmt::format("a document of at most {} words", Documents::kLongest);
+    return fmt::format("a document of at most {} words", Documents::kMaxTokens);
   }
   uint64_t length() const { return documents.tokens.size() - documents.begin.back(); }
 
@@ -158,7 +158,7 @@ class BagFiles {
   void add(uint64_t word, double count, const CountedLines& lines) {
     register_word(word, lines);
     if (!(count >= 0) || count != std::floor(count)) lines.expected("counts: 0, 1, 2 and so on");
-    if (count + static_cast<double>(length()) > Documents::kLongest) lines.expected(limit_text());
+    if (count + static_cast<double>(length()) > Documents::kMaxTokens) lines.expected(limit_text());
     for (; count > 0; --count) documents.tokens.push_back(static_cast<uint32_t>(word));
   }
 
@@ -216,8 +216,8 @@ class BagFiles {
       for (size_t line = 0, at = 0; line < part.sentence_ends.size(); ++line) {
         while (at < part.sentence_ends[line])
           documents.tokens.push_back(numbers[part.tokens[at++]]);
-        if (length() > Documents::kLongest) {
-          throw_line_error(file.path(), part.before,
+        if (length() > Documents::kMaxTokens) {
+          throw_line_error(file.path(), part.lines_before,
                            {line + 1, "expected " + limit_text() + " on a line"});
         }
         documents.end_document();

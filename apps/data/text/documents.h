@@ -18,7 +18,7 @@ namespace hemiola {
 
 // A token is one occurrence of a word. BigArray is similar to std::vector.
 struct Documents {
-  static constexpr uint32_t kLongest = 1 << 22;  // the most tokens that a document may have
+  static constexpr uint32_t kMaxTokens = 1 << 22;  // per document
 
   BigArray<uint32_t> tokens;       // word ids, from 0, in the order of the file
   BigArray<uint64_t> begin = {0};  // each document's offset in `tokens`, then the end

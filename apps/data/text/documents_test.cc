@@ -15,7 +15,7 @@ class DocumentsTest : public testing::Test {
     set_ = {};
     data_.train = folder_.write("d", text);
     options_.vocab = vocab.empty() ? "" : folder_.write("v", vocab);
-    read_documents(data_, options_, in_order, set_);
+    read_documents(data_, options_, run_sequentially, set_);
     return as_text(set_.train);
   } catch (const Error& error) {
     std::string message = error.what();
@@ -25,7 +25,7 @@ class DocumentsTest : public testing::Test {
   }
 
   std::string read_new(const std::string& text) {
-    return as_text(read_documents(folder_.write("new", text), set_.vocabulary, in_order));
+    return as_text(read_documents(folder_.write("new", text), set_.vocabulary, run_sequentially));
   }
 
   std::string as_text(const Documents& documents) const {

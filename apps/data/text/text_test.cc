@@ -9,7 +9,7 @@ namespace {
 using test::error_of;
 using test::TempFolder;
 
-Corpus read(const std::string& path, uint64_t min_count, const Runner& run = in_order) {
+Corpus read(const std::string& path, uint64_t min_count, const Runner& run = run_sequentially) {
   Corpus corpus;
   read_text({&path, 1}, {min_count}, run, corpus);
   return corpus;
@@ -73,7 +73,7 @@ TEST(Text, Several_files_are_read_as_one_text_and_each_ends_a_sentence) {
   ASSERT_EQ(files.size(), 3u);
   EXPECT_EQ(files[0], folder.path("part1.txt"));
   Corpus corpus;
-  read_text(files, {1}, in_order, corpus);
+  read_text(files, {1}, run_sequentially, corpus);
   EXPECT_EQ(text_of(corpus), "a b\nc c a\nb a\n");
 }
 
@@ -89,7 +89,7 @@ TEST(Text, Plain_words_have_neither_capitals_nor_punctuation_around_them) {
   TempFolder folder;
   const auto path = folder.write("t", "The License, (license) LICENSE.\n-- * it's `data.kind` end");
   Corpus corpus;
-  read_text({&path, 1}, {.min_count = 1, .spelling = Spelling::plain}, in_order, corpus);
+  read_text({&path, 1}, {.min_count = 1, .spelling = Spelling::plain}, run_sequentially, corpus);
   EXPECT_EQ(corpus.word(0), "license");
   EXPECT_EQ(text_of(corpus), "the license license license\nit's data.kind end\n");
 }

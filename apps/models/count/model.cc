@@ -10,7 +10,7 @@ namespace {
 class CountModel final : public Model {
  public:
   DataForm form() const override { return DataForm::numbers; }
-  uint32_t usual_epochs() const override { return 10; }
+  uint32_t default_epochs() const override { return 10; }
   // The counts of the nodes must be added, so averaging them would give wrong results.
   bool can_average() const override { return false; }
 

@@ -48,11 +48,11 @@ DenseScale DenseScale::of(std::span<const uint8_t> pixels, uint32_t channels) {
 }
 
 DenseBatches::DenseBatches(const DenseImages& images, const DenseImageShape& shape,
-                           const DenseScale& scale, const DenseAugmentation& change)
+                           const DenseScale& scale, const DenseAugmentation& augmentation)
     : DenseExamples(images.labels),
       images_(images),
       shape_(shape),
-      change_(change),
+      augmentation_(augmentation),
       kernels_(kernels_for<DenseKernels>()) {
   HEMIOLA_CHECK(images.pixels.size() == images.size() * shape.values());
   for (uint32_t i = 0; i < shape.width * shape.channels; ++i) {
@@ -61,40 +61,40 @@ DenseBatches::DenseBatches(const DenseImages& images, const DenseImageShape& sha
   }
 }
 
-DenseBatches::Moved DenseBatches::moved_by(uint64_t seed) const {
-  if (change_.shift == 0 && !change_.flip) return {};
+DenseBatches::Transform DenseBatches::draw_transform(uint64_t seed) const {
+  if (augmentation_.shift == 0 && !augmentation_.flip) return {};
   Random random(seed);
-  const auto max_shift = static_cast<int32_t>(change_.shift);
+  const auto max_shift = static_cast<int32_t>(augmentation_.shift);
   const auto draw = [&] {
-    return static_cast<int32_t>(random.below(2 * change_.shift + 1)) - max_shift;
+    return static_cast<int32_t>(random.below(2 * augmentation_.shift + 1)) - max_shift;
   };
-  Moved moved;
-  moved.right = draw();
-  moved.down = draw();
-  moved.flip = change_.flip && random.chance(0.5);
-  return moved;
+  Transform transform;
+  transform.right = draw();
+  transform.down = draw();
+  transform.flip = augmentation_.flip && random.chance(0.5);
+  return transform;
 }
 
 void DenseBatches::put(size_t image, std::optional<uint64_t> seed, size_t i,
                        const DensePlanes& to) const {
-  const Moved moved = seed ? moved_by(*seed) : Moved();
+  const Transform transform = seed ? draw_transform(*seed) : Transform();
   const auto height = static_cast<int32_t>(shape_.height);
   const auto width = static_cast<int32_t>(shape_.width);
   const size_t channels = shape_.channels, values = shape_.width * channels;
-  const auto first = static_cast<size_t>(std::clamp(moved.right, 0, width));
-  const auto last = static_cast<size_t>(std::clamp(width + moved.right, 0, width));
+  const auto first = static_cast<size_t>(std::clamp(transform.right, 0, width));
+  const auto last = static_cast<size_t>(std::clamp(width + transform.right, 0, width));
   const uint8_t* pixels = images_.pixels.data() + image * shape_.values();
   for (size_t at = 0; at < shape_.values(); at += 64) __builtin_prefetch(pixels + at);
-  std::vector<uint8_t> mirrored(moved.flip ? values : 0);
+  std::vector<uint8_t> mirrored(transform.flip ? values : 0);
   for (int32_t y = 0; y < height; ++y) {
     float* row = to.row(i, static_cast<size_t>(y));
-    const int32_t source = y - moved.down;
+    const int32_t source = y - transform.down;
     if (source < 0 || source >= height || first >= last) {
       std::fill(row, row + values, 0.f);
       continue;
     }
     const uint8_t* from = pixels + static_cast<size_t>(source) * values;
-    if (moved.flip) {
+    if (transform.flip) {
       for (size_t x = 0; x < shape_.width; ++x) {
         std::copy_n(from + (shape_.width - 1 - x) * channels, channels, &mirrored[x * channels]);
       }
@@ -102,7 +102,7 @@ void DenseBatches::put(size_t image, std::optional<uint64_t> seed, size_t i,
     }
     std::fill(row, row + first * channels, 0.f);
     std::fill(row + last * channels, row + values, 0.f);
-    from += (static_cast<int32_t>(first) - moved.right) * static_cast<int32_t>(channels);
+    from += (static_cast<int32_t>(first) - transform.right) * static_cast<int32_t>(channels);
     kernels_.normalise(from, mean_.data(), scale_.data(), (last - first) * channels,
                        row + first * channels);
   }

@@ -38,18 +38,18 @@ struct DenseAugmentation {
 class DenseBatches final : public DenseExamples {
  public:
   // The images must outlive this object. `shape` has their height, width and number of channels.
-  // The default for `change` means no augmentation.
+  // By default, images are not augmented.
   DenseBatches(const DenseImages& images, const DenseImageShape& shape, const DenseScale& scale,
-               const DenseAugmentation& change = {});
+               const DenseAugmentation& augmentation = {});
 
  private:
   // The shift and flip that the augmentation has drawn for one image.
-  struct Moved {
+  struct Transform {
     int32_t right = 0, down = 0;
     bool flip = false;
   };
   // Draws the shift and the flip from `seed`.
-  Moved moved_by(uint64_t seed) const;
+  Transform draw_transform(uint64_t seed) const;
   // Writes image number `image` to position i of `to`, which is the network's input for a batch.
   // `seed` determines its augmentation; without one it is only normalised.
   void put(size_t image, std::optional<uint64_t> seed, size_t i,
@@ -57,7 +57,7 @@ class DenseBatches final : public DenseExamples {
 
   DenseImages images_;
   DenseImageShape shape_;
-  DenseAugmentation change_;
+  DenseAugmentation augmentation_;
   // The mean and 1 / deviation for each value in one row of an image.
   std::vector<float> mean_, scale_;
   const DenseKernels& kernels_;  // the vectorised inner loops

@@ -43,11 +43,11 @@ DenseConv::DenseConv(const DenseLayer& layer, const DenseKernels& kernels)
       outputs_(layer.outputs),
       pixels_(size_t{layer.in.height} * layer.in.width),
       sums_(pixels_ * outputs_),
-      d_sums_({layer.in.height, layer.in.width, layer.outputs}, DenseLayer::kAround, 1),
+      d_sums_({layer.in.height, layer.in.width, layer.outputs}, DenseLayer::kPadding, 1),
       packed_(inputs_ * dense_rounded(outputs_)),
       packed_sums_(pixels_ * dense_rounded(outputs_)),
       gradient_((inputs_ + 1) * outputs_) {
-  const size_t pitch = (layer.in.width + 2 * DenseLayer::kAround) * size_t{layer.in.channels};
+  const size_t pitch = (layer.in.width + 2 * DenseLayer::kPadding) * size_t{layer.in.channels};
   at_in_ = patches(layer.in, pitch);
   patch_in_ = patch_values(layer.in, pitch);
   at_sums_ = patches(d_sums_.shape(), d_sums_.pitch());

@@ -32,13 +32,14 @@ DenseInput input_of(const DenseData& data, const DenseOptions& options) {
   check_labels("training", data.train, data);
   check_labels("test", data.test, data);
   const DenseScale scale = DenseScale::of(data.train.pixels, data.shape.channels);
-  DenseInput input{std::make_unique<DenseBatches>(data.train, data.shape, scale, options.change),
-                   std::make_unique<DenseBatches>(data.test, data.shape, scale),
-                   data.shape,
-                   data.classes,
-                   {},
-                   {},
-                   {}};
+  DenseInput input{
+      std::make_unique<DenseBatches>(data.train, data.shape, scale, options.augmentation),
+      std::make_unique<DenseBatches>(data.test, data.shape, scale),
+      data.shape,
+      data.classes,
+      {},
+      {},
+      {}};
   for (size_t c = 0; c < scale.mean.size(); ++c) {
     input.facts[fmt::format("mean_{}", c)] = scale.mean[c];
     input.facts[fmt::format("deviation_{}", c)] = scale.deviation[c];
@@ -94,7 +95,7 @@ Parallelism parallelism_for_steps(const DenseOptions& o) {
 
 DenseOptions with_defaults(DenseOptions o, std::string& scaling_text) {
   check(o);
-  if (o.rate == 0) o.rate = o.usual_rate();
+  if (o.rate == 0) o.rate = o.default_rate();
   scaling_text = apply_step_scaling(
       o, step_scaling_for_means(parallelism_for_steps(o), o.batch, o.optimizer != Optimizer::sgd));
   return o;
@@ -130,7 +131,7 @@ std::vector<TableSpec> DenseTask::tables() const {
     spec.rows = layer.rows();
     spec.value_columns = layer.outputs;
     spec.row_length =
-        layer.outputs + static_cast<uint32_t>(dense_state(kind_of(options_), layer.outputs));
+        layer.outputs + static_cast<uint32_t>(dense_state_size(kind_of(options_), layer.outputs));
     // He, Zhang, Ren, Sun: Delving Deep into Rectifiers, ICCV 2015, section 2.2; uniform instead of
     // normal. The last layer has no relu and starts with smaller values.
     const float limit = std::sqrt((layer.relu ? 6.f : 1.f) / static_cast<float>(layer.inputs()));
@@ -165,7 +166,7 @@ BlockPlan DenseTask::plan(uint32_t) const {
   for (size_t b = 0; b < blocks_; ++b) {
     plan.blocks.push_back({static_cast<uint32_t>(begin_of(b + 1) - begin_of(b))});
   }
-  plan.in_order = options_.schedule.rises();
+  plan.in_order = options_.schedule.has_warmup();
   return plan;
 }
 
@@ -179,7 +180,7 @@ LossSum DenseTask::train(const Work& work, Parameters& params) const {
   const bool in_place = rows.can_update_in_place() && step.kind == DenseStep::Kind::sgd &&
                         step.l2 == 0 && options_.clip == 0;
   std::vector<uint8_t> batch(options_.batch);
-  std::vector<bool> moved(layers_.size(), false);
+  std::vector<bool> updated(layers_.size(), false);
   double loss = 0;
   for (size_t at = begin; at < end; at += options_.batch) {
     const size_t n = std::min<size_t>(options_.batch, end - at);
@@ -189,11 +190,11 @@ LossSum DenseTask::train(const Work& work, Parameters& params) const {
     input_.train->fill_shuffled(options_.seed, work.epoch, at, labels, net.input());
     const auto weights = rows.fetch(Access::write);
     net.forward(weights, n, {options_.dropout, mix(options_.seed, work.epoch), at});
-    loss += in_place ? net.backward_in_place(weights, labels, step.rate, moved).loss
+    loss += in_place ? net.backward_in_place(weights, labels, step.rate, updated).loss
                      : net.backward(weights, labels).loss;
-    if (options_.clip > 0) step.shrink = std::min(1.f, options_.clip / net.gradient_length());
+    if (options_.clip > 0) step.clip_factor = std::min(1.f, options_.clip / net.gradient_norm());
     for (size_t l = 0; l < layers_.size(); ++l) {
-      if (!moved[l]) rows.update(l, net.gradient(l), kernels_for<DenseKernels>(), step);
+      if (!updated[l]) rows.update(l, net.gradient(l), kernels_for<DenseKernels>(), step);
     }
     params.step(n);
   }
@@ -227,7 +228,7 @@ void DenseTask::evaluate(uint32_t part, Parameters& params, std::span<double> su
     input_.test->fill(at, labels, net.input());
     net.forward(weights, labels.size());
     const DenseNet::Outcome found = net.outcome(labels);
-    sums[0] += found.right;
+    sums[0] += found.correct;
     sums[1] += found.loss;
     sums[2] += static_cast<double>(labels.size());
   }

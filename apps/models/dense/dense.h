@@ -3,8 +3,8 @@
 //
 // There is one table (a matrix of parameters) for each layer: "conv1", "conv2", ..., "full1", ...,
 // "output". shape.h describes their rows. In each row the parameters are followed by the
-// optimiser's state for them, whose size dense_state() in kernels.h gives. `Dense` in a name refers
-// to this family of models.
+// optimiser's state for them, whose size dense_state_size() in kernels.h gives. `Dense` in a name
+// refers to this family of models.
 #pragma once
 
 #include <map>
@@ -26,7 +26,7 @@ struct DenseOptions {
   Optimizer optimizer = Optimizer::sgd;
   float momentum = 0;  // for sgd
   bool nesterov = false;
-  float rate = 0;  // the learning rate; 0: usual_rate()
+  float rate = 0;  // the learning rate; 0: default_rate()
   // The warm-up and the decay of the learning rate.
   RateSchedule schedule;
   float l2 = 0;       // weight decay, also for biases
@@ -34,13 +34,13 @@ struct DenseOptions {
   float dropout = 0;  // share of the outputs of hidden layers that a step leaves out
   // The batch size for one process. Each worker's is derived from it (models/step_scaling.h).
   uint32_t batch = 64;
-  DenseAugmentation change;  // the augmentation of training images
+  DenseAugmentation augmentation;
   // The examples are divided into *blocks*, the parts that are assigned to one worker at a time.
   uint32_t workers = 1;     // the threads on all nodes; determines the number of blocks
   Parallelism parallelism;  // how they synchronise; used to scale `batch` and `rate`
   uint64_t seed = 1;
 
-  float usual_rate() const {
+  float default_rate() const {
     if (optimizer == Optimizer::adam) return 0.001f;
     return optimizer == Optimizer::adagrad ? 0.01f : momentum > 0 ? 0.02f : 0.1f;
   }
@@ -59,10 +59,10 @@ struct DenseInput {
   DenseImageShape shape;  // tabular data: one pixel with a channel for each feature
   uint32_t classes = 0;
   // How an example is converted into an input. This is saved with the model, because predictions
-  // need it: `facts` are named numbers, such as the size of an image, and `known` is a text that
-  // describes the columns of tabular data.
+  // need it: `facts` are named numbers, such as the size of an image, and `columns_text` describes
+  // the columns of tabular data.
   std::map<std::string, double> facts;
-  std::string known;
+  std::string columns_text;
   // What the rows of the first table stand for, such as features of the data, so that a resumed run
   // can match them to the saved rows. Empty if they do not depend on the data.
   std::vector<RowKind> rows;
@@ -84,9 +84,9 @@ class DenseTask : public Task {
   // (the number of convolutional layers). For images there are also mean_C and deviation_C, which
   // normalise the bytes of channel C.
   std::map<std::string, double> facts() const override;
-  // Writes DenseInput::known, the text that is saved with the model.
+  // Writes DenseInput::columns_text, the text that is saved with the model.
   void known(const std::function<void(std::string_view)>& write) const override {
-    if (!input_.known.empty()) write(input_.known);
+    if (!input_.columns_text.empty()) write(input_.columns_text);
   }
   // What the rows of each table stand for. Only the first table has an entry, DenseInput::rows.
   std::vector<std::vector<RowKind>> row_kinds() const override { return {input_.rows}; }

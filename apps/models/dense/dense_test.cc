@@ -130,7 +130,7 @@ TEST(Dense, A_convolution_learns_bars_at_any_position_and_softmax_regression_doe
   EXPECT_LT(accuracy_after(train, test, options, 4), 0.7);
   options.filters = {8};
   options.momentum = 0.9f;
-  options.change.flip = true;  // mirroring does not change the class of a bar
+  options.augmentation.flip = true;  // mirroring does not change the class of a bar
   EXPECT_GT(accuracy_after(train, test, options, 4), 0.97);
 }
 

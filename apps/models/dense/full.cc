@@ -24,18 +24,18 @@ DenseFull::DenseFull(const DenseLayer& layer, const DenseKernels& kernels, size_
       kernels_(kernels),
       inputs_(layer.inputs()),
       outputs_(layer.outputs),
-      each_(std::max(inputs_, outputs_)),
-      by_in_(multiples(batch, inputs_)),
-      by_out_(multiples(batch, outputs_)),
+      value_offsets_(std::max(inputs_, outputs_)),
+      in_offsets_(multiples(batch, inputs_)),
+      out_offsets_(multiples(batch, outputs_)),
       packed_(std::max({inputs_ * dense_rounded(outputs_), outputs_ * dense_rounded(inputs_),
                         batch * dense_rounded(outputs_)})) {
-  std::iota(each_.begin(), each_.end(), 0);
+  std::iota(value_offsets_.begin(), value_offsets_.end(), 0);
 }
 
 void DenseFull::forward(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
                         size_t n) {
-  const DenseCells x{in.begin(0), by_in_.data(), each_.data()};
-  if (n <= kMaxUnpackedBatch && !weights.at && outputs_ % kDenseWidest == 0) {
+  const DenseCells x{in.begin(0), in_offsets_.data(), value_offsets_.data()};
+  if (n <= kMaxUnpackedBatch && !weights.at && outputs_ % kDenseMaxWidth == 0) {
     kernels_.multiply_unpacked(x, n, inputs_, weights.base, weights.stride, outputs_, out.begin(0),
                                outputs_);
   } else {
@@ -72,12 +72,12 @@ void DenseFull::backward_to(const RowPlaces& weights, const DensePlanes& in, con
   if (layer_.relu) kernels_.mask(d_out, out.begin(0), n * outputs_);
   if (d_in) {
     kernels_.pack_transposed(weights, inputs_, outputs_, 0, outputs_, packed_.data());
-    kernels_.multiply({d_out, by_out_.data(), each_.data()}, n, outputs_, packed_.data(), inputs_,
-                      1, d_in, inputs_, false);
+    kernels_.multiply({d_out, out_offsets_.data(), value_offsets_.data()}, n, outputs_,
+                      packed_.data(), inputs_, 1, d_in, inputs_, false);
   }
   kernels_.pack({nullptr, d_out, outputs_}, n, outputs_, packed_.data());
-  kernels_.multiply({in.begin(0), each_.data(), by_in_.data()}, inputs_, n, packed_.data(),
-                    outputs_, scale, to, ld, add);
+  kernels_.multiply({in.begin(0), value_offsets_.data(), in_offsets_.data()}, inputs_, n,
+                    packed_.data(), outputs_, scale, to, ld, add);
   kernels_.add_columns(d_out, n, outputs_, outputs_, scale, to + inputs_ * ld);
 }
 

@@ -37,8 +37,8 @@ class DenseFull : public DenseLayerOp {
   DenseLayer layer_;
   const DenseKernels& kernels_;
   size_t inputs_, outputs_;
-  std::vector<uint32_t> each_;            // 0, 1, 2, ...: offsets of one example's activations
-  std::vector<uint32_t> by_in_, by_out_;  // the offset of each example in `in` and in `out`
+  std::vector<uint32_t> value_offsets_;             // 0, 1, 2, ...: offsets within one example
+  std::vector<uint32_t> in_offsets_, out_offsets_;  // of each example in `in` and `out`
   // Scratch space for one operand of a matrix product, in the layout that the kernel needs.
   Arena<float> packed_;    // holds in turn the weights, their transpose and d_out
   Arena<float> gradient_;  // allocated when first needed

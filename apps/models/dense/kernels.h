@@ -35,24 +35,24 @@ struct DenseStep {
   // Weight decay. It is added to the gradient, except that Adam applies it directly to the values,
   // multiplied by the learning rate.
   float l2 = 0;
-  float shrink = 1;  // multiplies the gradient; below 1 when the gradient is clipped
+  float clip_factor = 1;  // multiplies the gradient; below 1 when the gradient is clipped
 };
 
-// The decay rates of Adam's running means, beta1 and beta2.
-constexpr float kAdamMean = 0.9f, kAdamSquares = 0.999f;
+// The decay rates of Adam's running means of the gradients and of their squares.
+constexpr float kAdamBeta1 = 0.9f, kAdamBeta2 = 0.999f;
 
 // The floats of optimiser state for a row of n values. Adam has the running means of the gradients
 // and of their squares, and the bias correction of each.
-[[gnu::always_inline]] constexpr size_t dense_state(DenseStep::Kind kind, size_t n) {
+[[gnu::always_inline]] constexpr size_t dense_state_size(DenseStep::Kind kind, size_t n) {
   return kind == DenseStep::Kind::sgd ? 0 : kind == DenseStep::Kind::adam ? 2 * n + 2 : n;
 }
 
 // A packed matrix is padded so that its number of columns is a multiple of some width. That width
-// depends on the instruction set, and is at most kDenseWidest. dense_rounded() rounds up to a
-// multiple of kDenseWidest.
-constexpr size_t kDenseWidest = 16;
+// depends on the instruction set, and is at most kDenseMaxWidth. dense_rounded() rounds up to a
+// multiple of kDenseMaxWidth.
+constexpr size_t kDenseMaxWidth = 16;
 [[gnu::always_inline]] constexpr size_t dense_rounded(size_t n) {
-  return (n + kDenseWidest - 1) / kDenseWidest * kDenseWidest;
+  return (n + kDenseMaxWidth - 1) / kDenseMaxWidth * kDenseMaxWidth;
 }
 
 // The routines for one instruction set.
@@ -74,9 +74,9 @@ struct DenseKernels {
   void (*multiply)(const DenseCells& a, size_t m, size_t k, const float* packed, size_t n,
                    float scale, float* c, size_t ld, bool add);
 
-  // c = a * b, where b is not packed: its rows are `apart` floats apart. Packing is worth its cost
-  // only if a has many rows. REQUIRES: kDenseWidest divides n.
-  void (*multiply_unpacked)(const DenseCells& a, size_t m, size_t k, const float* b, size_t apart,
+  // c = a * b, where b is not packed: its rows are `ld_b` floats apart. Packing is worth its cost
+  // only if a has many rows. REQUIRES: kDenseMaxWidth divides n.
+  void (*multiply_unpacked)(const DenseCells& a, size_t m, size_t k, const float* b, size_t ld_b,
                             size_t n, float* c, size_t ld);
 
   // Converts n bytes of an input image to floats: to[i] = (bytes[i] - mean[i]) * scale[i].

@@ -148,7 +148,7 @@ TEST_P(DenseKernelsTest, Optimiser_updates_match_the_reference) {
   for (const Kind kind : {Kind::sgd, Kind::momentum, Kind::nesterov, Kind::adagrad, Kind::adam}) {
     for (const size_t n : {1, 10, 37, 128}) {
       const auto run = [&](const DenseKernels& kernels) {
-        Floats row = floats(n + dense_state(kind, n), 1);
+        Floats row = floats(n + dense_state_size(kind, n), 1);
         for (float& s : row) s = 0.3f + 0.2f * s;
         for (uint64_t i = 0; i < 3; ++i) {
           kernels.update(row.data(), row.data() + n, floats(n, 2 + i).data(), n,

@@ -13,22 +13,22 @@
 
 namespace hemiola {
 
-// A batch of images between two layers. Each is surrounded by `around` pixels of zeros. The output
+// A batch of images between two layers. Each is surrounded by `padding` pixels of zeros. The output
 // of a fully connected layer is an image of one pixel, with a channel for each value.
 class DensePlanes {
  public:
   DensePlanes() = default;
-  DensePlanes(const DenseImageShape& shape, uint32_t around, size_t batch)
+  DensePlanes(const DenseImageShape& shape, uint32_t padding, size_t batch)
       : shape_(shape),
-        around_(around),
+        padding_(padding),
         batch_(batch),
-        image_((shape.height + 2 * around) * pitch()),
+        image_((shape.height + 2 * padding) * pitch()),
         values_(image_ * batch) {}
 
   const DenseImageShape& shape() const { return shape_; }
-  uint32_t around() const { return around_; }
+  uint32_t padding() const { return padding_; }
   // Floats from one row of pixels to the next.
-  size_t pitch() const { return (shape_.width + 2 * around_) * size_t{shape_.channels}; }
+  size_t pitch() const { return (shape_.width + 2 * padding_) * size_t{shape_.channels}; }
   // Floats from one image to the next.
   size_t image() const { return image_; }
   // The number of images for which there is room.
@@ -37,12 +37,12 @@ class DensePlanes {
   // its row y.
   float* begin(size_t i) const { return values_.data() + i * image_; }
   float* row(size_t i, size_t y) const {
-    return begin(i) + (y + around_) * pitch() + size_t{around_} * shape_.channels;
+    return begin(i) + (y + padding_) * pitch() + size_t{padding_} * shape_.channels;
   }
 
  private:
   DenseImageShape shape_;
-  uint32_t around_ = 0;
+  uint32_t padding_ = 0;
   size_t batch_ = 0;
   size_t image_ = 0;
   Arena<float> values_;  // an aligned array that starts as zeros
@@ -54,7 +54,7 @@ class DenseLayerOp {
   virtual ~DenseLayerOp() = default;
 
   // `weights` locates the layer's rows of parameters: one for each input, then the biases. The
-  // inputs of a convolution are the values of one patch of the image. `in` has around_of(layer)
+  // inputs of a convolution are the values of one patch of the image. `in` has padding_of(layer)
   // pixels of zeros.
   virtual void forward(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
                        size_t n) = 0;
@@ -84,8 +84,8 @@ std::unique_ptr<DenseLayerOp> make_dense_layer_op(const DenseLayer& layer,
 
 // How many pixels of zeros a layer needs around its input. For a convolution, that is as far as a
 // filter reaches beyond its centre.
-inline uint32_t around_of(const DenseLayer& layer) {
-  return layer.kind == DenseLayer::Kind::conv ? DenseLayer::kAround : 0;
+inline uint32_t padding_of(const DenseLayer& layer) {
+  return layer.kind == DenseLayer::Kind::conv ? DenseLayer::kPadding : 0;
 }
 
 }  // namespace hemiola

@@ -44,11 +44,11 @@ class DenseModel final : public Model {
         .only(images)
         .path();
     s.add("data.test_labels", test_labels_, "labels of data.test, likewise").only(images).path();
-    s.add("data.shift", options_.change.shift,
+    s.add("data.shift", options_.augmentation.shift,
           "augmentation: move each training image by up to this many pixels")
         .from(0, 1000)
         .only(images);
-    s.add("data.flip", options_.change.flip, "augmentation: mirror training images at random")
+    s.add("data.flip", options_.augmentation.flip, "augmentation: mirror training images at random")
         .only(images);
     declare_l2(s, options_.l2,
                "weight of the L2 penalty; with train.optimizer=adam the decoupled weight decay of "
@@ -72,8 +72,8 @@ class DenseModel final : public Model {
   }
 
   bool is_dense() const override { return true; }
-  std::vector<SearchRange> searched() const override {
-    return {rates_around(options_.usual_rate()), {"model.l2", 1e-6, 1e-2}};
+  std::vector<SearchRange> search_ranges() const override {
+    return {rates_around(options_.default_rate()), {"model.l2", 1e-6, 1e-2}};
   }
 
   void check(const Parallelism& parallelism) const override {
@@ -136,8 +136,8 @@ class DenseModel final : public Model {
                            spans(sets->test.size() > 0 ? sets->test : train),
                            {train.height, train.width, train.channels},
                            train.classes};
-    return {sets, std::make_unique<DenseTask>(images, options), sets->description(),
-            {},   measured_text(sets->test.size(), "images"),   digest};
+    return {sets, std::make_unique<DenseTask>(images, options),   sets->description(),
+            {},   evaluated_on_text(sets->test.size(), "images"), digest};
   }
 
   LoadedTask load_table(const DataOptions& data, const DenseOptions& options, const RunShape& shape,
@@ -150,10 +150,10 @@ class DenseModel final : public Model {
     LoadedTask loaded{table, std::make_unique<DenseTask>(input_of(*table), options)};
     loaded.description = fmt::format(
         "{} examples to train on, {} to test; {} inputs, {} classes{}{}", human_count(train.rows()),
-        human_count(test.rows()), human_count(train.features), table->classes.size(), table->about,
-        table->skipped.text());
+        human_count(test.rows()), human_count(train.features), table->classes.size(),
+        table->description_suffix, table->skipped.text());
     if (table->names.size() > 0) loaded.names = {names_of(table->names)};
-    loaded.evaluated_on = measured_text(test.rows(), "examples");
+    loaded.evaluated_on = evaluated_on_text(test.rows(), "examples");
     loaded.digest = digest;
     return loaded;
   }
@@ -174,7 +174,7 @@ class DenseModel final : public Model {
       into.test = hold_out(into.train, data.hold_out);
     } else {
       into.test = read_images(data.test, test_labels_);
-      check_same_kind(into.train, data.train, into.test, data.test);
+      check_compatible_images(into.train, data.train, into.test, data.test);
     }
   }
 

@@ -31,7 +31,7 @@ void add_to_outcome(std::span<const float> scores, uint8_t label, double log_sum
   HEMIOLA_CHECK(label < scores.size());
   out.loss += log_sum - static_cast<double>(scores[label]);
   const auto best = std::max_element(scores.begin(), scores.end()) - scores.begin();
-  if (best == label) out.right += 1;
+  if (best == label) out.correct += 1;
 }
 
 }  // namespace
@@ -40,7 +40,7 @@ DenseNet::DenseNet(const std::vector<DenseLayer>& layers, const DenseKernels& ke
     : layers_(layers) {
   for (const DenseLayer& layer : layers) {
     ops_.push_back(make_dense_layer_op(layer, kernels, batch));
-    planes_.emplace_back(layer.in, around_of(layer), batch);
+    planes_.emplace_back(layer.in, padding_of(layer), batch);
   }
   planes_.emplace_back(layers.back().out(), 0, batch);
 }
@@ -62,7 +62,7 @@ void DenseNet::drop(size_t l, float* x, size_t n) const {
   }
 }
 
-float DenseNet::gradient_length() const {
+float DenseNet::gradient_norm() const {
   double squares = 0;
   for (size_t l = 0; l < ops_.size(); ++l) {
     const size_t n = size_t{layers_[l].rows()} * layers_[l].outputs;
@@ -109,10 +109,10 @@ DenseNet::Outcome DenseNet::backward(std::span<const RowPlaces> weights,
 
 DenseNet::Outcome DenseNet::backward_in_place(std::span<const RowPlaces> weights,
                                               std::span<const uint8_t> labels, float rate,
-                                              std::vector<bool>& moved) {
+                                              std::vector<bool>& updated) {
   const Outcome out = begin_backward(labels);
   const float scale = 1 / static_cast<float>(labels.size());
-  moved.assign(ops_.size(), true);
+  updated.assign(ops_.size(), true);
   for (size_t l = ops_.size(); l-- > 0;) {
     float* d_in = l > 0 ? d_[l - 1].data() : nullptr;
     drop(l, d_[l].data(), labels.size());
@@ -120,7 +120,7 @@ DenseNet::Outcome DenseNet::backward_in_place(std::span<const RowPlaces> weights
                                    labels.size(), -rate * scale)) {
       continue;
     }
-    moved[l] = false;
+    updated[l] = false;
     ops_[l]->backward(weights[l], planes_[l], planes_[l + 1], d_[l].data(), d_in, labels.size(),
                       scale);
   }

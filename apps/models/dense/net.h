@@ -41,8 +41,8 @@ class DenseNet {
   }
 
   struct Outcome {
-    double loss = 0;   // the sum over the examples
-    double right = 0;  // the number of examples whose true class has the highest score
+    double loss = 0;     // the sum over the examples
+    double correct = 0;  // the number of examples whose true class has the highest score
   };
   // After forward(): evaluates the scores against the true classes.
   Outcome outcome(std::span<const uint8_t> labels) const;
@@ -51,15 +51,15 @@ class DenseNet {
   // forward() with the same examples.
   Outcome backward(std::span<const RowPlaces> weights, std::span<const uint8_t> labels);
   // The same, but layers that support it apply an SGD step with the learning rate `rate` directly
-  // to their weights, and moved[l] is set for them. REQUIRES: every weights[l].at is null, which
+  // to their weights, and updated[l] is set for them. REQUIRES: every weights[l].at is null, which
   // means that the rows of a layer are evenly spaced in one array.
   Outcome backward_in_place(std::span<const RowPlaces> weights, std::span<const uint8_t> labels,
-                            float rate, std::vector<bool>& moved);
+                            float rate, std::vector<bool>& updated);
 
   // The gradient of layer l, laid out in rows like its weights.
   const float* gradient(size_t l) const { return ops_[l]->gradient(); }
   // The L2 norm of the gradient of all layers, after backward().
-  float gradient_length() const;
+  float gradient_norm() const;
 
  private:
   // Computes the outcome, and the gradient of the loss with respect to the scores.

@@ -154,12 +154,12 @@ TEST(DenseNet, Loss_and_scores_match_the_reference_net) {
       const double want = reference_loss(c.layers, c.images, c.labels, weights.doubles);
       const double n = static_cast<double>(c.labels.size());
       EXPECT_NEAR(net.outcome(c.labels).loss / n, want, 1e-5 * (1 + want));
-      double right = 0;
+      double correct = 0;
       for (size_t i = 0; i < c.labels.size(); ++i) {
         const auto scores = net.scores(i);
-        right += std::max_element(scores.begin(), scores.end()) - scores.begin() == c.labels[i];
+        correct += std::max_element(scores.begin(), scores.end()) - scores.begin() == c.labels[i];
       }
-      EXPECT_EQ(net.outcome(c.labels).right, right);
+      EXPECT_EQ(net.outcome(c.labels).correct, correct);
     }
   }
 }
@@ -262,7 +262,7 @@ TEST(DenseNet, Dropout_gives_the_scores_and_gradients_of_a_net_with_masked_weigh
       squares += double{want} * want;
     }
   }
-  EXPECT_NEAR(net.gradient_length(), std::sqrt(squares), 1e-5);
+  EXPECT_NEAR(net.gradient_norm(), std::sqrt(squares), 1e-5);
 }
 
 TEST(DenseNet, A_partial_batch_is_not_affected_by_the_previous_batch) {

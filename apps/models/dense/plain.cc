@@ -20,13 +20,13 @@ void pack_transposed(const RowPlaces& rows, size_t n, size_t depth, size_t first
   }
 }
 
-void product(const DenseCells& a, size_t m, size_t k, const float* b, size_t apart, size_t n,
+void product(const DenseCells& a, size_t m, size_t k, const float* b, size_t ld_b, size_t n,
              float scale, float* c, size_t ld, bool add) {
   for (size_t i = 0; i < m; ++i) {
     for (size_t j = 0; j < n; ++j) {
       double sum = 0;
       for (size_t r = 0; r < k; ++r) {
-        sum += static_cast<double>(a.base[a.row[i] + a.column[r]]) * b[r * apart + j];
+        sum += static_cast<double>(a.base[a.row[i] + a.column[r]]) * b[r * ld_b + j];
       }
       float& to = c[i * ld + j];
       to = static_cast<float>((add ? to : 0) + scale * sum);
@@ -39,9 +39,9 @@ void multiply(const DenseCells& a, size_t m, size_t k, const float* packed, size
   product(a, m, k, packed, dense_rounded(n), n, scale, c, ld, add);
 }
 
-void multiply_unpacked(const DenseCells& a, size_t m, size_t k, const float* b, size_t apart,
+void multiply_unpacked(const DenseCells& a, size_t m, size_t k, const float* b, size_t ld_b,
                        size_t n, float* c, size_t ld) {
-  product(a, m, k, b, apart, n, 1, c, ld, false);
+  product(a, m, k, b, ld_b, n, 1, c, ld, false);
 }
 
 void normalise(const uint8_t* bytes, const float* mean, const float* scale, size_t n, float* to) {
@@ -97,12 +97,12 @@ void unpool(const float* d, const uint8_t* which, size_t pixels, size_t n, float
 
 void adam(float* values, float* state, const float* gradient, size_t n, const DenseStep& step) {
   float *mean = state, *squares = state + n, *correction = state + 2 * n;
-  correction[0] = kAdamMean * correction[0] + 1 - kAdamMean;
-  correction[1] = kAdamSquares * correction[1] + 1 - kAdamSquares;
+  correction[0] = kAdamBeta1 * correction[0] + 1 - kAdamBeta1;
+  correction[1] = kAdamBeta2 * correction[1] + 1 - kAdamBeta2;
   for (size_t i = 0; i < n; ++i) {
-    const float g = step.shrink * gradient[i];
-    mean[i] = kAdamMean * mean[i] + (1 - kAdamMean) * g;
-    squares[i] = kAdamSquares * squares[i] + (1 - kAdamSquares) * g * g;
+    const float g = step.clip_factor * gradient[i];
+    mean[i] = kAdamBeta1 * mean[i] + (1 - kAdamBeta1) * g;
+    squares[i] = kAdamBeta2 * squares[i] + (1 - kAdamBeta2) * g * g;
     values[i] -=
         step.rate * (mean[i] / correction[0] / (std::sqrt(squares[i] / correction[1]) + 1e-8f) +
                      step.l2 * values[i]);
@@ -112,7 +112,7 @@ void adam(float* values, float* state, const float* gradient, size_t n, const De
 void update(float* values, float* state, const float* gradient, size_t n, const DenseStep& step) {
   if (step.kind == DenseStep::Kind::adam) return adam(values, state, gradient, n, step);
   for (size_t i = 0; i < n; ++i) {
-    const float g = step.shrink * gradient[i] + step.l2 * values[i];
+    const float g = step.clip_factor * gradient[i] + step.l2 * values[i];
     if (step.kind == DenseStep::Kind::sgd) {
       values[i] -= step.rate * g;
     } else if (step.kind == DenseStep::Kind::momentum) {

@@ -6,12 +6,12 @@ DenseRows::DenseRows(const std::vector<DenseLayer>& layers, Parameters& params)
     : layers_(layers), params_(params), places_(layers.size()) {
   for (uint32_t l = 0; l < layers.size(); ++l) {
     const TableId table{l};
-    if (params.latches(table).needed()) plain_ = false;
+    if (params.latches(table).needed()) can_update_in_place_ = false;
     if (const auto direct = params.direct(table)) {
       places_[l] = {nullptr, direct->base, direct->stride};
       continue;
     }
-    plain_ = false;
+    can_update_in_place_ = false;
     Fetched fetched{table, {}, std::vector<float*>(layers[l].rows())};
     for (uint32_t k = 0; k < layers[l].rows(); ++k) fetched.keys.push_back(Key{k});
     fetched_.push_back(std::move(fetched));

@@ -30,7 +30,7 @@ class DenseRows {
 
   // Whether each table is one array on this node whose rows need no locks, so that the matrix
   // product that computes a gradient may add it directly to the weights.
-  bool can_update_in_place() const { return plain_; }
+  bool can_update_in_place() const { return can_update_in_place_; }
 
   // Updates layer l by its gradient, which has a row for each weight row, with one float for each
   // output of the layer. `kernels` are the vectorised routines for this CPU, and `step` has the
@@ -49,7 +49,7 @@ class DenseRows {
   Parameters& params_;
   std::vector<RowPlaces> places_;  // by layer: the addresses of its rows
   std::vector<Fetched> fetched_;   // for tables that are not entirely on this node
-  bool plain_ = true;              // the result of can_update_in_place()
+  bool can_update_in_place_ = true;
 };
 
 }  // namespace hemiola

@@ -77,7 +77,7 @@ ScoredFile score_all(const SavedNet& saved, const DenseExamples& examples, bool 
       for (size_t i = 0; i < labels.size(); ++i) add(text, best_of(net.scores(i)));
       if (!has_labels) continue;
       const DenseNet::Outcome found = net.outcome(labels);
-      sums[0] += found.right;
+      sums[0] += found.correct;
       sums[1] += found.loss;
       sums[2] += static_cast<double>(labels.size());
     }
@@ -85,7 +85,7 @@ ScoredFile score_all(const SavedNet& saved, const DenseExamples& examples, bool 
   const auto sums = write_scores(examples.size(), kExamplesPerScoringPart, 3, wanted, score);
   ScoredFile scored;
   scored.quality = dense_metrics(sums);
-  scored.measured = static_cast<uint64_t>(sums[2]);
+  scored.evaluated = static_cast<uint64_t>(sums[2]);
   return scored;
 }
 
@@ -146,7 +146,7 @@ ScoredFile dense_table_scores(const DenseOptions& options, const LibsvmOptions* 
     file.names = features_of(model);
     file.form = columns.form;
     if (read_table_to_score(wanted.path, wanted.run, file, columns.classes)) {
-      wanted.write(lines.heading());
+      wanted.write(lines.header());
     }
   }
   // Metrics are reported only if every example has a known class.
@@ -162,7 +162,7 @@ ScoredFile dense_table_scores(const DenseOptions& options, const LibsvmOptions* 
                 });
   scored.examples = "examples";
   if (unlabelled < file.test.rows()) scored.unlabelled = unlabelled;
-  scored.note = file.about;
+  scored.note = file.description_suffix;
   return scored;
 }
 

@@ -48,7 +48,7 @@ TEST_F(DenseScores, An_image_gets_its_class_and_the_probability) {
   ASSERT_EQ(scored.quality.size(), 2U);
   EXPECT_EQ(scored.quality[0].name, "accuracy");
   EXPECT_DOUBLE_EQ(scored.quality[0].value, 2.0 / 3);
-  EXPECT_EQ(scored.measured, 3U);
+  EXPECT_EQ(scored.evaluated, 3U);
 }
 
 TEST_F(DenseScores, Images_need_no_labels) {
@@ -67,7 +67,7 @@ TEST_F(DenseScores, Images_of_another_size_are_refused) {
   large.height = 2, large.width = 2, large.channels = 1;
   large.pixels.resize(4), large.labels.resize(1);
   write_idx(large, images_, labels_);
-  EXPECT_EQ(refusal_of([&] { score_at(images_); }),
+  EXPECT_EQ(error_message_of([&] { score_at(images_); }),
             "images of " + images_ + " are 2 x 2 x 1, but the model learnt 1 x 2 x 1");
 }
 

@@ -21,8 +21,8 @@ struct DenseImageShape {
 // row of biases. The inputs of a filter are ordered by row, column and channel of the patch.
 struct DenseLayer {
   enum class Kind : uint8_t { full, conv };
-  static constexpr uint32_t kSide = 5;    // the height and width of a filter
-  static constexpr uint32_t kAround = 2;  // how far a filter reaches beyond its centre
+  static constexpr uint32_t kSide = 5;     // the height and width of a filter
+  static constexpr uint32_t kPadding = 2;  // how far a filter reaches beyond its centre
 
   Kind kind = Kind::full;
   DenseImageShape in;    // the shape of the input, which a full layer flattens

@@ -11,7 +11,7 @@ namespace {
 
 // The first argument is the largest width of a tile, in registers. The last panel is only as wide
 // as necessary.
-using Matrix = Packed<kWidth == 16 ? 4 : 2, kDenseWidest>;
+using Matrix = Packed<kWidth == 16 ? 4 : 2, kDenseMaxWidth>;
 
 struct Cells {
   static constexpr size_t kDepth = 256;  // rows of a panel that stay in the cache of a core
@@ -39,9 +39,9 @@ void multiply(const DenseCells& a, size_t m, size_t k, const float* packed, size
   Matrix::multiply(Cells{a}, m, k, packed, n, scale, c, ld, add);
 }
 
-void multiply_unpacked(const DenseCells& a, size_t m, size_t k, const float* b, size_t apart,
+void multiply_unpacked(const DenseCells& a, size_t m, size_t k, const float* b, size_t ld_b,
                        size_t n, float* c, size_t ld) {
-  Matrix::multiply(Cells{a}, m, k, b, n, 1, c, ld, false, apart);
+  Matrix::multiply(Cells{a}, m, k, b, n, 1, c, ld, false, ld_b);
 }
 
 void normalise(const uint8_t* bytes, const float* mean, const float* scale, size_t n, float* to) {
@@ -200,7 +200,7 @@ struct UpdatePart {
   template <size_t W>
   HEMIOLA_INLINE void run(size_t i) {
     HEMIOLA_LOAD(W, value, values + i);
-    const Floats<W> g = step.shrink * load<W>(gradient + i) + step.l2 * value;
+    const Floats<W> g = step.clip_factor * load<W>(gradient + i) + step.l2 * value;
     if constexpr (kKind == DenseStep::Kind::sgd) {
       store<W>(values + i, value - step.rate * g);
     } else if constexpr (kKind == DenseStep::Kind::adagrad) {
@@ -224,17 +224,17 @@ struct AdamPart {
   float* mean;
   float* squares;
   const float* gradient;
-  float shrink, rate, decay;  // weight decay multiplies each value by `decay`
-  float squares_scale;        // Adam's bias correction for `squares`
+  float clip_factor, rate, decay;  // weight decay multiplies each value by `decay`
+  float squares_scale;             // Adam's bias correction for `squares`
 
   template <size_t W>
   HEMIOLA_INLINE void run(size_t i) {
-    const Floats<W> g = shrink * load<W>(gradient + i);
+    const Floats<W> g = clip_factor * load<W>(gradient + i);
     HEMIOLA_LOAD(W, value, values + i);
     HEMIOLA_LOAD(W, m, mean + i);
     HEMIOLA_LOAD(W, s, squares + i);
-    const Floats<W> new_mean = m + (1 - kAdamMean) * (g - m);
-    const Floats<W> new_squares = s + (1 - kAdamSquares) * (g * g - s);
+    const Floats<W> new_mean = m + (1 - kAdamBeta1) * (g - m);
+    const Floats<W> new_squares = s + (1 - kAdamBeta2) * (g * g - s);
     store<W>(mean + i, new_mean);
     store<W>(squares + i, new_squares);
     store<W>(values + i,
@@ -244,14 +244,14 @@ struct AdamPart {
 
 void adam(float* values, float* state, const float* gradient, size_t n, const DenseStep& step) {
   float* correction = state + 2 * n;
-  const float mean_correction = correction[0] + (1 - kAdamMean) * (1 - correction[0]);
-  const float squares_correction = correction[1] + (1 - kAdamSquares) * (1 - correction[1]);
+  const float mean_correction = correction[0] + (1 - kAdamBeta1) * (1 - correction[0]);
+  const float squares_correction = correction[1] + (1 - kAdamBeta2) * (1 - correction[1]);
   correction[0] = mean_correction, correction[1] = squares_correction;
   AdamPart part{values,
                 state,
                 state + n,
                 gradient,
-                step.shrink,
+                step.clip_factor,
                 step.rate / mean_correction,
                 1 - step.rate * step.l2,
                 1 / squares_correction};

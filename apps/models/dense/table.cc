@@ -176,7 +176,7 @@ DenseInput input_of(const DenseTable& table) {
                                      has_test ? table.test_class : table.train_class, columns);
   input.shape = {1, 1, inputs};
   input.classes = table.classes.size();
-  input.known = columns.text();
+  input.columns_text = columns.text();
   input.rows = {{"feature", inputs}, {"bias", 1}};
   return input;
 }

@@ -19,7 +19,7 @@ class DenseTableTest : public testing::Test {
     data.train = folder_.write("train", text);
     data.hold_out = 0;
     DenseTable table;
-    read_dense_table(data, {}, in_order, table);
+    read_dense_table(data, {}, run_sequentially, table);
     return table;
   }
   // The inputs of all examples.

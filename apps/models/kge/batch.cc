@@ -22,7 +22,7 @@ KgeUpdate KgeTrainer::update_of(TableId table, float rate) const {
   KgeUpdate update;
   update.values = table == kKgeEntities ? shape_.values : shape_.relation_values;
   update.adagrad = options_.optimizer == Optimizer::adagrad;
-  update.by_row = options_.state == KgeState::row;
+  update.by_row = options_.state == KgeAdagradState::row;
   update.complex = shape_.complex;
   update.rate = rate;
   // Phases are periodic, so a penalty on their size makes no sense.
@@ -32,23 +32,25 @@ KgeUpdate KgeTrainer::update_of(TableId table, float rate) const {
   return update;
 }
 
-void KgeTrainer::spread(const KgeRows& relations) {
-  if (!questions_.spreads()) return;
-  spread_.resize(relations.size() * shape_.spread);
+void KgeTrainer::expand_relations(const KgeRows& relations) {
+  if (!questions_.needs_expansion()) return;
+  expanded_.resize(relations.size() * shape_.expanded_relation_values);
   for (size_t s = 0; s < relations.size(); ++s) {
-    questions_.spread(relations[s], spread_.data() + s * shape_.spread);
+    questions_.expand_relation(relations[s],
+                               expanded_.data() + s * shape_.expanded_relation_values);
   }
 }
 
 const float* KgeTrainer::relation(const KgeRows& relations, size_t slot) const {
-  return questions_.spreads() ? spread_.data() + slot * shape_.spread : relations[slot];
+  return questions_.needs_expansion() ? expanded_.data() + slot * shape_.expanded_relation_values
+                                      : relations[slot];
 }
 
 void KgeTrainer::update_relations(const KgeRows& relations, const KgeBatch& batch, float* d,
                                   size_t ld, Latches& latches) {
   const KgeUpdate step = update_of(kKgeRelations, batch.rate);
   for (size_t s = 0; s < relations.size(); ++s, d += ld) {
-    questions_.gather(relation(relations, s), d, d);
+    questions_.relation_row_gradient(relation(relations, s), d, d);
     KgeUpdate update = step;
     update.rate = batch.rate_of(kKgeRelations, relations.keys()[s]);
     update.l2 *= static_cast<float>(relations.uses(s));

@@ -18,8 +18,8 @@ namespace hemiola {
 
 struct KgeBatch {
   std::span<const KgeTriple> triples;
-  // The negative samples. For the trainer KgeShared they are one set for the whole batch. For the
-  // trainer KgeOwn they are listed triple by triple: its wrong tails, and then its wrong heads.
+  // The negative samples. For KgeSharedTrainer they are one set for the whole batch. For
+  // KgeOwnTrainer they are listed triple by triple: its wrong tails, and then its wrong heads.
   std::span<const Key> negatives;
   float rate = 0;     // the learning rate
   uint64_t seed = 0;  // for dropout
@@ -33,8 +33,8 @@ struct KgeBatch {
   }
 };
 
-// The base class of the two trainers, KgeShared (shared.h) and KgeOwn (own.h). Thread safety:
-// belongs to one thread.
+// The base class of the two trainers, KgeSharedTrainer (shared.h) and KgeOwnTrainer
+// (own_negatives.h). Thread safety: belongs to one thread.
 class KgeTrainer {
  public:
   // `shape` has the sizes of the embeddings and says how they are scored, `options` has the
@@ -55,12 +55,12 @@ class KgeTrainer {
   // and of the N3 penalty (the sum of cubed magnitudes). These weights are not yet multiplied by
   // how often the batch uses a row.
   KgeUpdate update_of(TableId table, float rate) const;
-  // Converts the batch's relations into the form in which they are used for scoring, called *spread
-  // form*. It differs from the stored row only for the model RotatE, whose angles become complex
-  // numbers. relation() then returns the converted row of a slot.
-  void spread(const KgeRows& relations);
+  // Converts the batch's relations into the form in which they are used for scoring, called
+  // *expanded form*. It differs from the stored row only for the model RotatE, whose angles become
+  // complex numbers. relation() then returns the converted row of a slot.
+  void expand_relations(const KgeRows& relations);
   const float* relation(const KgeRows& relations, size_t slot) const;
-  // A gradient step for the relations. `d` has their gradients by slot, in spread form and `ld`
+  // A gradient step for the relations. `d` has their gradients by slot, in expanded form and `ld`
   // floats apart. `latches` are the locks of single rows.
   void update_relations(const KgeRows& relations, const KgeBatch& batch, float* d, size_t ld,
                         Latches& latches);
@@ -71,7 +71,7 @@ class KgeTrainer {
   const KgeQuestions questions_;  // computes the vectors of questions, and their gradients
 
  private:
-  std::vector<float> spread_;  // the relations in spread form, by slot
+  std::vector<float> expanded_;  // the relations in expanded form, by slot
 };
 
 }  // namespace hemiola

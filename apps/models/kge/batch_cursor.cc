@@ -9,22 +9,22 @@ constexpr uint32_t kSampler = 0;
 
 }  // namespace
 
-KgeBatchCursor::KgeBatchCursor(const KgeBlockLayout& cut, const TripleSpans& train,
+KgeBatchCursor::KgeBatchCursor(const KgeBlockLayout& layout, const TripleSpans& train,
                                const KgeShape& shape, const KgeOptions& options, const Work& work,
                                Parameters& params)
-    : cut_(cut),
+    : layout_(layout),
       shape_(shape),
       options_(options),
       work_(work),
       params_(params),
-      own_batches_(cut.batches_of(work.block)) {
-  const ShuffledOrder order(cut.triples_in_all, options.seed, work.epoch);
+      own_batches_(layout.batches_of(work.block)) {
+  const ShuffledOrder order(layout.triples_in_all, options.seed, work.epoch);
   const auto add = [&](uint32_t block, uint32_t batches) {
-    const uint32_t triples = cut.triples_of(block);
-    for (uint32_t i = 0; i < std::min(triples, batches * cut.batch); ++i) {
-      const uint64_t t = order[block * cut.triples() + i];
+    const uint32_t triples = layout.triples_of(block);
+    for (uint32_t i = 0; i < std::min(triples, batches * layout.batch); ++i) {
+      const uint64_t t = order[block * layout.triples() + i];
       triples_.push_back({train.head[t], train.relation[t], train.tail[t]});
-      if ((i + 1) % cut.batch == 0 || i + 1 == triples) ends_.push_back(triples_.size());
+      if ((i + 1) % layout.batch == 0 || i + 1 == triples) ends_.push_back(triples_.size());
     }
   };
   add(work.block, own_batches_);
@@ -39,24 +39,24 @@ void KgeBatchCursor::adopt_prepared_samples(const Work& work) {
   auto prepared = std::exchange(params_.next_block_samples, std::nullopt);
   if (!prepared) return;
   if (prepared->block == work.block && prepared->epoch == work.epoch) {
-    announced_ = std::move(prepared->samples);
+    sample_requests_ = std::move(prepared->samples);
     return;
   }
   // The worker was assigned a different block. Draw the unused samples, which releases their
   // tickets.
   for (uint32_t i = 0; i < prepared->samples.size(); ++i) {
-    const uint64_t batch =
-        std::min<uint64_t>(cut_.batch, cut_.triples_of(prepared->block) - uint64_t{i} * cut_.batch);
+    const uint64_t batch = std::min<uint64_t>(
+        layout_.batch, layout_.triples_of(prepared->block) - uint64_t{i} * layout_.batch);
     std::vector<Key> unused(draws(static_cast<uint32_t>(batch)));
     if (!unused.empty()) params_.sample(prepared->samples[i], unused);
   }
 }
 
 KgeBatchCursor::~KgeBatchCursor() {
-  if (!work_.next || announced_.size() <= own_batches_) return;
-  announced_.erase(announced_.begin(), announced_.begin() + own_batches_);
+  if (!work_.next || sample_requests_.size() <= own_batches_) return;
+  sample_requests_.erase(sample_requests_.begin(), sample_requests_.begin() + own_batches_);
   params_.next_block_samples =
-      Parameters::PreparedSamples{*work_.next, work_.epoch, std::move(announced_)};
+      Parameters::PreparedSamples{*work_.next, work_.epoch, std::move(sample_requests_)};
 }
 
 std::span<const KgeTriple> KgeBatchCursor::batch(uint32_t number) const {
@@ -65,13 +65,14 @@ std::span<const KgeTriple> KgeBatchCursor::batch(uint32_t number) const {
 }
 
 std::span<const Key> KgeBatchCursor::begin(uint32_t number) {
-  while (announced_.size() < ends_.size() && announced_.size() <= number + options_.lookahead) {
-    const auto next = static_cast<uint32_t>(announced_.size());
-    announce(next, next - number);
+  while (sample_requests_.size() < ends_.size() &&
+         sample_requests_.size() <= number + options_.lookahead) {
+    const auto next = static_cast<uint32_t>(sample_requests_.size());
+    request_batch(next, next - number);
   }
   if (options_.negatives > 0) {
     negatives_.resize(draws(static_cast<uint32_t>(batch(number).size())));
-    params_.sample(announced_[number], negatives_);
+    params_.sample(sample_requests_[number], negatives_);
   }
   return negatives_;
 }
@@ -81,7 +82,7 @@ uint32_t KgeBatchCursor::draws(uint32_t triples) const {
   return 2 * triples * options_.negatives;
 }
 
-void KgeBatchCursor::announce(uint32_t number, uint32_t distance) {
+void KgeBatchCursor::request_batch(uint32_t number, uint32_t distance) {
   const auto triples = batch(number);
   const auto prefetch_rows = [&](TableId table) {
     if (params_.direct(table)) return;
@@ -108,7 +109,7 @@ void KgeBatchCursor::announce(uint32_t number, uint32_t distance) {
   } else if (!params_.direct(kKgeEntities)) {
     params_.prefetch(kKgeEntities, negatives_, distance, distance + 1);
   }
-  announced_.push_back(samples);
+  sample_requests_.push_back(samples);
 }
 
 }  // namespace hemiola

@@ -36,10 +36,10 @@ struct KgeBlockLayout {
 
 class KgeBatchCursor {
  public:
-  // `train` has all training triples, and `cut` divides them into blocks. `work` names the epoch,
-  // the block and the worker's next block. `shape` has the sizes of the model, and `params` gives
-  // access to its embedding rows.
-  KgeBatchCursor(const KgeBlockLayout& cut, const TripleSpans& train, const KgeShape& shape,
+  // `train` has all training triples, and `layout` divides them into blocks. `work` names the
+  // epoch, the block and the worker's next block. `shape` has the sizes of the model, and `params`
+  // gives access to its embedding rows.
+  KgeBatchCursor(const KgeBlockLayout& layout, const TripleSpans& train, const KgeShape& shape,
                  const KgeOptions& options, const Work& work, Parameters& params);
   // Leaves the requests for the next block's negatives in Parameters::next_block_samples, where
   // that block's cursor finds them.
@@ -59,10 +59,10 @@ class KgeBatchCursor {
   // Takes over the negatives that the previous cursor requested, if they are for this block.
   void adopt_prepared_samples(const Work& work);
   // Prefetches the rows and requests the negatives of a batch that is `distance` steps ahead.
-  void announce(uint32_t number, uint32_t distance);
+  void request_batch(uint32_t number, uint32_t distance);
   uint32_t draws(uint32_t triples) const;  // the number of negatives for so many triples
 
-  const KgeBlockLayout cut_;
+  const KgeBlockLayout layout_;
   const KgeShape& shape_;
   const KgeOptions& options_;
   const Work work_;
@@ -70,8 +70,8 @@ class KgeBatchCursor {
   std::vector<KgeTriple> triples_;  // the block's, then those of the next block's first batches
   uint32_t own_batches_;            // the number of batches in this block
   std::vector<size_t> ends_;        // where each batch ends in triples_
-  std::vector<Parameters::Samples> announced_;  // the request for each batch's negatives
-  std::vector<Key> negatives_, keys_;           // begin()'s result; scratch space
+  std::vector<Parameters::Samples> sample_requests_;  // the request for each batch's negatives
+  std::vector<Key> negatives_, keys_;                 // begin()'s result; scratch space
 };
 
 }  // namespace hemiola

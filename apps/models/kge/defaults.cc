@@ -44,7 +44,7 @@ KgeOptions options_for_graph(const GraphSize& graph, KgeOptions o) {
   o.dim = 128;
   o.negatives = 1000;
   o.n3 = o.dropout = 0;
-  o.rate = o.usual_rate();
+  o.rate = o.default_rate();
   // The scores of transe and rotate are distances, which a penalty would only shrink.
   if (o.scorer == KgeScorer::transe || o.scorer == KgeScorer::rotate) return o;
   // The formulas were measured with the softmax loss, and the other losses have a different scale.
@@ -99,7 +99,7 @@ KgeDefaults::Values KgeDefaults::choose(const GraphSize& graph, const Values& re
   if (o.dim == 0) o.dim = choose_value<kDimSetting>(rule.dim, resumed, chosen);
   if (o.rate == 0) {
     // Earlier versions saved "auto" for a learning rate that did not depend on anything else.
-    const float rate = resumed.empty() ? rule.rate : o.usual_rate();
+    const float rate = resumed.empty() ? rule.rate : o.default_rate();
     o.rate = choose_value<kRateSetting>(rate, resumed, chosen);
   }
   o.negatives = negatives_ ? negatives_->value

@@ -11,7 +11,7 @@
 #include "hemiola/core/local_parameters.h"
 #include "hemiola/core/random.h"
 #include "hemiola/kernels/simd_for_test.h"
-#include "models/kge/own.h"
+#include "models/kge/own_negatives.h"
 #include "models/kge/shared.h"
 
 namespace hemiola {
@@ -164,8 +164,8 @@ void expect_gradients(Case& c, const KgeKernels& kernels) {
     }
   }
   LocalParameters params(tables);
-  KgeOwn own(c.shape, c.options, kernels);
-  KgeShared shared(c.shape, c.options, kernels);
+  KgeOwnTrainer own(c.shape, c.options, kernels);
+  KgeSharedTrainer shared(c.shape, c.options, kernels);
   KgeTrainer& trainer =
       c.options.sharing == KgeSharing::own ? static_cast<KgeTrainer&>(own) : shared;
   const double loss = trainer.train({c.triples, c.negatives, 1.0f, 5}, params);

@@ -82,10 +82,11 @@ struct KgeKernels {
 
   // For l2: replaces the answers' dot products with q, which are in `scores`, by their scores.
   // `q_square` and `squares` are the squared lengths of q and of the answers.
-  void (*from_dots)(float* scores, size_t n, float q_square, const float* squares) = nullptr;
+  void (*l2_scores_from_dots)(float* scores, size_t n, float q_square,
+                              const float* squares) = nullptr;
   // For l2: divides each w[j], the loss's derivative with respect to scores[j], by the distance
   // -scores[j]. Returns the sum of the quotients.
-  float (*by_distance)(float* w, const float* scores, size_t n) = nullptr;
+  float (*divide_by_distance)(float* w, const float* scores, size_t n) = nullptr;
 
   // The losses of one question. `positive` is the score of its true answer, and `scores` are those
   // of n negatives (wrong answers). Each returns the loss, and replaces `scores` and `*positive` by
@@ -109,8 +110,9 @@ struct KgeKernels {
   // the row. It overwrites g.
   void (*update)(float* row, float* g, const KgeUpdate& step) = nullptr;
 
-  // Counts the scores above `than`, and those equal to it.
-  void (*count)(const float* scores, size_t n, float than, size_t* above, size_t* equal) = nullptr;
+  // Counts the scores above `threshold`, and those equal to it.
+  void (*count)(const float* scores, size_t n, float threshold, size_t* above,
+                size_t* equal) = nullptr;
 
   // Prefetches a row of n floats into the cache.
   void (*prefetch)(const float* row, size_t n) = nullptr;

@@ -159,10 +159,11 @@ TEST_P(KgeKernelsTest, Scores_and_gradients_for_a_single_question_match_the_refe
       float square = 0;
       KgeKernels::plain.match(KgeMatch::dot, q.data(), {nullptr, const_cast<float*>(q.data())}, 1,
                               k, &square);
-      fast().from_dots(dots.data(), n, square, squares.data());
+      fast().l2_scores_from_dots(dots.data(), n, square, squares.data());
       expect_near(dots, scores[1], 1e-4);
-      const float sum = fast().by_distance(w[0].data(), scores[1].data(), n);
-      EXPECT_NEAR(sum, KgeKernels::plain.by_distance(w[1].data(), scores[1].data(), n), 1e-5);
+      const float sum = fast().divide_by_distance(w[0].data(), scores[1].data(), n);
+      EXPECT_NEAR(sum, KgeKernels::plain.divide_by_distance(w[1].data(), scores[1].data(), n),
+                  1e-5);
       expect_near(w[0], w[1], 1e-5);
     }
   }

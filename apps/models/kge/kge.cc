@@ -11,7 +11,7 @@
 #include "models/divergence.h"
 #include "models/kge/batch_cursor.h"
 #include "models/kge/known_triples.h"
-#include "models/kge/own.h"
+#include "models/kge/own_negatives.h"
 #include "models/kge/rank.h"
 #include "models/kge/shared.h"
 
@@ -78,7 +78,7 @@ float init_scale(const KgeOptions& o) {
 constexpr uint32_t kMinReplicaBatch = 64;
 
 KgeOptions with_defaults(KgeOptions o, size_t triples, std::string& scaling_text) {
-  if (o.rate == 0) o.rate = o.usual_rate();
+  if (o.rate == 0) o.rate = o.default_rate();
   if (o.init_scale == 0) o.init_scale = init_scale(o);
   if (o.batch > 0) {
     const bool adagrad = o.optimizer == Optimizer::adagrad;
@@ -119,7 +119,7 @@ TableSpec table_of(const char* name, uint32_t rows, size_t values, const KgeOpti
   spec.value_columns = static_cast<uint32_t>(values);
   spec.row_length = spec.value_columns;
   if (o.optimizer == Optimizer::adagrad) {
-    spec.row_length += o.state == KgeState::row ? 1 : spec.value_columns;
+    spec.row_length += o.state == KgeAdagradState::row ? 1 : spec.value_columns;
   }
   spec.init.kind = Initialiser::Kind::normal;
   spec.init.b = o.init_scale;
@@ -197,8 +197,8 @@ MergePlan KgeTask::merge_plan() const {
   return {.rule = MergePlan::Rule::adagrad,
           .rate = 0.4F * options_.rate,
           .examples = uint64_t{std::min(4U, 32 / nodes)} * options_.batch,
-          .times = {merges_for(std::move(entities), uses_for_one_merge),
-                    merges_for(std::move(relations), uses_for_one_merge)}};
+          .times = {merges_per_epoch(std::move(entities), uses_for_one_merge),
+                    merges_per_epoch(std::move(relations), uses_for_one_merge)}};
 }
 
 std::vector<float> KgeTask::uses_of_rows(TableId table, float initial) const {
@@ -219,33 +219,37 @@ std::vector<float> KgeTask::uses_of_rows(TableId table, float initial) const {
 // This is an estimate, which assumes that the workers take the blocks in order and equally fast.
 uint64_t KgeTask::steps_until(const Work& work, uint32_t batch) const {
   const uint32_t workers = options_.parallelism.workers;
-  const uint64_t blocks = uint64_t{work.epoch} * cut().blocks() + work.block / workers * workers;
+  const uint64_t blocks =
+      uint64_t{work.epoch} * block_layout().blocks() + work.block / workers * workers;
   return blocks * options_.block + uint64_t{batch + 1} * workers;
 }
 
-KgeBlockLayout KgeTask::cut() const { return {data_.train.size(), options_.batch, options_.block}; }
+KgeBlockLayout KgeTask::block_layout() const {
+  return {data_.train.size(), options_.batch, options_.block};
+}
 
 BlockPlan KgeTask::plan(uint32_t) const {
   BlockPlan plan;
-  for (uint32_t b = 0; b < cut().blocks(); ++b) plan.blocks.push_back({cut().triples_of(b)});
-  plan.in_order = options_.schedule.rises() || !warmups_.empty();
+  for (uint32_t b = 0; b < block_layout().blocks(); ++b)
+    plan.blocks.push_back({block_layout().triples_of(b)});
+  plan.in_order = options_.schedule.has_warmup() || !warmups_.empty();
   return plan;
 }
 
 LossSum KgeTask::train(const Work& work, Parameters& params) const {
-  HEMIOLA_CHECK(work.block < cut().blocks());
+  HEMIOLA_CHECK(work.block < block_layout().blocks());
   // The trainer is kept between blocks, because allocating its buffers for 2,000 negatives costs as
   // much as a step.
   auto trainer = std::static_pointer_cast<KgeTrainer>(params.scratch);
   if (!trainer && options_.sharing == KgeSharing::own) {
-    trainer = std::make_shared<KgeOwn>(*shape_, options_, kernels_);
+    trainer = std::make_shared<KgeOwnTrainer>(*shape_, options_, kernels_);
   } else if (!trainer) {
-    trainer = std::make_shared<KgeShared>(*shape_, options_, kernels_);
+    trainer = std::make_shared<KgeSharedTrainer>(*shape_, options_, kernels_);
   }
   params.scratch = trainer;
-  KgeBatchCursor cursor(cut(), data_.train, *shape_, options_, work, params);
-  const float rate =
-      options_.rate * options_.schedule.at(work.epoch, (work.block + 1.0) / cut().blocks());
+  KgeBatchCursor cursor(block_layout(), data_.train, *shape_, options_, work, params);
+  const float rate = options_.rate *
+                     options_.schedule.at(work.epoch, (work.block + 1.0) / block_layout().blocks());
   LossSum loss;
   for (uint32_t i = 0; i < cursor.batches(); ++i) {
     KgeBatch batch;

@@ -70,7 +70,7 @@ enum class KgeSharing : uint8_t {
 
 // What AdaGrad stores. `value`: a sum of squared gradients for each value. `row`: only the mean of
 // these sums for each row, which needs half the memory and traffic.
-enum class KgeState : uint8_t { value, row };
+enum class KgeAdagradState : uint8_t { value, row };
 
 struct KgeOptions {
   KgeScorer scorer = KgeScorer::complex;
@@ -91,8 +91,8 @@ struct KgeOptions {
   float dropout = 0;  // probability that a value of a question's vector is set to 0
 
   Optimizer optimizer = Optimizer::adagrad;
-  KgeState state = KgeState::value;
-  float rate = 0;         // the learning rate; 0: usual_rate()
+  KgeAdagradState state = KgeAdagradState::value;
+  float rate = 0;         // the learning rate; 0: default_rate()
   RateSchedule schedule;  // how the learning rate changes during training
   uint32_t batch = 512;   // triples in a step
   // Steps in a block, the unit of work that a worker is assigned. 0 chooses 16, or fewer for small
@@ -107,7 +107,7 @@ struct KgeOptions {
   bool evaluate_test = true;    // metrics mrr, hits1, hits3, hits10
   bool evaluate_valid = false;  // metrics valid_mrr, valid_hits1, ...
 
-  float usual_rate() const { return optimizer == Optimizer::adagrad ? 0.1f : 0.01f; }
+  float default_rate() const { return optimizer == Optimizer::adagrad ? 0.1f : 0.01f; }
 };
 
 // The model with its data, in the form that the generic training loop runs (models/task.h).
@@ -147,7 +147,7 @@ class KgeTask : public Task {
   std::vector<Metric> metrics(std::span<const double> sums) const override;
 
  private:
-  KgeBlockLayout cut() const;  // divides the training triples into blocks and batches
+  KgeBlockLayout block_layout() const;  // divides the training triples into blocks and batches
   // For each row of a table: `initial` plus the number of its occurrences in the training triples.
   std::vector<float> uses_of_rows(TableId table, float initial = 0) const;
   // How many steps all workers together have taken when this worker ends a batch of its block, if

@@ -108,7 +108,7 @@ TEST(Kge, Each_loss_learns_with_each_optimiser) {
     for (const int variant : {0, 1, 2, 3}) {
       KgeOptions options = small_kge_options(KgeScorer::rotate);
       options.loss = loss, options.margin = 4;
-      options.state = variant == 1 ? KgeState::row : KgeState::value;
+      options.state = variant == 1 ? KgeAdagradState::row : KgeAdagradState::value;
       if (variant == 2) options.optimizer = Optimizer::sgd, options.rate = 0.05f;
       if (variant == 3) options.negatives = 0, options.reciprocal = true;
       EXPECT_GT(mrr_after(graph, options, 100), 0.4)

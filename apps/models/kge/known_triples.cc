@@ -62,8 +62,8 @@ KnownTriples known_triples(const ModelReader& model, const DataOptions& data,
       missing = path;
       return;
     }
-    const Triples rows = graph.in_rows(
-        read_triples(path, "", "", in_order, {.columns = data.columns, .skip_bad = data.skip_bad}));
+    const Triples rows = graph.to_row_numbers(read_triples(
+        path, "", "", run_sequentially, {.columns = data.columns, .skip_bad = data.skip_bad}));
     for (size_t i = 0; i < rows.size(); ++i) {
       if (std::max({rows.head[i], rows.relation[i], rows.tail[i]}) == Dictionary::kNone) continue;
       into.add(rows.head[i], rows.relation[i], rows.tail[i]);

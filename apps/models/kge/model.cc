@@ -76,7 +76,8 @@ class KgeModel final : public Model {
         .from(0, 1e6)
         .automatic();
     declare_descent(s, o);
-    s.add("train.state", o.state, {{"value", KgeState::value}, {"row", KgeState::row}},
+    s.add("train.state", o.state,
+          {{"value", KgeAdagradState::value}, {"row", KgeAdagradState::row}},
           "AdaGrad keeps squared gradients per value, or their mean per row")
         .only("train.optimizer=adagrad");
     declare_batch(s, o.batch);
@@ -92,9 +93,9 @@ class KgeModel final : public Model {
 
   bool chooses_from_data(std::string_view key) const override { return KgeDefaults::covers(key); }
 
-  std::vector<SearchRange> searched() const override {
+  std::vector<SearchRange> search_ranges() const override {
     const bool has_margin = options_.loss == KgeLoss::self_adversarial;
-    return {rates_around(options_.usual_rate()),
+    return {rates_around(options_.default_rate()),
             has_margin ? SearchRange{"model.margin", 2, 40} : SearchRange{"model.n3", 0.01, 1}};
   }
 
@@ -132,13 +133,13 @@ class KgeModel final : public Model {
                       read_triples(data.train, data.valid, data.test, r, read_options, into);
                       if (data.test.empty()) hold_out(into, data.hold_out);
                     });
-    keep_names(shape.learnt.rows(0), "", triples->entities, digest);
-    keep_names(shape.learnt.rows(1), "", triples->relations, digest);
+    keep_names(shape.inherited.rows(0), "", triples->entities, digest);
+    keep_names(shape.inherited.rows(1), "", triples->relations, digest);
     // The size includes the triples that were held out of the training file, so that a final fit on
     // all data chooses the same settings.
     const GraphSize size{triples->train.size() + (data.test.empty() ? triples->test.size() : 0),
                          triples->trained_entities};
-    auto chosen = defaults_.choose(size, shape.learnt.settings, options);
+    auto chosen = defaults_.choose(size, shape.inherited.settings, options);
     std::string summary = description(*triples) + choice_text(chosen);
     if (wants(EvaluatedSets::test) && !data.test.empty() && data.valid.empty()) {
       summary +=
@@ -158,7 +159,7 @@ class KgeModel final : public Model {
         std::make_unique<KgeTask>(graph, options),
         std::move(summary),
         {names_of(triples->entities), names_of(triples->relations)},
-        measured_text(evaluated_triples, "triples"),
+        evaluated_on_text(evaluated_triples, "triples"),
         digest,
         memory_limit(
             shape.cache, [set = triples.get()](DataFields& f) { set->train.fields(f); },

@@ -106,13 +106,13 @@ void distance_gradients(KgeMatch match, const float* q, size_t ld_q, size_t m, s
   }
 }
 
-void from_dots(float* scores, size_t n, float q_square, const float* squares) {
+void l2_scores_from_dots(float* scores, size_t n, float q_square, const float* squares) {
   for (size_t j = 0; j < n; ++j) {
     scores[j] = -std::sqrt(std::max(0.0f, q_square + squares[j] - 2 * scores[j]));
   }
 }
 
-float by_distance(float* w, const float* scores, size_t n) {
+float divide_by_distance(float* w, const float* scores, size_t n) {
   float sum = 0;
   for (size_t j = 0; j < n; ++j) sum += w[j] /= std::max(-scores[j], 1e-6f);
   return sum;
@@ -215,21 +215,35 @@ void update(float* row, float* g, const KgeUpdate& step) {
   }
 }
 
-void count(const float* scores, size_t n, float than, size_t* above, size_t* equal) {
+void count(const float* scores, size_t n, float threshold, size_t* above, size_t* equal) {
   *above = *equal = 0;
   for (size_t j = 0; j < n; ++j) {
-    *above += scores[j] > than;
-    *equal += scores[j] == than;
+    *above += scores[j] > threshold;
+    *equal += scores[j] == threshold;
   }
 }
 
 void prefetch(const float*, size_t) {}
 
-constexpr KgeKernels kKernels = {
-    kPanel,           pack_columns,    pack_rows, multiply,    distances, distance_gradients,
-    match_rows,       match_gradient,  from_dots, by_distance, softmax,   logistic,
-    self_adversarial, complex_product, product,   cos_sin,     update,    count,
-    prefetch};
+constexpr KgeKernels kKernels = {kPanel,
+                                 pack_columns,
+                                 pack_rows,
+                                 multiply,
+                                 distances,
+                                 distance_gradients,
+                                 match_rows,
+                                 match_gradient,
+                                 l2_scores_from_dots,
+                                 divide_by_distance,
+                                 softmax,
+                                 logistic,
+                                 self_adversarial,
+                                 complex_product,
+                                 product,
+                                 cos_sin,
+                                 update,
+                                 count,
+                                 prefetch};
 
 }  // namespace
 

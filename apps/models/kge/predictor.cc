@@ -37,7 +37,8 @@ class KnownFacts {
 // The facts that --new leaves out.
 Triples facts_to_leave_out(const PredictOptions& o, const DataOptions& data,
                            const ModelReader& model, const SavedGraph& graph) {
-  if (!o.facts.empty()) return graph.in_rows(read_triples(o.facts, "", "", in_order, {}));
+  if (!o.facts.empty())
+    return graph.to_row_numbers(read_triples(o.facts, "", "", run_sequentially, {}));
   KnownTriples known = known_triples(model, data, graph);
   if (known.training.size() > 0) return std::move(known.training);
   throw Error("--new needs the known facts, but the model in " + model.folder() +
@@ -63,11 +64,12 @@ class LinkPredictor : public Predictor {
                   "` is the inverse of a relation, which the "
                   "model uses for questions about heads; name the relation itself");
     }
-    std::vector<float> spread(graph_.shape.spread), question(graph_.shape.values),
-        scores(graph_.entities.rows);
+    std::vector<float> expanded(graph_.shape.expanded_relation_values),
+        question(graph_.shape.values), scores(graph_.entities.rows);
     const uint32_t row = graph_.shape.relation_row(side_, relation);
-    questions_.spread(graph_.relations.row(row).data(), spread.data());
-    questions_.ask(side_, graph_.entities.row(from).data(), spread.data(), question.data());
+    questions_.expand_relation(graph_.relations.row(row).data(), expanded.data());
+    questions_.compute_vector(side_, graph_.entities.row(from).data(), expanded.data(),
+                              question.data());
     const RowPlaces all{nullptr, graph_.entities.data.data(), graph_.entities.columns};
     KgeKernels::baseline.match(graph_.shape.match, question.data(), all, graph_.entities.rows,
                                graph_.shape.values, scores.data());

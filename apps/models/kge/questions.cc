@@ -6,7 +6,8 @@
 
 namespace hemiola {
 
-void KgeQuestions::ask(KgeSide side, const float* from, const float* relation, float* q) const {
+void KgeQuestions::compute_vector(KgeSide side, const float* from, const float* relation,
+                                  float* q) const {
   const size_t n = shape_.values, dim = shape_.dim;
   switch (shape_.scorer) {
     case KgeScorer::complex:
@@ -65,15 +66,16 @@ void KgeQuestions::rescal_backward(bool forward, const float* from, const float*
   }
 }
 
-void KgeQuestions::spread(const float* row, float* relation) const {
-  if (spreads()) return kernels_.cos_sin(relation, row, shape_.dim);
-  vec().copy(relation, row, shape_.spread);
+void KgeQuestions::expand_relation(const float* row, float* relation) const {
+  if (needs_expansion()) return kernels_.cos_sin(relation, row, shape_.dim);
+  vec().copy(relation, row, shape_.expanded_relation_values);
 }
 
-void KgeQuestions::gather(const float* relation, const float* d_relation, float* d_row) const {
+void KgeQuestions::relation_row_gradient(const float* relation, const float* d_relation,
+                                         float* d_row) const {
   const size_t n = shape_.dim;
-  if (!spreads()) {
-    if (d_row != d_relation) vec().copy(d_row, d_relation, shape_.spread);
+  if (!needs_expansion()) {
+    if (d_row != d_relation) vec().copy(d_row, d_relation, shape_.expanded_relation_values);
     return;
   }
   for (size_t i = 0; i < n; ++i) {

@@ -10,8 +10,9 @@
 
 namespace hemiola {
 
-// All `relation` arguments are in *spread form*, which spread() computes from the relation's stored
-// row. The two differ only under RotatE, where each stored angle becomes a complex number.
+// All `relation` arguments are in *expanded form*, which expand_relation() computes from the
+// relation's stored row. The two differ only under RotatE, where each stored angle becomes a
+// complex number.
 class KgeQuestions {
  public:
   // `shape` gives the scorer and the sizes of the embeddings, and `kernels` the vectorised loops.
@@ -20,17 +21,17 @@ class KgeQuestions {
 
   // Computes the question vector q. `side` says whether the question asks for the tail or for the
   // head. `from` is the row of the entity that is given, which is the other of the two.
-  void ask(KgeSide side, const float* from, const float* relation, float* q) const;
-  // Given dq, the gradient of q, adds to the gradients of `from` and of the spread relation.
+  void compute_vector(KgeSide side, const float* from, const float* relation, float* q) const;
+  // Given dq, the gradient of q, adds to the gradients of `from` and of the expanded relation.
   void backward(KgeSide side, const float* from, const float* relation, const float* dq,
                 float* d_from, float* d_relation) const;
 
-  // Whether the spread form differs from the stored row.
-  bool spreads() const { return shape_.scorer == KgeScorer::rotate; }
-  void spread(const float* row, float* relation) const;
-  // Converts the gradient of a spread relation into that of its stored row; d_row may be
+  // Whether the expanded form differs from the stored row.
+  bool needs_expansion() const { return shape_.scorer == KgeScorer::rotate; }
+  void expand_relation(const float* row, float* relation) const;
+  // Converts the gradient of an expanded relation into that of its stored row; d_row may be
   // d_relation.
-  void gather(const float* relation, const float* d_relation, float* d_row) const;
+  void relation_row_gradient(const float* relation, const float* d_relation, float* d_row) const;
 
  private:
   // Whether the relation is applied from head to tail. With the option KgeShape::reciprocal, that

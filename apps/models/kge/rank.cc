@@ -75,17 +75,17 @@ void KgeQuality::add(std::span<double> sums, double rank) {
   sums[kHitsAt10] += rank <= 10;
 }
 
-std::vector<Metric> KgeQuality::metrics(std::span<const double> sums, const std::string& before) {
+std::vector<Metric> KgeQuality::metrics(std::span<const double> sums, const std::string& prefix) {
   const double n = sums[kRankCount];
   if (n == 0) return {};
-  return {{before + "mrr", sums[kReciprocalRanks] / n},
-          {before + "hits1", sums[kHitsAt1] / n},
-          {before + "hits3", sums[kHitsAt3] / n},
-          {before + "hits10", sums[kHitsAt10] / n}};
+  return {{prefix + "mrr", sums[kReciprocalRanks] / n},
+          {prefix + "hits1", sums[kHitsAt1] / n},
+          {prefix + "hits3", sums[kHitsAt3] / n},
+          {prefix + "hits10", sums[kHitsAt10] / n}};
 }
 
 std::vector<double> KgeRanking::ranks(std::span<const KgeTriple> triples, Parameters& params) {
-  ask(triples, params);
+  compute_vectors(triples, params);
   score_answers();
   std::vector<Key> keys;
   std::vector<float*> rows;
@@ -125,7 +125,7 @@ std::vector<double> KgeRanking::ranks(std::span<const KgeTriple> triples, Parame
   return ranks;
 }
 
-void KgeRanking::ask(std::span<const KgeTriple> triples, Parameters& params) {
+void KgeRanking::compute_vectors(std::span<const KgeTriple> triples, Parameters& params) {
   const size_t n = triples.size();
   ld_ = KgeShape::ld(shape_.values);
   ld_scores_ = KgeShape::ld(kEntitiesAtOnce);
@@ -146,12 +146,12 @@ void KgeRanking::ask(std::span<const KgeTriple> triples, Parameters& params) {
   kge_fetch(kKgeRelations, relations, Access::read, params, relation);
   counts_.assign(2 * n, {});
   answers_.clear();
-  std::vector<float> spread(shape_.spread);
+  std::vector<float> expanded(shape_.expanded_relation_values);
   for (size_t i = 0; i < 2 * n; ++i) {
     const KgeSide side = i < n ? KgeSide::tail : KgeSide::head;
     const KgeTriple& t = triples[i % n];
-    questions_.spread(relation[i], spread.data());
-    questions_.ask(side, from[i], spread.data(), q_.data() + i * ld_);
+    questions_.expand_relation(relation[i], expanded.data());
+    questions_.compute_vector(side, from[i], expanded.data(), q_.data() + i * ld_);
     counts_[i].answer = side == KgeSide::tail ? t.tail : t.head;
     counts_[i].known = filter_.answers(side, t);
     answers_.push_back(from[i < n ? i + n : i - n]);
@@ -185,8 +185,8 @@ void KgeRanking::score(size_t first, size_t n, size_t columns) {
                     ld_scores_, false);
   if (shape_.match != KgeMatch::l2) return;
   for (size_t i = 0; i < n; ++i, q += ld_) {
-    kernels_.from_dots(scores_.data() + i * ld_scores_, KgeShape::panels(columns),
-                       vec().dot(q, q, shape_.values), squares_.data());
+    kernels_.l2_scores_from_dots(scores_.data() + i * ld_scores_, KgeShape::panels(columns),
+                                 vec().dot(q, q, shape_.values), squares_.data());
   }
 }
 

@@ -45,8 +45,8 @@ struct KgeQuality {
   static constexpr size_t kSums = 5;
 
   static void add(std::span<double> sums, double rank);
-  // `before` is a prefix for the names of the metrics. Returns none if no rank was added.
-  static std::vector<Metric> metrics(std::span<const double> sums, const std::string& before = "");
+  // The metrics' names begin with `prefix`. Returns none if no rank was added.
+  static std::vector<Metric> metrics(std::span<const double> sums, const std::string& prefix = "");
 };
 
 // An answer's rank is 1 + the number of entities with a higher score + half the number of those
@@ -75,7 +75,7 @@ class KgeRanking {
 
   // Computes into q_ the vectors of both questions of each triple. A question's vector combines its
   // entity and its relation, and is compared with an entity's row to score that entity.
-  void ask(std::span<const KgeTriple> triples, Parameters& params);
+  void compute_vectors(std::span<const KgeTriple> triples, Parameters& params);
   void score_answers();  // sets Count::score of each question
   // Scores questions first .. first + n - 1 against the `columns` entities of the last pack(), into
   // scores_.

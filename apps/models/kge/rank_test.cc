@@ -110,16 +110,18 @@ TEST(KgeRanking, Ranks_match_an_exhaustive_search_in_which_ties_get_their_mean_r
         ASSERT_EQ(ranks.size(), 120);
 
         const KgeQuestions questions(shape, kernels);
-        std::vector<float> q(shape.values), spread(shape.spread), scores(entities);
+        std::vector<float> q(shape.values), expanded(shape.expanded_relation_values),
+            scores(entities);
         for (size_t i = 0; i < ranks.size(); ++i) {
           const KgeSide side = i < 60 ? KgeSide::tail : KgeSide::head;
           const KgeTriple t = test.triples()[i % 60];
           const uint32_t from = side == KgeSide::tail ? t.head : t.tail;
           const uint32_t answer = side == KgeSide::tail ? t.tail : t.head;
-          questions.spread(
+          questions.expand_relation(
               tables.row(kKgeRelations, Key{shape.relation_row(side, t.relation)}).data(),
-              spread.data());
-          questions.ask(side, tables.row(kKgeEntities, Key{from}).data(), spread.data(), q.data());
+              expanded.data());
+          questions.compute_vector(side, tables.row(kKgeEntities, Key{from}).data(),
+                                   expanded.data(), q.data());
           const auto all = tables.all(kKgeEntities);
           KgeKernels::plain.match(shape.match, q.data(), {nullptr, all.base, all.stride}, entities,
                                   shape.values, scores.data());

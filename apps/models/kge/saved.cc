@@ -33,7 +33,7 @@ SavedGraph::SavedGraph(const KgeOptions& options, const ModelReader& model)
       entities(model.values(model.table("entities"))),
       relations(model.values(model.table("relations"))) {}
 
-Triples SavedGraph::in_rows(const TripleData& file) const {
+Triples SavedGraph::to_row_numbers(const TripleData& file) const {
   const auto rows_of = [](const Dictionary& names, const RowLabels& labels, uint32_t end) {
     std::vector<uint32_t> rows;
     for (uint32_t i = 0; i < names.size(); ++i) {

@@ -20,7 +20,7 @@ struct SavedGraph {
   // Returns the (head, relation, tail) triples of the training set `file.train`, with each entity
   // and relation given as its row number in this model. They are matched by name, and one that the
   // model does not have becomes Dictionary::kNone.
-  Triples in_rows(const TripleData& file) const;
+  Triples to_row_numbers(const TripleData& file) const;
 };
 
 }  // namespace hemiola

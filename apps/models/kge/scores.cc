@@ -33,7 +33,7 @@ void count_unscored(const TripleData& file, const Triples& rows, ScoredFile& sco
     const auto name = rows.head[i] == Dictionary::kNone       ? file.entities.name(t.head[i])
                       : rows.relation[i] == Dictionary::kNone ? file.relations.name(t.relation[i])
                                                               : file.entities.name(t.tail[i]);
-    scored.why = "no `" + std::string(name) + "` in the training data";
+    scored.first_unscored_reason = "no `" + std::string(name) + "` in the training data";
   }
 }
 
@@ -62,8 +62,8 @@ ScoredFile link_scores(const KgeOptions& options, const DataOptions& data, const
     file.skipped.gaps.emplace().comments = false;
     read_triples(wanted.path, "", "", wanted.run, {.columns = data.columns}, file);
     gaps = std::move(*file.skipped.gaps);
-    if (file.heading) wanted.write(lines.heading());
-    triples = graph.in_rows(file);
+    if (file.has_header) wanted.write(lines.header());
+    triples = graph.to_row_numbers(file);
     count_unscored(file, triples, scored);
   }
   add_scorable(scorable, triples);
@@ -79,7 +79,7 @@ ScoredFile link_scores(const KgeOptions& options, const DataOptions& data, const
   }
   for (const std::string& path : wanted.known_facts) {
     const auto file = read_triples(path, "", "", wanted.run, {.columns = data.columns});
-    add_scorable(known, graph.in_rows(file));
+    add_scorable(known, graph.to_row_numbers(file));
   }
   const KgeData facts{
       triple_spans(known), {}, triple_spans(scorable), graph.shape.entities, graph.shape.relations};
@@ -113,7 +113,7 @@ ScoredFile link_scores(const KgeOptions& options, const DataOptions& data, const
   };
   const auto sums = write_scores(triples.size(), kTriplesInPart, KgeQuality::kSums, wanted, score);
   scored.quality = KgeQuality::metrics(sums);
-  scored.measured = scorable.size();
+  scored.evaluated = scorable.size();
   return scored;
 }
 

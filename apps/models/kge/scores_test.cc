@@ -33,8 +33,8 @@ TEST_F(KgeScores, A_triple_gets_its_score_and_the_filtered_ranks_of_its_tail_and
   // training data, so it is filtered out.
   EXPECT_EQ(written_, "2\t2\t4\nnan\tnan\tnan\n-4\t2\t2\n");
   EXPECT_EQ(scored.unscored, 1U);
-  EXPECT_EQ(scored.why, "no `nobody` in the training data");
-  EXPECT_EQ(scored.measured, 2U);
+  EXPECT_EQ(scored.first_unscored_reason, "no `nobody` in the training data");
+  EXPECT_EQ(scored.evaluated, 2U);
   EXPECT_EQ(scored.quality.size(), 4U);
   EXPECT_EQ(scored.quality[0].name, "mrr");
   EXPECT_DOUBLE_EQ(scored.quality[0].value, (0.5 + 0.25 + 0.5 + 0.5) / 4);

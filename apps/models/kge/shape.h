@@ -38,7 +38,7 @@ struct KgeShape {
   // The number of floats of a relation in the form in which the compute kernels (kernels.h) use it.
   // This differs from relation_values only for RotatE, whose angles are expanded to complex
   // numbers.
-  size_t spread = 0;
+  size_t expanded_relation_values = 0;
   uint32_t entities = 0;   // how many there are in the data
   uint32_t relations = 0;  // likewise; with `reciprocal`, the table has two rows for each
 

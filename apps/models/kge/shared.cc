@@ -21,12 +21,12 @@ void ensure_capacity(Arena<float>& arena, size_t floats) {
 
 }  // namespace
 
-double KgeShared::train(const KgeBatch& batch, Parameters& params) {
+double KgeSharedTrainer::train(const KgeBatch& batch, Parameters& params) {
   find_rows(batch);
   entities_.fetch(params, Access::write);
   relations_.fetch(params, Access::write);
   allocate_buffers();
-  spread(relations_);
+  expand_relations(relations_);
   pack_negatives();
   double sum = 0;
   for (size_t first = 0, left = batch.triples.size(); left > 0;) {
@@ -42,7 +42,7 @@ double KgeShared::train(const KgeBatch& batch, Parameters& params) {
 }
 
 // An entity that is drawn more than once counts as a single negative.
-void KgeShared::find_rows(const KgeBatch& batch) {
+void KgeSharedTrainer::find_rows(const KgeBatch& batch) {
   entities_.clear();
   relations_.clear();
   slots_.resize(batch.triples.size());
@@ -58,10 +58,10 @@ void KgeShared::find_rows(const KgeBatch& batch) {
   }
 }
 
-void KgeShared::allocate_buffers() {
+void KgeSharedTrainer::allocate_buffers() {
   ld_ = KgeShape::ld(shape_.values);
   ld_scores_ = KgeShape::ld(negatives_ + 1);
-  ld_relation_ = KgeShape::ld(std::max(shape_.spread, shape_.relation_values));
+  ld_relation_ = KgeShape::ld(std::max(shape_.expanded_relation_values, shape_.relation_values));
   ensure_capacity(q_, kQuestionsInChunk * ld_);
   ensure_capacity(dq_, kQuestionsInChunk * ld_);
   ensure_capacity(scores_, kQuestionsInChunk * ld_scores_);
@@ -80,13 +80,13 @@ void KgeShared::allocate_buffers() {
     by_question->resize(kQuestionsInChunk);
   }
   if (shape_.match == KgeMatch::l2) {
-    kept_.resize(kQuestionsInChunk * ld_scores_);
+    saved_scores_.resize(kQuestionsInChunk * ld_scores_);
     squares_.resize(ld_scores_);
     weight_sums_.assign(ld_scores_, 0);
   }
 }
 
-void KgeShared::pack_negatives() {
+void KgeSharedTrainer::pack_negatives() {
   const size_t n = shape_.values;
   const RowPlaces places{entities_.at()};
   kernels_.pack_columns(places, negatives_, n, columns_.data());
@@ -103,7 +103,7 @@ void KgeShared::pack_negatives() {
 }
 
 template <class Use>
-void KgeShared::for_questions(const KgeBatch& batch, size_t first, size_t count, Use use) {
+void KgeSharedTrainer::for_questions(const KgeBatch& batch, size_t first, size_t count, Use use) {
   for (const KgeSide side : kKgeSides) {
     const size_t s = side == KgeSide::tail ? 0 : 1;
     for (size_t i = 0; i < count; ++i) {
@@ -113,13 +113,13 @@ void KgeShared::for_questions(const KgeBatch& batch, size_t first, size_t count,
   }
 }
 
-double KgeShared::train_chunk(const KgeBatch& batch, size_t first, size_t count) {
+double KgeSharedTrainer::train_chunk(const KgeBatch& batch, size_t first, size_t count) {
   double sum = 0;
   for (size_t i = first; i < std::min(first + count + kAhead, slots_.size()); ++i) {
     kernels_.prefetch(entities_[slots_[i].head], shape_.values);
     kernels_.prefetch(entities_[slots_[i].tail], shape_.values);
   }
-  for_questions(batch, first, count, [&](const Question& q) { ask(q); });
+  for_questions(batch, first, count, [&](const Question& q) { compute_vector(q); });
   score(2 * count);
   for_questions(batch, first, count, [&](const Question& q) { sum += loss_gradients(q); });
   uses_products() ? backward_by_products(2 * count, first == 0) : backward_by_distances(2 * count);
@@ -127,15 +127,15 @@ double KgeShared::train_chunk(const KgeBatch& batch, size_t first, size_t count)
   return sum;
 }
 
-void KgeShared::ask(const Question& question) {
+void KgeSharedTrainer::compute_vector(const Question& question) {
   const auto& [slots, side, row, seed] = question;
   float* q = q_.data() + row * ld_;
-  questions_.ask(side, entities_[slots.from(side)],
-                 relation(relations_, slots.relation[side == KgeSide::tail ? 0 : 1]), q);
+  questions_.compute_vector(side, entities_[slots.from(side)],
+                            relation(relations_, slots.relation[side == KgeSide::tail ? 0 : 1]), q);
   if (options_.dropout > 0) fill().drop(q, shape_.values, seed, options_.dropout);
 }
 
-void KgeShared::score(size_t questions) {
+void KgeSharedTrainer::score(size_t questions) {
   const size_t n = shape_.values;
   float* scores = scores_.data();
   if (!uses_products()) {
@@ -147,13 +147,13 @@ void KgeShared::score(size_t questions) {
   if (shape_.match != KgeMatch::l2) return;
   for (size_t i = 0; i < questions; ++i, scores += ld_scores_) {
     const float* q = q_.data() + i * ld_;
-    kernels_.from_dots(scores, negatives_, vec().dot(q, q, n), squares_.data());
-    vec().copy(kept_.data() + i * ld_scores_, scores, negatives_);
+    kernels_.l2_scores_from_dots(scores, negatives_, vec().dot(q, q, n), squares_.data());
+    vec().copy(saved_scores_.data() + i * ld_scores_, scores, negatives_);
   }
 }
 
 // Replaces the scores by the gradients of the loss.
-double KgeShared::loss_gradients(const Question& question) {
+double KgeSharedTrainer::loss_gradients(const Question& question) {
   const auto& [slots, side, row, seed] = question;
   const uint32_t answer = slots.answer(side);
   float* scores = scores_.data() + row * ld_scores_;
@@ -174,7 +174,7 @@ double KgeShared::loss_gradients(const Question& question) {
   return sum;
 }
 
-void KgeShared::backward_by_distances(size_t questions) {
+void KgeSharedTrainer::backward_by_distances(size_t questions) {
   std::fill_n(dq_.data(), questions * ld_, 0.0f);
   kernels_.distance_gradients(shape_.match, q_.data(), ld_, questions, shape_.values, rows_.data(),
                               ld_, negatives_, scores_.data(), ld_scores_, dq_.data(),
@@ -184,13 +184,14 @@ void KgeShared::backward_by_distances(size_t questions) {
 // Let v be the derivative of the loss with respect to the score of negative e; for l2, v is also
 // divided by the distance. The gradient of q is then the sum of v * e over the negatives, or for l2
 // the sum of v * (e - q). The gradient of e is the same with the roles of q and e exchanged.
-void KgeShared::backward_by_products(size_t questions, bool first) {
+void KgeSharedTrainer::backward_by_products(size_t questions, bool first) {
   const size_t n = shape_.values;
   float* w = scores_.data();
   std::vector<float> sums(questions);
   if (shape_.match == KgeMatch::l2) {
     for (size_t i = 0; i < questions; ++i) {
-      sums[i] = kernels_.by_distance(w + i * ld_scores_, kept_.data() + i * ld_scores_, negatives_);
+      sums[i] = kernels_.divide_by_distance(w + i * ld_scores_,
+                                            saved_scores_.data() + i * ld_scores_, negatives_);
       vec().add(weight_sums_.data(), w + i * ld_scores_, negatives_);
     }
   }
@@ -206,7 +207,7 @@ void KgeShared::backward_by_products(size_t questions, bool first) {
   }
 }
 
-void KgeShared::backward(const Question& question) {
+void KgeSharedTrainer::backward(const Question& question) {
   const auto& [slots, side, row, seed] = question;
   const uint32_t answer = slots.answer(side), from = slots.from(side);
   const uint32_t r = slots.relation[side == KgeSide::tail ? 0 : 1];
@@ -224,14 +225,14 @@ void KgeShared::backward(const Question& question) {
                       d_entities_.data() + from * ld_, d_relations_.data() + r * ld_relation_);
 }
 
-void KgeShared::finish_negatives() {
+void KgeSharedTrainer::finish_negatives() {
   if (shape_.match != KgeMatch::l2) return;
   for (size_t j = 0; j < negatives_; ++j) {
     vec().axpy(d_entities_.data() + j * ld_, -weight_sums_[j], entities_[j], shape_.values);
   }
 }
 
-void KgeShared::update_entities(const KgeBatch& batch, Latches& latches) {
+void KgeSharedTrainer::update_entities(const KgeBatch& batch, Latches& latches) {
   const KgeUpdate step = update_of(kKgeEntities, batch.rate);
   const size_t state = step.adagrad ? (step.by_row ? 1 : step.values) : 0;
   for (size_t s = 0; s < entities_.size(); ++s) {

@@ -10,7 +10,7 @@
 
 namespace hemiola {
 
-class KgeShared : public KgeTrainer {
+class KgeSharedTrainer : public KgeTrainer {
  public:
   using KgeTrainer::KgeTrainer;
   // Takes one optimiser step, and returns the sum of the batch's losses. `params` is the worker's
@@ -48,7 +48,7 @@ class KgeShared : public KgeTrainer {
   double train_chunk(const KgeBatch& batch, size_t first, size_t count);
   // Combines the question's given entity and relation into its query vector, against which the
   // possible answers are scored, and stores that in q_.
-  void ask(const Question& question);
+  void compute_vector(const Question& question);
   // Scores all negatives for the chunk's questions, whose number is `questions`.
   void score(size_t questions);
   // Returns the question's loss, and replaces its scores by the loss's derivatives.
@@ -90,7 +90,7 @@ class KgeShared : public KgeTrainer {
   Arena<float> d_entities_, d_relations_;  // gradients, by slot
   // If scores are l2 distances: a copy of scores_ from before the weights replace them, the
   // negatives' squared lengths, and the sums of their weights.
-  std::vector<float> kept_, squares_, weight_sums_;
+  std::vector<float> saved_scores_, squares_, weight_sums_;
 };
 
 }  // namespace hemiola

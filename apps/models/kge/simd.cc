@@ -136,12 +136,24 @@ float self_adversarial(float* scores, size_t n, float* positive, const KgeLossSt
   return loss + part.total.sum();
 }
 
-constexpr KgeKernels kKernels = {kPanel,           pack_columns,    Matrix::pack_rows,
-                                 multiply,         distances,       distance_gradients,
-                                 match_rows,       match_gradient,  from_dots,
-                                 by_distance,      softmax,         logistic,
-                                 self_adversarial, complex_product, product,
-                                 cos_sin,          update,          count,
+constexpr KgeKernels kKernels = {kPanel,
+                                 pack_columns,
+                                 Matrix::pack_rows,
+                                 multiply,
+                                 distances,
+                                 distance_gradients,
+                                 match_rows,
+                                 match_gradient,
+                                 l2_scores_from_dots,
+                                 divide_by_distance,
+                                 softmax,
+                                 logistic,
+                                 self_adversarial,
+                                 complex_product,
+                                 product,
+                                 cos_sin,
+                                 update,
+                                 count,
                                  prefetch};
 
 }  // namespace

@@ -145,7 +145,7 @@ struct FromDotsPart {
 
 // Turns the dot products in `scores` into minus the L2 distances, given the squared lengths of the
 // query (`q_square`) and of the entities (`squares`).
-void from_dots(float* scores, size_t n, float q_square, const float* squares) {
+void l2_scores_from_dots(float* scores, size_t n, float q_square, const float* squares) {
   FromDotsPart part{scores, q_square, squares};
   sweep<kWidth>(n, 0, part);
 }
@@ -164,7 +164,7 @@ struct ByDistancePart {
 };
 
 // Divides each w[j] by its L2 distance, which is -scores[j], and returns the sum of the results.
-float by_distance(float* w, const float* scores, size_t n) {
+float divide_by_distance(float* w, const float* scores, size_t n) {
   ByDistancePart part{w, scores, {}};
   sweep<kWidth>(n, 0, part);
   return part.total.sum();
@@ -333,7 +333,7 @@ void update(float* row, float* g, const KgeUpdate& step) {
 // The ..._rest members are the counters for the last scores, which do not fill a register.
 struct CountPart {
   const float* scores;
-  float than;
+  float threshold;
   Ints<kWidth> above{}, equal{};
   size_t above_rest = 0, equal_rest = 0;
 
@@ -341,23 +341,23 @@ struct CountPart {
   HEMIOLA_INLINE void run(size_t i) {
     const Floats<W> x = load<W>(scores + i);
     if constexpr (W == kWidth) {
-      above -= x > than;
-      equal -= x == than;
+      above -= x > threshold;
+      equal -= x == threshold;
     } else if constexpr (W > 1) {
       for (size_t j = 0; j < W; ++j) {
-        above_rest += x[j] > than;
-        equal_rest += x[j] == than;
+        above_rest += x[j] > threshold;
+        equal_rest += x[j] == threshold;
       }
     } else {
-      above_rest += x > than;
-      equal_rest += x == than;
+      above_rest += x > threshold;
+      equal_rest += x == threshold;
     }
   }
 };
 
-// Counts the scores that are above `than`, and those that are equal to it.
-void count(const float* scores, size_t n, float than, size_t* above, size_t* equal) {
-  CountPart part{scores, than};
+// Counts the scores that are above `threshold`, and those that are equal to it.
+void count(const float* scores, size_t n, float threshold, size_t* above, size_t* equal) {
+  CountPart part{scores, threshold};
   sweep<kWidth>(n, 0, part);
   for (size_t j = 0; j < kWidth; ++j) {
     part.above_rest += static_cast<size_t>(part.above[j]);

@@ -25,7 +25,7 @@ std::vector<uint32_t> most_correlated_with_label(const FeatureColumns& columns) 
   std::vector<std::pair<double, uint32_t>> ranked;
   for (uint32_t j = 0; j < columns.features(); ++j) {
     if (columns.variance[j] == 0) continue;
-    ranked.emplace_back(-std::abs(columns.with_label[j]) / std::sqrt(columns.variance[j]), j);
+    ranked.emplace_back(-std::abs(columns.label_covariance[j]) / std::sqrt(columns.variance[j]), j);
   }
   std::vector<uint32_t> top(std::min(kMaxComparedFeatures, ranked.size()));
   std::partial_sort(ranked.begin(), ranked.begin() + std::ssize(top), ranked.end());

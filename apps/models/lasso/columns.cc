@@ -47,12 +47,13 @@ void FeatureColumns::fill(const SparseExamples& rows, const Runner& run) {
       }
     }
   });
-  measure(rows.label, run);
+  compute_statistics(rows.label, run);
 }
 
-void FeatureColumns::measure(const BigArray<float>& labels, const Runner& run) {
+void FeatureColumns::compute_statistics(const BigArray<float>& labels, const Runner& run) {
   const size_t feature_count = first_value.size() - 1;
-  mean.resize(feature_count), variance.resize(feature_count), with_label.resize(feature_count);
+  mean.resize(feature_count), variance.resize(feature_count),
+      label_covariance.resize(feature_count);
   const double n = examples, mean_label = std::accumulate(labels.begin(), labels.end(), 0.0) / n;
   run((feature_count + kFeaturesPerStrip - 1) / kFeaturesPerStrip, [&](size_t strip) {
     for (auto j = static_cast<uint32_t>(strip * kFeaturesPerStrip);
@@ -67,7 +68,7 @@ void FeatureColumns::measure(const BigArray<float>& labels, const Runner& run) {
       });
       mean[j] = origin + sum / n;
       variance[j] = std::max(0.0, squares - sum * sum / n) / n;
-      with_label[j] = products / n;
+      label_covariance[j] = products / n;
     }
   });
 }

@@ -19,13 +19,13 @@ struct FeatureColumns {
   BigArray<uint64_t> first_value, first_example;
   BigArray<float> value;
   BigArray<uint32_t> example;
-  BigArray<double> mean, variance;  // by feature; the variance of a constant is exactly 0
-  BigArray<double> with_label;      // by feature: its covariance with the label
+  BigArray<double> mean, variance;    // by feature; the variance of a constant is exactly 0
+  BigArray<double> label_covariance;  // by feature
 
   // Fills the columns by transposing `rows`, a sparse matrix with one row for each example. `run`
   // executes the parts of this work, possibly in parallel; the default executes them one after the
   // other. REQUIRES: this object is empty. Throws Error for 2^32 examples or more.
-  void fill(const SparseExamples& rows, const Runner& run = in_order);
+  void fill(const SparseExamples& rows, const Runner& run = run_sequentially);
 
   uint32_t features() const { return static_cast<uint32_t>(mean.size()); }
 
@@ -58,13 +58,13 @@ struct FeatureColumns {
   void fields(Fields& f) {
     f("examples", examples), f("first_value", first_value), f("first_example", first_example);
     f("value", value), f("example", example);
-    f("mean", mean), f("variance", variance), f("with_label", with_label);
+    f("mean", mean), f("variance", variance), f("with_label", label_covariance);
   }
 
  private:
   size_t length(uint32_t feature) const { return first_value[feature + 1] - first_value[feature]; }
-  // Computes `mean`, `variance` and `with_label`.
-  void measure(const BigArray<float>& labels, const Runner& run);
+  // Computes `mean`, `variance` and `label_covariance`.
+  void compute_statistics(const BigArray<float>& labels, const Runner& run);
 };
 
 }  // namespace hemiola

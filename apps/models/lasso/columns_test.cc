@@ -37,7 +37,7 @@ TEST(FeatureColumns, The_variance_is_0_for_a_constant_and_accurate_for_values_fa
   EXPECT_EQ(columns.variance[0], 0);
   EXPECT_DOUBLE_EQ(columns.mean[1], 1e7);
   EXPECT_DOUBLE_EQ(columns.variance[1], 1);
-  EXPECT_DOUBLE_EQ(columns.with_label[1], 3);
+  EXPECT_DOUBLE_EQ(columns.label_covariance[1], 3);
 }
 
 }  // namespace

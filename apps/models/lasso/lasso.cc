@@ -49,7 +49,7 @@ struct LassoTask::Fit {
   // A worker assumes that the others move the scores in the same direction, all together this many
   // times as far as it does (CoCoA+, Ma et al. 2015). A factor equal to the number of blocks is
   // always safe.
-  double caution = 1;
+  double damping = 1;
 
   double best_bias() const { return offset + mean; }
 
@@ -73,8 +73,8 @@ struct LassoTask::Fit {
 
 LassoTask::LassoTask(const NamedExamples& data, FeatureColumns columns, const LassoOptions& options)
     : data_(data), columns_(std::move(columns)), options_(options) {
-  for (const double c : columns_.with_label) l1_for_none_ = std::max(l1_for_none_, std::abs(c));
-  if (options_.l1 == 0) options_.l1 = l1_for_none_ / 100;
+  for (const double c : columns_.label_covariance) l1_max_ = std::max(l1_max_, std::abs(c));
+  if (options_.l1 == 0) options_.l1 = l1_max_ / 100;
   const uint32_t blocks = options.workers == 1 ? 1 : kBlocksPerWorker * options.workers;
   if (options.batch == 0) options_.batch = std::max(kMinBatch, columns_.features() / blocks + 1);
   blocks_ = feature_blocks(columns_, options_.batch);
@@ -92,8 +92,8 @@ BlockPlan LassoTask::plan(uint32_t) const {
 }
 
 double LassoTask::l1_in(uint32_t epoch) const {
-  if (l1() >= l1_for_none_) return l1();
-  const double ratio = l1_for_none_ / l1();
+  if (l1() >= l1_max_) return l1();
+  const double ratio = l1_max_ / l1();
   double path_epochs = std::min(std::ceil(std::log(ratio) / std::log(kPathFactor)), kMaxPathEpochs);
   if (options_.epochs > 0) path_epochs = std::min<double>(path_epochs, options_.epochs / 2);
   return epoch + 1 >= path_epochs ? l1() : l1() * std::pow(ratio, 1 - (epoch + 1) / path_epochs);
@@ -120,8 +120,8 @@ LassoTask::Fit& LassoTask::fit_of(Parameters& params, std::optional<uint32_t> ep
 // Features are treated as centred, which is the same as setting the bias to its optimum after each
 // update.
 LassoTask::Move LassoTask::best_move(const Fit& fit, uint32_t feature, float from, double l1,
-                                     double caution) const {
-  const double curvature = caution * columns_.variance[feature] + options_.l2;
+                                     double damping) const {
+  const double curvature = damping * columns_.variance[feature] + options_.l2;
   if (columns_.variance[feature] == 0) return {0, l1 * std::abs(from)};
   const double negative_gradient = columns_.dot(feature, fit.residuals) / columns_.examples -
                                    columns_.centred_mean(feature) * fit.mean - options_.l2 * from;
@@ -137,15 +137,15 @@ LassoTask::Move LassoTask::best_move(const Fit& fit, uint32_t feature, float fro
 
 void LassoTask::descend(Fit& fit, std::span<const Key> block, double l1,
                         std::span<float> weights) const {
-  const double caution = options_.rate > 0 ? 1 / options_.rate : fit.caution;
+  const double damping = options_.rate > 0 ? 1 / options_.rate : fit.damping;
   double first_gain = 0;
   for (int sweep = 0; sweep < kMaxSweeps; ++sweep) {
     double gain = 0;
     for (size_t i = 0; i < block.size(); ++i) {
       if (sweep > 0 && weights[i] == 0) continue;
       const uint32_t j = block[i].value;
-      const Move move = best_move(fit, j, weights[i], l1, caution);
-      fit.set(columns_, j, fit.weights[j] + caution * (double{move.to} - weights[i]));
+      const Move move = best_move(fit, j, weights[i], l1, damping);
+      fit.set(columns_, j, fit.weights[j] + damping * (double{move.to} - weights[i]));
       weights[i] = move.to;
       gain += move.gain;
     }
@@ -166,8 +166,8 @@ LossSum LassoTask::train(const Work& work, Parameters& params) const {
   const Fit::Objective before = fit.objective(options_.l2);
   if (std::exchange(fit.epoch, work.epoch) != work.epoch) {
     const bool rose = before.at(penalty) > (1 + 1e-12) * fit.at_epoch_start.at(penalty);
-    fit.caution =
-        std::clamp(fit.caution * (rose ? 2 : 0.95), 1.0, static_cast<double>(blocks_.size()));
+    fit.damping =
+        std::clamp(fit.damping * (rose ? 2 : 0.95), 1.0, static_cast<double>(blocks_.size()));
     fit.at_epoch_start = before;
   }
   // Each block corrects the bias for its own updates. Block 0 also corrects any earlier error.
@@ -220,7 +220,7 @@ void LassoTask::evaluate(uint32_t part, Parameters& params, std::span<double> su
     if (!is_within_rounding(fit.bias, fit.best_bias())) sums[kGain] += bias_gain;
   }
   const SparseExamples& test = data_.test;
-  const size_t example_count = measured().rows();
+  const size_t example_count = evaluation_set().rows();
   const SparseExamples::Rows rows{example_count * part / parts, example_count * (part + 1) / parts};
   if (test.rows() > 0 && test.on_disk()) test.check({&rows, 1});
   const auto residual_of = [&](size_t e) {
@@ -237,7 +237,7 @@ void LassoTask::evaluate(uint32_t part, Parameters& params, std::span<double> su
 }
 
 std::vector<Metric> LassoTask::metrics(std::span<const double> sums) const {
-  return {{"rmse", std::sqrt(sums[kSquaredErrors] / static_cast<double>(measured().rows()))},
+  return {{"rmse", std::sqrt(sums[kSquaredErrors] / static_cast<double>(evaluation_set().rows()))},
           {"nonzeros", sums[kNonzeros]},
           {"objective", sums[kObjective]},
           {"to_gain", sums[kGain] <= 0 ? 0 : sums[kGain] / sums[kObjective]}};

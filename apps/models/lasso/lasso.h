@@ -62,8 +62,8 @@ class LassoTask : public Task {
 
   double l1() const { return options_.l1; }
   // The smallest L1 penalty for which all weights are 0.
-  double l1_for_none() const { return l1_for_none_; }
-  // The L1 penalty in an epoch. It falls from l1_for_none() to l1() within the first half of the
+  double l1_max() const { return l1_max_; }
+  // The L1 penalty in an epoch. It falls from l1_max() to l1() within the first half of the
   // epochs.
   double l1_in(uint32_t epoch) const;
 
@@ -79,19 +79,19 @@ class LassoTask : public Task {
   // new one, they are recomputed from scratch, so that rounding errors do not accumulate.
   Fit& fit_of(Parameters& params, std::optional<uint32_t> epoch) const;
   // The best new value for a weight that is now `from`. Workers change weights concurrently, so it
-  // assumes that all workers together move the scores `caution` times as far as this worker does.
-  Move best_move(const Fit& fit, uint32_t feature, float from, double l1, double caution) const;
+  // assumes that all workers together move the scores `damping` times as far as this worker does.
+  Move best_move(const Fit& fit, uint32_t feature, float from, double l1, double damping) const;
   // Runs coordinate descent on the weights of one block.
   void descend(Fit& fit, std::span<const Key> block, double l1, std::span<float> weights) const;
   // The examples on which the metrics are computed.
-  const SparseExamples& measured() const {
+  const SparseExamples& evaluation_set() const {
     return data_.test.rows() > 0 ? data_.test : data_.train;
   }
 
   const NamedExamples& data_;
   const FeatureColumns columns_;
   LassoOptions options_;
-  double l1_for_none_ = 0;
+  double l1_max_ = 0;
   std::vector<std::vector<Key>> blocks_;  // the keys (row numbers) of each block's features
   std::vector<Key> keys_;                 // the keys of all rows
 };

@@ -45,7 +45,7 @@ TEST(Lasso, The_closed_form_solution_is_found_again_after_any_row_is_overwritten
 TEST(Lasso, The_L1_penalty_falls_to_its_final_value_within_the_first_half_of_the_run) {
   const NamedExamples data = corners();
   const LassoTask task(data, test::columns_of(data.train), {.epochs = 4});
-  EXPECT_DOUBLE_EQ(task.l1_for_none(), 3);
+  EXPECT_DOUBLE_EQ(task.l1_max(), 3);
   EXPECT_DOUBLE_EQ(task.l1_in(0), 0.3);
   EXPECT_DOUBLE_EQ(task.l1_in(1), 0.03);
   EXPECT_DOUBLE_EQ(task.l1_in(3), 0.03);

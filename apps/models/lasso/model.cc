@@ -35,7 +35,7 @@ class LassoModel final : public Model {
         .automatic();
   }
 
-  std::vector<SearchRange> searched() const override { return {{"model.l1", 1e-5, 10}}; }
+  std::vector<SearchRange> search_ranges() const override { return {{"model.l1", 1e-5, 10}}; }
 
   LoadedTask load(const DataOptions& data, const RunShape& shape,
                   const Runner& run) const override {
@@ -52,13 +52,12 @@ class LassoModel final : public Model {
     options.workers = shape.workers;
     options.epochs = shape.epochs;
     auto task = std::make_unique<LassoTask>(*examples.set, std::move(columns), options);
-    const std::string penalty =
-        fmt::format("; model.l1 is {:.3g}, and from {:.3g} on no weight is left", task->l1(),
-                    task->l1_for_none());
-    LoadedTask loaded = examples.with(std::move(task));
+    const std::string penalty = fmt::format(
+        "; model.l1 is {:.3g}, and from {:.3g} on no weight is left", task->l1(), task->l1_max());
+    LoadedTask loaded = examples.with_task(std::move(task));
     loaded.description += penalty;
     loaded.facts = std::move(facts);
-    loaded.solves = true;
+    loaded.solves_to_convergence = true;
     return loaded;
   }
 

@@ -8,7 +8,8 @@ namespace {
 // Each block fetches the rows of all its words, so blocks should be large, but the topic counts of
 // its documents should fit into the CPU caches.
 constexpr uint64_t kTargetBlockTokens = 1 << 21, kTargetBlockCounts = 1 << 21;
-static_assert(LdaLayout::kTotalled + 2 * kTargetBlockTokens + Documents::kLongest < 1 << 24);
+static_assert(LdaLayout::kTokensPerTotalsRow + 2 * kTargetBlockTokens + Documents::kMaxTokens <
+              1 << 24);
 // A worker requests two blocks at once if they are short, so there must then be at least two blocks
 // for each worker.
 constexpr uint64_t kShortBlockTokens = 1 << 19;
@@ -37,8 +38,8 @@ void sort_by_word(LdaBlock& block, const Documents& documents, std::span<const u
 
 }  // namespace
 
-std::vector<LdaBlock> cut_documents(const Documents& documents, const LdaLayout& layout,
-                                    uint32_t workers, uint32_t batch) {
+std::vector<LdaBlock> make_lda_blocks(const Documents& documents, const LdaLayout& layout,
+                                      uint32_t workers, uint32_t batch) {
   const uint64_t min_blocks = std::max(layout.tokens() / kTargetBlockTokens,
                                        documents.size() * layout.topics() / kTargetBlockCounts);
   const uint64_t min_per_worker = layout.tokens() / workers < kShortBlockTokens ? 2 : 1;

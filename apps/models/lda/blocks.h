@@ -38,7 +38,7 @@ struct LdaBlock {
 // Makes the blocks for a job of `workers` workers. `layout` describes the model's parameter
 // matrices, and gives the order of the words. A step has about `batch` tokens, and the tokens of
 // one word in a block are never split between steps. `documents` must outlive the blocks.
-std::vector<LdaBlock> cut_documents(const Documents& documents, const LdaLayout& layout,
-                                    uint32_t workers, uint32_t batch);
+std::vector<LdaBlock> make_lda_blocks(const Documents& documents, const LdaLayout& layout,
+                                      uint32_t workers, uint32_t batch);
 
 }  // namespace hemiola

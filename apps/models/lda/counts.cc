@@ -41,26 +41,26 @@ void LdaCounts::set(TableId table, float* row, std::span<const float> values) {
 }
 
 std::vector<uint16_t> LdaCounts::topics(uint64_t begin, uint64_t end) {
-  const auto found =
-      rows(LdaLayout::kTokens, begin / in_row(), (end - 1) / in_row() + 1, Access::read);
-  std::vector<uint16_t> topics(found.size() * in_row());
+  const auto found = rows(LdaLayout::kTokens, begin / tokens_per_row(),
+                          (end - 1) / tokens_per_row() + 1, Access::read);
+  std::vector<uint16_t> topics(found.size() * tokens_per_row());
   std::vector<float> row(LdaLayout::kTokenRow);
   for (size_t r = 0; r < found.size(); ++r) {
     copy(LdaLayout::kTokens, found[r], row);
-    layout_.digits().read(row.data(), {&topics[r * in_row()], in_row()});
+    layout_.digits().read(row.data(), {&topics[r * tokens_per_row()], tokens_per_row()});
   }
-  topics.erase(topics.begin(), topics.begin() + static_cast<ptrdiff_t>(begin % in_row()));
+  topics.erase(topics.begin(), topics.begin() + static_cast<ptrdiff_t>(begin % tokens_per_row()));
   topics.resize(end - begin);
   return topics;
 }
 
 void LdaCounts::change_topics(uint64_t begin, std::span<const uint16_t> from,
                               std::span<const uint16_t> to) {
-  const uint64_t last = (begin + to.size() - 1) / in_row();
+  const uint64_t last = (begin + to.size() - 1) / tokens_per_row();
   size_t done = 0;
-  for (float* row : rows(LdaLayout::kTokens, begin / in_row(), last + 1, Access::write)) {
-    const auto first = static_cast<uint32_t>((begin + done) % in_row());
-    const size_t count = std::min(in_row() - first, to.size() - done);
+  for (float* row : rows(LdaLayout::kTokens, begin / tokens_per_row(), last + 1, Access::write)) {
+    const auto first = static_cast<uint32_t>((begin + done) % tokens_per_row());
+    const size_t count = std::min(tokens_per_row() - first, to.size() - done);
     std::vector<float> change(LdaLayout::kTokenRow);
     layout_.digits().add(change.data(), first, from.subspan(done, count), -1);
     layout_.digits().add(change.data(), first, to.subspan(done, count), 1);
@@ -79,12 +79,12 @@ std::vector<double> LdaCounts::totals() {
 }
 
 void LdaCounts::add_totals(uint64_t begin, std::span<const float> change) {
-  const uint64_t row = begin / LdaLayout::kTotalled;
+  const uint64_t row = begin / LdaLayout::kTokensPerTotalsRow;
   add(LdaLayout::kTotals, rows(LdaLayout::kTotals, row, row + 1, Access::write)[0], change);
 }
 
 std::vector<float> LdaCounts::row_of_priors() {
-  std::vector<float> row(layout_.topics() + 1 + LdaEvidence::length(layout_.topics()));
+  std::vector<float> row(layout_.topics() + 1 + LdaPriorStatistics::length(layout_.topics()));
   copy(LdaLayout::kPriors, rows(LdaLayout::kPriors, 0, 1, Access::read)[0], row);
   return row;
 }
@@ -94,12 +94,12 @@ LdaPriors LdaCounts::priors() {
   return {{row.begin(), row.begin() + layout_.topics()}, row[layout_.topics()]};
 }
 
-std::vector<float> LdaCounts::evidence() {
+std::vector<float> LdaCounts::prior_statistics() {
   const std::vector<float> row = row_of_priors();
   return {row.begin() + layout_.topics() + 1, row.end()};
 }
 
-void LdaCounts::add_evidence(std::span<const float> sums) {
+void LdaCounts::add_prior_statistics(std::span<const float> sums) {
   std::vector<float> change(layout_.topics() + 1);
   change.insert(change.end(), sums.begin(), sums.end());
   add(LdaLayout::kPriors, rows(LdaLayout::kPriors, 0, 1, Access::write)[0], change);
@@ -108,7 +108,7 @@ void LdaCounts::add_evidence(std::span<const float> sums) {
 void LdaCounts::set_priors(const LdaPriors& priors) {
   std::vector<float> row = priors.alpha;
   row.push_back(priors.beta);
-  row.resize(row.size() + LdaEvidence::length(layout_.topics()));
+  row.resize(row.size() + LdaPriorStatistics::length(layout_.topics()));
   set(LdaLayout::kPriors, rows(LdaLayout::kPriors, 0, 1, Access::write)[0], row);
 }
 

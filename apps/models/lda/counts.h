@@ -50,10 +50,10 @@ class LdaCounts {
   void add_totals(uint64_t begin, std::span<const float> change);
 
   LdaPriors priors();
-  // "Evidence" means the statistics from which the Dirichlet priors are learnt (priors.h).
-  std::vector<float> evidence();
-  void add_evidence(std::span<const float> sums);
-  void set_priors(const LdaPriors& priors);  // also clears the evidence
+  // The statistics from which the Dirichlet priors are learnt (priors.h).
+  std::vector<float> prior_statistics();
+  void add_prior_statistics(std::span<const float> sums);
+  void set_priors(const LdaPriors& priors);  // also clears the statistics
 
   // Hints that the rows of these words and of the totals will be used `step` steps from now.
   void prefetch(std::span<const uint32_t> words, uint32_t step);
@@ -72,13 +72,15 @@ class LdaCounts {
 
  private:
   // How many tokens' topics fit into one row of the table "tokens". Such a row has kTokenRow
-  // floats, and each float holds in_float() topics as the digits of a whole number.
-  uint64_t in_row() const { return uint64_t{LdaLayout::kTokenRow} * layout_.digits().in_float(); }
+  // floats, and each float holds digits_per_float() topics as the digits of a whole number.
+  uint64_t tokens_per_row() const {
+    return uint64_t{LdaLayout::kTokenRow} * layout_.digits().digits_per_float();
+  }
   // The rows with the keys begin .. end - 1.
   std::vector<float*> rows(TableId table, uint64_t begin, uint64_t end, Access access);
   // The keys of the rows of the rare words among `words`, or with rare = false of the others.
   std::vector<Key> keys_of(std::span<const uint32_t> words, bool rare) const;
-  // Copies the row of the table "priors", which holds the priors followed by the evidence.
+  // Copies the row of the table "priors", which holds the priors followed by their statistics.
   std::vector<float> row_of_priors();
 
   const LdaLayout& layout_;

@@ -46,17 +46,17 @@ void add_digits(float* to, uint32_t first, std::span<const uint16_t> topics, flo
 }  // namespace
 
 TopicDigits::TopicDigits(uint32_t topics)
-    : in_float_(std::min(3U, kDigitBits / static_cast<uint32_t>(std::bit_width(topics)))) {}
+    : digits_per_float_(std::min(3U, kDigitBits / static_cast<uint32_t>(std::bit_width(topics)))) {}
 
 void TopicDigits::read(const float* from, std::span<uint16_t> topics) const {
   constexpr std::array kByDigitCount = {read_digits<1>, read_digits<2>, read_digits<3>};
-  kByDigitCount[in_float_ - 1](from, topics);
+  kByDigitCount[digits_per_float_ - 1](from, topics);
 }
 
 void TopicDigits::add(float* to, uint32_t first, std::span<const uint16_t> topics,
                       float sign) const {
   constexpr std::array kByDigitCount = {add_digits<1>, add_digits<2>, add_digits<3>};
-  kByDigitCount[in_float_ - 1](to, first, topics, sign);
+  kByDigitCount[digits_per_float_ - 1](to, first, topics, sign);
 }
 
 LdaLayout::LdaLayout(const Documents& documents, const Dictionary& words, uint32_t topics)
@@ -92,7 +92,7 @@ std::vector<TableSpec> LdaLayout::tables() const {
   const auto token_rows =
       static_cast<uint32_t>((digits_.floats(tokens_) + kTokenRow - 1) / kTokenRow);
   return {{"words", words(), topics_, 0, {}},
-          {"priors", 1, topics_ + 1 + LdaEvidence::length(topics_), topics_ + 1, {}},
+          {"priors", 1, topics_ + 1 + LdaPriorStatistics::length(topics_), topics_ + 1, {}},
           {"totals", totals_row_count(), topics_, 0, {}},
           {"rare", rare_rows_, rare_length_, 0, {}},
           {"tokens", token_rows, kTokenRow, 0, {}}};

@@ -31,9 +31,11 @@ class TopicDigits {
   explicit TopicDigits(uint32_t topics);
 
   // The number of digits in one float.
-  uint32_t in_float() const { return in_float_; }
+  uint32_t digits_per_float() const { return digits_per_float_; }
   // The number of floats that are needed for `digits` digits.
-  uint64_t floats(uint64_t digits) const { return (digits + in_float_ - 1) / in_float_; }
+  uint64_t floats(uint64_t digits) const {
+    return (digits + digits_per_float_ - 1) / digits_per_float_;
+  }
   // Unpacks the first topics.size() digits of the floats at `from` into `topics`. A corrupt float
   // may give any topic, or a number that is too large to be one.
   void read(const float* from, std::span<uint16_t> topics) const;
@@ -42,7 +44,7 @@ class TopicDigits {
   void add(float* to, uint32_t first, std::span<const uint16_t> topics, float sign) const;
 
  private:
-  uint32_t in_float_;
+  uint32_t digits_per_float_;
 };
 
 class LdaLayout {
@@ -54,7 +56,7 @@ class LdaLayout {
   // The corpus is divided into ranges of this many tokens, each with one row of `totals`. A block
   // is the group of documents that a worker processes in one go (blocks.h). All its tokens are
   // counted in the row of the range in which it begins.
-  static constexpr uint64_t kTotalled = 1 << 22;
+  static constexpr uint64_t kTokensPerTotalsRow = 1 << 22;
 
   struct Word {
     uint32_t tokens = 0;  // how often the word occurs
@@ -70,7 +72,9 @@ class LdaLayout {
   uint32_t topics() const { return topics_; }
   uint64_t tokens() const { return tokens_; }
   // The number of rows of the table `totals`.
-  uint32_t totals_row_count() const { return static_cast<uint32_t>(tokens_ / kTotalled + 1); }
+  uint32_t totals_row_count() const {
+    return static_cast<uint32_t>(tokens_ / kTokensPerTotalsRow + 1);
+  }
   const TopicDigits& digits() const { return digits_; }
 
   uint32_t words() const { return static_cast<uint32_t>(words_.size()); }

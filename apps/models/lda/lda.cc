@@ -24,7 +24,7 @@ class LdaSweep {
         sampler_(block.begin, topics_, priors_, layout.words(), seed, kernels_for<LdaKernels>()),
         loss_interval_(std::bit_floor(std::clamp<uint64_t>(layout.tokens() >> 14, 1, 1024))),
         change_(layout.topics()) {
-    if (learns_priors) evidence_.emplace(priors_);
+    if (learns_priors) prior_statistics_.emplace(priors_);
   }
 
   void step(size_t step) {
@@ -50,11 +50,11 @@ class LdaSweep {
   void finish() {
     const auto begin = block_.begin;
     counts_.change_topics(begin[0], old_topics_, topics_);
-    if (!evidence_) return;
+    if (!prior_statistics_) return;
     for (size_t d = 0; d + 1 < begin.size(); ++d) {
-      evidence_->add_document({&topics_[begin[d] - begin[0]], begin[d + 1] - begin[d]});
+      prior_statistics_->add_document({&topics_[begin[d] - begin[0]], begin[d + 1] - begin[d]});
     }
-    counts_.add_evidence(evidence_->sums());
+    counts_.add_prior_statistics(prior_statistics_->sums());
   }
 
   double loss() const { return loss_ * static_cast<double>(loss_interval_); }
@@ -86,8 +86,9 @@ class LdaSweep {
         loss_ -= std::log(sampler_.likelihood(token));
     }
     sampler_.sample(tokens);
-    if (!evidence_) return;
-    for (const LdaToken token : tokens) evidence_->add_token(sampler_.word()[topics_[token.place]]);
+    if (!prior_statistics_) return;
+    for (const LdaToken token : tokens)
+      prior_statistics_->add_token(sampler_.word()[topics_[token.place]]);
   }
 
   const LdaBlock& block_;
@@ -97,7 +98,7 @@ class LdaSweep {
   const std::vector<uint16_t> old_topics_;
   std::vector<uint16_t> topics_, drawn_;
   LdaSampler sampler_;
-  std::optional<LdaEvidence> evidence_;
+  std::optional<LdaPriorStatistics> prior_statistics_;
   const uint64_t loss_interval_;  // the loss is computed for one token in this many
   double loss_ = 0;
   std::vector<float> change_;
@@ -116,7 +117,7 @@ LdaTask::LdaTask(const DocumentSet& data, const LdaOptions& options)
     : data_(data),
       options_(options),
       layout_(data.train, data.vocabulary.words, options.topics),
-      blocks_(cut_documents(data.train, layout_, options.workers, options.batch)) {}
+      blocks_(make_lda_blocks(data.train, layout_, options.workers, options.batch)) {}
 
 std::vector<std::vector<RowKind>> LdaTask::row_kinds() const {
   return {{{"word", layout_.words()}}, {}, {}, {}, {}};
@@ -182,7 +183,7 @@ void LdaTask::repair_topics(const Hook& hook, LdaCounts& counts) const {
   const auto keys = keys_of_worker(hook, tables()[LdaLayout::kTokens.value].rows);
   const auto rows = counts.rows(LdaLayout::kTokens, keys, Access::write);
   std::vector<float> row(LdaLayout::kTokenRow);
-  std::vector<uint16_t> topics(row.size() * layout_.digits().in_float());
+  std::vector<uint16_t> topics(row.size() * layout_.digits().digits_per_float());
   for (size_t r = 0; r < rows.size(); ++r) {
     counts.copy(LdaLayout::kTokens, rows[r], row);
     layout_.digits().read(row.data(), topics);
@@ -230,9 +231,10 @@ void LdaTask::count_block(const LdaBlock& block, LdaCounts& counts) const {
 
 void LdaTask::learn_priors(LdaCounts& counts) const {
   const LdaPriors old = counts.priors();
-  const LdaPriors better = better_priors(old, counts.evidence(), counts.totals(), layout_.words());
+  const LdaPriors updated =
+      updated_priors(old, counts.prior_statistics(), counts.totals(), layout_.words());
   counts.set_priors(
-      {(options_.alpha > 0 ? old : better).alpha, (options_.beta > 0 ? old : better).beta});
+      {(options_.alpha > 0 ? old : updated).alpha, (options_.beta > 0 ? old : updated).beta});
 }
 
 void LdaTask::count_rare_words(const Hook& hook, LdaCounts& counts) const {
@@ -285,7 +287,7 @@ void LdaTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums
   const TopicShares shares(counts.priors(), counts.totals(), layout_.words(),
                            [&](uint32_t w) { return counts.counts(w, rows[position[w] - 1]); });
   for (size_t d = part * stride; d < documents.size(); d += kParts * stride) {
-    const LossSum loss = shares.complete(documents[d]);
+    const LossSum loss = shares.completion_loss(documents[d]);
     sums[0] += loss.sum, sums[1] += loss.examples;
   }
 }

@@ -23,9 +23,9 @@ class LdaModel final : public Model {
   void complete(DataOptions& data) override {
     has_no_test_data_ = data.test.empty() && data.hold_out == 0;
   }
-  uint32_t usual_epochs() const override { return has_no_test_data_ ? 300 : 0; }
+  uint32_t default_epochs() const override { return has_no_test_data_ ? 300 : 0; }
   // An evaluation takes as long as an epoch, and one epoch changes little.
-  uint32_t usual_evaluate_every() const override { return 20; }
+  uint32_t default_evaluate_every() const override { return 20; }
 
   void declare(Settings& s, const DataOptions&) override {
     const char* const bow = "data.kind=bow";
@@ -50,7 +50,7 @@ class LdaModel final : public Model {
     declare_lookahead(s, options_.lookahead);
   }
 
-  std::vector<SearchRange> searched() const override {
+  std::vector<SearchRange> search_ranges() const override {
     return {{"model.beta", 0.001, 0.1}, {"model.alpha", 0.01, 1}};
   }
 
@@ -73,8 +73,8 @@ class LdaModel final : public Model {
     uint64_t hash = vocabulary.words.size();
     for (const uint32_t w : set->train.tokens) hash = hash * 0x9e3779b97f4a7c15 + w + 1;
     const auto corpus_hash = static_cast<double>(mix(hash) >> 24);
-    const auto saved_hash = shape.learnt.facts.find("corpus");
-    if (saved_hash != shape.learnt.facts.end() && saved_hash->second != corpus_hash) {
+    const auto saved_hash = shape.inherited.facts.find("corpus");
+    if (saved_hash != shape.inherited.facts.end() && saved_hash->second != corpus_hash) {
       throw Error("the checkpoint has the topics of other tokens than those of " + data.train +
                   "; resume with the same documents, or start without --resume");
     }
@@ -85,7 +85,7 @@ class LdaModel final : public Model {
             .task = std::make_unique<LdaTask>(*set, options),
             .description = description_of(*set),
             .names = {names_of(vocabulary.words)},
-            .evaluated_on = measured_text(set->test.size(), "documents"),
+            .evaluated_on = evaluated_on_text(set->test.size(), "documents"),
             .digest = digest,
             .facts = {{"corpus", corpus_hash},
                       {"numbered", vocabulary.numbered},

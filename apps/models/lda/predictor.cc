@@ -95,15 +95,15 @@ ScoredFile score_documents(const ModelReader& model, const ScoreRequest& wanted)
   enum : size_t { kLoss, kTokens, kEvaluated, kEmpty, kSums };
   const auto score = [&](size_t begin, size_t end, std::string& lines, std::span<double> sums) {
     for (size_t d = begin; d < end; ++d) {
-      add_shares(lines, shares.of(documents[d]), wanted.json);
-      const LossSum loss = shares.complete(documents[d]);
+      add_shares(lines, shares.infer(documents[d]), wanted.json);
+      const LossSum loss = shares.completion_loss(documents[d]);
       sums[kLoss] += loss.sum, sums[kTokens] += loss.examples;
       sums[kEvaluated] += loss.examples > 0, sums[kEmpty] += documents[d].empty();
     }
   };
   const std::vector<double> sums = write_scores(documents.size(), 16, kSums, wanted, score);
-  ScoredFile scored{.examples = "documents", .measured = static_cast<uint64_t>(sums[kEvaluated])};
-  if (scored.measured > 0) scored.quality = TopicShares::quality({sums[kLoss], sums[kTokens]});
+  ScoredFile scored{.examples = "documents", .evaluated = static_cast<uint64_t>(sums[kEvaluated])};
+  if (scored.evaluated > 0) scored.quality = TopicShares::quality({sums[kLoss], sums[kTokens]});
   if (sums[kEmpty] > 0) {
     scored.note =
         fmt::format("no known word in {} of the documents: their shares are those of the prior",

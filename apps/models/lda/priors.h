@@ -25,19 +25,19 @@ double reciprocals(double x, double n);
 // The statistics from which the priors are updated, summed over documents and tokens. Only their
 // ratios matter, so it does no harm if a block (the documents that a worker processes as one unit
 // of work) is missing or counted twice.
-class LdaEvidence {
+class LdaPriorStatistics {
  public:
   // The number of floats that sums() returns.
   static uint32_t length(uint32_t topics) { return topics + 3; }
 
   // `priors` must outlive it.
-  explicit LdaEvidence(const LdaPriors& priors);
+  explicit LdaPriorStatistics(const LdaPriors& priors);
 
   void add_document(std::span<const uint16_t> topics);  // the topic of each of its tokens
   // Adds one token. `count` is the number of tokens with its word and its topic, including itself.
   void add_token(float count) {
     const auto n = static_cast<size_t>(count);
-    words_ += n < per_token_.size() ? per_token_[n] : most_ / count;
+    words_ += n < per_token_.size() ? per_token_[n] : max_reciprocals_ / count;
   }
   // The statistics as a vector, which can be added to those of other blocks.
   std::vector<float> sums() const;
@@ -54,13 +54,13 @@ class LdaEvidence {
   std::vector<float> per_token_;  // by count n: reciprocals(beta, n) / n
   // The value of reciprocals(beta, n) for the last n in per_token_. It is used for larger n too,
   // because it hardly grows.
-  float most_ = 0;
+  float max_reciprocals_ = 0;
 };
 
-// Returns the updated priors, or the same ones if `evidence`, the total of LdaEvidence::sums() over
-// the blocks, covers less than half of all tokens. `totals` has the number of tokens in each topic,
-// and `words` is the size of the vocabulary.
-LdaPriors better_priors(LdaPriors priors, std::span<const float> evidence,
-                        std::span<const double> totals, uint32_t words);
+// Returns the updated priors, or the same ones if `statistics`, the total of
+// LdaPriorStatistics::sums() over the blocks, covers less than half of all tokens. `totals` has the
+// number of tokens in each topic, and `words` is the size of the vocabulary.
+LdaPriors updated_priors(LdaPriors priors, std::span<const float> statistics,
+                         std::span<const double> totals, uint32_t words);
 
 }  // namespace hemiola

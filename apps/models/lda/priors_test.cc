@@ -45,14 +45,15 @@ TEST(LdaPriors, The_priors_that_generated_the_counts_are_recovered) {
     for (const uint16_t w : words) counts.push_back(of_word[w]);
   }
   LdaPriors priors{{1, 1, 1}, 0.01F};
-  EXPECT_EQ(better_priors(priors, LdaEvidence(priors).sums(), totals, kWords).alpha, priors.alpha);
+  EXPECT_EQ(updated_priors(priors, LdaPriorStatistics(priors).sums(), totals, kWords).alpha,
+            priors.alpha);
   for (int step = 0; step < 60; ++step) {
-    LdaEvidence evidence(priors);
+    LdaPriorStatistics statistics(priors);
     for (int repeat = 0; repeat <= step % 2; ++repeat) {
-      for (const auto& document : documents) evidence.add_document(document);
-      for (const float count : counts) evidence.add_token(count);
+      for (const auto& document : documents) statistics.add_document(document);
+      for (const float count : counts) statistics.add_token(count);
     }
-    priors = better_priors(priors, evidence.sums(), totals, kWords);
+    priors = updated_priors(priors, statistics.sums(), totals, kWords);
   }
   EXPECT_NEAR(priors.alpha[0], 0.1, 0.02);
   EXPECT_NEAR(priors.alpha[1], 0.3, 0.05);

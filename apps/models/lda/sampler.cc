@@ -20,10 +20,10 @@ LdaSampler::LdaSampler(std::span<const uint64_t> begin, std::span<uint16_t> topi
       random_(seed),
       documents_((begin.size() - 1) * stride_),
       alpha_(priors.alpha),
-      alpha_through_(count_),
+      alpha_prefix_sums_(count_),
       list_(stride_ + 1),
       entry_of_(count_) {
-  std::partial_sum(alpha_.begin(), alpha_.end(), alpha_through_.begin());
+  std::partial_sum(alpha_.begin(), alpha_.end(), alpha_prefix_sums_.begin());
   for (auto* v : {&alpha_, &word_, &weight_, &scratch_, &per_token_, &list_alpha_, &list_weight_}) {
     v->resize(stride_);
   }
@@ -79,16 +79,16 @@ double LdaSampler::likelihood(LdaToken token) {
   const double mass = vec().dot(document, weight_.data(), stride_) +
                       vec().dot(alpha_.data(), weight_.data(), stride_);
   count(document, topics_[token.place], 1);
-  return mass / (others_in(token.document) + double{alpha_through_.back()});
+  return mass / (other_tokens_in(token.document) + double{alpha_prefix_sums_.back()});
 }
 
-void LdaSampler::sample(std::span<const LdaToken> tokens, Way way) {
+void LdaSampler::sample(std::span<const LdaToken> tokens, Method method) {
   // The sparse sampler's cost for each token and for each listed topic, in units of the dense
   // sampler's cost for one topic.
   constexpr size_t kCostPerToken = 32, kCostPerEntry = 3;
-  if (way == Way::fastest)
-    way = kCostPerToken + kCostPerEntry * listed_ < count_ ? Way::sparse : Way::dense;
-  way == Way::dense ? sample_dense(tokens) : sample_sparse(tokens);
+  if (method == Method::fastest)
+    method = kCostPerToken + kCostPerEntry * listed_ < count_ ? Method::sparse : Method::dense;
+  method == Method::dense ? sample_dense(tokens) : sample_sparse(tokens);
 }
 
 inline uint32_t LdaSampler::draw_dense(const float* document, uint32_t old) {
@@ -114,15 +114,15 @@ void LdaSampler::sample_dense(std::span<const LdaToken> tokens) {
 // Proposes topic k in proportion to document[k] + alpha[k]: either the topic of another token of
 // the document, or one that is drawn in proportion to alpha.
 uint32_t LdaSampler::propose(LdaToken token) {
-  const uint32_t others = others_in(token.document);
-  const double point = random_.uniform() * (others + double{alpha_through_.back()});
+  const uint32_t others = other_tokens_in(token.document);
+  const double point = random_.uniform() * (others + double{alpha_prefix_sums_.back()});
   if (point < others) {
     const uint64_t place = begin_[token.document] - begin_[0] + static_cast<uint32_t>(point);
     return topics_[place + (place >= token.place)];
   }
   const auto at =
-      std::upper_bound(alpha_through_.begin(), alpha_through_.end() - 1, point - others);
-  return static_cast<uint32_t>(at - alpha_through_.begin());
+      std::upper_bound(alpha_prefix_sums_.begin(), alpha_prefix_sums_.end() - 1, point - others);
+  return static_cast<uint32_t>(at - alpha_prefix_sums_.begin());
 }
 
 inline uint32_t LdaSampler::draw_sparse(LdaToken token) {
@@ -131,7 +131,8 @@ inline uint32_t LdaSampler::draw_sparse(LdaToken token) {
   constexpr int kTries = 4;
   const LdaMasses masses{list_.data(), list_alpha_.data(), list_weight_.data(), scratch_.data(),
                          listed_};
-  const float length = static_cast<float>(others_in(token.document)) + alpha_through_.back();
+  const float length =
+      static_cast<float>(other_tokens_in(token.document)) + alpha_prefix_sums_.back();
   for (int tried = 0; tried < kTries; ++tried) {
     const size_t entry =
         kernels_.draw(masses, counts_of(token), length * beta_ * max_per_token_, uniform());

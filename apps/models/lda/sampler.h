@@ -35,7 +35,7 @@ struct LdaToken {
 class LdaSampler {
  public:
   // Which of the two samplers to use; `fastest` chooses automatically.
-  enum class Way : uint8_t { fastest, dense, sparse };
+  enum class Method : uint8_t { fastest, dense, sparse };
 
   // `begin` has the position in the corpus of each document's first token, and then the end of the
   // last document. `topics` has the topics of these documents' tokens, which sample() changes. Both
@@ -53,7 +53,7 @@ class LdaSampler {
   std::span<const float> word() const { return {word_.data(), count_}; }
 
   // Draws new topics for these tokens of the word. Call set_word() again before the next call.
-  void sample(std::span<const LdaToken> tokens, Way way = Way::fastest);
+  void sample(std::span<const LdaToken> tokens, Method method = Method::fastest);
   // The likelihood of this token of the current word, given all other tokens.
   double likelihood(LdaToken token);
   // prefetch() prefetches what a token needs into the CPU cache. sample() does so for all but its
@@ -69,7 +69,7 @@ class LdaSampler {
  private:
   float* counts_of(LdaToken token) { return &documents_[token.document * stride_]; }
   // The length of document d, less one.
-  uint32_t others_in(uint32_t d) const {
+  uint32_t other_tokens_in(uint32_t d) const {
     return static_cast<uint32_t>(begin_[d + 1] - begin_[d] - 1);
   }
   // A random number in [0, 1), made from the top 24 of 64 random bits.
@@ -94,9 +94,9 @@ class LdaSampler {
   Random random_;
   std::vector<float> documents_;  // for each document, a row with the count of each topic
 
-  // By topic. alpha_through_ has the prefix sums of alpha_.
+  // By topic.
   std::vector<double> totals_;
-  std::vector<float> alpha_, alpha_through_, word_, weight_, scratch_;
+  std::vector<float> alpha_, alpha_prefix_sums_, word_, weight_, scratch_;
   std::vector<float> per_token_;  // 1 / (total + words * beta)
   float max_per_token_ = 0;       // none of them is larger
 

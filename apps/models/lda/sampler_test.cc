@@ -70,7 +70,7 @@ struct ReferenceGibbs {
 
 // Pearson's chi-square statistic divided by the number of outcomes. It is near 1 if the sampler
 // draws from the same distribution as the reference.
-double reduced_chi_square(const ReferenceGibbs& reference, LdaSampler::Way way,
+double reduced_chi_square(const ReferenceGibbs& reference, LdaSampler::Method method,
                           const LdaKernels& kernels) {
   constexpr int kDraws = 30'000;
   const LdaToken tokens[] = {{0, 0}, {0, 2}, {1, 9}};
@@ -79,7 +79,7 @@ double reduced_chi_square(const ReferenceGibbs& reference, LdaSampler::Way way,
   for (uint64_t seed = 0; seed < kDraws; ++seed) {
     ReferenceGibbs state;
     LdaSampler sampler = state.make_sampler(seed, kernels);
-    sampler.sample(tokens, way);
+    sampler.sample(tokens, method);
     ++seen[state.topics];
     if (seed >= 100) continue;
     EXPECT_TRUE(std::ranges::equal(sampler.word(), state.counts().first));
@@ -94,11 +94,11 @@ TEST(LdaSampler, Both_samplers_draw_from_the_same_distribution_as_the_reference)
   ReferenceGibbs wrong;
   ++wrong.other[9];
   ++wrong.same[0];  // as if the first token stayed in the counts
-  for (const auto way : {LdaSampler::Way::dense, LdaSampler::Way::sparse}) {
+  for (const auto method : {LdaSampler::Method::dense, LdaSampler::Method::sparse}) {
     for (const LdaKernels* kernels : test::all_kernels<LdaKernels>()) {
-      EXPECT_NEAR(reduced_chi_square({}, way, *kernels), 1, 0.2) << int(way);
+      EXPECT_NEAR(reduced_chi_square({}, method, *kernels), 1, 0.2) << int(method);
     }
-    EXPECT_GT(reduced_chi_square(wrong, way, kernels_for<LdaKernels>()), 2);
+    EXPECT_GT(reduced_chi_square(wrong, method, kernels_for<LdaKernels>()), 2);
   }
 }
 

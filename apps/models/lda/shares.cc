@@ -35,7 +35,7 @@ void TopicShares::probabilities(uint32_t word, float* into) const {
                                   per_token_.size());
 }
 
-std::vector<float> TopicShares::of(std::span<const uint32_t> tokens) const {
+std::vector<float> TopicShares::infer(std::span<const uint32_t> tokens) const {
   const VecKernels& v = vec();
   const size_t n = per_token_.size();
   const auto bag = bag_of({tokens.begin(), tokens.end()});
@@ -56,10 +56,10 @@ std::vector<float> TopicShares::of(std::span<const uint32_t> tokens) const {
   return shares;
 }
 
-LossSum TopicShares::complete(std::span<const uint32_t> tokens) const {
+LossSum TopicShares::completion_loss(std::span<const uint32_t> tokens) const {
   std::vector<uint32_t> halves[2];
   for (size_t i = 0; i < tokens.size(); ++i) halves[i % 2].push_back(tokens[i]);
-  const std::vector<float> shares = of(halves[0]);
+  const std::vector<float> shares = infer(halves[0]);
   std::vector<float> word(shares.size());
   LossSum loss;
   for (const auto& [w, count] : bag_of(halves[1])) {

@@ -16,7 +16,7 @@ namespace hemiola {
 
 class TopicShares {
  public:
-  static constexpr int kSteps = 50;  // the iterations of expectation maximisation in of()
+  static constexpr int kSteps = 50;  // the iterations of expectation maximisation in infer()
   // Returns the number of a word's tokens in each topic. The result must stay valid until the next
   // call.
   using Counts = std::function<std::span<const float>(uint32_t word)>;
@@ -28,14 +28,14 @@ class TopicShares {
 
   // The topic proportions of a document, which add up to 1. `tokens` has the word id of each of its
   // tokens.
-  std::vector<float> of(std::span<const uint32_t> tokens) const;
+  std::vector<float> infer(std::span<const uint32_t> tokens) const;
   // Fits the topic proportions to the tokens at positions 0, 2, 4 and so on. Returns the negative
   // log-likelihood of the other tokens, and their number.
-  LossSum complete(std::span<const uint32_t> tokens) const;
+  LossSum completion_loss(std::span<const uint32_t> tokens) const;
   // Writes the probability of the word in each topic to `into`.
   void probabilities(uint32_t word, float* into) const;
 
-  // Converts the summed results of complete() into the metrics perplexity and log_loss.
+  // Converts the summed results of completion_loss() into the metrics perplexity and log_loss.
   static std::vector<Metric> quality(const LossSum& loss);
 
  private:

@@ -32,9 +32,9 @@ struct LinearExample {
 struct LinearEntries {
   float* x = nullptr;        // the example's values
   float* penalty = nullptr;  // as in LinearExample
-  float* weight = nullptr;   // as take() has read it from the row
-  float* squares = nullptr;  // AdaGrad's sum of squared gradients, as take() has read it
-  // change() computes these two, and put() writes them to the rows.
+  float* weight = nullptr;   // as read_and_score() has read it from the row
+  float* squares = nullptr;  // AdaGrad's sum of squared gradients, as read_and_score() has read it
+  // compute_update() computes these two, and write_back() writes them to the rows.
   float* new_weight = nullptr;
   float* new_squares = nullptr;
 };
@@ -48,16 +48,16 @@ struct LinearKernels {
   static const LinearKernels plain, baseline, avx2, avx512;
 
   // Prefetches the rows into the CPU cache. `rows` gives the address of each row.
-  void (*fetch)(const unsigned* index, size_t n, const RowPlaces& rows) = nullptr;
+  void (*prefetch)(const unsigned* index, size_t n, const RowPlaces& rows) = nullptr;
   // Reads the example's rows into `entries` and returns the score: bias + sum of value * weight.
-  float (*take)(const LinearExample& example, const RowPlaces& rows, const LinearStep& step,
-                const LinearEntries& entries) = nullptr;
+  float (*read_and_score)(const LinearExample& example, const RowPlaces& rows,
+                          const LinearStep& step, const LinearEntries& entries) = nullptr;
   // Computes new weights from `slope`, the derivative of the loss with respect to the score.
-  void (*change)(size_t n, float slope, const LinearStep& step,
-                 const LinearEntries& entries) = nullptr;
+  void (*compute_update)(size_t n, float slope, const LinearStep& step,
+                         const LinearEntries& entries) = nullptr;
   // Writes the new weights to the rows.
-  void (*put)(const LinearExample& example, const RowPlaces& rows, const LinearStep& step,
-              const LinearEntries& entries) = nullptr;
+  void (*write_back)(const LinearExample& example, const RowPlaces& rows, const LinearStep& step,
+                     const LinearEntries& entries) = nullptr;
 };
 
 }  // namespace hemiola

@@ -47,10 +47,10 @@ struct LinearKernelState {
                                 index.size(), rows.data() + (kRows - 1) * kStride};
     const RowPlaces places =
         by_pointer ? RowPlaces{at.data()} : RowPlaces{nullptr, rows.data(), kStride};
-    k.fetch(index.data(), index.size(), places);
-    const float score = k.take(example, places, step, entries);
-    k.change(index.size(), slope, step, entries);
-    k.put(example, places, step, entries);
+    k.prefetch(index.data(), index.size(), places);
+    const float score = k.read_and_score(example, places, step, entries);
+    k.compute_update(index.size(), slope, step, entries);
+    k.write_back(example, places, step, entries);
     return score;
   }
 };

@@ -11,9 +11,9 @@
 #include "hemiola/core/random.h"
 #include "hemiola/kernels/vec.h"
 #include "models/divergence.h"
+#include "models/linear/feature_redundancy.h"
 #include "models/linear/pass.h"
 #include "models/linear/quality.h"
-#include "models/linear/together.h"
 
 namespace hemiola {
 namespace {
@@ -52,7 +52,7 @@ void check_row(const char* which, const SparseSpans& data, size_t row, uint32_t 
 LinearOptions with_defaults(LinearOptions o, size_t rows, std::string& scaling_text) {
   if (!(o.rate >= 0)) throw Error("linear: train.learning_rate must not be negative");
   if (!(o.l1 >= 0)) throw Error("linear: model.l1 must not be negative");
-  if (o.rate == 0) o.rate = o.usual_rate();
+  if (o.rate == 0) o.rate = o.default_rate();
   if (!(o.l2 >= 0)) o.l2 = o.loss == LinearLoss::logistic ? 3e-6f : 0;
   // With large batches, workers that update the same weights at the same time overshoot together.
   if (o.batch == 0) o.batch = static_cast<uint32_t>(std::clamp<size_t>(rows / 2048, 64, 512));
@@ -142,7 +142,7 @@ MergePlan LinearTask::merge_plan() const {
   const auto examples = static_cast<float>(data.rows());
   const float entries_per_example = static_cast<float>(data.index.size()) / examples;
   float redundancy =
-      std::max(entries_per_example / 6, 2 * features_alike(data, sample, data_.features));
+      std::max(entries_per_example / 6, 2 * feature_redundancy(data, sample, data_.features));
   std::vector<float> uses(uses_.begin(), uses_.end());
   std::vector<float> mean = mean_example(data, sample, data_.features);
   uses.resize(data_.features + 1, examples), mean.push_back(1);  // the bias
@@ -175,7 +175,7 @@ double LinearTask::baseline_loss() const {
 
 BlockPlan LinearTask::plan(uint32_t) const {
   BlockPlan plan = blocks_.plan();
-  plan.in_order = options_.schedule.rises();
+  plan.in_order = options_.schedule.has_warmup();
   return plan;
 }
 

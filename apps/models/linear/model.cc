@@ -26,7 +26,7 @@ LoadedTask softmax_task(LoadedClasses from, const LinearOptions& options) {
   return {.data = from.set,
           .task = std::move(task),
           .description = text + set.skipped.text(),
-          .evaluated_on = measured_text(set.test.rows(), "examples"),
+          .evaluated_on = evaluated_on_text(set.test.rows(), "examples"),
           .digest = from.digest,
           .facts = std::move(from.facts)};
 }
@@ -57,11 +57,11 @@ class LinearModel final : public Model {
   }
 
   // Under the softmax loss the learning rate falls to 0 over the run, whose length must be known.
-  uint32_t usual_epochs() const override { return is_softmax() ? 10 : 0; }
+  uint32_t default_epochs() const override { return is_softmax() ? 10 : 0; }
 
-  std::vector<SearchRange> searched() const override {
+  std::vector<SearchRange> search_ranges() const override {
     if (is_softmax()) return {{"model.c", 0.01, 100}};
-    return {rates_around(options_.usual_rate()), {"model.l2", 1e-7, 1e-2}};
+    return {rates_around(options_.default_rate()), {"model.l2", 1e-7, 1e-2}};
   }
 
   void complete(DataOptions& data) override {
@@ -93,14 +93,14 @@ class LinearModel final : public Model {
     const auto& loaded = from.set;
     const SparseExamples &train = loaded->train, &test = loaded->test;
     LinearData examples{spans(train), spans(test.rows() > 0 ? test : train), train.features};
-    examples.unit = static_cast<float>(loaded->spread);
+    examples.unit = static_cast<float>(loaded->deviation);
     examples.facts = from.facts;
     examples.form = loaded->form;
     LinearCounts counts;
     read_cached(shape.cache, from.derived_source("uses"), run, counts,
                 [&](LinearCounts& into, const Runner&) { count(examples, options, into); });
-    LoadedTask task = from.with(std::make_unique<LinearTask>(examples, options, counts));
-    task.was_read = memory_limit(
+    LoadedTask task = from.with_task(std::make_unique<LinearTask>(examples, options, counts));
+    task.on_examples_read = memory_limit(
         shape.cache, [set = loaded.get()](DataFields& f) { set->train.fields(f); }, train.rows());
     return task;
   }

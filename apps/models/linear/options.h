@@ -39,8 +39,8 @@ constexpr uint32_t kSoftmaxBatch = 256;
 struct LinearOptions {
   LinearLoss loss = LinearLoss::logistic;
   Optimizer optimizer = Optimizer::adagrad;
-  // The learning rate. 0 chooses usual_rate(), or for softmax a rate that depends on the number of
-  // features in an example.
+  // The learning rate. 0 chooses default_rate(), or for softmax a rate that depends on the number
+  // of features in an example.
   float rate = 0;
   RateSchedule schedule;  // the warm-up and decay of the learning rate, and the number of epochs
   float l1 = 0;           // the weight of the L1 penalty
@@ -57,7 +57,7 @@ struct LinearOptions {
   uint64_t seed = 1;
 
   // The default learning rate of `optimizer`.
-  float usual_rate() const { return optimizer == Optimizer::adagrad ? 0.1f : 0.02f; }
+  float default_rate() const { return optimizer == Optimizer::adagrad ? 0.1f : 0.02f; }
 };
 
 }  // namespace hemiola

@@ -24,7 +24,7 @@ LinearPass::LinearPass(const LinearKernels& kernels, const LinearStep& step,
 
 void LinearPass::prefetch(uint32_t example, const uint32_t* numbers, const Rows& rows) const {
   const size_t n = entries(example);
-  kernels_.fetch(numbers, n, rows.places);
+  kernels_.prefetch(numbers, n, rows.places);
   if (penalty_.empty()) return;
   const uint32_t* features = data_.index.data() + data_.offset[example];
   for (size_t i = 0; i < n; ++i) __builtin_prefetch(&penalty_[features[i]]);
@@ -39,13 +39,13 @@ float LinearPass::score(uint32_t example, const uint32_t* numbers, const Rows& r
     for (size_t i = 0; i < example_.n; ++i) example_penalty_[i] = penalty_[features[i]];
     example_.penalty = example_penalty_.data();
   }
-  return kernels_.take(example_, rows.places, step_, at_);
+  return kernels_.read_and_score(example_, rows.places, step_, at_);
 }
 
 void LinearPass::learn(float slope, const Rows& rows, Latches& latches) {
   const size_t n = example_.n;
-  kernels_.change(n, slope, step_, at_);
-  if (!latches.needed()) return kernels_.put(example_, rows.places, step_, at_);
+  kernels_.compute_update(n, slope, step_, at_);
+  if (!latches.needed()) return kernels_.write_back(example_, rows.places, step_, at_);
   for (size_t i = 0; i <= n; ++i) {
     float* row = i == n ? rows.bias : rows.places[example_.index[i]];
     LatchGuard guard(latches, row);

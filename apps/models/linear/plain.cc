@@ -6,10 +6,10 @@
 namespace hemiola {
 namespace {
 
-void fetch(const unsigned*, size_t, const RowPlaces&) {}
+void prefetch(const unsigned*, size_t, const RowPlaces&) {}
 
-float take(const LinearExample& example, const RowPlaces& rows, const LinearStep& step,
-           const LinearEntries& e) {
+float read_and_score(const LinearExample& example, const RowPlaces& rows, const LinearStep& step,
+                     const LinearEntries& e) {
   double score = 0;
   for (size_t i = 0; i <= example.n; ++i) {
     const bool bias = i == example.n;
@@ -23,7 +23,7 @@ float take(const LinearExample& example, const RowPlaces& rows, const LinearStep
   return static_cast<float>(score);
 }
 
-void change(size_t n, float slope, const LinearStep& step, const LinearEntries& e) {
+void compute_update(size_t n, float slope, const LinearStep& step, const LinearEntries& e) {
   for (size_t i = 0; i <= n; ++i) {
     const float g = slope * e.x[i];
     e.new_squares[i] = e.squares[i] + g * g;
@@ -35,8 +35,8 @@ void change(size_t n, float slope, const LinearStep& step, const LinearEntries& 
   }
 }
 
-void put(const LinearExample& example, const RowPlaces& rows, const LinearStep& step,
-         const LinearEntries& e) {
+void write_back(const LinearExample& example, const RowPlaces& rows, const LinearStep& step,
+                const LinearEntries& e) {
   for (size_t i = 0; i <= example.n; ++i) {
     float* row = i == example.n ? example.bias : rows[example.index[i]];
     row[0] = e.new_weight[i];
@@ -44,7 +44,7 @@ void put(const LinearExample& example, const RowPlaces& rows, const LinearStep& 
   }
 }
 
-constexpr LinearKernels kKernels = {fetch, take, change, put};
+constexpr LinearKernels kKernels = {prefetch, read_and_score, compute_update, write_back};
 
 }  // namespace
 

@@ -43,7 +43,7 @@ class LinearScorer {
   ScoredFile scored(std::span<const double> sums) const {
     return {.examples = "examples",
             .quality = quality.metrics(sums),
-            .measured = static_cast<uint64_t>(sums[0])};
+            .evaluated = static_cast<uint64_t>(sums[0])};
   }
 
   const LinearQuality quality;
@@ -103,11 +103,11 @@ ScoredFile class_scores(LibsvmOptions options, const ModelReader& model,
   options.to_score = true;
   const LibsvmFile file = read_libsvm(wanted.path, options, wanted.run);
   const auto sums = write_classes(file.examples, model, with_gaps(wanted, *file.skipped.gaps));
-  const auto measured = static_cast<uint64_t>(sums[0]);
+  const auto evaluated = static_cast<uint64_t>(sums[0]);
   return {.examples = "examples",
           .quality = SoftmaxQuality::metrics(sums),
-          .measured = measured,
-          .unlabelled = measured > 0 ? file.examples.rows() - measured : 0};
+          .evaluated = evaluated,
+          .unlabelled = evaluated > 0 ? file.examples.rows() - evaluated : 0};
 }
 
 }  // namespace
@@ -194,7 +194,7 @@ ScoredFile table_scores(LinearLoss loss, const ModelReader& model, const ScoreRe
   }
   const TableUse use = means.empty() ? TableUse::linear : TableUse::plain;
   if (read_table_to_score(wanted.path, wanted.run, file, {}, use)) {
-    wanted.write(scorer.lines.heading());
+    wanted.write(scorer.lines.header());
   }
   for (size_t i = 0; i < file.test.value.size(); ++i) {
     const uint32_t j = file.test.index[i];
@@ -213,8 +213,8 @@ ScoredFile table_scores(LinearLoss loss, const ModelReader& model, const ScoreRe
                        scorer.add(sum, rows.label[row], text, sums);
                      }
                    }));
-  if (scored.measured > 0) scored.unlabelled = rows.rows() - scored.measured;
-  scored.note = file.about;
+  if (scored.evaluated > 0) scored.unlabelled = rows.rows() - scored.evaluated;
+  scored.note = file.description_suffix;
   return scored;
 }
 

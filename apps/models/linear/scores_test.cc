@@ -36,7 +36,7 @@ TEST_F(LinearScores, Regression_scores_are_weighted_sums_that_ignore_unknown_fea
   ASSERT_EQ(scored.quality.size(), 1U);
   EXPECT_EQ(scored.quality[0].name, "rmse");
   EXPECT_DOUBLE_EQ(scored.quality[0].value, 0.5);
-  EXPECT_EQ(scored.measured, 4U);
+  EXPECT_EQ(scored.evaluated, 4U);
 }
 
 TEST_F(LinearScores, Logistic_scores_are_the_probability_of_the_second_class) {
@@ -84,21 +84,21 @@ TEST_F(LinearScores, A_table_may_have_other_columns_in_another_order_and_no_labe
              1, "happy\nno\nyes\nid\tleft out\nage\tnumber\njob\tword\nhappy\tlabel\n");
   const ScoredFile scored = score("job,happy,age,more\npainter,yes,29,x\n,no,30,x\nnone,,,x\n");
   EXPECT_EQ(written_, "probability\n1\n1\n0.5\n");
-  EXPECT_EQ(scored.measured, 2U);
+  EXPECT_EQ(scored.evaluated, 2U);
   EXPECT_EQ(scored.quality.back().name, "accuracy");
   EXPECT_EQ(scored.quality.back().value, 0.5);
-  EXPECT_EQ(score("7,10,mason,no\n7,50,painter,yes\n").measured, 2U);
+  EXPECT_EQ(score("7,10,mason,no\n7,50,painter,yes\n").evaluated, 2U);
   EXPECT_EQ(written_.substr(written_.find('\n')), "\n1\n");
-  EXPECT_EQ(score("7,50,painter\n").measured, 0U);
+  EXPECT_EQ(score("7,50,painter\n").evaluated, 0U);
   EXPECT_EQ(written_, "1\n");
-  EXPECT_EQ(refusal_of([&] { score("job,id\npainter,1\n"); }),
+  EXPECT_EQ(error_message_of([&] { score("job,id\npainter,1\n"); }),
             folder_.path("new.txt") + " has no column `age`, which the model learnt from");
 }
 
 TEST_F(LinearScores, The_error_for_a_malformed_line_names_the_file_and_the_line) {
   save("logistic");
   EXPECT_EQ(
-      refusal_of([&] { score("1 1:1\n1 x\n"); }),
+      error_message_of([&] { score("1 1:1\n1 x\n"); }),
       folder_.path("new.txt") + ":2: expected `index:value`, found `x`" + std::string(kSkipBad));
 }
 

@@ -36,7 +36,7 @@ HEMIOLA_INLINE Value root(Value v) {
   return v;
 }
 
-void fetch(const unsigned* index, size_t n, const RowPlaces& rows) {
+void prefetch(const unsigned* index, size_t n, const RowPlaces& rows) {
   for (size_t i = 0; i < n; ++i) __builtin_prefetch(rows[index[i]], 1);
 }
 
@@ -81,7 +81,7 @@ HEMIOLA_INLINE Rows<W> gather(At at, size_t i) {
 }
 
 template <bool kAdagrad>
-HEMIOLA_INLINE Value take_part(const LinearEntries& e, size_t i, const Rows<kW>& rows, Value x) {
+HEMIOLA_INLINE Value read_part(const LinearEntries& e, size_t i, const Rows<kW>& rows, Value x) {
   store(e.weight + i, rows.weight);
   if constexpr (kAdagrad) store(e.squares + i, rows.squares);
   store(e.x + i, x);
@@ -91,7 +91,7 @@ HEMIOLA_INLINE Value take_part(const LinearEntries& e, size_t i, const Rows<kW>&
 // Reads the entries from i on, which do not fill a register. The bias follows them, and the
 // remaining lanes get padding that has no effect.
 template <bool kAdagrad>
-HEMIOLA_INLINE Value take_rest(const LinearExample& example, const RowPlaces& rows, size_t i,
+HEMIOLA_INLINE Value read_rest(const LinearExample& example, const RowPlaces& rows, size_t i,
                                const LinearEntries& e) {
   constexpr float kPaddingRow[2] = {0, 1};
   const size_t n = example.n;
@@ -112,26 +112,26 @@ HEMIOLA_INLINE Value take_rest(const LinearExample& example, const RowPlaces& ro
   }
   store(e.penalty + i, penalty);
   const auto at = [&](size_t j) { return row[j]; };
-  return take_part<kAdagrad>(e, i, gather<kW, kAdagrad>(at, 0), x);
+  return read_part<kAdagrad>(e, i, gather<kW, kAdagrad>(at, 0), x);
 }
 
 template <bool kAdagrad>
-float take_all(const LinearExample& example, const RowPlaces& rows, const LinearEntries& e) {
+float read_all(const LinearExample& example, const RowPlaces& rows, const LinearEntries& e) {
   const auto at = [&](size_t i) { return rows[example.index[i]]; };
   Value sum{};
   size_t i = 0;
   for (; i + kW <= example.n; i += kW) {
     const Value x = example.value ? load(example.value + i) : Value{} + 1;
-    sum += take_part<kAdagrad>(e, i, gather<kW, kAdagrad>(at, i), x);
+    sum += read_part<kAdagrad>(e, i, gather<kW, kAdagrad>(at, i), x);
     if (example.penalty) store(e.penalty + i, load(example.penalty + i));
   }
-  sum += take_rest<kAdagrad>(example, rows, i, e);
+  sum += read_rest<kAdagrad>(example, rows, i, e);
   return sum_of<kW>(sum);
 }
 
-float take(const LinearExample& example, const RowPlaces& rows, const LinearStep& step,
-           const LinearEntries& e) {
-  return step.adagrad ? take_all<true>(example, rows, e) : take_all<false>(example, rows, e);
+float read_and_score(const LinearExample& example, const RowPlaces& rows, const LinearStep& step,
+                     const LinearEntries& e) {
+  return step.adagrad ? read_all<true>(example, rows, e) : read_all<false>(example, rows, e);
 }
 
 HEMIOLA_INLINE Value soft_threshold(Value w, Value threshold) {
@@ -140,7 +140,7 @@ HEMIOLA_INLINE Value soft_threshold(Value w, Value threshold) {
   return keeps_sign ? smaller : Value{};
 }
 
-void change(size_t n, float slope, const LinearStep& step, const LinearEntries& e) {
+void compute_update(size_t n, float slope, const LinearStep& step, const LinearEntries& e) {
   const bool penalised = step.l1 > 0 || step.l2 > 0;
   for (size_t i = 0; i <= n; i += kW) {
     const Value g = load(e.x + i) * slope;
@@ -159,8 +159,8 @@ void change(size_t n, float slope, const LinearStep& step, const LinearEntries& 
   }
 }
 
-void put(const LinearExample& example, const RowPlaces& rows, const LinearStep& step,
-         const LinearEntries& e) {
+void write_back(const LinearExample& example, const RowPlaces& rows, const LinearStep& step,
+                const LinearEntries& e) {
   const size_t n = example.n;
   for (size_t i = 0; i < n; ++i) {
     float* row = rows[example.index[i]];
@@ -171,7 +171,7 @@ void put(const LinearExample& example, const RowPlaces& rows, const LinearStep& 
   if (step.adagrad) example.bias[1] = e.new_squares[n];
 }
 
-constexpr LinearKernels kKernels = {fetch, take, change, put};
+constexpr LinearKernels kKernels = {prefetch, read_and_score, compute_update, write_back};
 
 }  // namespace
 

@@ -65,11 +65,11 @@ void to_probabilities(std::span<float> scores) {
 }
 
 void SoftmaxQuality::add(std::span<double> sums, std::span<const float> probabilities,
-                         size_t right) {
-  if (right >= probabilities.size()) return;
+                         size_t true_class) {
+  if (true_class >= probabilities.size()) return;
   sums[0] += 1;
-  sums[1] += log_loss(probabilities[right]);
-  sums[2] += &*std::ranges::max_element(probabilities) == &probabilities[right];
+  sums[1] += log_loss(probabilities[true_class]);
+  sums[2] += &*std::ranges::max_element(probabilities) == &probabilities[true_class];
 }
 
 std::vector<Metric> SoftmaxQuality::metrics(std::span<const double> sums) {
@@ -83,8 +83,8 @@ SoftmaxTask::SoftmaxTask(ExampleRows train, ExampleRows test, const LinearOption
       test_(std::move(test)),
       options_(options),
       blocks_(train_.rows(), kSoftmaxRunLength, std::min<size_t>(train_.rows() / 1024, 1024)),
-      in_example_(1 + static_cast<float>(train_.entries()) /
-                          static_cast<float>(std::max<size_t>(1, train_.rows()))) {
+      entries_per_example_(1 + static_cast<float>(train_.entries()) /
+                                   static_cast<float>(std::max<size_t>(1, train_.rows()))) {
   HEMIOLA_CHECK(options.schedule.epochs > 0);
   find_classes();
   if (!train_.weights().empty()) {
@@ -94,7 +94,7 @@ SoftmaxTask::SoftmaxTask(ExampleRows train, ExampleRows test, const LinearOption
     if (mean_weight_ == 0) throw Error("linear: all examples have the weight zero");
   }
   compute_feature_statistics();
-  if (options_.rate == 0) options_.rate = 5 / std::sqrt(in_example_);
+  if (options_.rate == 0) options_.rate = 5 / std::sqrt(entries_per_example_);
   if (options_.batch == 0) options_.batch = kSoftmaxBatch;
   step_scaling_note_ = apply_step_scaling(
       options_, step_scaling_for_rows(options_.parallelism, options_.batch, true, train_.rows()));
@@ -124,8 +124,8 @@ void SoftmaxTask::compute_feature_statistics() {
       by_feature[f].uses += 1, by_feature[f].values += x, by_feature[f].squares += x * x;
     });
   }
-  form_.centre.resize(features_), about_.resize(features_ + size_t{1});
-  about_.back().uses = static_cast<float>(set.rows());
+  form_.centre.resize(features_), feature_statistics_.resize(features_ + size_t{1});
+  feature_statistics_.back().uses = static_cast<float>(set.rows());
   for (uint32_t f = 0; f < features_; ++f) {
     const auto [uses, values, squares] = by_feature[f];
     if (uses == 0) continue;
@@ -134,9 +134,10 @@ void SoftmaxTask::compute_feature_statistics() {
     const double squared_scale = std::max({variance, 1e-12 * centre * centre, 1e-16});
     form_.centre[f] = static_cast<float>(centre);
     if (form_.centre[f] != 0) centred_.push_back(Key{f});
-    about_[f] = {static_cast<float>(1 / std::sqrt(squared_scale)),
-                 static_cast<float>(1 / (uses * squared_scale * options_.c * mean_weight_)),
-                 static_cast<float>(uses)};
+    feature_statistics_[f] = {
+        static_cast<float>(1 / std::sqrt(squared_scale)),
+        static_cast<float>(1 / (uses * squared_scale * options_.c * mean_weight_)),
+        static_cast<float>(uses)};
   }
 }
 
@@ -148,9 +149,9 @@ std::vector<TableSpec> SoftmaxTask::tables() const {
 
 MergePlan SoftmaxTask::merge_plan() const {
   std::vector<float> uses;
-  for (const Feature& feature : about_) uses.push_back(feature.uses);
-  return adagrad_merge_plan(options_.rate * in_example_ / static_cast<float>(form_.columns()),
-                            std::move(uses));
+  for (const Feature& feature : feature_statistics_) uses.push_back(feature.uses);
+  return adagrad_merge_plan(
+      options_.rate * entries_per_example_ / static_cast<float>(form_.columns()), std::move(uses));
 }
 
 BlockPlan SoftmaxTask::plan(uint32_t) const {
@@ -215,12 +216,12 @@ void SoftmaxTask::learn(std::span<const Entry> entries, std::span<const float> s
       std::inner_product(slopes.begin(), slopes.end(), slopes.begin(), 0.0F);
   const auto update_row = [&](const Entry& entry, std::span<const float> derivatives)
       __attribute__((always_inline)) {
-    const Feature statistics = about_[entry.feature];
-    const float x = entry.value * statistics.per_size;
+    const Feature statistics = feature_statistics_[entry.feature];
+    const float x = entry.value * statistics.inverse_scale;
     const float root = std::sqrt(entry.row[derivatives.size()] += x * x * slopes_squared_norm);
     const float inverse_denominator = 1 / (root + rate * statistics.penalty);
     scale_and_add_row(entry.row, 1 - rate * statistics.penalty * inverse_denominator,
-                      -rate * x * statistics.per_size * inverse_denominator, derivatives);
+                      -rate * x * statistics.inverse_scale * inverse_denominator, derivatives);
   };
   // Two classes have one column. When the compiler knows that, the loop takes half the time.
   if (const float slope = slopes[0]; slopes.size() == 1 && !latches.needed()) {
@@ -261,17 +262,17 @@ LossSum SoftmaxTask::train(const Work& work, Parameters& params) const {
 }
 
 uint32_t SoftmaxTask::evaluation_parts() const {
-  return static_cast<uint32_t>((tested().rows() + kSoftmaxExamplesPerPart - 1) /
+  return static_cast<uint32_t>((evaluation_set().rows() + kSoftmaxExamplesPerPart - 1) /
                                kSoftmaxExamplesPerPart);
 }
 
 void SoftmaxTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {
   std::vector<uint32_t> examples(
-      std::min(kSoftmaxExamplesPerPart, tested().rows() - part * kSoftmaxExamplesPerPart));
+      std::min(kSoftmaxExamplesPerPart, evaluation_set().rows() - part * kSoftmaxExamplesPerPart));
   std::iota(examples.begin(), examples.end(), part * kSoftmaxExamplesPerPart);
   for_probabilities(
-      tested(), examples, Access::read, params, [&](uint32_t e, auto, auto probabilities) {
-        SoftmaxQuality::add(sums, probabilities, form_.class_of(tested().labels()[e]));
+      evaluation_set(), examples, Access::read, params, [&](uint32_t e, auto, auto probabilities) {
+        SoftmaxQuality::add(sums, probabilities, form_.class_of(evaluation_set().labels()[e]));
       });
 }
 

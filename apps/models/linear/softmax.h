@@ -46,8 +46,8 @@ void to_probabilities(std::span<float> scores);
 // Computes the metrics log_loss and accuracy from kSums running sums over the examples.
 struct SoftmaxQuality {
   static constexpr size_t kSums = 3;  // the number of examples, log loss, correct predictions
-  // Adds one example, whose true class has the index `right`.
-  static void add(std::span<double> sums, std::span<const float> probabilities, size_t right);
+  // Adds one example. `true_class` is an index into `probabilities`.
+  static void add(std::span<double> sums, std::span<const float> probabilities, size_t true_class);
   static std::vector<Metric> metrics(std::span<const double> sums);
 };
 
@@ -87,7 +87,7 @@ class SoftmaxTask : public WeightsTask {
 
  private:
   struct Feature {
-    float per_size = 1;  // 1 / d, where d is the root mean square of its centred values
+    float inverse_scale = 1;  // 1 / d, where d is the root mean square of its centred values
     // The L2 penalty is divided among the examples that have the feature. This is its coefficient
     // for one example, when the feature's values are divided by d:
     // 1 / (uses * d^2 * c * mean_weight_).
@@ -104,7 +104,7 @@ class SoftmaxTask : public WeightsTask {
   void find_classes();
   void compute_feature_statistics();
   // The examples on which the model is evaluated.
-  const ExampleRows& tested() const { return test_.rows() > 0 ? test_ : train_; }
+  const ExampleRows& evaluation_set() const { return test_.rows() > 0 ? test_ : train_; }
   // Predicts each of the `examples` of `set`, and passes its class probabilities to `use`. `access`
   // says whether the rows are only read or also changed.
   template <class Use>
@@ -119,11 +119,11 @@ class SoftmaxTask : public WeightsTask {
   LinearOptions options_;
   // Which training examples belong to which block.
   const ExampleBlocks blocks_;
-  const float in_example_;  // the mean number of entries in an example, including the bias
-  float mean_weight_ = 1;   // of the training examples
+  const float entries_per_example_;  // the mean, including the bias
+  float mean_weight_ = 1;            // of the training examples
   SoftmaxForm form_;
-  std::vector<Feature> about_;  // for each feature, and then for the bias
-  std::vector<Key> centred_;    // features whose centre is not 0
+  std::vector<Feature> feature_statistics_;  // for each feature, and then for the bias
+  std::vector<Key> centred_;                 // features whose centre is not 0
 };
 
 }  // namespace hemiola

@@ -62,15 +62,16 @@ CacheSource LoadedExamples::derived_source(const std::string& name) const {
                              from_file ? set->train.nonzeros() * sizeof(uint32_t) : 0);
 }
 
-LoadedTask LoadedExamples::with(std::unique_ptr<const Task> task) const {
+LoadedTask LoadedExamples::with_task(std::unique_ptr<const Task> task) const {
   const SparseExamples &train = set->train, &test = set->test;
   return {set,
           std::move(task),
           human_count(train.rows()) + " examples to train on, " + human_count(test.rows()) +
               " to test; " + human_count(train.features) + " features, " +
-              human_count(train.nonzeros()) + " values" + set->about + set->skipped.text(),
+              human_count(train.nonzeros()) + " values" + set->description_suffix +
+              set->skipped.text(),
           {row_names(set->names)},
-          measured_text(test.rows(), "examples"),
+          evaluated_on_text(test.rows(), "examples"),
           digest};
 }
 
@@ -92,15 +93,15 @@ LoadedExamples ExampleSource::load(const DataOptions& data, LinearLoss loss, con
   uint64_t digest = 0;
   const bool from_file = data.kind != DataOptions::Kind::synthetic;
   if (from_file) {
-    const Dictionary& before = shape.learnt.rows(0);
+    const Dictionary& before = shape.inherited.rows(0);
     digest = read_cached(
         shape.cache, examples_cache_source(data, before, use_), run, *loaded,
         [&](NamedExamples& into, const Runner& r) { read(data, loss, before, r, into); });
   } else {
     GeneratedExamples generated = make(data.generator, shape.seed, run);
-    loaded->about = data.generator == Generator::lasso
-                        ? floor_text("rmse", std::sqrt(generated.floor))
-                        : floor_text("log_loss", generated.floor);
+    loaded->description_suffix = data.generator == Generator::lasso
+                                     ? floor_text("rmse", std::sqrt(generated.floor))
+                                     : floor_text("log_loss", generated.floor);
     static_cast<SparseSplit&>(*loaded) = std::move(generated);
     loaded->form = form_text_for_classes({-1, 1});
   }
@@ -114,8 +115,11 @@ LoadedExamples ExampleSource::load(const DataOptions& data, LinearLoss loss, con
   if (from_file && loss == LinearLoss::squared) facts["mean"] = loaded->mean;
   if (data.kind != DataOptions::Kind::table) facts["first_index"] = file_.first_index;
   const bool plain = data.kind == DataOptions::Kind::table && use_ == TableUse::plain;
-  return {loaded, from_file, digest, std::move(facts),
-          plain ? planned_before(ExamplesForm(loaded->form), loaded->names, use_).numbers : 0};
+  return {
+      loaded, from_file, digest, std::move(facts),
+      plain
+          ? plan_from_saved_model(ExamplesForm(loaded->form), loaded->names, use_).numeric_features
+          : 0};
 }
 
 LoadedClasses ExampleSource::load_classes(const DataOptions& data, const RunShape& shape,
@@ -142,14 +146,15 @@ void ExampleSource::read(const DataOptions& data, LinearLoss loss, const Diction
                          const Runner& run, NamedExamples& into) const {
   const bool classify = loss == LinearLoss::logistic;
   if (data.kind == DataOptions::Kind::table) {
-    read_table(data.train, data.test,
-               {.columns = data.columns,
-                .skip_bad = data.skip_bad,
-                .use = use_,
-                .classify = classify,
-                .hold_out = data.hold_out,
-                .before = use_ == TableUse::linear && before.size() > 0 ? &before : nullptr},
-               run, into);
+    read_table(
+        data.train, data.test,
+        {.columns = data.columns,
+         .skip_bad = data.skip_bad,
+         .use = use_,
+         .classify = classify,
+         .hold_out = data.hold_out,
+         .previous_features = use_ == TableUse::linear && before.size() > 0 ? &before : nullptr},
+        run, into);
     if (use_ == TableUse::plain) fill_missing(into);
   } else {
     const LibsvmOptions options = file_options(data, classify);

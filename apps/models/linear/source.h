@@ -30,7 +30,7 @@ struct LoadedExamples {
   CacheSource derived_source(const std::string& name) const;
   // Bundles these examples with `task`, the model and its training code (models/task.h).
   // REQUIRES: the task's first parameter table has a row for each feature, then one for the bias.
-  LoadedTask with(std::unique_ptr<const Task> task) const;
+  LoadedTask with_task(std::unique_ptr<const Task> task) const;
 };
 
 // Examples whose labels are classes, for the softmax loss. Each example may have a weight in the

@@ -55,7 +55,7 @@ class WeightsTask : public Task {
     return {.rule = MergePlan::Rule::adagrad,
             .rate = rate,
             .examples = 32768,
-            .times = {merges_for(std::move(uses), kUsesForOneMerge)}};
+            .times = {merges_per_epoch(std::move(uses), kUsesForOneMerge)}};
   }
 
   const uint32_t features_;  // the number of features

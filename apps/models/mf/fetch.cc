@@ -6,8 +6,8 @@ MfFetch::MfFetch(TableId table, const MfGroup& users, const MfGroup& items)
     : table_(table),
       users_(users),
       items_(items),
-      user_in_(users.rows),
-      item_in_(items.rows),
+      user_last_batch_(users.rows),
+      item_last_batch_(items.rows),
       user_at_(users.rows),
       item_at_(items.rows) {}
 
@@ -15,14 +15,14 @@ void MfFetch::find(std::span<const MfRating> batch) {
   ++batches_;
   keys_.clear();
   for (const MfRating& r : batch) {
-    if (user_in_[r.user] == batches_) continue;
-    user_in_[r.user] = batches_;
+    if (user_last_batch_[r.user] == batches_) continue;
+    user_last_batch_[r.user] = batches_;
     keys_.push_back(users_.key(r.user));
   }
   users_found_ = keys_.size();
   for (const MfRating& r : batch) {
-    if (item_in_[r.item] == batches_) continue;
-    item_in_[r.item] = batches_;
+    if (item_last_batch_[r.item] == batches_) continue;
+    item_last_batch_[r.item] = batches_;
     keys_.push_back(items_.key(r.item));
   }
 }
@@ -33,7 +33,7 @@ void MfFetch::fetch(Parameters& params) {
   for (size_t i = 0; i < keys_.size(); ++i) {
     const MfGroup& group = i < users_found_ ? users_ : items_;
     auto& at = i < users_found_ ? user_at_ : item_at_;
-    at[(static_cast<uint32_t>(keys_[i].value) - group.first) / group.apart] = rows_[i];
+    at[(static_cast<uint32_t>(keys_[i].value) - group.first) / group.stride] = rows_[i];
   }
 }
 

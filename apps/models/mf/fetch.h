@@ -3,7 +3,7 @@
 // table of parameters and is addressed by an integer key. If that table is not entirely on this
 // node, MfFetch fetches the rows of a block, for one batch of ratings at a time. Ids within a block
 // are small indices into its group of users and its group of items, so duplicates are found with an
-// array and need no hashing. cut.h describes how the groups are formed.
+// array and need no hashing. block_grid.h describes how the groups are formed.
 #pragma once
 
 #include <span>
@@ -14,13 +14,13 @@
 
 namespace hemiola {
 
-// A group of `rows` users or items. The one with index i has the key first + i * apart.
+// A group of `rows` users or items. The one with index i has the key first + i * stride.
 struct MfGroup {
   uint32_t first = 0;
-  uint32_t apart = 1;
+  uint32_t stride = 1;
   uint32_t rows = 0;
 
-  Key key(uint32_t number) const { return Key{first + number * apart}; }
+  Key key(uint32_t number) const { return Key{first + number * stride}; }
 };
 
 // Uses 12 bytes for each row of the two groups.
@@ -48,7 +48,7 @@ class MfFetch {
   uint32_t batches_ = 0;    // calls of find() so far
   size_t users_found_ = 0;  // users in keys_; the rest are items
   // By index within the group: the last batch that used the row, counted from 1.
-  std::vector<uint32_t> user_in_, item_in_;
+  std::vector<uint32_t> user_last_batch_, item_last_batch_;
   std::vector<float*> user_at_, item_at_;  // by index within the group: the row's address
   std::vector<Key> keys_;
   std::vector<float*> rows_;  // the address of the row for each of keys_

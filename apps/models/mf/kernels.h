@@ -19,8 +19,9 @@ struct MfStep {
   size_t factors = 0;   // the number of latent factors in a row
   bool biases = false;  // whether rows have a bias
   bool adagrad = false;
-  float rate = 0;      // the learning rate
-  float first = 1;     // AdaGrad divides the rate by sqrt(first + sum of squared gradients)
+  float rate = 0;  // the learning rate
+  // AdaGrad divides the rate by sqrt(initial_adagrad_sum + sum of squared gradients).
+  float initial_adagrad_sum = 1;
   float l2 = 0;        // the L2 penalty on the factors
   float bias_l2 = 0;   // the L2 penalty on the biases
   float mean = 0;      // subtracted from each rating

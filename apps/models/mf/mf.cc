@@ -89,7 +89,7 @@ std::span<const MfRating> next_batch(std::span<const MfRating>& left, size_t bat
 }
 
 RowPlaces places(const Parameters::Direct& rows, const MfGroup& group) {
-  return {nullptr, rows.base + group.first * rows.stride, group.apart * rows.stride};
+  return {nullptr, rows.base + group.first * rows.stride, group.stride * rows.stride};
 }
 
 // Fetches all rows of a table, with one request to each node.
@@ -105,7 +105,7 @@ uint32_t row_length(const MfOptions& o) {
 }
 
 MfOptions with_defaults(MfOptions o, size_t ratings, std::string& scaling_text) {
-  if (o.rate == 0) o.rate = o.usual_rate();
+  if (o.rate == 0) o.rate = o.default_rate();
   if (!(o.l2 >= 0)) o.l2 = 0.05f;
   if (o.batch == 0 && o.workers > 1 && o.parallelism.rotating_nodes == 1) {
     o.batch = static_cast<uint32_t>(std::max<size_t>(256, ratings / 100 / o.workers));
@@ -115,9 +115,9 @@ MfOptions with_defaults(MfOptions o, size_t ratings, std::string& scaling_text) 
   return o;
 }
 
-MfScale scale_of(const MfCut& cut) {
-  const float deviation = cut.deviation();
-  return {cut.mean(), deviation > 0 ? std::exp2(std::round(std::log2(deviation))) : 1};
+MfScale scale_of(const MfBlockGrid& grid) {
+  const float deviation = grid.deviation();
+  return {grid.mean(), deviation > 0 ? std::exp2(std::round(std::log2(deviation))) : 1};
 }
 
 }  // namespace
@@ -134,7 +134,7 @@ std::pair<uint32_t, uint32_t> groups_for(const MfData& data, const MfOptions& op
   return {std::min(users, data.users), std::min(items, data.items)};
 }
 
-void cut_for(const MfData& data, const MfOptions& options, MfCut& cut) {
+void build_train_grid(const MfData& data, const MfOptions& options, MfBlockGrid& grid) {
   check(options);
   if (data.train.size() == 0) throw Error("mf: there are no ratings to train on");
   for (const RatingSpans* r : {&data.train, &data.test}) {
@@ -143,22 +143,22 @@ void cut_for(const MfData& data, const MfOptions& options, MfCut& cut) {
     check_ids("item", r->items, data.items);
   }
   const auto [users, items] = groups_for(data, options);
-  cut.cut(data.train, users, items, options.seed);
+  grid.build(data.train, users, items, options.seed);
 }
 
-void cut_test_for(const MfData& data, const MfOptions& options, MfCut& cut) {
+void build_test_grid(const MfData& data, const MfOptions& options, MfBlockGrid& grid) {
   const bool has_test_set = data.test.users.data() != data.train.users.data();
   auto [users, items] = groups_for(data, options);
   if (options.parallelism.rotating_nodes == 1) items = 1;
-  if (has_test_set) cut.cut(data.test, users, items, options.seed);
+  if (has_test_set) grid.build(data.test, users, items, options.seed);
 }
 
-MfTask::MfTask(const MfData& data, const MfOptions& options, MfCut cut, MfCut test)
+MfTask::MfTask(const MfData& data, const MfOptions& options, MfBlockGrid grid, MfBlockGrid test)
     : options_(with_defaults(options, data.train.size(), step_scaling_note_)),
-      cut_(std::move(cut)),
-      test_cut_(std::move(test)),
+      grid_(std::move(grid)),
+      test_grid_(std::move(test)),
       items_stay_(items_stay(data, options)),
-      scale_(options.scale ? *options.scale : scale_of(cut_)),
+      scale_(options.scale ? *options.scale : scale_of(grid_)),
       test_(data.test),
       knows_test_(data.knows_test),
       known_(data.known),
@@ -174,14 +174,14 @@ MfTask::MfTask(const MfData& data, const MfOptions& options)
     : MfTask(
           data, options,
           [&] {
-            MfCut cut;
-            cut_for(data, options, cut);
-            return cut;
+            MfBlockGrid grid;
+            build_train_grid(data, options, grid);
+            return grid;
           }(),
           [&] {
-            MfCut cut;
-            cut_test_for(data, options, cut);
-            return cut;
+            MfBlockGrid grid;
+            build_test_grid(data, options, grid);
+            return grid;
           }()) {}
 
 std::vector<TableSpec> MfTask::tables() const {
@@ -208,21 +208,21 @@ std::map<std::string, double> MfTask::facts() const {
 
 void MfTask::known(const std::function<void(std::string_view)>& write) const {
   std::vector<UserItem> rated;
-  std::vector<std::vector<UserItem>> extra_pairs(cut_.user_groups());  // by group of users
+  std::vector<std::vector<UserItem>> extra_pairs(grid_.user_groups());  // by group of users
   const auto add = [&](UserItem pair) {
-    extra_pairs[pair.user % cut_.user_groups()].push_back(pair);
+    extra_pairs[pair.user % grid_.user_groups()].push_back(pair);
   };
   for (size_t i = 0; knows_test_ && i < test_.size(); ++i) add({test_.users[i], test_.items[i]});
   for (const UserItem& pair : known_) add(pair);
-  for (uint32_t b = 0; b < cut_.blocks(); ++b) {
-    const MfGroup users = user_group(cut_.user_group(b)), items = item_group(cut_.item_group(b));
-    for (const MfRating& r : cut_.block(b)) {
+  for (uint32_t b = 0; b < grid_.blocks(); ++b) {
+    const MfGroup users = user_group(grid_.user_group(b)), items = item_group(grid_.item_group(b));
+    for (const MfRating& r : grid_.block(b)) {
       rated.push_back(
-          {users.first + r.user * users.apart, items.first + r.item * items.apart - users_});
+          {users.first + r.user * users.stride, items.first + r.item * items.stride - users_});
     }
     // The blocks of one group of users are consecutive, so wait for the last of them.
-    if (cut_.item_group(b) + 1 < cut_.item_groups()) continue;
-    const auto& more = extra_pairs[cut_.user_group(b)];
+    if (grid_.item_group(b) + 1 < grid_.item_groups()) continue;
+    const auto& more = extra_pairs[grid_.user_group(b)];
     rated.insert(rated.end(), more.begin(), more.end());
     sort_pairs(rated);
     rated.erase(std::unique(rated.begin(), rated.end()), rated.end());
@@ -239,13 +239,13 @@ void MfTask::known(const std::function<void(std::string_view)>& write) const {
 
 BlockPlan MfTask::plan(uint32_t) const {
   BlockPlan plan;
-  for (uint32_t b = 0; b < cut_.blocks(); ++b) {
-    plan.blocks.push_back({static_cast<uint32_t>(cut_.block(b).size()), cut_.user_group(b),
-                           cut_.user_groups() + cut_.item_group(b)});
+  for (uint32_t b = 0; b < grid_.blocks(); ++b) {
+    plan.blocks.push_back({static_cast<uint32_t>(grid_.block(b).size()), grid_.user_group(b),
+                           grid_.user_groups() + grid_.item_group(b)});
     if (items_stay_) std::swap(plan.blocks.back().row_group, plan.blocks.back().column_group);
   }
   if (rotates()) plan.min_examples_to_move = 4 * partitions()[0].rows_in(0);
-  plan.in_order = options_.schedule.rises();
+  plan.in_order = options_.schedule.has_warmup();
   return plan;
 }
 
@@ -255,7 +255,7 @@ MfStep MfTask::step_for(float rate) const {
   step.biases = options_.biases;
   step.adagrad = options_.optimizer == Optimizer::adagrad;
   step.rate = rate;
-  step.first = adagrad_initial_sum_factor(options_.parallelism);
+  step.initial_adagrad_sum = adagrad_initial_sum_factor(options_.parallelism);
   step.l2 = options_.l2;
   step.bias_l2 = options_.bias_l2;
   step.mean = scale_.mean;
@@ -273,14 +273,14 @@ MfGroup MfTask::item_group(uint32_t group, uint32_t groups) const {
 
 std::vector<RowPartitions> MfTask::partitions() const {
   if (!rotates()) return {};
-  std::vector<RowPartitions> both = {{"users", 0, users_, cut_.user_groups()},
-                                     {"items", users_, items_, cut_.item_groups()}};
+  std::vector<RowPartitions> both = {{"users", 0, users_, grid_.user_groups()},
+                                     {"items", users_, items_, grid_.item_groups()}};
   if (items_stay_) std::swap(both[0], both[1]);
   return both;
 }
 
 std::array<Key, 2> MfTask::partitions_of(uint32_t block) const {
-  const Key users{cut_.user_group(block)}, items{cut_.item_group(block)};
+  const Key users{grid_.user_group(block)}, items{grid_.item_group(block)};
   return items_stay_ ? std::array{items, users} : std::array{users, items};
 }
 
@@ -301,7 +301,7 @@ double MfTask::train_rotating(const Work& work, const MfStep& step, Parameters& 
              later = partitions_of(work.last_known.value_or(work.block));
   for (const uint32_t t : {0, 1}) params.prefetch(TableId{t}, std::array{now[t], later[t]}, 0, 1);
   double sum = 0;
-  for (auto left = cut_.block(work.block); !left.empty();) {
+  for (auto left = grid_.block(work.block); !left.empty();) {
     const auto batch = next_batch(left, options_.batch);
     const auto [users, items] = partition_rows(work.block, Access::write, params);
     for (auto rest = batch; !rest.empty();) {
@@ -317,15 +317,15 @@ double MfTask::train_rotating(const Work& work, const MfStep& step, Parameters& 
 
 LossSum MfTask::train(const Work& work, Parameters& params) const {
   const uint32_t block = work.block, epoch = work.epoch;
-  HEMIOLA_CHECK(block < cut_.blocks());
+  HEMIOLA_CHECK(block < grid_.blocks());
   const MfStep step =
-      step_for(options_.rate * options_.schedule.at(epoch, (block + 1.0) / cut_.blocks()));
+      step_for(options_.rate * options_.schedule.at(epoch, (block + 1.0) / grid_.blocks()));
   const auto direct = params.direct(kFactors);
   const double sum = rotates() ? train_rotating(work, step, params)
                      : direct  ? train_direct(block, step, *direct, params)
                                : train_fetched(block, step, params);
   require_finite_loss(sum, "mf", epoch, options_.rate, options_.parallelism);
-  return {squared_units(sum), static_cast<double>(cut_.block(block).size())};
+  return {squared_units(sum), static_cast<double>(grid_.block(block).size())};
 }
 
 double MfTask::train_part(std::span<const MfRating> part, const RowPlaces& users,
@@ -345,10 +345,10 @@ double MfTask::train_part(std::span<const MfRating> part, const RowPlaces& users
 
 double MfTask::train_direct(uint32_t block, const MfStep& step, Parameters::Direct rows,
                             Parameters& params) const {
-  const RowPlaces users = places(rows, user_group(cut_.user_group(block))),
-                  items = places(rows, item_group(cut_.item_group(block)));
+  const RowPlaces users = places(rows, user_group(grid_.user_group(block))),
+                  items = places(rows, item_group(grid_.item_group(block)));
   double sum = 0;
-  for (auto left = cut_.block(block); !left.empty();) {
+  for (auto left = grid_.block(block); !left.empty();) {
     const auto part = next_batch(left, options_.batch);
     sum += train_part(part, users, items, step, params.latches(kFactors));
     params.step(part.size());
@@ -357,8 +357,8 @@ double MfTask::train_direct(uint32_t block, const MfStep& step, Parameters::Dire
 }
 
 double MfTask::train_fetched(uint32_t block, const MfStep& step, Parameters& params) const {
-  MfFetch fetch(kFactors, user_group(cut_.user_group(block)), item_group(cut_.item_group(block)));
-  auto left = cut_.block(block);
+  MfFetch fetch(kFactors, user_group(grid_.user_group(block)), item_group(grid_.item_group(block)));
+  auto left = grid_.block(block);
   auto part = next_batch(left, options_.batch);
   fetch.find(part);
   double sum = 0;
@@ -378,30 +378,30 @@ double MfTask::train_fetched(uint32_t block, const MfStep& step, Parameters& par
 
 double MfTask::baseline_loss() const {
   double sum = 0, ratings = 0;
-  for (uint32_t b = 0; b < cut_.blocks(); ++b) {
-    for (const MfRating& r : cut_.block(b)) sum += std::pow(r.value - scale_.mean, 2);
-    ratings += static_cast<double>(cut_.block(b).size());
+  for (uint32_t b = 0; b < grid_.blocks(); ++b) {
+    for (const MfRating& r : grid_.block(b)) sum += std::pow(r.value - scale_.mean, 2);
+    ratings += static_cast<double>(grid_.block(b).size());
   }
   return sum / ratings;
 }
 
 void MfTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {
-  const MfCut& cut = test_cut_.blocks() > 0 ? test_cut_ : cut_;
+  const MfBlockGrid& grid = test_grid_.blocks() > 0 ? test_grid_ : grid_;
   const uint32_t group = part / parts_of_group_, slice = part % parts_of_group_;
-  const uint32_t other_groups = cut.blocks() / staying_groups();
+  const uint32_t other_groups = grid.blocks() / staying_groups();
   if (rotates()) fetch_all(kMoving, other_groups, params);
   for (uint32_t other = 0; other < other_groups && test_.size() > 0; ++other) {
     const uint32_t u = items_stay_ ? other : group, i = items_stay_ ? group : other;
-    const auto all = cut.block(u * cut.item_groups() + i);
+    const auto all = grid.block(u * grid.item_groups() + i);
     const size_t begin = all.size() * slice / parts_of_group_;
     const auto ratings = all.subspan(begin, all.size() * (slice + 1) / parts_of_group_ - begin);
     if (rotates()) {
-      const auto [users, items] = partition_rows(u * cut.item_groups() + i, Access::read, params);
+      const auto [users, items] = partition_rows(u * grid.item_groups() + i, Access::read, params);
       sums[0] += squared_units(
           kernels_.squared_error(ratings.data(), ratings.size(), users, items, step_for(0)));
     } else {
-      sums[0] += squared_units(squared_error(ratings, user_group(u, cut.user_groups()),
-                                             item_group(i, cut.item_groups()), params));
+      sums[0] += squared_units(squared_error(ratings, user_group(u, grid.user_groups()),
+                                             item_group(i, grid.item_groups()), params));
     }
     sums[1] += static_cast<double>(ratings.size());
   }

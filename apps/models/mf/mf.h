@@ -7,7 +7,7 @@
 // one sum of squared gradients for the whole row (simd.cc cites the paper). `mean` and `unit`
 // normalise the ratings (MfScale).
 //
-// The ratings are divided into a grid of blocks, called the *cut* (cut.h). A block has the ratings
+// The ratings are divided into a grid of blocks (block_grid.h). A block has the ratings
 // of one group of users for one group of items. Training reaches a block's rows in one of three
 // ways: directly if the whole table is on this node, by fetching them for each batch (fetch.h), or
 // as two whole *partitions*, the rows of its group of users and of its group of items. The last
@@ -22,7 +22,7 @@
 #include <utility>
 #include <vector>
 
-#include "models/mf/cut.h"
+#include "models/mf/block_grid.h"
 #include "models/mf/fetch.h"
 #include "models/optimizer.h"
 #include "models/schedule.h"
@@ -42,7 +42,7 @@ struct MfOptions {
   uint32_t factors = 16;
   bool biases = true;
   Optimizer optimizer = Optimizer::adagrad;
-  float rate = 0;  // the learning rate; 0: usual_rate()
+  float rate = 0;  // the learning rate; 0: default_rate()
   RateSchedule schedule;
   float l2 = 0.05f;       // each rating adds this penalty for its two rows
   float bias_l2 = 0.02f;  // the same for their biases
@@ -62,11 +62,11 @@ struct MfOptions {
   Parallelism parallelism;  // how many workers there are, and how they synchronise
   uint64_t seed = 1;
 
-  float usual_rate() const { return optimizer == Optimizer::adagrad ? 0.05f : 0.01f; }
+  float default_rate() const { return optimizer == Optimizer::adagrad ? 0.05f : 0.01f; }
 };
 
 struct MfData {
-  RatingSpans train;  // not used after cut_for()
+  RatingSpans train;  // not used after build_train_grid()
   RatingSpans test;   // must outlive the task
   uint32_t users = 0;
   uint32_t items = 0;
@@ -84,16 +84,16 @@ bool items_stay(const MfData& data, const MfOptions& options);
 std::pair<uint32_t, uint32_t> groups_for(const MfData& data, const MfOptions& options);
 // These divide the training ratings and the test ratings into blocks, each in one sweep over the
 // ratings. They throw Error for an id that is out of range.
-void cut_for(const MfData& data, const MfOptions& options, MfCut& cut);
-void cut_test_for(const MfData& data, const MfOptions& options, MfCut& cut);
+void build_train_grid(const MfData& data, const MfOptions& options, MfBlockGrid& grid);
+void build_test_grid(const MfData& data, const MfOptions& options, MfBlockGrid& grid);
 
 // The training and evaluation code. Task (models/task.h) is the interface of all built-in models.
 // Its methods read and update the table through `params`.
 class MfTask : public Task {
  public:
-  // `cut` and `test` are what cut_for() and cut_test_for() have made of the same data; without them
-  // the task cuts them itself. Throws Error for an impossible setting.
-  MfTask(const MfData& data, const MfOptions& options, MfCut cut, MfCut test);
+  // `grid` and `test` are what build_train_grid() and build_test_grid() have made of the same data;
+  // without them the task builds the grids itself. Throws Error for an impossible setting.
+  MfTask(const MfData& data, const MfOptions& options, MfBlockGrid grid, MfBlockGrid test);
   MfTask(const MfData& data, const MfOptions& options);
 
   std::vector<TableSpec> tables() const override;
@@ -139,19 +139,21 @@ class MfTask : public Task {
   std::vector<Metric> metrics(std::span<const double> sums) const override;
 
   const MfScale& scale() const { return scale_; }
-  MfCut& cut() { return cut_; }
+  MfBlockGrid& grid() { return grid_; }
 
  private:
   // The parameters of the training kernel for this learning rate.
   MfStep step_for(float rate) const;
   // Converts a squared error from normalised ratings back to the original scale.
   double squared_units(double sum) const { return sum * scale_.unit * scale_.unit; }
-  uint32_t staying_groups() const { return items_stay_ ? cut_.item_groups() : cut_.user_groups(); }
+  uint32_t staying_groups() const {
+    return items_stay_ ? grid_.item_groups() : grid_.user_groups();
+  }
   // These return the keys of the rows in one of `groups` groups.
   MfGroup user_group(uint32_t group, uint32_t groups) const;
-  MfGroup user_group(uint32_t group) const { return user_group(group, cut_.user_groups()); }
+  MfGroup user_group(uint32_t group) const { return user_group(group, grid_.user_groups()); }
   MfGroup item_group(uint32_t group, uint32_t groups) const;
-  MfGroup item_group(uint32_t group) const { return item_group(group, cut_.item_groups()); }
+  MfGroup item_group(uint32_t group) const { return item_group(group, grid_.item_groups()); }
   // train_direct(), train_rotating() and train_fetched() train a block in the three ways described
   // at the top.
   double train_direct(uint32_t block, const MfStep& step, Parameters::Direct rows,
@@ -172,8 +174,8 @@ class MfTask : public Task {
                     const MfStep& step, Latches& latches) const;
 
   MfOptions options_;
-  MfCut cut_;
-  MfCut test_cut_;  // empty if the task is evaluated on the training data
+  MfBlockGrid grid_;
+  MfBlockGrid test_grid_;  // empty if the task is evaluated on the training data
   bool items_stay_;
   uint32_t parts_of_group_ = 1;  // evaluation parts for each staying group
   MfScale scale_;

@@ -187,13 +187,13 @@ TEST(Mf, A_step_ends_after_each_batch_and_at_the_end_of_a_block) {
 
 TEST(Mf, Every_rating_is_in_one_block_and_blocks_without_a_common_group_share_no_row) {
   const MfTestData train = planted(3'000, 70, 40, 6);
-  MfCut cut;
-  cut.cut(train.spans(), 5, 3, 1);
+  MfBlockGrid grid;
+  grid.build(train.spans(), 5, 3, 1);
   std::multiset<std::tuple<uint32_t, uint32_t, float>> want, got;
   for (size_t i = 0; i < 3'000; ++i) want.insert({train.users[i], train.items[i], train.values[i]});
-  for (uint32_t b = 0; b < cut.blocks(); ++b) {
-    for (const MfRating& r : cut.block(b)) {
-      got.insert({r.user * 5 + cut.user_group(b), r.item * 3 + cut.item_group(b), r.value});
+  for (uint32_t b = 0; b < grid.blocks(); ++b) {
+    for (const MfRating& r : grid.block(b)) {
+      got.insert({r.user * 5 + grid.user_group(b), r.item * 3 + grid.item_group(b), r.value});
     }
   }
   EXPECT_EQ(got, want);

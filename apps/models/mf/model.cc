@@ -16,13 +16,14 @@ RatingSpans spans(const Ratings& r) { return {r.user, r.item, r.value}; }
 
 // The range of all ratings that the model has learnt from, to which its predictions are clipped. It
 // is unknown if the run resumes a checkpoint of an earlier version.
-void add_rating_range(const MfCut& cut, const Learnt& learnt,
+void add_rating_range(const MfBlockGrid& grid, const InheritedState& inherited,
                       std::map<std::string, double>& facts) {
-  double lowest = cut.lowest(), highest = cut.highest();
-  if (!learnt.facts.empty()) {
-    if (!learnt.facts.contains(kLowestRating) || !learnt.facts.contains(kHighestRating)) return;
-    lowest = std::min(lowest, learnt.facts.at(kLowestRating));
-    highest = std::max(highest, learnt.facts.at(kHighestRating));
+  double lowest = grid.lowest(), highest = grid.highest();
+  if (!inherited.facts.empty()) {
+    if (!inherited.facts.contains(kLowestRating) || !inherited.facts.contains(kHighestRating))
+      return;
+    lowest = std::min(lowest, inherited.facts.at(kLowestRating));
+    highest = std::max(highest, inherited.facts.at(kHighestRating));
   }
   facts[kLowestRating] = lowest;
   facts[kHighestRating] = highest;
@@ -42,8 +43,8 @@ class MfModel final : public Model {
   }
   bool rotates() const override { return true; }
   void complete(DataOptions& data) override { hemiola::check(source_, data); }
-  std::vector<SearchRange> searched() const override {
-    return {rates_around(options_.usual_rate()), {"model.l2", 0.005, 0.5}, {"model.dim", 8, 128}};
+  std::vector<SearchRange> search_ranges() const override {
+    return {rates_around(options_.default_rate()), {"model.l2", 0.005, 0.5}, {"model.dim", 8, 128}};
   }
 
   LoadedTask load(const DataOptions& data, const RunShape& shape,
@@ -53,37 +54,38 @@ class MfModel final : public Model {
     options.seed = shape.seed;
     options.parallelism = shape.parallelism;
     options.schedule.set_epochs(shape.epochs);
-    if (const auto& facts = shape.learnt.facts; facts.contains("mean")) {
+    if (const auto& facts = shape.inherited.facts; facts.contains("mean")) {
       const auto unit = facts.find("unit");
       options.scale = {static_cast<float>(facts.at("mean")),
                        unit == facts.end() ? 1 : static_cast<float>(unit->second)};
     }
-    SourcedRatings loaded =
-        load_ratings(source_, data, shape.seed, shape.cache, shape.learnt.rows(0), run);
+    LoadedRatings loaded =
+        load_ratings(source_, data, shape.seed, shape.cache, shape.inherited.rows(0), run);
     auto ratings = std::make_shared<RatingsSplit>(std::move(loaded.split));
     const Ratings& train = ratings->train;
     const bool has_test = ratings->test.size() > 0;
     const MfData mf_data{spans(train),    spans(has_test ? ratings->test : train),
                          train.users,     train.items,
-                         loaded.held_out, known_to(shape.learnt.model, *ratings)};
+                         loaded.held_out, known_pairs_of(shape.inherited.model, *ratings)};
     const auto [users, items] = groups_for(mf_data, options);
-    const std::string cut_name = fmt::format("cut-{}x{}-{}", users, items, options.seed);
+    const std::string grid_name = fmt::format("cut-{}x{}-{}", users, items, options.seed);
     const uint64_t bytes = loaded.digest != 0 ? train.size() * sizeof(MfRating) : 0;
-    MfCut cut;
-    read_cached(shape.cache, cache_source_of_set(cut_name, loaded.digest, bytes), run, cut,
-                [&](MfCut& into, const Runner&) { cut_for(mf_data, options, into); });
-    add_rating_range(cut, shape.learnt, loaded.facts);
-    MfCut test;
+    MfBlockGrid grid;
+    read_cached(
+        shape.cache, cache_source_of_set(grid_name, loaded.digest, bytes), run, grid,
+        [&](MfBlockGrid& into, const Runner&) { build_train_grid(mf_data, options, into); });
+    add_rating_range(grid, shape.inherited, loaded.facts);
+    MfBlockGrid test;
     if (has_test) {
       const uint64_t test_bytes = loaded.digest != 0 ? ratings->test.size() * sizeof(MfRating) : 0;
       const char* prefix = options.parallelism.rotating_nodes > 1 ? "test-in-pieces-" : "test-";
-      read_cached(shape.cache, cache_source_of_set(prefix + cut_name, loaded.digest, test_bytes),
-                  run, test,
-                  [&](MfCut& into, const Runner&) { cut_test_for(mf_data, options, into); });
+      read_cached(
+          shape.cache, cache_source_of_set(prefix + grid_name, loaded.digest, test_bytes), run,
+          test, [&](MfBlockGrid& into, const Runner&) { build_test_grid(mf_data, options, into); });
     }
-    auto task = std::make_unique<MfTask>(mf_data, options, std::move(cut), std::move(test));
-    const auto was_read = memory_limit(
-        shape.cache, [cut = &task->cut()](DataFields& f) { cut->fields(f); }, train.size());
+    auto task = std::make_unique<MfTask>(mf_data, options, std::move(grid), std::move(test));
+    const auto on_examples_read = memory_limit(
+        shape.cache, [grid = &task->grid()](DataFields& f) { grid->fields(f); }, train.size());
     // The task has its own reordered copy of the ratings, so these can be freed. An evaluation on
     // the training data uses only their number.
     ratings->train.user = {}, ratings->train.item = {}, ratings->train.value = {};
@@ -93,7 +95,7 @@ class MfModel final : public Model {
             {row_names(*ratings)},
             std::move(loaded.evaluated_on),
             loaded.digest,
-            was_read,
+            on_examples_read,
             std::move(loaded.facts)};
   }
 

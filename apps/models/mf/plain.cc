@@ -19,7 +19,8 @@ float error_of(float value, const float* p, const float* q, const MfStep& step) 
 
 float rate_of(const float* row, const MfStep& step) {
   if (!step.adagrad) return step.rate;
-  return step.rate / std::sqrt(step.first + row[step.factors + (step.biases ? 1 : 0)]);
+  return step.rate /
+         std::sqrt(step.initial_adagrad_sum + row[step.factors + (step.biases ? 1 : 0)]);
 }
 
 void train_one(float e, float* p, float* q, const MfStep& step) {

@@ -9,10 +9,10 @@ std::unique_ptr<UserItems> rating_predictor(const ModelReader& model) {
   if (factors + (biases ? 1 : 0) != model.table("factors").columns) {
     manifest_contradicts(model, "its table is not of the size that its facts ask for");
   }
-  UserItems::Stars stars{mean, unit, biases};
-  stars.lowest = static_cast<float>(fact_or(model, kLowestRating, stars.lowest));
-  stars.highest = static_cast<float>(fact_or(model, kHighestRating, stars.highest));
-  return std::make_unique<UserItems>(model, stars);
+  UserItems::RatingScale rating_scale{mean, unit, biases};
+  rating_scale.lowest = static_cast<float>(fact_or(model, kLowestRating, rating_scale.lowest));
+  rating_scale.highest = static_cast<float>(fact_or(model, kHighestRating, rating_scale.highest));
+  return std::make_unique<UserItems>(model, rating_scale);
 }
 
 }  // namespace hemiola

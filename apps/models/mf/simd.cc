@@ -79,7 +79,8 @@ struct UpdateRows {
 };
 
 HEMIOLA_INLINE float rate_of(const MfStep& step, float sum_of_squares) {
-  return step.adagrad ? step.rate / __builtin_sqrtf(step.first + sum_of_squares) : step.rate;
+  return step.adagrad ? step.rate / __builtin_sqrtf(step.initial_adagrad_sum + sum_of_squares)
+                      : step.rate;
 }
 
 HEMIOLA_INLINE float not_negative(float x) { return x < 0 ? 0 : x; }

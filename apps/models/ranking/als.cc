@@ -42,7 +42,7 @@ BlockPlan AlsTask::plan(uint32_t) const {
 }
 
 // Returns the solver for this epoch. Its Gram matrix covers all fixed rows that have clicks.
-LeastSquares& AlsTask::squares_for(uint32_t epoch, Parameters& params) const {
+LeastSquares& AlsTask::solver_for(uint32_t epoch, Parameters& params) const {
   struct EpochSolver : LeastSquares {
     using LeastSquares::LeastSquares;
     uint32_t epoch = 0;
@@ -61,7 +61,7 @@ LeastSquares& AlsTask::squares_for(uint32_t epoch, Parameters& params) const {
       keys.push_back(fits_users ? item_key(r) : Key{r});
     }
     find_rows(keys, Access::read, params, rows);
-    solver->add_others(rows);
+    solver->add_fixed_rows(rows);
     params.release_rows();
   }
   solver->epoch = epoch;
@@ -78,7 +78,7 @@ LossSum AlsTask::train(const Work& work, Parameters& params) const {
   LossSum loss{0, static_cast<double>(end - begin)};
   std::vector<Key> own, others;
   std::vector<float*> rows, clicked;
-  LeastSquares& solver = squares_for(work.epoch, params);
+  LeastSquares& solver = solver_for(work.epoch, params);
   for (size_t at = begin; at < end; at += options_.batch) {
     const size_t batch = std::min<size_t>(options_.batch, end - at);
     own.clear(), others.clear();
@@ -104,7 +104,7 @@ LossSum AlsTask::train(const Work& work, Parameters& params) const {
     }
     params.step(batch);
   }
-  return finite(loss, work);
+  return require_finite(loss, work);
 }
 
 }  // namespace hemiola

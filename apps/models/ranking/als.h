@@ -39,7 +39,7 @@ class AlsTask final : public RankingTask {
   // The index of the block's first click.
   size_t begin_of(uint32_t block) const { return clicks_.size() * block / blocks_; }
   // This worker's solver for the epoch, built on first use from the rows that are fixed in it.
-  LeastSquares& squares_for(uint32_t epoch, Parameters& params) const;
+  LeastSquares& solver_for(uint32_t epoch, Parameters& params) const;
 
   Clicks by_item_;  // the clicks, with users and items swapped
   // If this run resumes an earlier one: the clicks that were only in the earlier data. They were

@@ -41,28 +41,28 @@ void expect_the_minimum_after_each_epoch(const Clicks& clicks) {
 }
 
 TEST(Als, Epochs_minimise_the_loss_over_all_pairs_alternately_for_users_and_for_items) {
-  expect_the_minimum_after_each_epoch(Clicks(circles(500, 15, 9).train, 0));
+  expect_the_minimum_after_each_epoch(Clicks(community_clicks(500, 15, 9).train, 0));
 }
 
 TEST(Als, Each_click_counts_in_the_loss_with_its_weight) {
-  Ratings clicks = circles(500, 15, 9).train;
+  Ratings clicks = community_clicks(500, 15, 9).train;
   for (size_t i = 0; i < clicks.size(); ++i) clicks.value[i] = 0.25F * static_cast<float>(i % 7);
   expect_the_minimum_after_each_epoch(Clicks::with_weights(clicks, 0));
 }
 
 TEST(Als, Communities_are_learnt_identically_with_direct_access_and_access_by_pointer) {
-  const AlsTask task = ranking_of(circles(200, 100, 20), {.factors = 8, .batch = 100});
+  const AlsTask task = ranking_of(community_clicks(200, 100, 20), {.factors = 8, .batch = 100});
   Learner direct(task), by_pointer(task, true);
-  EXPECT_LT(direct.measured().at("auc"), 0.6);
+  EXPECT_LT(direct.evaluate().at("auc"), 0.6);
   for (uint32_t e = 0; e < 20; ++e) EXPECT_EQ(direct.epoch(e).sum, by_pointer.epoch(e).sum);
   for (uint32_t key = 0; key < 300; ++key) ASSERT_EQ(direct.row(key), by_pointer.row(key)) << key;
-  EXPECT_EQ(direct.measured(), by_pointer.measured());
-  EXPECT_GT(direct.measured().at("auc"), 0.86);
-  EXPECT_GT(direct.measured().at("hit10"), 0.7);
+  EXPECT_EQ(direct.evaluate(), by_pointer.evaluate());
+  EXPECT_GT(direct.evaluate().at("auc"), 0.86);
+  EXPECT_GT(direct.evaluate().at("hit10"), 0.7);
 }
 
 TEST(Als, Each_click_is_in_one_block) {
-  const RatingsSplit split = circles(500, 50, 10);
+  const RatingsSplit split = community_clicks(500, 50, 10);
   const AlsTask task = ranking_of(split, {.batch = 8});
   uint32_t examples = 0;
   for (const BlockSpec& block : task.plan(3).blocks) examples += block.examples;
@@ -80,7 +80,7 @@ TEST(Als, A_single_click_is_learnt_with_or_without_a_penalty) {
 }
 
 TEST(Als, A_resumed_model_also_trains_on_its_earlier_clicks_except_those_in_the_test_set) {
-  const RatingsSplit all = circles(200, 100, 20);
+  const RatingsSplit all = community_clicks(200, 100, 20);
   RatingsSplit new_data{{.users = 200, .items = 100}, all.test};
   RankingOptions options{.factors = 8};
   for (size_t i = 0; i < all.train.size(); ++i) {
@@ -91,7 +91,7 @@ TEST(Als, A_resumed_model_also_trains_on_its_earlier_clicks_except_those_in_the_
     const AlsTask task = ranking_of(new_data, options);
     Learner run(task);
     for (uint32_t e = 0; e < 10; ++e) run.epoch(e);
-    return run.measured().at("auc");
+    return run.evaluate().at("auc");
   };
   const double auc_with_earlier_clicks = auc();
   for (size_t i = 0; i < 500; ++i) options.known.push_back({all.test.user[i], all.test.item[i]});

@@ -113,7 +113,7 @@ LossSum BprTask::train(const Work& work, Parameters& params) const {
     }
     params.step(batch);
   }
-  return finite(loss, work);
+  return require_finite(loss, work);
 }
 
 }  // namespace hemiola

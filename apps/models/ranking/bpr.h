@@ -19,7 +19,7 @@ class BprTask final : public RankingTask {
  public:
   using RankingTask::RankingTask;
   // The default settings for this loss: the L2 penalty, the learning rate and the clicks per step.
-  static RankingOptions usual() { return {.l2 = 0.03f, .rate = 0.2f, .batch = 512}; }
+  static RankingOptions default_options() { return {.l2 = 0.03f, .rate = 0.2f, .batch = 512}; }
 
   std::vector<TableSpec> tables() const override;
   std::vector<SamplerSpec> samplers() const override;  // how negatives are drawn

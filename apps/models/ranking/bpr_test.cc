@@ -38,20 +38,20 @@ TEST(Bpr, A_step_goes_down_the_gradient_of_the_loss) {
 }
 
 TEST(Bpr, Communities_are_learnt_identically_with_direct_access_and_access_by_pointer) {
-  const auto task = ranking_of<BprTask>(circles(200, 100, 20),
+  const auto task = ranking_of<BprTask>(community_clicks(200, 100, 20),
                                         {.factors = 8, .l2 = 0.03f, .rate = 0.2f, .batch = 100});
   Learner direct(task), by_pointer(task, true);
-  EXPECT_LT(direct.measured().at("auc"), 0.6);
+  EXPECT_LT(direct.evaluate().at("auc"), 0.6);
   for (uint32_t e = 0; e < 20; ++e) EXPECT_EQ(direct.epoch(e).sum, by_pointer.epoch(e).sum);
   for (uint32_t key = 0; key < 300; ++key) ASSERT_EQ(direct.row(key), by_pointer.row(key)) << key;
   EXPECT_GT(by_pointer.params.prefetched(), 0U);
-  EXPECT_EQ(direct.measured(), by_pointer.measured());
-  EXPECT_GT(direct.measured().at("auc"), 0.86);
-  EXPECT_GT(direct.measured().at("hit10"), 0.7);
+  EXPECT_EQ(direct.evaluate(), by_pointer.evaluate());
+  EXPECT_GT(direct.evaluate().at("auc"), 0.86);
+  EXPECT_GT(direct.evaluate().at("hit10"), 0.7);
 }
 
 TEST(Bpr, Each_click_is_in_one_block) {
-  const RatingsSplit split = circles(500, 50, 10);
+  const RatingsSplit split = community_clicks(500, 50, 10);
   const auto task = ranking_of<BprTask>(split, {.batch = 8});
   uint32_t examples = 0;
   for (const BlockSpec& block : task.plan(3).blocks) examples += block.examples;

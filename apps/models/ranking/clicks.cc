@@ -36,8 +36,8 @@ Clicks Clicks::transposed() const {
   return other;
 }
 
-Clicks Clicks::with_weights(const Ratings& ratings, float least) {
-  Clicks clicks(ratings, least);
+Clicks Clicks::with_weights(const Ratings& ratings, float min_rating) {
+  Clicks clicks(ratings, min_rating);
   clicks.weights_.resize(clicks.size());
   for (size_t i = 0; i < ratings.size(); ++i) {
     const float weight = ratings.value[i];
@@ -45,17 +45,17 @@ Clicks Clicks::with_weights(const Ratings& ratings, float least) {
       throw Error("each click needs a weight of 0 or more, but one has " +
                   (weight < 0 ? number_text(weight) : "none"));
     }
-    if (weight < least) continue;
+    if (weight < min_rating) continue;
     clicks.weights_[clicks.place_of(ratings.user[i], ratings.item[i])] += weight;
   }
   return clicks;
 }
 
-Clicks::Clicks(const Ratings& ratings, float least, const Clicks& others) {
+Clicks::Clicks(const Ratings& ratings, float min_rating, const Clicks& excluded) {
   fill(ratings.users, ratings.items, [&](auto&& emit) {
     for (size_t i = 0; i < ratings.size(); ++i) {
       const uint32_t user = ratings.user[i], item = ratings.item[i];
-      if (ratings.value[i] >= least && !others.has(user, item)) emit(user, item);
+      if (ratings.value[i] >= min_rating && !excluded.has(user, item)) emit(user, item);
     }
   });
   size_t kept = 0;

@@ -11,27 +11,27 @@
 
 namespace hemiola {
 
-// Returns how many of the values in `rising`, which are in ascending order, are at most `value`.
+// Returns how many of the ascending values in `sorted` are at most `value`.
 // The binary search is branch-free, because its branches could not be predicted.
 template <class T>
-size_t count_up_to(std::span<const T> rising, T value) {
-  if (rising.empty()) return 0;
+size_t count_up_to(std::span<const T> sorted, T value) {
+  if (sorted.empty()) return 0;
   size_t at = 0;
-  for (size_t n = rising.size(); n > 1; n -= n / 2)
-    at = value >= rising[at + n / 2] ? at + n / 2 : at;
-  return at + (value >= rising[at]);
+  for (size_t n = sorted.size(); n > 1; n -= n / 2)
+    at = value >= sorted[at + n / 2] ? at + n / 2 : at;
+  return at + (value >= sorted[at]);
 }
 
 class Clicks {
  public:
   Clicks() {}
-  // Makes a click of each rating (a user, an item and a value) whose value is at least `least`,
-  // unless `others` already has that click.
-  Clicks(const Ratings& ratings, float least, const Clicks& others = {});
+  // Makes a click of each rating (a user, an item and a value) whose value is at least
+  // `min_rating`, unless `excluded` already has that click.
+  Clicks(const Ratings& ratings, float min_rating, const Clicks& excluded = {});
 
   // Like the constructor, but the value of each rating is the weight of its click, and the weights
   // of a repeated click add up. Throws Error if a weight is missing or negative.
-  static Clicks with_weights(const Ratings& ratings, float least);
+  static Clicks with_weights(const Ratings& ratings, float min_rating);
 
   // The same clicks with users and items exchanged.
   Clicks transposed() const;

@@ -187,7 +187,7 @@ class ExtendedModel {
       for (uint32_t r = 0; r < rows_.rows; ++r) {
         if ((r < users_) != is_user && is_fitted_[r]) others.push_back(at(r));
       }
-      solver_->add_others(std::exchange(others, {}));
+      solver_->add_fixed_rows(std::exchange(others, {}));
     }
     for (const Event& event : events) others.push_back(at(event.other));
     std::ranges::sort(others);

@@ -19,7 +19,7 @@ constexpr size_t kRankedAtOnce = 512;
 struct RankingStep {
   size_t factors = 0;      // a row has this many, then one sum of squared gradients for AdaGrad
   float rate = 0, l2 = 0;  // the learning rate, and the weight of the L2 penalty
-  float first = 0;         // added to AdaGrad's sum before its square root is taken
+  float initial_adagrad_sum = 0;  // added to AdaGrad's sum before its square root is taken
 };
 
 struct RankingKernels {
@@ -31,10 +31,10 @@ struct RankingKernels {
   void (*score)(const float* one, float* const* rows, size_t n, size_t factors,
                 float* out) = nullptr;
   // out[u * kRankedAtOnce + i] = users[u] . items[i], for m users and n <= kRankedAtOnce items. The
-  // rounding of a score does not depend on the positions u and i. `room` is scratch memory for
+  // rounding of a score does not depend on the positions u and i. `scratch` has room for
   // kRankedAtOnce * factors floats.
   void (*score_all)(float* const* users, size_t m, float* const* items, size_t n, size_t factors,
-                    float* room, float* out) = nullptr;
+                    float* scratch, float* out) = nullptr;
   // How many of n scores are at least `least`.
   size_t (*count)(const float* scores, size_t n, float least) = nullptr;
   // sum += weights[i] * rows[i], for n rows.

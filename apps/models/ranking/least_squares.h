@@ -31,7 +31,7 @@ class LeastSquares {
   LeastSquares(const LeastSquares&) = delete;
 
   // Adds fixed rows to the Gram matrix.
-  void add_others(Rows others);
+  void add_fixed_rows(Rows fixed_rows);
 
   struct Solution {
     std::span<const float> change;  // valid until the next call
@@ -40,21 +40,21 @@ class LeastSquares {
   // Returns the change of `row` after `steps` conjugate gradient steps; it reaches the minimum if
   // `steps` equals `factors`. `clicked` holds the fixed rows of its clicks. The first
   // weights.size() clicks have these `weights`, and the remaining ones have the weight 1.
-  // REQUIRES: the rows `clicked` were passed to add_others().
+  // REQUIRES: the rows `clicked` were passed to add_fixed_rows().
   Solution solve(const float* row, Rows clicked, size_t steps, std::span<const float> weights = {});
 
  private:
-  // Sets `slope` to half the gradient of the loss at `row`, with `wanted` as the target score of a
-  // click. Returns the weighted sum of the clicks' scores.
-  float slope_at(const float* row, Rows clicked, std::span<const float> weights, float wanted,
-                 std::vector<float>& slope) const;
+  // Sets `gradient` to half the gradient of the loss at `row`, with `wanted` as the target score of
+  // a click. Returns the weighted sum of the clicks' scores.
+  float gradient_at(const float* row, Rows clicked, std::span<const float> weights, float wanted,
+                    std::vector<float>& gradient) const;
 
   const size_t factors_;
   const float unclicked_, penalty_;
-  std::vector<float> square_;  // unclicked * the Gram matrix, plus the penalty on the diagonal
-  std::vector<float*> square_rows_;  // pointers to the rows of square_
+  std::vector<float> gram_;        // unclicked * the Gram matrix, plus the penalty on the diagonal
+  std::vector<float*> gram_rows_;  // pointers to the rows of gram_
   // The conjugate gradient method's solution, residual, search direction, and matrix * direction.
-  std::vector<float> change_, slope_, direction_, curvature_;
+  std::vector<float> change_, gradient_, direction_, curvature_;
 };
 
 }  // namespace hemiola

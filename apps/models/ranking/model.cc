@@ -138,7 +138,7 @@ class RankingModel final : public Model {
   }
   void complete(DataOptions& data) override {
     hemiola::check(source_, data);
-    const RankingOptions defaults = bpr() ? BprTask::usual() : RankingOptions();
+    const RankingOptions defaults = bpr() ? BprTask::default_options() : RankingOptions();
     if (!l2_) l2_ = {defaults.l2};
     options_.l2 = l2_->value;
     if (options_.rate == 0) options_.rate = defaults.rate;
@@ -146,7 +146,7 @@ class RankingModel final : public Model {
     if (bpr() || options_.rate <= 1.9F) return;
     throw Error("`train.learning_rate` must be at most 1.9, unless model.loss = \"bpr\"");
   }
-  std::vector<SearchRange> searched() const override {
+  std::vector<SearchRange> search_ranges() const override {
     if (bpr())
       return {{"train.learning_rate", 0.02, 2}, {"model.l2", 0.003, 0.3}, {"model.dim", 8, 128}};
     return {{"model.unclicked", 0.003, 0.5}, {"model.l2", 0.1, 2}, {"model.dim", 8, 128}};
@@ -157,12 +157,12 @@ class RankingModel final : public Model {
     RankingOptions options = options_;
     options.seed = shape.seed;
     options.parallelism = shape.parallelism;
-    SourcedRatings source =
-        load_ratings(source_, data, shape.seed, shape.cache, shape.learnt.rows(0), run);
+    LoadedRatings source =
+        load_ratings(source_, data, shape.seed, shape.cache, shape.inherited.rows(0), run);
     options.knows_test = source.held_out;
     const auto loaded = std::make_shared<RatingsSplit>(std::move(source.split));
     RatingsSplit& ratings = *loaded;
-    options.known = known_to(shape.learnt.model, ratings);
+    options.known = known_pairs_of(shape.inherited.model, ratings);
     const auto below_min_rating =
         static_cast<size_t>(std::count_if(ratings.train.value.begin(), ratings.train.value.end(),
                                           [&](float value) { return value < options.min_rating; }));
@@ -182,7 +182,7 @@ class RankingModel final : public Model {
             std::move(task),
             text,
             {names},
-            measured_text(test_clicks, "clicks"),
+            evaluated_on_text(test_clicks, "clicks"),
             source.digest,
             {},
             std::move(source.facts)};
@@ -200,7 +200,7 @@ class RankingModel final : public Model {
     ScoredFile scored;
     const Ratings clicks = recommender.score(data.columns, wanted, scored);
     scored.examples = "clicks";
-    scored.measured = clicks.size();
+    scored.evaluated = clicks.size();
     scored.quality =
         evaluate_on_clicks(clicks, recommender, {.min_rating = options_.min_rating}, wanted.run);
     return scored;

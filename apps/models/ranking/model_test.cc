@@ -36,7 +36,7 @@ TEST_F(RankingAnswers, Recommendations_leave_out_the_items_that_the_user_clicked
 }
 
 TEST_F(RankingAnswers, A_user_without_clicks_is_reported_as_unknown) {
-  EXPECT_EQ(refusal_of([&] { ask({.user = "1"}, {"1"}); }), "no user 1 in the training data");
+  EXPECT_EQ(error_message_of([&] { ask({.user = "1"}, {"1"}); }), "no user 1 in the training data");
 }
 
 TEST_F(RankingAnswers, A_requested_item_is_scored_even_if_the_user_clicked_it) {
@@ -62,7 +62,7 @@ TEST_F(RankingAnswers, A_file_is_scored_and_its_new_clicks_are_ranked_as_in_trai
 TEST_F(RankingAnswers, A_click_on_an_unknown_item_is_a_miss) {
   const ScoredFile scored = score("0 77\n");
   EXPECT_EQ(written_, "0\n");
-  EXPECT_EQ(scored.measured, 1U);
+  EXPECT_EQ(scored.evaluated, 1U);
   ASSERT_EQ(scored.quality.size(), 3U);
   for (const Metric& m : scored.quality) EXPECT_EQ(m.value, 0) << m.name;
 }

@@ -35,7 +35,7 @@ void plain_step(float* const* rows, float pull, const RankingStep& step, float* 
     for (size_t r = 0; r < 3; ++r) {
       const float minus_gradient = pull * direction[r] - step.l2 * rows[r][c];
       squares[r] += minus_gradient * minus_gradient;
-      to[r][c] += minus_gradient * step.rate / std::sqrt(step.first + rows[r][n]);
+      to[r][c] += minus_gradient * step.rate / std::sqrt(step.initial_adagrad_sum + rows[r][n]);
     }
   }
   for (size_t r = 0; r < 3; ++r) to[r][n] += squares[r] / static_cast<float>(n);

@@ -82,12 +82,12 @@ RankingTask::RankingTask(Clicks clicks, std::optional<Clicks> tested, const Rank
       items_(clicks.items()),
       clicks_(std::move(clicks)),
       test_(std::move(tested)),
-      offered_(items_) {
+      has_training_click_(items_) {
   if (clicks_.size() == 0) {
     throw Error("ranking: there are no clicks to train on; lower model.min_rating");
   }
   for (uint32_t user = 0; user < users_; ++user) {
-    for (const uint32_t item : clicks_.of(user)) offered_[item] = true;
+    for (const uint32_t item : clicks_.of(user)) has_training_click_[item] = true;
   }
   step_scaling_note_ = apply_step_scaling(
       options_, step_scaling_for_rows(options_.parallelism, options_.batch, true, clicks_.size()));
@@ -143,7 +143,7 @@ void RankingTask::find_rows(std::span<const Key> keys, Access access, Parameters
   }
 }
 
-LossSum RankingTask::finite(LossSum loss, const Work& work) {
+LossSum RankingTask::require_finite(LossSum loss, const Work& work) {
   if (!std::isfinite(loss.sum)) {
     throw Error(fmt::format("ranking: the loss is not a finite number in epoch {}: training "
                             "diverged; lower train.learning_rate",
@@ -162,7 +162,7 @@ size_t RankingTask::metric_sums() const { return kSums; }
 void RankingTask::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {
   std::vector<uint32_t> unclicked_items;
   for (uint32_t item = 0; item < items_; ++item) {
-    if (!offered_[item]) unclicked_items.push_back(item);
+    if (!has_training_click_[item]) unclicked_items.push_back(item);
   }
   const auto rest = std::span(evaluated_users_).subspan(size_t{part} * kUsersInPart);
   const auto users = rest.first(std::min<size_t>(rest.size(), kUsersInPart));

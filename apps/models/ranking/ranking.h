@@ -90,7 +90,7 @@ class RankingTask : public Task {
                         std::vector<float*>& out);
   // Returns `loss`, a training loss summed over examples, or throws Error if it is not finite.
   // `work` says on which part of the data and in which epoch the loss was computed.
-  static LossSum finite(LossSum loss, const Work& work);
+  static LossSum require_finite(LossSum loss, const Work& work);
 
   RankingOptions options_;
   const uint32_t users_, items_;
@@ -100,7 +100,7 @@ class RankingTask : public Task {
 
  private:
   std::optional<Clicks> test_;
-  std::vector<bool> offered_;              // by item: somebody clicked it in the training set
+  std::vector<bool> has_training_click_;   // by item
   std::vector<uint32_t> evaluated_users_;  // the users that are evaluated
 };
 

@@ -20,16 +20,16 @@ inline void add(Ratings& to, uint32_t user, uint32_t item) {
   to.user.push_back(user), to.item.push_back(item), to.value.push_back(1);
 }
 
-// Users and items belong to five communities ("circles"). Nine of ten clicks are drawn from the
+// Users and items belong to five communities. Nine of ten clicks are drawn from the
 // user's own community, and the others from all. Each user has `clicks` clicks, a fifth of which go
 // into the test set.
-inline RatingsSplit circles(uint32_t users, uint32_t items, uint32_t clicks) {
+inline RatingsSplit community_clicks(uint32_t users, uint32_t items, uint32_t clicks) {
   RatingsSplit split;
   Random random(7);
   for (uint32_t i = 0; i < users * clicks; ++i) {
     const uint32_t user = i % users, any = static_cast<uint32_t>(random.below(items / 5)) * 5;
-    const auto circle = random.chance(0.9) ? user % 5 : static_cast<uint32_t>(random.below(5));
-    add(i < users * clicks / 5 ? split.test : split.train, user, any + circle);
+    const auto community = random.chance(0.9) ? user % 5 : static_cast<uint32_t>(random.below(5));
+    add(i < users * clicks / 5 ? split.test : split.train, user, any + community);
   }
   for (Ratings* r : {&split.train, &split.test}) r->users = users, r->items = items;
   return split;
@@ -65,7 +65,7 @@ struct Learner {
   }
   // Evaluates the model, and returns the metrics by name. The evaluation is divided into parts,
   // each of which adds to the `sums` from which the metrics are computed.
-  std::map<std::string, double> measured() {
+  std::map<std::string, double> evaluate() {
     std::vector<double> sums(task.metric_sums());
     for (uint32_t p = 0; p < task.evaluation_parts(); ++p) task.evaluate(p, params, sums);
     std::map<std::string, double> all;

@@ -13,7 +13,7 @@ namespace hemiola {
 namespace {
 
 TEST(Ranking, The_metrics_agree_with_those_computed_from_a_sorted_list) {
-  const AlsTask task = ranking_of(circles(60, 40, 12), {.factors = 6});
+  const AlsTask task = ranking_of(community_clicks(60, 40, 12), {.factors = 6});
   Learner run(task);
   run.epoch(0);
   double users = 0, auc = 0, hit = 0, ndcg = 0;
@@ -35,19 +35,19 @@ TEST(Ranking, The_metrics_agree_with_those_computed_from_a_sorted_list) {
     if (test_items == 0) continue;
     ++users, auc += ordered_pairs / pairs, hit += gain > 0, ndcg += gain / ideal_gain;
   }
-  const auto measured = run.measured();
+  const auto measured = run.evaluate();
   EXPECT_NEAR(measured.at("auc"), auc / users, 1e-9);
   EXPECT_NEAR(measured.at("hit10"), hit / users, 1e-9);
   EXPECT_NEAR(measured.at("ndcg10"), ndcg / users, 1e-9);
 }
 
 TEST(Ranking, The_auc_is_0_when_all_scores_are_tied) {
-  const AlsTask task = ranking_of(circles(60, 40, 12), {});
+  const AlsTask task = ranking_of(community_clicks(60, 40, 12), {});
   Learner run(task);
   for (uint32_t key = 0; key < 100; ++key) {
     for (float& v : run.tables.row(kTable, Key{key})) v = 1;
   }
-  EXPECT_EQ(run.measured().at("auc"), 0);
+  EXPECT_EQ(run.evaluate().at("auc"), 0);
 }
 
 TEST(Ranking, The_known_items_text_lists_the_clicked_items_of_each_user) {
@@ -61,7 +61,7 @@ TEST(Ranking, An_empty_training_set_and_a_loss_that_is_not_finite_are_errors) {
   const RatingsSplit low{{{0}, {0}, {3}, 1, 2}, {}};
   EXPECT_EQ(test::error_of([&] { ranking_of(low, {.min_rating = 4}); }),
             "ranking: there are no clicks to train on; lower model.min_rating");
-  const AlsTask diverging = ranking_of(circles(50, 50, 10), {.rate = 1e30f});
+  const AlsTask diverging = ranking_of(community_clicks(50, 50, 10), {.rate = 1e30f});
   Learner run(diverging);
   EXPECT_EQ(test::error_of([&] {
               for (uint32_t e = 0; e < 9; ++e) run.epoch(e);
@@ -82,7 +82,7 @@ TEST(SlowRanking, MovieLens_100k_is_ranked_well) {
   const AlsTask task = ranking_of(split, {});
   Learner run(task);
   for (uint32_t e = 0; e < 15; ++e) run.epoch(e);
-  const auto measured = run.measured();
+  const auto measured = run.evaluate();
   std::printf("auc %.4f hit10 %.4f ndcg10 %.4f\n", measured.at("auc"), measured.at("hit10"),
               measured.at("ndcg10"));
   EXPECT_GT(measured.at("auc"), 0.91);

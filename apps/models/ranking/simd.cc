@@ -46,11 +46,11 @@ struct Users {
 };
 
 void score_all(float* const* users, size_t m, float* const* items, size_t n, size_t factors,
-               float* room, float* out) {
+               float* scratch, float* out) {
   constexpr size_t kRegistersPerRow = kWidth == 16 ? 4 : 2;
   using Matrix = Packed<kRegistersPerRow, kWidth>;
-  Matrix::pack_columns({items}, n, factors, 0, factors, room);
-  Matrix::multiply(Users{users}, m, factors, room, n, 1, out, kRankedAtOnce, false);
+  Matrix::pack_columns({items}, n, factors, 0, factors, scratch);
+  Matrix::multiply(Users{users}, m, factors, scratch, n, 1, out, kRankedAtOnce, false);
 }
 
 size_t count(const float* scores, size_t n, float least) {
@@ -107,7 +107,7 @@ void step(float* const* rows, float pull, const RankingStep& options, float* con
   float rate[3], tail_squares[3] = {};
 #pragma GCC unroll 3
   for (size_t r = 0; r < 3; ++r)
-    rate[r] = options.rate / __builtin_sqrtf(options.first + rows[r][n]);
+    rate[r] = options.rate / __builtin_sqrtf(options.initial_adagrad_sum + rows[r][n]);
   Floats<kW> squares[3] = {};
   size_t c = 0;
   for (; c + kW <= n; c += kW) step_part<kW>(rows, c, pull, options.l2, rate, to, squares);

@@ -68,7 +68,7 @@ double spearman(std::span<const double> a, std::span<const double> b) {
 
 // For each analogy: the vector b - a + c, and its product with d. A word with a larger product
 // ranks above d.
-struct WordEvaluation::Asked {
+struct WordEvaluation::Targets {
   std::vector<float> target;
   std::vector<float> answer_score;
 };
@@ -78,7 +78,7 @@ WordEvaluation::WordEvaluation(const WordQuestions& questions, TableId table, ui
                                const Word2VecKernels& kernels)
     : table_(table),
       dim_(dim),
-      answers_(std::min(words, analogy_words)),
+      candidate_count_(std::min(words, analogy_words)),
       sets_(questions.similarity),
       kernels_(kernels) {
   const auto check = [&](uint32_t word) {
@@ -86,10 +86,11 @@ WordEvaluation::WordEvaluation(const WordQuestions& questions, TableId table, ui
     throw Error(
         fmt::format("word2vec: a question asks for word {}; there are only {} words", word, words));
   };
-  const auto add_analogies = [&](std::span<const Four> kind) {
-    for (const Four& analogy : kind) {
+  const auto add_analogies = [&](std::span<const Analogy> kind) {
+    for (const Analogy& analogy : kind) {
       for (const uint32_t word : analogy) check(word);
-      const bool common = std::ranges::all_of(analogy, [&](uint32_t w) { return w < answers_; });
+      const bool common =
+          std::ranges::all_of(analogy, [&](uint32_t w) { return w < candidate_count_; });
       if (common) analogies_.push_back(analogy);
     }
   };
@@ -107,14 +108,14 @@ WordEvaluation::WordEvaluation(const WordQuestions& questions, TableId table, ui
 }
 
 void WordEvaluation::find_places() {
-  std::vector<uint32_t> place(answers_, UINT32_MAX);
-  for (const Four& analogy : analogies_) {
-    Four& places = places_.emplace_back();
+  std::vector<uint32_t> place(candidate_count_, UINT32_MAX);
+  for (const Analogy& analogy : analogies_) {
+    Analogy& places = places_.emplace_back();
     for (size_t i = 0; i < 4; ++i) {
       uint32_t& at = place[analogy[i]];
       if (at == UINT32_MAX) {
-        at = static_cast<uint32_t>(asked_.size());
-        asked_.push_back(Key{analogy[i]});
+        at = static_cast<uint32_t>(question_words_.size());
+        question_words_.push_back(Key{analogy[i]});
       }
       places[i] = at;
     }
@@ -122,29 +123,30 @@ void WordEvaluation::find_places() {
 }
 
 uint32_t WordEvaluation::parts() const {
-  return 1 + (analogies_.empty() ? 0 : (answers_ + kWordsInPart - 1) / kWordsInPart);
+  return 1 + (analogies_.empty() ? 0 : (candidate_count_ + kWordsInPart - 1) / kWordsInPart);
 }
 
 void WordEvaluation::evaluate(uint32_t part, Parameters& params, std::span<double> sums) const {
   HEMIOLA_CHECK(part < parts() && sums.size() == this->sums());
   if (part == 0) return compare(params, sums.subspan(analogies_.size()));
   const uint32_t first = (part - 1) * kWordsInPart;
-  rank(first, std::min(answers_, first + kWordsInPart), params, sums.first(analogies_.size()));
+  rank(first, std::min(candidate_count_, first + kWordsInPart), params,
+       sums.first(analogies_.size()));
 }
 
-void WordEvaluation::ask(Parameters& params, Asked& asked) const {
-  const auto rows = unit_rows(table_, asked_, dim_, params);
-  asked.target.resize(analogies_.size() * dim_);
-  asked.answer_score.resize(analogies_.size());
+void WordEvaluation::compute_targets(Parameters& params, Targets& targets) const {
+  const auto rows = unit_rows(table_, question_words_, dim_, params);
+  targets.target.resize(analogies_.size() * dim_);
+  targets.answer_score.resize(analogies_.size());
   for (size_t q = 0; q < analogies_.size(); ++q) {
     const auto row = [&](size_t i) { return rows.data() + size_t{places_[q][i]} * dim_; };
-    float* target = asked.target.data() + q * dim_;
+    float* target = targets.target.data() + q * dim_;
     for (size_t c = 0; c < dim_; ++c) target[c] = row(1)[c] - row(0)[c] + row(2)[c];
-    kernels_.dots(row(3), target, dim_, 1, dim_, &asked.answer_score[q]);
+    kernels_.dots(row(3), target, dim_, 1, dim_, &targets.answer_score[q]);
     // a, b and c cannot be answers, so an analogy in which d is one of them counts as wrong.
-    const Four& analogy = analogies_[q];
+    const Analogy& analogy = analogies_[q];
     if (std::find(analogy.begin(), analogy.begin() + 3, analogy[3]) != analogy.begin() + 3) {
-      asked.answer_score[q] = -std::numeric_limits<float>::infinity();
+      targets.answer_score[q] = -std::numeric_limits<float>::infinity();
     }
   }
 }
@@ -152,8 +154,8 @@ void WordEvaluation::ask(Parameters& params, Asked& asked) const {
 // Adds to each analogy's sum how many of the words [first, last) are better than its answer.
 void WordEvaluation::rank(uint32_t first, uint32_t last, Parameters& params,
                           std::span<double> sums) const {
-  Asked asked;
-  ask(params, asked);
+  Targets targets;
+  compute_targets(params, targets);
   std::vector<Key> keys;
   for (uint32_t w = first; w < last; ++w) keys.push_back(Key{w});
   const auto rows = unit_rows(table_, keys, dim_, params);
@@ -161,11 +163,11 @@ void WordEvaluation::rank(uint32_t first, uint32_t last, Parameters& params,
   for (size_t q = 0; q < analogies_.size(); q += kQuestionsAtOnce) {
     const size_t n = std::min(kQuestionsAtOnce, analogies_.size() - q);
     for (uint32_t w = first; w < last; ++w) {
-      kernels_.dots(rows.data() + size_t{w - first} * dim_, asked.target.data() + q * dim_, dim_, n,
-                    dim_, products.data());
+      kernels_.dots(rows.data() + size_t{w - first} * dim_, targets.target.data() + q * dim_, dim_,
+                    n, dim_, products.data());
       for (size_t i = 0; i < n; ++i) {
-        if (products[i] <= asked.answer_score[q + i]) continue;
-        const Four& analogy = analogies_[q + i];
+        if (products[i] <= targets.answer_score[q + i]) continue;
+        const Analogy& analogy = analogies_[q + i];
         if (std::find(analogy.begin(), analogy.end(), w) == analogy.end()) ++sums[q + i];
       }
     }

@@ -55,13 +55,13 @@ class WordEvaluation {
   size_t analogies() const { return analogies_.size(); }
 
  private:
-  using Four = std::array<uint32_t, 4>;
-  struct Asked;  // the results of ask()
+  using Analogy = std::array<uint32_t, 4>;
+  struct Targets;  // the results of compute_targets()
 
-  // Fills asked_ and places_.
+  // Fills question_words_ and places_.
   void find_places();
   // Computes b - a + c for each analogy, and its dot product with d.
-  void ask(Parameters& params, Asked& asked) const;
+  void compute_targets(Parameters& params, Targets& targets) const;
   // Counts for each analogy the words in [first, last) that have a larger cosine than d.
   void rank(uint32_t first, uint32_t last, Parameters& params, std::span<double> sums) const;
   // Adds the cosine of each of pairs_ to `sums`.
@@ -69,11 +69,11 @@ class WordEvaluation {
 
   TableId table_;
   uint32_t dim_;
-  uint32_t answers_;                            // only words 0 .. answers_ - 1 can be answers
-  std::vector<Four> analogies_;                 // first the semantic ones
+  uint32_t candidate_count_;                    // only words below this index can be answers
+  std::vector<Analogy> analogies_;              // first the semantic ones
   size_t semantic_ = 0;                         // the number of semantic analogies
-  std::vector<Key> asked_;                      // the words of all analogies, each once
-  std::vector<Four> places_;                    // by analogy: where its words are in asked_
+  std::vector<Key> question_words_;             // the words of all analogies, each once
+  std::vector<Analogy> places_;                 // by analogy: indices into question_words_
   std::vector<std::array<uint32_t, 2>> pairs_;  // the pairs of all of sets_
   std::vector<SimilaritySet> sets_;
   const Word2VecKernels& kernels_;

@@ -21,10 +21,10 @@ struct Word2VecGroups {
   const unsigned* outputs = nullptr;
   const unsigned* counts = nullptr;  // null: one input row in each group
   size_t size = 0;                   // the number of groups
-  size_t width = 0;                  // REQUIRES: 1 .. kWord2VecWidest
+  size_t width = 0;                  // REQUIRES: 1 .. kWord2VecMaxWidth
 };
 
-inline constexpr size_t kWord2VecWidest = 64;
+inline constexpr size_t kWord2VecMaxWidth = 64;
 
 struct Word2VecStep {
   size_t dim = 0;  // the number of floats in a row

@@ -103,12 +103,12 @@ class Word2VecModel final : public Model {
     declare_lookahead(s, o.lookahead);
   }
 
-  std::vector<SearchRange> searched() const override {
+  std::vector<SearchRange> search_ranges() const override {
     return {{"train.learning_rate", 0.0025, 0.25}};
   }
 
   // The learning rate falls over the whole run, so the number of epochs must be known.
-  uint32_t usual_epochs() const override { return 5; }
+  uint32_t default_epochs() const override { return 5; }
 
   LoadedTask load(const DataOptions& data, const RunShape& shape,
                   const Runner& run) const override {
@@ -122,7 +122,7 @@ class Word2VecModel final : public Model {
                       corpus = std::move(data.memory->text);
                       read_text({}, text_options, r, corpus);
                     });
-    text->kept = keep_names(shape.learnt.rows(0), "", text->corpus.words, digest);
+    text->kept = keep_names(shape.inherited.rows(0), "", text->corpus.words, digest);
     text->corpus.counts.resize(text->corpus.words.size());
     const Dictionary& words = text->corpus.words;
     if (!analogies_.empty()) text->analogies = read_analogies(analogies_, words);

@@ -34,7 +34,7 @@ Word2VecPass::Word2VecPass(const Word2VecShape& shape, const Word2VecKernels& ke
       input_(params.direct(kInput)),
       output_(params.direct(kOutput)) {
   if (!input_ || !output_) input_ = output_ = std::nullopt;  // kernels need both or none
-  for (size_t ahead = 0; ahead < shape_.lookahead; ++ahead) announce(ahead);
+  for (size_t ahead = 0; ahead < shape_.lookahead; ++ahead) request_step(ahead);
 }
 
 uint32_t Word2VecPass::draws(const Word2VecSpan& span) const {
@@ -56,8 +56,8 @@ void Word2VecPass::prefetch(const Block& block, const Word2VecSpan& span, size_t
   params_.prefetch(kOutput, keys_, first, first + 1);
 }
 
-void Word2VecPass::announce(size_t ahead) {
-  const size_t step = now_ + ahead;
+void Word2VecPass::request_step(size_t ahead) {
+  const size_t step = next_step_ + ahead;
   if (step >= block_.steps()) {
     // The next block requests its own samples, because planned_ is not kept between blocks.
     const size_t later = step - block_.steps();
@@ -108,10 +108,10 @@ void Word2VecPass::find_rows(TableId table, std::span<const uint32_t> words,
 }
 
 double Word2VecPass::train(float rate) {
-  announce(shape_.lookahead);
+  request_step(shape_.lookahead);
   const Planned step = planned_.front();
   planned_.pop_front();
-  ++now_;
+  ++next_step_;
   if (step.span.pairs == 0) return 0;
   lay_out(step);
   RowPlaces input, output;
@@ -145,8 +145,8 @@ double Word2VecPass::train_latched(const Word2VecGroups& groups, const RowPlaces
   const VecKernels& v = vec();
   Latches& input_latches = params_.latches(kInput);
   Latches& output_latches = params_.latches(kOutput);
-  float* y[kWord2VecWidest];
-  float gains[kWord2VecWidest];
+  float* y[kWord2VecMaxWidth];
+  float gains[kWord2VecMaxWidth];
   before_.resize(step.dim);
   size_t pair = 0;
   double loss = 0;

@@ -47,8 +47,8 @@ class Word2VecPass {
 
   uint32_t draws(const Word2VecSpan& span) const;  // the number of negative samples it needs
   // Requests the rows and negative samples for the step that is `ahead` steps from now.
-  void announce(size_t ahead);
-  // The part of announce() that requests the rows of the words in `span`.
+  void request_step(size_t ahead);
+  // The part of request_step() that requests the rows of the words in `span`.
   void prefetch(const Block& block, const Word2VecSpan& span, size_t ahead);
   // Draws the step's negative samples, and lists its words in inputs_, outputs_ and counts_.
   void lay_out(const Planned& step);
@@ -71,8 +71,8 @@ class Word2VecPass {
   // The input and output embeddings, if both are available as plain arrays on this node.
   std::optional<Parameters::Direct> input_, output_;
 
-  size_t now_ = 0;               // the number of the next step within the block
-  std::deque<Planned> planned_;  // steps from now_ on
+  size_t next_step_ = 0;         // the number of the next step within the block
+  std::deque<Planned> planned_;  // steps from next_step_ on
   std::vector<Key> keys_;        // scratch space for the ids of rows
   // The step's words, in *groups*. A group consists of a centre word and its negatives, which are
   // in outputs_, and the neighbours that are trained against them, which are in inputs_. Group g

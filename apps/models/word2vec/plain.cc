@@ -41,8 +41,8 @@ double train(const Word2VecGroups& groups, const RowPlaces& input, const RowPlac
              const Word2VecStep& step) {
   double loss = 0;
   size_t pair = 0;
-  float* rows[kWord2VecWidest];
-  float gains[kWord2VecWidest];
+  float* rows[kWord2VecMaxWidth];
+  float gains[kWord2VecMaxWidth];
   for (size_t g = 0; g < groups.size; ++g) {
     const unsigned* outputs = groups.outputs + g * groups.width;
     for (size_t j = 0; j < groups.width; ++j) {

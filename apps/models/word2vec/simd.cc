@@ -181,7 +181,7 @@ double train_all(const Word2VecGroups& groups, Rows input, Rows output, const Wo
   const size_t dim = K > 0 ? K : step.dim;
   const size_t width = J > 0 ? J : groups.width;
   const float rate = step.rate;
-  constexpr size_t kPaddedWidth = J > 0 ? (J + kLanes - 1) / kLanes * kLanes : kWord2VecWidest;
+  constexpr size_t kPaddedWidth = J > 0 ? (J + kLanes - 1) / kLanes * kLanes : kWord2VecMaxWidth;
   float* y[kPaddedWidth];
   float z[kPaddedWidth] = {}, gains[kPaddedWidth];
   size_t pair = 0;
@@ -237,7 +237,7 @@ double train(const Word2VecGroups& groups, const RowPlaces& input, const RowPlac
 
 double gains_of(const float* x, const float* const* rows, const unsigned* outputs, size_t width,
                 const Word2VecStep& step, float* gains) {
-  float z[kWord2VecWidest] = {}, padded[kWord2VecWidest];
+  float z[kWord2VecMaxWidth] = {}, padded[kWord2VecMaxWidth];
   Lanes loss{};
   if (width == 6) {
     all_products<6>(x, rows, width, step.dim, z);

@@ -31,7 +31,8 @@ double Word2VecWindows::keep_probability(uint32_t word) const {
   return static_cast<double>(keep_[word]) / UINT32_MAX;
 }
 
-Word2VecWindows::Chance Word2VecWindows::chance(uint64_t epoch_seed, uint64_t place) const {
+Word2VecWindows::RandomChoices Word2VecWindows::choices_at(uint64_t epoch_seed,
+                                                           uint64_t place) const {
   const uint64_t bits = mix(epoch_seed ^ place);
   return {static_cast<uint32_t>(bits) <= keep_[tokens_[place]],
           static_cast<uint8_t>(1 + ((bits >> 32) * window_ >> 32))};
@@ -41,19 +42,19 @@ void Word2VecWindows::fill_before(Block& block, uint64_t epoch_seed, uint64_t be
   const auto sentence = std::upper_bound(sentence_ends_.begin(), sentence_ends_.end(), begin);
   const uint64_t first = sentence == sentence_ends_.begin() ? 0 : sentence[-1];
   for (uint64_t p = begin; p > first && block.words.size() < window_; --p) {
-    if (chance(epoch_seed, p - 1).kept) block.words.push_back(tokens_[p - 1]);
+    if (choices_at(epoch_seed, p - 1).kept) block.words.push_back(tokens_[p - 1]);
   }
   std::reverse(block.words.begin(), block.words.end());
   block.reach.resize(block.words.size());
 }
 
-void Word2VecWindows::fill_behind(Block& block, uint64_t epoch_seed, uint64_t end) const {
+void Word2VecWindows::fill_after(Block& block, uint64_t epoch_seed, uint64_t end) const {
   if (end == 0) return;
   const auto sentence = std::lower_bound(sentence_ends_.begin(), sentence_ends_.end(), end);
   const uint64_t last = sentence == sentence_ends_.end() ? tokens_.size() : *sentence;
   const size_t enough = block.words.size() + window_;
   for (uint64_t p = end; p < last && block.words.size() < enough; ++p) {
-    if (chance(epoch_seed, p).kept) block.words.push_back(tokens_[p]);
+    if (choices_at(epoch_seed, p).kept) block.words.push_back(tokens_[p]);
   }
 }
 
@@ -74,14 +75,14 @@ void Word2VecWindows::fill(Block& block, uint32_t epoch, uint64_t begin, uint64_
         block.words.push_back(kBreak);
         block.reach.push_back(0);
       }
-      const Chance c = chance(epoch_seed, p);
+      const RandomChoices c = choices_at(epoch_seed, p);
       if (!c.kept) continue;
       block.words.push_back(tokens_[p]);
       block.reach.push_back(c.reach);
     }
   }
   block.starts.push_back(static_cast<uint32_t>(block.words.size()));
-  fill_behind(block, epoch_seed, end);
+  fill_after(block, epoch_seed, end);
   block.reach.resize(block.words.size());
 }
 

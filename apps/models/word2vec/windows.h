@@ -43,14 +43,14 @@ class Word2VecWindows {
 
  private:
   // The random choices for one position of the text: whether its word is kept, and its window size.
-  struct Chance {
+  struct RandomChoices {
     bool kept;
     uint8_t reach;
   };
-  Chance chance(uint64_t epoch_seed, uint64_t place) const;
+  RandomChoices choices_at(uint64_t epoch_seed, uint64_t place) const;
   // These add the neighbouring words that precede `begin`, and those that follow `end`.
   void fill_before(Block& block, uint64_t epoch_seed, uint64_t begin) const;
-  void fill_behind(Block& block, uint64_t epoch_seed, uint64_t end) const;
+  void fill_after(Block& block, uint64_t epoch_seed, uint64_t end) const;
 
   std::span<const uint32_t> tokens_;
   std::span<const uint64_t> sentence_ends_;

@@ -25,7 +25,7 @@ void check_range(const char* setting, uint32_t value, uint32_t least, uint32_t m
 void check_options(const Word2VecOptions& o) {
   check_range("model.dim", o.dim, 1, 4096);
   check_range("model.window", o.window, 1, UINT8_MAX);
-  check_range("model.negatives", o.negatives, 1, kWord2VecWidest - 1);
+  check_range("model.negatives", o.negatives, 1, kWord2VecMaxWidth - 1);
   check_range("train.epochs", o.epochs, 1, UINT32_MAX);
   check_range("train.batch_size", o.batch, 1, 1U << 24);
   check_range("train.lookahead", o.lookahead, 0, 1U << 16);
@@ -139,7 +139,7 @@ std::vector<SamplerSpec> Word2VecTask::samplers() const {
 MergePlan Word2VecTask::merge_plan() const {
   constexpr float kUsesOfRowMergedOnce = 2;
   constexpr uint64_t kMinRounds = 32;  // with fewer, the most common words oscillate
-  const std::vector<float> times = merges_for(uses_, kUsesOfRowMergedOnce);
+  const std::vector<float> times = merges_per_epoch(uses_, kUsesOfRowMergedOnce);
   return {.rule = MergePlan::Rule::short_sum,
           .examples = std::min(uint64_t{8} * options_.batch,
                                windows_.size() / options_.parallelism.workers / kMinRounds),

@@ -118,10 +118,10 @@ MixRow metropolis_row(const Graph& graph, uint32_t worker, std::span<const uint8
   const auto& neighbours = graph.neighbours.at(worker);
   HEMIOLA_CHECK(used.size() == neighbours.size());
   MixRow row;
-  row.of.reserve(neighbours.size());
+  row.neighbour_weights.reserve(neighbours.size());
   for (size_t j = 0; j < neighbours.size(); ++j) {
-    row.of.push_back(used[j] ? metropolis_weight(graph, worker, neighbours[j]) : 0);
-    row.own -= row.of.back();
+    row.neighbour_weights.push_back(used[j] ? metropolis_weight(graph, worker, neighbours[j]) : 0);
+    row.own_weight -= row.neighbour_weights.back();
   }
   return row;
 }
@@ -141,9 +141,10 @@ double contraction_of(const Graph& graph) {
   double norm_before = euclidean_norm(x), factor = 0;
   for (int step = 0; step < 2000; ++step) {
     for (uint32_t i = 0; i < n; ++i) {
-      mixed[i] = rows[i].own * x[i];
+      mixed[i] = rows[i].own_weight * x[i];
       const auto& neighbours = graph.neighbours[i];
-      for (size_t j = 0; j < neighbours.size(); ++j) mixed[i] += rows[i].of[j] * x[neighbours[j]];
+      for (size_t j = 0; j < neighbours.size(); ++j)
+        mixed[i] += rows[i].neighbour_weights[j] * x[neighbours[j]];
     }
     subtract_mean(mixed);
     const double norm_after = euclidean_norm(mixed);

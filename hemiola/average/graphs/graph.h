@@ -56,15 +56,15 @@ bool connected(const Graph& graph);
 Graph spanning_tree(const Graph& graph);
 
 // The weights with which a worker averages its copy of the model with those of its neighbours (a
-// row of the mixing matrix). `own` is the weight of its own copy, and of[i] that of the i-th
-// neighbour's. The weights add up to 1.
+// row of the mixing matrix). neighbour_weights[i] belongs to the i-th neighbour. The weights add up
+// to 1.
 struct MixRow {
-  double own = 1;
-  std::vector<double> of;
+  double own_weight = 1;
+  std::vector<double> neighbour_weights;
 };
 
 // Metropolis weights: an edge gets 1 / (1 + the larger degree of its ends), and the worker keeps
-// the rest. The matrix is symmetric and doubly stochastic, and own > 0.
+// the rest. The matrix is symmetric and doubly stochastic, and own_weight > 0.
 MixRow metropolis_row(const Graph& graph, uint32_t worker);
 
 // The weights for a round of averaging in which the edge to the i-th neighbour takes part only if

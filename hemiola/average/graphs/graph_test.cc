@@ -23,8 +23,9 @@ Matrix matrix_of(const Graph& graph, const std::vector<std::vector<uint8_t>>& us
   Matrix w(n, std::vector<double>(n, 0));
   for (uint32_t i = 0; i < n; ++i) {
     const MixRow row = metropolis_row(graph, i, used[i]);
-    w[i][i] = row.own;
-    for (size_t j = 0; j < row.of.size(); ++j) w[i][graph.neighbours[i][j]] = row.of[j];
+    w[i][i] = row.own_weight;
+    for (size_t j = 0; j < row.neighbour_weights.size(); ++j)
+      w[i][graph.neighbours[i][j]] = row.neighbour_weights[j];
   }
   return w;
 }
@@ -172,8 +173,9 @@ TEST(Graph, Mixing_multiplies_the_distance_from_the_mean_by_at_most_the_contract
       std::vector<double> next(18);
       for (uint32_t i = 0; i < 18; ++i) {
         const MixRow row = metropolis_row(graph, i);
-        next[i] = row.own * x[i];
-        for (size_t j = 0; j < row.of.size(); ++j) next[i] += row.of[j] * x[graph.neighbours[i][j]];
+        next[i] = row.own_weight * x[i];
+        for (size_t j = 0; j < row.neighbour_weights.size(); ++j)
+          next[i] += row.neighbour_weights[j] * x[graph.neighbours[i][j]];
       }
       x = next;
     }

@@ -34,30 +34,30 @@ namespace hemiola {
 
 class GroupCodec {
  public:
-  // `basis` holds the codec and its buffers, and must outlive this object.
-  GroupCodec(LinkBasis& basis, WorkerId self);
+  // `context` holds the codec and its buffers, and must outlive this object.
+  GroupCodec(LinkCodecContext& context, WorkerId self);
 
   using Message = std::vector<std::byte>;
 
-  // Encodes `values` for their owner `to`, a worker of another node. `of` is their range in the
+  // Encodes `values` for their owner `to`, a worker of another node. `range` is their place in the
   // model, which is one *chunk* (a piece that fits into a message) of a block.
-  Message encode_block(WorkerId to, const Block& of, std::span<const float> values);
-  // Decodes a message and returns the sender's values in the range `of`, as the bytes of floats.
+  Message encode_block(WorkerId to, const Block& range, std::span<const float> values);
+  // Decodes a message and returns the sender's values in `range`, as the bytes of floats.
   // Throws std::runtime_error if the message is invalid.
-  Bytes decode_block(WorkerId from, const Block& of, std::span<const std::byte> message);
+  Bytes decode_block(WorkerId from, const Block& range, std::span<const std::byte> message);
   // Forgets the sums of the decoded differences. Called when the group has changed.
   void forget();
 
   // Encodes x, which is a delta or the difference between two groups' means, and replaces it by
   // what the message decodes to.
-  Message pack(std::span<float> x) { return pack(x, random_); }
-  Message pack(std::span<float> x, Random& random);
+  Message compress(std::span<float> x) { return compress(x, random_); }
+  Message compress(std::span<float> x, Random& random);
   // Throws std::runtime_error for an invalid message.
-  void unpack(std::span<const std::byte> message, std::span<float> x) const;
-  // Random numbers for data that two workers must encode identically. `what` identifies the trade,
-  // and `stretch` the range of values. Equal arguments give equal numbers on every worker.
-  Random draws_of(uint64_t what, uint64_t stretch) const {
-    return Random(mix(basis_->seed, what, stretch));
+  void decompress(std::span<const std::byte> message, std::span<float> x) const;
+  // Random numbers for data that two workers must encode identically. `trade_id` identifies the
+  // trade, and `range_id` the range of values. Equal arguments give equal numbers on every worker.
+  Random shared_random(uint64_t trade_id, uint64_t range_id) const {
+    return Random(mix(context_->seed, trade_id, range_id));
   }
 
  private:
@@ -69,7 +69,7 @@ class GroupCodec {
   template <class F>
   void for_each_known(Known& known, const Block& range, F&& f);
 
-  LinkBasis* basis_;
+  LinkCodecContext* context_;
   Random random_;
   std::map<WorkerId, Known> sent_copies_, received_copies_;
 };

@@ -10,13 +10,13 @@ namespace {
 
 constexpr size_t kValues = 40;
 
-LinkBasis basis_of(const char* codec) {
+LinkCodecContext context_of(const char* codec) {
   static const std::vector<float> start(kValues, 5);
-  LinkBasis basis;
-  basis.codec = make_codec(codec);
-  basis.start = start;
-  basis.chunking.values = 7;  // so that blocks begin and end within chunks
-  return basis;
+  LinkCodecContext context;
+  context.codec = make_codec(codec);
+  context.start = start;
+  context.chunking.values = 7;  // so that blocks begin and end within chunks
+  return context;
 }
 
 std::vector<float> some_values(uint64_t seed) {
@@ -35,8 +35,8 @@ double largest_abs_difference(std::span<const float> a, std::span<const float> b
 // Worker 1 repeatedly sends the same two overlapping blocks to worker 2.
 TEST(GroupCodec, The_decoded_blocks_get_closer_to_the_values_with_every_message) {
   for (const char* codec : {"bf16", "quantise(8)", "quantise(4)"}) {
-    LinkBasis basis = basis_of(codec);
-    GroupCodec sender(basis, WorkerId{1}), receiver(basis, WorkerId{2});
+    LinkCodecContext context = context_of(codec);
+    GroupCodec sender(context, WorkerId{1}), receiver(context, WorkerId{2});
     const auto values = some_values(3);
     const Block blocks[] = {{0, 25}, {20, 20}};
     double before = 50;
@@ -57,8 +57,8 @@ TEST(GroupCodec, The_decoded_blocks_get_closer_to_the_values_with_every_message)
 }
 
 TEST(GroupCodec, After_forget_the_error_is_that_of_a_first_message_again) {
-  LinkBasis basis = basis_of("quantise(8)");
-  GroupCodec sender(basis, WorkerId{1}), receiver(basis, WorkerId{2});
+  LinkCodecContext context = context_of("quantise(8)");
+  GroupCodec sender(context, WorkerId{1}), receiver(context, WorkerId{2});
   const auto values = some_values(4);
   const Block all{0, kValues};
   double error = 0;
@@ -75,17 +75,18 @@ TEST(GroupCodec, After_forget_the_error_is_that_of_a_first_message_again) {
 }
 
 TEST(GroupCodec, Two_workers_encode_equal_values_identically_with_equal_random_numbers) {
-  LinkBasis one = basis_of("quantise(4)"), other = basis_of("quantise(4)");
+  LinkCodecContext one = context_of("quantise(4)"), other = context_of("quantise(4)");
   GroupCodec a(one, WorkerId{1}), b(other, WorkerId{7});
   auto x = some_values(5), y = x;
-  Random draws_a = a.draws_of(9, 3), draws_b = b.draws_of(9, 3);
-  const auto first = a.pack(x, draws_a), second = b.pack(y, draws_b);
+  Random draws_a = a.shared_random(9, 3), draws_b = b.shared_random(9, 3);
+  const auto first = a.compress(x, draws_a), second = b.compress(y, draws_b);
   EXPECT_EQ(x, y);
   EXPECT_EQ(first, second);
   std::vector<float> unpacked(kValues);
-  b.unpack(first, unpacked);
+  b.decompress(first, unpacked);
   EXPECT_EQ(unpacked, x);
-  EXPECT_THROW(b.unpack(std::span(first).first(first.size() - 1), unpacked), std::runtime_error);
+  EXPECT_THROW(b.decompress(std::span(first).first(first.size() - 1), unpacked),
+               std::runtime_error);
 }
 
 }  // namespace

@@ -27,8 +27,8 @@ GroupController::MemberState* GroupController::find(WorkerId worker) {
   return nullptr;
 }
 
-GroupHead GroupController::head_of(GroupWork work, uint32_t by, uint32_t id) const {
-  return {.from = self_, .plan = plan_.number, .work = work, .group = by, .id = id};
+GroupHead GroupController::head_of(GroupWork work, uint32_t initiator, uint32_t id) const {
+  return {.from = self_, .plan = plan_.number, .work = work, .group = initiator, .id = id};
 }
 
 void GroupController::send(Kind kind, GroupHead head, WorkerId to,
@@ -41,7 +41,7 @@ void GroupController::on_message(const GroupMessage& message, Instant now) {
   const GroupHead& head = message.head;
   MemberState* member = find(head.from);
   if (!member) {
-    on_other(message, now);
+    on_other_controller(message, now);
   } else if (message.kind == Kind::member_ready) {
     on_ready(*member, message, now);
   } else if (message.kind == Kind::done) {
@@ -71,7 +71,7 @@ void GroupController::on_ready(MemberState& member, const GroupMessage& message,
   member.released.reset();
   pass_ = std::max(pass_, tail.pass);
   try_begin_round(now);
-  if (member.ready && settings_.patience.ns > 0) alarm_ = now + settings_.patience;
+  if (member.ready && settings_.patience.ns > 0) next_timer_ = now + settings_.patience;
 }
 
 std::vector<uint32_t> GroupController::available_members() const {
@@ -83,15 +83,15 @@ std::vector<uint32_t> GroupController::available_members() const {
 }
 
 GroupState GroupController::state(Instant now) const {
-  GroupState s{.members = size(), .enough = settings_.enough};
+  GroupState s{.members = size(), .quorum = settings_.quorum};
   for (const MemberState& p : members_) {
     s.ready += p.ready;
     s.idle += is_idle(p);
     const bool late = settings_.patience.ns > 0 && now - p.ready_since >= settings_.patience;
-    s.time_is_up = s.time_is_up || (p.ready && late);
+    s.timed_out = s.timed_out || (p.ready && late);
   }
-  s.apart = meetings_.apart(available_members());
-  s.asked = trade_ && trade_->stage == TradeStage::wanted;
+  s.is_split = meetings_.is_split(available_members());
+  s.mean_requested = trade_ && trade_->stage == TradeStage::wanted;
   return s;
 }
 
@@ -106,18 +106,18 @@ void GroupController::try_begin_round(Instant now) {
 // Only members that are ready or idle take part. The values of the others are not touched.
 void GroupController::begin_round() {
   ++round_;
-  open_round_ = OpenRound{.taken = {}, .left = 0, .trades = trades_, .in_trade = running()};
-  meetings_.met(available_members());
+  open_round_ = OpenRound{.participants = {}, .left = 0, .trades = trades_, .in_trade = running()};
+  meetings_.record_round(available_members());
   std::vector<Participant> participants;
   for (MemberState& p : members_) {
     const bool is_available = p.ready || is_idle(p);
-    if (!is_available && !settings_.model_to_all) continue;
-    participants.push_back({p.worker, is_available ? p.sequence : GroupMember::kTakesAll});
+    if (!is_available && !settings_.overwrites_late_members) continue;
+    participants.push_back({p.worker, is_available ? p.sequence : GroupMember::kOverwritten});
     p.was_ready = p.ready;
     p.has_deltas = false;
     p.round = round_;
     ++open_round_->left;
-    if (is_available) open_round_->taken.push_back(p.worker);
+    if (is_available) open_round_->participants.push_back(p.worker);
   }
   const Bytes tail = std::move(Writer().put_all(std::span<const Participant>(participants))).take();
   for (const Participant& participant : participants) {
@@ -136,9 +136,10 @@ void GroupController::on_done(MemberState& member, const GroupHead& head, Instan
     return;
   }
   const bool is_expected = trade_ && trade_->stage == TradeStage::running &&
-                           head.group == trade_->by && head.id == trade_->id && !member.has_trade;
+                           head.group == trade_->initiator && head.id == trade_->id &&
+                           !member.has_trade_deltas;
   if (!is_expected) refuse("deltas of a trade that is over");
-  member.has_trade = true;
+  member.has_trade_deltas = true;
   --trade_->left;
   try_close_trade();
 }
@@ -151,7 +152,7 @@ void GroupController::end_round(Instant now) {
   const OpenRound round = std::move(*std::exchange(open_round_, std::nullopt));
   const bool is_trading = trade_ && trade_->stage != TradeStage::wanted;
   const uint32_t keeps_mean = !is_trading && !round.in_trade && round.trades == trades_;
-  if (keeps_mean) mean_ = Mean{round_, round.taken};
+  if (keeps_mean) mean_ = Mean{round_, round.participants};
   for (MemberState& p : members_) {
     if (p.round != round_) continue;
     send(Kind::close, head_of(GroupWork::round, group_, round_), p.worker,
@@ -164,29 +165,31 @@ void GroupController::end_round(Instant now) {
     send_owners(Kind::accept, *trade_);
     run_trade();
   }
-  if (settings_.trade_every > 0 && ++rounds_ >= settings_.trade_every) propose();
+  if (settings_.trade_every > 0 && ++rounds_since_trade_ >= settings_.trade_every) propose();
   try_begin_round(now);
 }
 
 void GroupController::freeze() {
   frozen_ = true;
   if (!trade_ || trade_->stage != TradeStage::wanted) return;
-  send(Kind::busy, head_of(GroupWork::trade, trade_->by, trade_->id), controller_of(trade_->other));
+  send(Kind::busy, head_of(GroupWork::trade, trade_->initiator, trade_->id),
+       controller_of(trade_->other));
   trade_.reset();
 }
 
 void GroupController::on_ended(MemberState& member, const GroupHead& head) {
   if (head.work == GroupWork::round) {
     // An idle member may be in the next round before this arrives.
-    if (head.id > member.round || head.id <= member.taken)
+    if (head.id > member.round || head.id <= member.last_confirmed_round)
       refuse("the end of a round that did not happen");
-    member.taken = head.id;
+    member.last_confirmed_round = head.id;
     return;
   }
   const bool is_expected = trade_ && trade_->stage == TradeStage::closed &&
-                           head.group == trade_->by && head.id == trade_->id && !member.took_trade;
+                           head.group == trade_->initiator && head.id == trade_->id &&
+                           !member.confirmed_trade;
   if (!is_expected) refuse("the end of a trade that did not happen");
-  member.took_trade = true;
+  member.confirmed_trade = true;
   --trade_->left;
   try_end_trade();
 }
@@ -194,7 +197,7 @@ void GroupController::on_ended(MemberState& member, const GroupHead& head) {
 bool GroupController::is_drained() const {
   if (open_round_ || trade_) return false;
   return std::all_of(members_.begin(), members_.end(),
-                     [](const MemberState& p) { return p.taken == p.round; });
+                     [](const MemberState& p) { return p.last_confirmed_round == p.round; });
 }
 
 // Members get `drained` only when nothing that this group began is in flight. When all workers are

@@ -26,14 +26,14 @@ namespace hemiola {
 
 struct GroupSettings {
   // How many members must be ready or idle for a round to begin.
-  uint32_t enough = 1;
+  uint32_t quorum = 1;
   uint32_t trade_every = 1;  // the number of rounds between proposals of a trade; 0: never
   // Once a ready member has waited this long, two ready members suffice. 0 means no timeout.
   Duration patience{};
   uint64_t seed = 1;  // for the random choice of the group to trade with
   // A deliberate defect, which tests must detect: members that were not ready get the result of a
   // round too.
-  bool model_to_all = false;
+  bool overwrites_late_members = false;
 };
 
 class GroupController {
@@ -49,9 +49,9 @@ class GroupController {
     bool was_ready = false;   // when the last round began
     bool has_deltas = false;  // it has sent `done` in the current round
     uint32_t round = 0;       // the last round that it took part in
-    uint32_t taken = 0;       // the last round for which it has sent `ended`
+    uint32_t last_confirmed_round = 0;  // the last round for which it has sent `ended`
     // In the current trade: whether it has sent `done`, and whether it has sent `ended`.
-    bool has_trade = false, took_trade = false;
+    bool has_trade_deltas = false, confirmed_trade = false;
     Instant ready_since;
     std::optional<Instant> released;  // when it was allowed to begin its current step
     Duration computed;                // the total duration of the steps counted in `steps`
@@ -80,16 +80,16 @@ class GroupController {
   // Why each round began, and how each proposed trade was answered, since the last call.
   std::vector<std::string> take_reasons() { return std::exchange(reasons_, {}); }
   // When on_timer should be called next, if at all.
-  std::optional<Instant> take_alarm() { return std::exchange(alarm_, std::nullopt); }
+  std::optional<Instant> take_next_timer() { return std::exchange(next_timer_, std::nullopt); }
   // Describes what the group is waiting for, for the log.
   std::string waits_for() const;
 
  private:
   struct OpenRound {
-    std::vector<WorkerId> taken;  // the participants, in ascending order
-    size_t left = 0;              // participants that have not sent `done`
-    uint32_t trades = 0;          // the number of trades begun before this round
-    bool in_trade = false;        // a trade was running when this round began
+    std::vector<WorkerId> participants;  // in ascending order
+    size_t left = 0;                     // participants that have not sent `done`
+    uint32_t trades = 0;                 // the number of trades begun before this round
+    bool in_trade = false;               // a trade was running when this round began
   };
   // `proposed`: this group waits for the answer to its proposal. `wanted`: the other group has
   // proposed a trade, but this one has no mean yet. `running`: deltas are being computed and added.
@@ -97,9 +97,9 @@ class GroupController {
   enum class TradeStage : uint8_t { proposed, wanted, running, closed };
   struct Trade {
     TradeStage stage{};
-    uint32_t by = 0;     // the group that began it
-    uint32_t id = 0;     // its number among that group's proposals
-    uint32_t other = 0;  // the other group's number
+    uint32_t initiator = 0;  // the group that began it
+    uint32_t id = 0;         // its number among that group's proposals
+    uint32_t other = 0;      // the other group's number
     uint32_t other_size = 0;
     std::vector<WorkerId> other_owners;  // its members that each hold a slice of its mean
     size_t left = 0;  // members that have not sent `done` or, once closed, `ended`
@@ -119,17 +119,16 @@ class GroupController {
   MemberState* find(WorkerId worker);
   bool is_idle(const MemberState& member) const { return member.idle && member.pass == pass_; }
   bool running() const { return trade_ && trade_->stage >= TradeStage::running; }
-  // The header of a message about the round or trade `id`, which the group `by` has begun. `work`
-  // says whether it is a round or a trade.
-  GroupHead head_of(GroupWork work, uint32_t by, uint32_t id) const;
+  // The header of a message about the round or trade `id`, which the group `initiator` has begun.
+  // `work` says whether it is a round or a trade.
+  GroupHead head_of(GroupWork work, uint32_t initiator, uint32_t id) const;
   // `kind` is the type of the message, and `tail` is the data that follow its header.
   void send(Kind kind, GroupHead head, WorkerId to, std::span<const std::byte> tail = {});
 
   void on_ready(MemberState& member, const GroupMessage& message, Instant now);
   void on_done(MemberState& member, const GroupHead& head, Instant now);
   void on_ended(MemberState& member, const GroupHead& head);
-  // Handles a message from the controller of another group.
-  void on_other(const GroupMessage& message, Instant now);
+  void on_other_controller(const GroupMessage& message, Instant now);
   std::vector<uint32_t> available_members() const;  // indexes of the ready and the idle ones
   // The facts from which try_begin_round() decides, such as how many members are ready or idle.
   GroupState state(Instant now) const;
@@ -161,7 +160,7 @@ class GroupController {
   GroupMeetings meetings_;
   uint32_t pass_ = 0;  // the latest pass; only members that are idle in this pass count as idle
   uint32_t round_ = 0;
-  uint32_t rounds_ = 0;  // the number of rounds since the last trade
+  uint32_t rounds_since_trade_ = 0;
   uint32_t proposals_ = 0;
   uint32_t trades_ = 0;  // the number of trades begun so far
   bool frozen_ = false;
@@ -171,7 +170,7 @@ class GroupController {
   // trade, because only some members may have applied that trade.
   std::optional<Mean> mean_;
   std::vector<std::string> reasons_;
-  std::optional<Instant> alarm_;
+  std::optional<Instant> next_timer_;
 };
 
 }  // namespace hemiola

@@ -7,29 +7,31 @@
 namespace hemiola {
 
 GroupRounds::GroupRounds(ReplicaGroup& replica_group)
-    : Strategy(replica_group), basis_(link_basis(replica_group)), sender_(replica_group.place()) {
+    : Strategy(replica_group),
+      context_(make_link_codec_context(replica_group)),
+      sender_(replica_group.place()) {
   const AverageOptions& options = replica_group.options();
   const auto plan =
       std::make_shared<const GroupPlan>(first_plan(replica_group.size(), options.rule.members));
   workers_.reserve(replica_group.local().size());
   for (const WorkerId w : replica_group.local()) {
     workers_.push_back(
-        {GroupMember(replica_group_, sender_, w, plan, basis_.get()), {}, {}, 0, {}});
-    control(workers_.back());
+        {GroupMember(replica_group_, sender_, w, plan, context_.get()), {}, {}, 0, {}});
+    reset_controller(workers_.back());
   }
-  if (replica_group.here(WorkerId{0})) speeds_.emplace(*plan, options.rule.enough, options.seed);
+  if (replica_group.here(WorkerId{0})) speeds_.emplace(*plan, options.rule.quorum, options.seed);
 }
 
 GroupSettings GroupRounds::settings() const {
   const AverageOptions& options = replica_group_.options();
-  return {.enough = options.rule.enough,
+  return {.quorum = options.rule.quorum,
           .trade_every = options.group_trade_every,
           .patience = seconds(options.group_patience_seconds),
           .seed = options.seed,
-          .model_to_all = options.sabotage == AverageSabotage::model_to_all};
+          .overwrites_late_members = options.sabotage == AverageSabotage::overwrites_late_members};
 }
 
-void GroupRounds::control(LocalWorker& s) {
+void GroupRounds::reset_controller(LocalWorker& s) {
   s.controller.reset();
   s.reported = 0;
   if (s.member.controller() != s.member.self()) return;
@@ -48,7 +50,7 @@ void GroupRounds::became_idle(WorkerId worker, Instant, Outbox& out) {
 
 void GroupRounds::on_message(const Envelope& message, Instant now, Outbox& out) {
   sender_.open(out);
-  const auto parsed = sender_.take(message);
+  const auto parsed = sender_.parse(message);
   handle(local_worker(parsed.head.to), parsed, now, out);
 }
 
@@ -57,7 +59,7 @@ void GroupRounds::on_timer(uint64_t tag, Instant now, Outbox& out) {
   LocalWorker& s = local_worker(WorkerId{static_cast<uint32_t>(tag - 1)});
   if (!s.controller) return;
   s.controller->on_timer(now);
-  after_control(s, now, out);
+  after_controller_event(s, now, out);
 }
 
 void GroupRounds::handle(LocalWorker& s, const GroupMessage& message, Instant now, Outbox& out) {
@@ -67,7 +69,7 @@ void GroupRounds::handle(LocalWorker& s, const GroupMessage& message, Instant no
   } else if (message.head.plan == plan) {
     handle_in_plan(s, message, now, out);
   } else if (message.head.plan > plan) {
-    s.later.push_back(message);
+    s.deferred_messages.push_back(message);
   } else {
     ++stale_;
     if (message.kind == Kind::propose) GroupController::decline(sender_, message.head);
@@ -92,7 +94,7 @@ void GroupRounds::handle_in_plan(LocalWorker& s, const GroupMessage& message, In
       return;
     case Kind::regrouped:
       if (!is_from_controller) throw std::runtime_error("a plan of a worker that does not decide");
-      enter(s, read_plan(message), now, out);
+      adopt_plan(s, read_plan(message), now, out);
       return;
     default:
       break;
@@ -106,13 +108,13 @@ void GroupRounds::handle_in_plan(LocalWorker& s, const GroupMessage& message, In
   } else {
     s.controller->on_message(message, now);
   }
-  after_control(s, now, out);
+  after_controller_event(s, now, out);
 }
 
-void GroupRounds::after_control(LocalWorker& s, Instant now, Outbox& out) {
+void GroupRounds::after_controller_event(LocalWorker& s, Instant now, Outbox& out) {
   GroupController& c = *s.controller;
   for (const std::string& reason : c.take_reasons()) count_reason(reason);
-  if (const auto when = c.take_alarm()) {
+  if (const auto when = c.take_next_timer()) {
     out.wake_at(StateMachineId::average, *when, s.member.self().value + 1);
   }
   const uint32_t every = replica_group_.options().group_regroup_every;
@@ -176,10 +178,10 @@ GroupPlan GroupRounds::read_plan(const GroupMessage& message) const {
   return plan;
 }
 
-void GroupRounds::enter(LocalWorker& s, GroupPlan plan, Instant now, Outbox& out) {
-  s.member.enter(std::make_shared<const GroupPlan>(std::move(plan)));
-  control(s);
-  for (const GroupMessage& m : std::exchange(s.later, {})) handle(s, m, now, out);
+void GroupRounds::adopt_plan(LocalWorker& s, GroupPlan plan, Instant now, Outbox& out) {
+  s.member.adopt_plan(std::make_shared<const GroupPlan>(std::move(plan)));
+  reset_controller(s);
+  for (const GroupMessage& m : std::exchange(s.deferred_messages, {})) handle(s, m, now, out);
 }
 
 std::string GroupRounds::waits_for(WorkerId worker) const {

@@ -76,9 +76,9 @@ class GroupRounds final : public Strategy {
   struct LocalWorker {
     GroupMember member;
     std::optional<GroupController> controller;
-    std::optional<GroupPlan> next;    // adopted once nothing is in flight in its group
-    uint32_t reported = 0;            // the round of the last report of speeds
-    std::vector<GroupMessage> later;  // messages of plans that the worker has not adopted yet
+    std::optional<GroupPlan> next;                // adopted once nothing is in flight in its group
+    uint32_t reported = 0;                        // the round of the last report of speeds
+    std::vector<GroupMessage> deferred_messages;  // of plans that it has not adopted yet
   };
 
   LocalWorker& local_worker(WorkerId w) {
@@ -90,14 +90,14 @@ class GroupRounds final : public Strategy {
 
   GroupSettings settings() const;  // the job's options that a controller needs, such as S
   // Gives the worker a new GroupController if its plan makes it a controller, and otherwise none.
-  void control(LocalWorker& s);
+  void reset_controller(LocalWorker& s);
   // Handles a message, keeps it for a later plan, or ignores it as too old. handle_in_plan() takes
   // those that belong to the worker's current plan.
   void handle(LocalWorker& s, const GroupMessage& message, Instant now, Outbox& out);
   void handle_in_plan(LocalWorker& s, const GroupMessage& message, Instant now, Outbox& out);
   // Called after a controller has handled an event. Sets a timer, reports speeds or regroups, if
   // any of these is due.
-  void after_control(LocalWorker& s, Instant now, Outbox& out);
+  void after_controller_event(LocalWorker& s, Instant now, Outbox& out);
   void report(LocalWorker& s, Instant now);  // sends its members' step times to worker 0
   void on_speeds(const GroupMessage& message);
   // Sends the plan `next`, in a message that belongs to the older plan with the number `plan`.
@@ -106,10 +106,10 @@ class GroupRounds final : public Strategy {
   void send_plan(Kind kind, WorkerId from, WorkerId to, uint32_t plan, const GroupPlan& next);
   GroupPlan read_plan(const GroupMessage& message) const;
   // Adopts a new plan, and handles the messages that have waited for it.
-  void enter(LocalWorker& s, GroupPlan plan, Instant now, Outbox& out);
+  void adopt_plan(LocalWorker& s, GroupPlan plan, Instant now, Outbox& out);
 
   // The compression method and its buffers, if values are sent compressed; otherwise nullptr.
-  const std::unique_ptr<LinkBasis> basis_;
+  const std::unique_ptr<LinkCodecContext> context_;
   // Sends and parses the messages of this scheme.
   GroupSender sender_;
   std::vector<LocalWorker> workers_;   // of the local workers

@@ -12,7 +12,7 @@ GroupMeetings::GroupMeetings(uint32_t members) : component_(members) {
 // Clears the history when all members have met, so that they must meet again. It is also cleared
 // after some rounds, because if one member never takes part they never all meet, and the others
 // could then split unnoticed.
-void GroupMeetings::met(std::span<const uint32_t> members) {
+void GroupMeetings::record_round(std::span<const uint32_t> members) {
   uint32_t merged = component_[members[0]];
   for (const uint32_t m : members) merged = std::min(merged, component_[m]);
   for (const uint32_t m : members) {
@@ -21,12 +21,12 @@ void GroupMeetings::met(std::span<const uint32_t> members) {
   }
   const bool all_have_met =
       std::all_of(component_.begin(), component_.end(), [](uint32_t c) { return c == 0; });
-  if (!all_have_met && ++rounds_ < kLongest * component_.size()) return;
+  if (!all_have_met && ++rounds_ < kHistoryRoundsPerMember * component_.size()) return;
   rounds_ = 0;
   std::iota(component_.begin(), component_.end(), 0u);
 }
 
-bool GroupMeetings::apart(std::span<const uint32_t> members) const {
+bool GroupMeetings::is_split(std::span<const uint32_t> members) const {
   if (members.empty()) return false;
   const uint32_t own = component_[members[0]];
   for (const uint32_t m : members) {

@@ -21,19 +21,19 @@ class GroupMeetings {
   explicit GroupMeetings(uint32_t members);
 
   // Records that these members, given by their indices in the group, take part in a round.
-  void met(std::span<const uint32_t> members);
+  void record_round(std::span<const uint32_t> members);
 
   // `members` are those that are *ready* for the next round: they wait for it, or have no training
   // work left. The others are *absent*. Returns true if the group has split: the ready members have
   // all met each other, and at least two absent members have met each other but none of the ready
   // ones. The round should then wait for an absent member. A single slow member is thus no split,
   // and a group never splits if a round needs more than half of it.
-  bool apart(std::span<const uint32_t> members) const;
+  bool is_split(std::span<const uint32_t> members) const;
 
  private:
-  // The history of who has met whom is cleared when all members have met, or after (kLongest * the
-  // size of the group) rounds.
-  static constexpr uint32_t kLongest = 4;
+  // The history of who has met whom is cleared when all members have met, or after
+  // (kHistoryRoundsPerMember * the size of the group) rounds.
+  static constexpr uint32_t kHistoryRoundsPerMember = 4;
 
   // For each member: the lowest index among itself and the members that it has met.
   std::vector<uint32_t> component_;

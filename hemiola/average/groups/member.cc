@@ -22,9 +22,9 @@ bool strictly_ascending(const std::vector<WorkerId>& workers) {
 }  // namespace
 
 GroupMember::GroupMember(ReplicaGroup& replica_group, GroupSender& sender, WorkerId self,
-                         std::shared_ptr<const GroupPlan> plan, LinkBasis* basis)
+                         std::shared_ptr<const GroupPlan> plan, LinkCodecContext* context)
     : replica_group_(replica_group), sender_(sender), self_(self) {
-  if (basis) codec_.emplace(*basis, self);
+  if (context) codec_.emplace(*context, self);
   plan_ = std::move(plan);
   group_ = plan_->group_of(self_);
 }
@@ -59,7 +59,7 @@ void GroupMember::send_report() {
   sender_.send(Kind::member_ready, head, std::as_bytes(std::span(&last_report_, 1)));
 }
 
-void GroupMember::enter(std::shared_ptr<const GroupPlan> plan) {
+void GroupMember::adopt_plan(std::shared_ptr<const GroupPlan> plan) {
   works_.clear();  // only invalid messages may be left
   plan_ = std::move(plan);
   group_ = plan_->group_of(self_);
@@ -117,7 +117,7 @@ void GroupMember::on_chunk(Work& work, const GroupMessage& message) {
     refuse("a block that this worker does not own");
   }
   if (message.kind == Kind::block) return on_block(work, message);
-  message.kind == Kind::block_mean ? on_block_mean(work, message) : on_taken(work, message);
+  message.kind == Kind::block_mean ? on_block_mean(work, message) : on_chunk_taken(work, message);
 }
 
 void GroupMember::on_delta(Work& work, const GroupMessage& message) {
@@ -131,14 +131,14 @@ void GroupMember::on_delta(Work& work, const GroupMessage& message) {
   if (!is_valid) refuse("a delta of a wrong size, or a repeated one");
   if (is_encoded) {
     chunk_delta_.resize(values.size());
-    codec_->unpack(message.tail.span(), chunk_delta_);
+    codec_->decompress(message.tail.span(), chunk_delta_);
   }
   if (is_encoded && is_trade) {
     const auto share = static_cast<float>(work.is_lower ? -work.weight : work.weight);
     for (float& difference : chunk_delta_) difference *= share;
   }
   const float* delta = is_encoded ? chunk_delta_.data() : floats_of(message.tail).data();
-  const bool is_overwritten = !is_trade && work.index == kNobody;
+  const bool is_overwritten = !is_trade && work.index == kNotAnOwner;
   (is_overwritten ? vec().copy : vec().add)(values.data(), delta, values.size());
   count_delta(work, segment);
   if (!is_trade && !is_overwritten) send_block_window(work, head.segment);
@@ -155,9 +155,9 @@ void GroupMember::count_delta(Work& work, Segment& segment) {
 }
 
 void GroupMember::end(Work work, const GroupMessage& message, Outbox& out) {
-  replica_group_.others_changed(self_);
+  replica_group_.count_change_by_others(self_);
   sender_.send(Kind::ended, head_to(controller(), work));
-  if (message.head.work == GroupWork::trade || work.index == kNobody) return;
+  if (message.head.work == GroupWork::trade || work.index == kNotAnOwner) return;
   Reader reader(message.tail);
   if (reader.get<uint32_t>() > 0) {
     mean_ = {message.head.id, work.index, work.owners.size(), std::move(work.mean)};
@@ -170,11 +170,11 @@ void GroupMember::begin_round(Work& work, const GroupMessage& message) {
   Reader reader(message.tail);
   const auto participants = reader.get_all<Participant>();
   for (const Participant& participant : participants) {
-    (participant.sequence == kTakesAll ? work.overwritten : work.owners)
+    (participant.sequence == kOverwritten ? work.overwritten : work.owners)
         .push_back(participant.worker);
     if (participant.worker != self_) continue;
     work.sequence = participant.sequence;
-    if (participant.sequence != kTakesAll)
+    if (participant.sequence != kOverwritten)
       work.index = static_cast<uint32_t>(work.owners.size()) - 1;
   }
   if (!reader.finished() || work.owners.empty() || !strictly_ascending(work.owners))
@@ -182,7 +182,7 @@ void GroupMember::begin_round(Work& work, const GroupMessage& message) {
   for (uint32_t b = 0; b < work.owners.size(); ++b) {
     add_segment(work, block(b, work.owners), work.owners[b]);
   }
-  if (work.index == kNobody) return;
+  if (work.index == kNotAnOwner) return;
   work.parts.resize(work.owners.size());
   for (uint32_t b = 0; b < work.owners.size(); ++b) {
     if (b != work.index) send_block_window(work, b);
@@ -267,7 +267,7 @@ void GroupMember::send_deltas(Work& work, std::span<const float> mean, std::span
     const GroupHead head =
         head_to(work.owners[p], work, work.index, work.segments[work.index].added);
     if (encoded(head.to)) {
-      sender_.send(Kind::block_delta, head, codec_->pack(chunk_delta_));
+      sender_.send(Kind::block_delta, head, codec_->compress(chunk_delta_));
     } else {
       sender_.send(Kind::block_delta, head, std::as_bytes(std::span(chunk_delta_)));
     }
@@ -304,7 +304,7 @@ void GroupMember::begin_trade(Work& work, const GroupMessage& message) {
       if (shared.count == 0) continue;
       add_segment(work, shared, work.owners[b], other_owners[j]);
       if (b != work.index) continue;
-      work.segments.back().taken.resize(plan_->groups[group_].size());
+      work.segments.back().confirmed.resize(plan_->groups[group_].size());
       send_mean_window(work, static_cast<uint32_t>(work.segments.size() - 1));
     }
   }
@@ -312,7 +312,7 @@ void GroupMember::begin_trade(Work& work, const GroupMessage& message) {
 
 void GroupMember::send_mean_window(Work& work, uint32_t segment) {
   Segment& s = work.segments[segment];
-  const uint32_t allowed = std::ranges::min(s.taken) + replica_group_.chunking().window;
+  const uint32_t allowed = std::ranges::min(s.confirmed) + replica_group_.chunking().window;
   for (; s.sent < std::min(s.chunks, allowed); ++s.sent) {
     sender_.send(Kind::block_mean, head_to(s.other, work, segment, s.sent),
                  std::as_bytes(mean_of(work, chunk_of(s, s.sent))));
@@ -337,8 +337,8 @@ void GroupMember::on_block_mean(Work& work, const GroupMessage& message) {
   if (codec_) {
     std::ranges::copy(work.is_lower ? mine : theirs, chunk_delta_.begin());
     vec().subtract(chunk_delta_.data(), (work.is_lower ? theirs : mine).data(), range.count);
-    Random random = codec_->draws_of(mix(head.group, head.id), range.from);
-    compressed = codec_->pack(chunk_delta_, random);
+    Random random = codec_->shared_random(mix(head.group, head.id), range.from);
+    compressed = codec_->compress(chunk_delta_, random);
     delta = compressed;
   } else {
     for (size_t i = 0; i < range.count; ++i) {
@@ -350,16 +350,17 @@ void GroupMember::on_block_mean(Work& work, const GroupMessage& message) {
   }
 }
 
-void GroupMember::on_taken(Work& work, const GroupMessage& message) {
+void GroupMember::on_chunk_taken(Work& work, const GroupMessage& message) {
   const GroupHead& head = message.head;
   Segment& segment = work.segments[head.segment];
   const std::vector<uint32_t>& members = plan_->groups[group_];
   const auto member =
       static_cast<size_t>(std::ranges::find(members, head.from.value) - members.begin());
-  if (member == members.size() || head.chunk != segment.taken[member] || !message.tail.empty()) {
+  if (member == members.size() || head.chunk != segment.confirmed[member] ||
+      !message.tail.empty()) {
     refuse("an answer to a delta that was not sent");
   }
-  ++segment.taken[member];
+  ++segment.confirmed[member];
   send_mean_window(work, head.segment);
 }
 

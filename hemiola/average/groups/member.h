@@ -41,20 +41,20 @@ class GroupMember {
   // special sequence number marks a member whose values are overwritten by the mean, to which it
   // has not contributed. That is a deliberate defect, which a test enables to show that it is
   // detected.
-  static constexpr uint32_t kTakesAll = UINT32_MAX;
+  static constexpr uint32_t kOverwritten = UINT32_MAX;
 
   // `replica_group` gives access to the workers' copies of the model. `sender` sends messages, and
-  // `self` is this worker. `basis` holds the codec, which compresses values, and its buffers. It
+  // `self` is this worker. `context` holds the codec, which compresses values, and its buffers. It
   // must outlive this object, or be nullptr if values are not compressed.
   GroupMember(ReplicaGroup& replica_group, GroupSender& sender, WorkerId self,
-              std::shared_ptr<const GroupPlan> plan, LinkBasis* basis);
+              std::shared_ptr<const GroupPlan> plan, LinkCodecContext* context);
 
   // Reports to the controller that the worker has finished a step, or, if `idle` is set, all its
   // steps in the pass over the data that has the number `pass`.
   void report_ready(bool idle, uint32_t pass);
   // Joins its group in the next plan and repeats its last report to the new controller.
   // REQUIRES: no round or trade is in progress.
-  void enter(std::shared_ptr<const GroupPlan> plan);
+  void adopt_plan(std::shared_ptr<const GroupPlan> plan);
   // Throws std::runtime_error for an invalid message. REQUIRES: the message was sent under this
   // member's current plan.
   void on_message(const GroupMessage& message, Outbox& out);
@@ -68,7 +68,7 @@ class GroupMember {
   WorkerId self() const { return self_; }
 
  private:
-  static constexpr uint32_t kNobody = UINT32_MAX;
+  static constexpr uint32_t kNotAnOwner = UINT32_MAX;
   // Whether it is a round or a trade, the group that began it, and that group's number for it.
   using WorkKey = std::tuple<GroupWork, uint32_t, uint32_t>;
 
@@ -82,7 +82,7 @@ class GroupMember {
     // Only for the owner in a trade: how many chunks the other group has sent, and for each member
     // of this group, how many deltas it has confirmed with `chunk_taken`.
     uint32_t received = 0;
-    std::vector<uint32_t> taken;
+    std::vector<uint32_t> confirmed;
   };
 
   // A round or a trade in progress.
@@ -91,7 +91,7 @@ class GroupMember {
     bool announced = false;
     std::vector<GroupMessage> early;  // messages that came before the announcement
     std::vector<WorkerId> owners;     // of the blocks, in this group
-    uint32_t index = kNobody;         // of this worker in `owners`; kNobody if it is not there
+    uint32_t index = kNotAnOwner;     // of this worker in `owners`; kNotAnOwner if it is not there
     std::vector<Segment> segments;    // in a round, one for each owner; some may be empty
     size_t deltas_left = 0;           // the number of chunks whose delta is still to be added
     std::vector<float> mean;          // of this worker's block; only if it may be traded
@@ -99,7 +99,7 @@ class GroupMember {
     uint32_t sequence = 0;  // of this worker's report when the round began
     // By participant: its chunks of this worker's block that have not been averaged yet.
     std::vector<std::deque<Bytes>> parts;
-    std::vector<WorkerId> overwritten;  // the members that are marked with kTakesAll
+    std::vector<WorkerId> overwritten;  // the members that are marked with kOverwritten
     // Only in a trade:
     double weight = 0;      // of the other group's mean: that group's size / the sum of both sizes
     bool is_lower = false;  // this group has the lower number
@@ -151,8 +151,7 @@ class GroupMember {
   void send_mean_window(Work& work, uint32_t segment);
   // Handles a chunk of the other group's mean.
   void on_block_mean(Work& work, const GroupMessage& message);
-  // Handles the message `chunk_taken`.
-  void on_taken(Work& work, const GroupMessage& message);
+  void on_chunk_taken(Work& work, const GroupMessage& message);
 
   ReplicaGroup& replica_group_;
   GroupSender& sender_;

@@ -112,7 +112,7 @@ class GroupSender {
   }
 
   // Parses a message that has arrived.
-  GroupMessage take(const Envelope& message) const { return GroupMessage::of(message, place_); }
+  GroupMessage parse(const Envelope& message) const { return GroupMessage::of(message, place_); }
 
  private:
   const Place place_;

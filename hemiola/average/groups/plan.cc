@@ -69,14 +69,14 @@ bool valid_plan(const GroupPlan& plan, uint32_t n) {
   return count == n;
 }
 
-double steps_per_second(const GroupPlan& plan, uint32_t enough,
+double steps_per_second(const GroupPlan& plan, uint32_t quorum,
                         std::span<const double> step_seconds) {
   double sum = 0;
   for (const auto& group : plan.groups) {
     std::vector<double> times;
     for (const uint32_t w : group) times.push_back(step_seconds[w]);
     std::sort(times.begin(), times.end());
-    const size_t last = std::min<size_t>(enough, times.size()) - 1;
+    const size_t last = std::min<size_t>(quorum, times.size()) - 1;
     // The members that a round waits for take one step per round. Slower members run at their own
     // pace.
     for (size_t i = 0; i < times.size(); ++i) sum += 1 / std::max(times[i], times[last]);
@@ -84,39 +84,39 @@ double steps_per_second(const GroupPlan& plan, uint32_t enough,
   return sum;
 }
 
-Regrouping decide_regrouping(const GroupPlan& plan, uint32_t enough,
+Regrouping decide_regrouping(const GroupPlan& plan, uint32_t quorum,
                              std::span<const double> step_seconds, uint64_t seed) {
   const auto shortest = std::min_element(step_seconds.begin(), step_seconds.end());
   if (shortest == step_seconds.end() || *shortest <= 0) return {{}, "not all speeds are known"};
   GroupPlan candidate = plan_by_speed(plan, step_seconds, seed);
-  const double gain = steps_per_second(candidate, enough, step_seconds) /
-                      steps_per_second(plan, enough, step_seconds);
+  const double gain = steps_per_second(candidate, quorum, step_seconds) /
+                      steps_per_second(plan, quorum, step_seconds);
   const std::string reason =
       fmt::format("groups of equally fast workers would make {:.2f} times the steps", gain);
-  if (gain < kWorthRegrouping) return {{}, reason};
+  if (gain < kMinRegroupingSpeedup) return {{}, reason};
   return {std::move(candidate), reason};
 }
 
 CloseDecision decide_close(const GroupState& s) {
-  const uint32_t enough = std::min(s.enough, s.members);
+  const uint32_t quorum = std::min(s.quorum, s.members);
   if (s.ready == 0) {
-    if (s.idle < s.members || !s.asked) return {false, "nobody is ready"};
+    if (s.idle < s.members || !s.mean_requested) return {false, "nobody is ready"};
     return {true, "all were idle and another group asked"};
   }
   if (s.ready == s.members) return {true, "all were ready"};
   if (s.ready + s.idle == s.members) return {true, "all that had work left were ready"};
-  if (s.ready + s.idle >= enough && !s.apart) {
+  if (s.ready + s.idle >= quorum && !s.is_split) {
     return {true, fmt::format("{} of {} were ready{}", s.ready + s.idle, s.members,
                               s.idle > 0 ? " or idle" : "")};
   }
-  if (s.time_is_up && s.ready >= 2) {
+  if (s.timed_out && s.ready >= 2) {
     return {true, fmt::format("{} of {} were ready when the time was up", s.ready, s.members)};
   }
-  if (s.ready + s.idle >= enough) {
+  if (s.ready + s.idle >= quorum) {
     return {false,
             fmt::format("{} of {} are ready, but the others never meet them", s.ready, s.members)};
   }
-  return {false, fmt::format("{} of {} are ready, {} are wanted", s.ready, s.members, enough)};
+  return {false, fmt::format("{} of {} are ready, {} are wanted", s.ready, s.members, quorum)};
 }
 
 uint32_t trade_partner(uint32_t group, uint32_t groups, uint64_t round, uint64_t seed) {

@@ -41,9 +41,9 @@ GroupPlan plan_by_speed(const GroupPlan& before, std::span<const double> step_se
 // Whether each of the n workers is in exactly one group. Used for plans received in messages.
 bool valid_plan(const GroupPlan& plan, uint32_t n);
 
-// The steps per second of all workers together, if after each step a worker waits until `enough`
+// The steps per second of all workers together, if after each step a worker waits until `quorum`
 // members of its group have finished theirs.
-double steps_per_second(const GroupPlan& plan, uint32_t enough,
+double steps_per_second(const GroupPlan& plan, uint32_t quorum,
                         std::span<const double> step_seconds);
 
 struct Regrouping {
@@ -52,10 +52,10 @@ struct Regrouping {
 };
 
 // A new plan must be faster by at least this factor to be worth the change.
-inline constexpr double kWorthRegrouping = 1.1;
+inline constexpr double kMinRegroupingSpeedup = 1.1;
 // Returns a new plan if grouping workers by speed is worthwhile, and the reason in either case. A
 // step time of 0 means that it has not been measured yet.
-Regrouping decide_regrouping(const GroupPlan& plan, uint32_t enough,
+Regrouping decide_regrouping(const GroupPlan& plan, uint32_t quorum,
                              std::span<const double> step_seconds, uint64_t seed);
 
 // What a controller knows of its group when it decides.
@@ -63,12 +63,12 @@ struct GroupState {
   uint32_t members = 0;
   uint32_t ready = 0;   // members that have finished a step and wait for a round
   uint32_t idle = 0;    // members that have run out of training data in this epoch
-  uint32_t enough = 0;  // how many members a round of averaging needs
+  uint32_t quorum = 0;  // how many members a round of averaging needs
   // The members that are ready or idle have recently averaged only with each other, and the rest
-  // only among themselves (meetings.h). Reaching `enough` then does not start a round.
-  bool apart = false;
-  bool asked = false;       // another group waits for the mean of this group's models
-  bool time_is_up = false;  // a ready member has waited too long
+  // only among themselves (meetings.h). Reaching `quorum` then does not start a round.
+  bool is_split = false;
+  bool mean_requested = false;  // another group waits for the mean of this group's models
+  bool timed_out = false;       // a ready member has waited too long
 };
 
 struct CloseDecision {

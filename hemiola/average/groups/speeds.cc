@@ -7,8 +7,8 @@
 
 namespace hemiola {
 
-GroupSpeeds::GroupSpeeds(GroupPlan plan, uint32_t enough, uint64_t seed)
-    : plan_(std::move(plan)), enough_(enough), seed_(seed) {
+GroupSpeeds::GroupSpeeds(GroupPlan plan, uint32_t quorum, uint64_t seed)
+    : plan_(std::move(plan)), quorum_(quorum), seed_(seed) {
   for (const auto& group : plan_.groups) step_seconds_.resize(step_seconds_.size() + group.size());
 }
 
@@ -21,7 +21,7 @@ bool GroupSpeeds::report(uint32_t plan, std::span<const StepTime> times) {
   for (const StepTime& t : times) {
     if (t.seconds > 0) step_seconds_[t.worker.value] = t.seconds;
   }
-  Regrouping decision = decide_regrouping(plan_, enough_, step_seconds_, seed_);
+  Regrouping decision = decide_regrouping(plan_, quorum_, step_seconds_, seed_);
   reason_ = std::move(decision.reason);
   if (!decision.plan) return false;
   plan_ = std::move(*decision.plan);

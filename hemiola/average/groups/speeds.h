@@ -19,10 +19,10 @@ struct StepTime {
 
 class GroupSpeeds {
  public:
-  // `plan` is the initial assignment of workers to groups. `enough` is how many members of a group
+  // `plan` is the initial assignment of workers to groups. `quorum` is how many members of a group
   // must have finished a step before the group averages. `seed` is for breaking ties between
   // equally fast workers at random.
-  GroupSpeeds(GroupPlan plan, uint32_t enough, uint64_t seed);
+  GroupSpeeds(GroupPlan plan, uint32_t quorum, uint64_t seed);
 
   // Stores the step times of one group. Plans are numbered, and the argument `plan` is the number
   // of the one under which the times were measured; they are ignored unless that is the current
@@ -38,7 +38,7 @@ class GroupSpeeds {
 
  private:
   GroupPlan plan_;
-  const uint32_t enough_;
+  const uint32_t quorum_;
   const uint64_t seed_;
   std::vector<double> step_seconds_;  // by worker
   std::string reason_;

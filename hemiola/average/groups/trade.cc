@@ -12,14 +12,15 @@ void GroupController::propose() {
   if (trade_ || !mean_ || frozen_) return;
   const uint32_t other = trade_partner(group_, groups, round_, settings_.seed);
   if (other == group_) return;
-  trade_ = Trade{.stage = TradeStage::proposed, .by = group_, .id = ++proposals_, .other = other};
+  trade_ =
+      Trade{.stage = TradeStage::proposed, .initiator = group_, .id = ++proposals_, .other = other};
   send_owners(Kind::propose, *trade_);
 }
 
 void GroupController::send_owners(Kind kind, const Trade& trade) {
   Writer tail;
   tail.put(size()).put_all(std::span<const WorkerId>(mean_->owners));
-  send(kind, head_of(GroupWork::trade, trade.by, trade.id), controller_of(trade.other),
+  send(kind, head_of(GroupWork::trade, trade.initiator, trade.id), controller_of(trade.other),
        std::move(tail).take().span());
 }
 
@@ -38,7 +39,7 @@ void GroupController::read_owners(const GroupMessage& message, Trade& trade) con
   if (!is_valid) refuse("a trade with workers of another group");
 }
 
-void GroupController::on_other(const GroupMessage& message, Instant now) {
+void GroupController::on_other_controller(const GroupMessage& message, Instant now) {
   const GroupHead& head = message.head;
   const uint32_t other = plan_.group_of(head.from);
   if (controller_of(other) != head.from || head.work != GroupWork::trade) {
@@ -46,8 +47,8 @@ void GroupController::on_other(const GroupMessage& message, Instant now) {
   }
   if (message.kind == Kind::propose) return on_proposal(message, now);
   const bool is_current_trade =
-      trade_ && trade_->other == other && trade_->by == head.group && trade_->id == head.id;
-  const bool is_proposer = is_current_trade && trade_->by == group_;
+      trade_ && trade_->other == other && trade_->initiator == head.group && trade_->id == head.id;
+  const bool is_proposer = is_current_trade && trade_->initiator == group_;
   if (message.kind == Kind::busy && is_proposer && trade_->stage == TradeStage::proposed) {
     reasons_.push_back("another group was busy: one is asked after the next round");
     trade_.reset();
@@ -80,7 +81,7 @@ void GroupController::decline(GroupSender& sender, const GroupHead& proposal) {
 void GroupController::on_proposal(const GroupMessage& message, Instant now) {
   const uint32_t other = plan_.group_of(message.head.from);
   if (message.head.group != other) refuse("a trade that somebody else began");
-  Trade offered{.by = other, .id = message.head.id, .other = other};
+  Trade offered{.initiator = other, .id = message.head.id, .other = other};
   read_owners(message, offered);
   if (trade_ && trade_->stage == TradeStage::proposed && trade_->other == other) {
     if (group_ < other) return;
@@ -105,10 +106,10 @@ void GroupController::on_proposal(const GroupMessage& message, Instant now) {
 // members then exchange the values among themselves.
 void GroupController::run_trade() {
   ++trades_;
-  rounds_ = 0;
+  rounds_since_trade_ = 0;
   trade_->stage = TradeStage::running;
   trade_->left = size();
-  if (trade_->by == group_) reasons_.push_back("another group was free to trade");
+  if (trade_->initiator == group_) reasons_.push_back("another group was free to trade");
   const TradeTail sizes{mean_->round, size(), trade_->other_size};
   Writer tail;
   tail.put(sizes).put_all(std::span<const WorkerId>(mean_->owners));
@@ -116,8 +117,9 @@ void GroupController::run_trade() {
   const Bytes body = std::move(tail).take();
   mean_.reset();
   for (MemberState& p : members_) {
-    p.has_trade = p.took_trade = false;
-    send(Kind::trade, head_of(GroupWork::trade, trade_->by, trade_->id), p.worker, body.span());
+    p.has_trade_deltas = p.confirmed_trade = false;
+    send(Kind::trade, head_of(GroupWork::trade, trade_->initiator, trade_->id), p.worker,
+         body.span());
   }
 }
 
@@ -125,8 +127,8 @@ void GroupController::run_trade() {
 // then closes the trade for both.
 void GroupController::try_close_trade() {
   if (trade_->left > 0) return;
-  const bool is_proposer = trade_->by == group_;
-  const GroupHead head = head_of(GroupWork::trade, trade_->by, trade_->id);
+  const bool is_proposer = trade_->initiator == group_;
+  const GroupHead head = head_of(GroupWork::trade, trade_->initiator, trade_->id);
   if (!trade_->other_ready) {
     if (!is_proposer) send(Kind::done, head, controller_of(trade_->other));
     return;
@@ -139,10 +141,10 @@ void GroupController::try_close_trade() {
 
 void GroupController::try_end_trade() {
   if (trade_->left > 0) return;
-  const bool is_proposer = trade_->by == group_;
+  const bool is_proposer = trade_->initiator == group_;
   if (is_proposer && !trade_->other_ended) return;
   if (!is_proposer) {
-    send(Kind::ended, head_of(GroupWork::trade, trade_->by, trade_->id),
+    send(Kind::ended, head_of(GroupWork::trade, trade_->initiator, trade_->id),
          controller_of(trade_->other));
   }
   trade_.reset();

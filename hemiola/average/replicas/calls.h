@@ -32,7 +32,7 @@ struct StepCall : AverageCall {
   // Out: how often exchanges with other workers changed this replica during the step.
   uint32_t delay = 0;
   // Out: the worker may process this many examples before it has to make the next StepCall.
-  uint64_t may_skip = 0;
+  uint64_t examples_until_next_call = 0;
 };
 
 // The worker has no work left in this pass over the data, so nobody should wait for it. Completes

@@ -34,14 +34,14 @@ namespace hemiola {
 // Deliberate defects, used as negative controls: a test of an invariant must fail with them.
 enum class AverageSabotage : uint8_t {
   none,
-  pull_only,       // gossip: only the worker that proposes takes the mean
-  hold_and_wait,   // gossip: a worker that awaits an answer answers nobody
-  fastest_only,    // backup workers: each averages only with its fastest neighbour
-  restarted_mass,  // pushsum: the mass is reset to 1 after every step
-  lost_shares,     // pushsum: some messages are thrown away
-  bare_quotient,   // pushsum: a worker's model is its values / mass, even if the mass is below 1
-  answers_twice,   // gossip: an answer that arrives twice is added twice
-  model_to_all,    // groups: a group's mean also overwrites members that were not ready
+  pull_only,                // gossip: only the worker that proposes takes the mean
+  hold_and_wait,            // gossip: a worker that awaits an answer answers nobody
+  fastest_only,             // backup workers: each averages only with its fastest neighbour
+  resets_mass,              // pushsum: the mass is reset to 1 after every step
+  lost_shares,              // pushsum: some messages are thrown away
+  divides_by_small_mass,    // pushsum: the model is values / mass, even if the mass is below 1
+  answers_twice,            // gossip: an answer that arrives twice is added twice
+  overwrites_late_members,  // groups: the mean also overwrites members that were not ready
   drops_progress,  // diloco: a round's result overwrites the steps made since the round began
 };
 
@@ -104,9 +104,9 @@ struct AverageOptions {
   // consensus, backup workers: whether a worker that missed rounds takes larger steps, so that the
   // data of slow workers weigh as much as those of others. A step is multiplied by 1 plus the
   // number of rounds just missed. That acts like a higher learning rate, so the factor is capped at
-  // `correction_most`.
+  // `max_correction`.
   bool correct_participation = false;
-  double correction_most = 4;
+  double max_correction = 4;
 
   // Whether workers that have no data left in the epoch still count when the mean of all workers is
   // taken. If they do not, the steps of a worker that trains alone get the weight 1 instead of 1/n,

@@ -133,7 +133,7 @@ bool mixes_during_steps(const AverageOptions& options) {
   if (kind == Rule::consensus || kind == Rule::backup) {
     return options.correct_participation || options.sabotage == AverageSabotage::fastest_only;
   }
-  return !options.rule.keeps_replicas_alike();
+  return !options.rule.keeps_replicas_equal();
 }
 
 ReplicaSet::ReplicaSet(std::vector<TableSpec> tables, Place place, AverageOptions options)
@@ -159,7 +159,7 @@ ReplicaSet::ReplicaSet(std::vector<BorrowedMemory> memory, Place place, AverageO
 }
 
 void ReplicaSet::set_common_start(std::span<const float> values) {
-  if (options_.codec == CodecRule::Kind::none || options_.rule.keeps_replicas_alike()) return;
+  if (options_.codec == CodecRule::Kind::none || options_.rule.keeps_replicas_equal()) return;
   common_start_.assign(values.begin(), values.end());
 }
 

@@ -96,18 +96,18 @@ bool read_arguments(const std::vector<std::string_view>& arguments, AverageRule&
     case Scheme::gossip:
       return n == 0 || (n == 1 && read_count(arguments[0], rule.every));
     case Scheme::pushsum:
-      return n == 0 || (n == 1 && read_count(arguments[0], rule.late));
+      return n == 0 || (n == 1 && read_count(arguments[0], rule.max_lag));
     case Scheme::backup:
       return n == 0;
     case Scheme::groups:
       if (n == 0) {
-        rule.enough = rule.members - 1;  // so that a group does not wait for one slow member
+        rule.quorum = rule.members - 1;  // so that a group does not wait for one slow member
         return true;
       }
       if (n > 2 || !read_count(arguments[0], rule.members)) return false;
-      rule.enough = rule.members;
-      if (n == 2 && !read_count(arguments[1], rule.enough)) return false;
-      return rule.enough <= rule.members && (rule.enough > 1 || rule.members == 1);
+      rule.quorum = rule.members;
+      if (n == 2 && !read_count(arguments[1], rule.quorum)) return false;
+      return rule.quorum <= rule.members && (rule.quorum > 1 || rule.members == 1);
   }
   return false;
 }
@@ -129,15 +129,15 @@ std::string AverageRule::name() const {
     case Scheme::gossip:
       return every == 1 ? text : with_argument(every);
     case Scheme::pushsum:
-      return with_argument(late);
+      return with_argument(max_lag);
     case Scheme::groups:
-      return fmt::format("{}({}, {})", text, members, enough);
+      return fmt::format("{}({}, {})", text, members, quorum);
     default:
       return text;
   }
 }
 
-bool names_average(std::string_view scheme) {
+bool is_averaging_scheme(std::string_view scheme) {
   const std::string_view word = split_scheme(scheme).word;
   // The removed scheme backup(search) counts too, so that parse_average() can name its replacement.
   return find_scheme(word) != nullptr || word == "backup";

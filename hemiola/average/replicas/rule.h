@@ -18,7 +18,7 @@ struct AverageRule {
     outer,      // like local, but a second (outer) optimiser applies the mean change
     diloco,     // like outer, but nobody waits for a slow worker or for the exchange
     groups,     // in a group of `members` workers, those that have finished a step (are *ready*)
-                // average once there are `enough` of them; the groups average with each other
+                // average once there are `quorum` of them; the groups average with each other
                 // asynchronously (Yan and Shao 2015)
     gossip,     // two workers average when a step ends (AD-PSGD, Lian et al. 2018)
     pushsum,    // each worker sends fractions of its parameters and of a normalising scalar to
@@ -33,8 +33,8 @@ struct AverageRule {
   Kind kind = Kind::allreduce;
   uint32_t every = 1;    // local, outer, diloco, gossip: steps between two averages
   uint32_t members = 4;  // groups: the size of a group
-  uint32_t enough = 4;   // groups: how many members must be ready
-  uint32_t late = 4;     // pushsum: how many steps a sender may lag before its receiver waits
+  uint32_t quorum = 4;   // groups: how many members must be ready
+  uint32_t max_lag = 4;  // pushsum: how many steps a sender may lag before its receiver waits
 
   // Whether this is the scheme `merge`, under which the workers of a node share one replica, and
   // the nodes combine the changes to their replicas several times per epoch (schemes/merging.h).
@@ -42,7 +42,7 @@ struct AverageRule {
 
   // Whether each averaging gives all replicas the same values, apart from the training steps that
   // workers have taken since.
-  bool keeps_replicas_alike() const {
+  bool keeps_replicas_equal() const {
     return kind == Kind::allreduce || kind == Kind::local || has_outer_optimizer();
   }
   // The outer optimiser has momentum, which must survive a change of the set of nodes.
@@ -54,7 +54,7 @@ struct AverageRule {
 
 // Whether the text names an averaging scheme, ignoring its arguments. The other schemes, such as
 // bsp and ssp (bulk and stale synchronous parallel), use a parameter server instead.
-bool names_average(std::string_view scheme);
+bool is_averaging_scheme(std::string_view scheme);
 
 // Parses a text such as "local(8)". If it is invalid, throws an Error that says what is wrong and
 // lists the valid forms.

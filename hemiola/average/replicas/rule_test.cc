@@ -11,16 +11,16 @@ TEST(AverageRule, A_parsed_rule_is_written_back_in_its_canonical_form) {
   for (const char* text :
        {"allreduce", "merge", "local(8)", "outer(500)", "groups(4, 3)", "groups(4, 4)", "gossip",
         "gossip(2)", "pushsum(4)", "consensus", "backup_workers"}) {
-    EXPECT_TRUE(names_average(text)) << text;
+    EXPECT_TRUE(is_averaging_scheme(text)) << text;
     EXPECT_EQ(parse_average(text).name(), text);
   }
   EXPECT_EQ(parse_average(" groups( 4 ,3 )").name(), "groups(4, 3)");
-  EXPECT_EQ(parse_average("groups(5)").enough, 5u);
+  EXPECT_EQ(parse_average("groups(5)").quorum, 5u);
 }
 
 TEST(AverageRule, Table_schemes_and_malformed_names_are_not_averaging_rules) {
   for (const char* text : {"bsp", "ssp(3)", "async", "shared", "", "("}) {
-    EXPECT_FALSE(names_average(text)) << text;
+    EXPECT_FALSE(is_averaging_scheme(text)) << text;
   }
 }
 

@@ -33,7 +33,7 @@ void ReplicaGroup::release(WorkerId worker, Outbox& out, std::span<const double>
 }
 
 std::vector<Replica::Blend> ReplicaGroup::blends_for(std::span<const double> masses) const {
-  const bool always_divides = options().sabotage == AverageSabotage::bare_quotient;
+  const bool always_divides = options().sabotage == AverageSabotage::divides_by_small_mass;
   std::vector<Replica::Blend> blends;
   for (const double mass : masses) {
     const double divisor = always_divides ? mass : std::max(mass, 1.0);
@@ -59,7 +59,7 @@ void require_codec_fits(const AverageRule& rule, const CodecRule& codec) {
     throw Error("compress = \"" + codec.name() +
                 "\" needs a number of steps between two means: sync.scheme = \"local(64)\"");
   }
-  if (rule.keeps_replicas_alike()) return;
+  if (rule.keeps_replicas_equal()) return;
   const bool has_small_error = codec == CodecRule::Kind::bf16 ||
                                (codec.kind == CodecRule::Kind::quantise && codec.bits >= 4);
   if (rule.kind == Rule::groups && !has_small_error) {

@@ -83,12 +83,14 @@ class ReplicaGroup {
 
   // Lets the worker process this many examples, in any number of steps, before it blocks for the
   // next call of Strategy::stepped().
-  void may_skip(WorkerId worker, uint64_t examples) { state(worker).step->may_skip = examples; }
+  void set_examples_until_next_call(WorkerId worker, uint64_t examples) {
+    state(worker).step->examples_until_next_call = examples;
+  }
 
   // Records that an exchange has changed the worker's values, which adds one to the delay of the
   // step that it is computing (see Strategy::expected_delay()). The worker gets the changes when
   // that step ends.
-  void others_changed(WorkerId worker) { ++state(worker).changes; }
+  void count_change_by_others(WorkerId worker) { ++state(worker).changes; }
 
   // Lets the worker start its next step from its values. Only push-sum passes `masses`; see
   // Strategy::masses() and update_rows(). If the step's changes were not *collected*, that is,

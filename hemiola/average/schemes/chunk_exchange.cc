@@ -58,7 +58,7 @@ void ChunkExchange::mix_next() {
   for (const auto& [id, partner] : partners_) {
     const ReceivedChunk& received = partner.received.front();
     if (LinkCopies* link = links_.of(self_, id)) {
-      link->take(received);
+      link->apply_received(received);
       terms.push_back({link->theirs(mixed_).data(), link->mine(mixed_).data(),
                        partner.weight * link->agreement(mixed_)});
     } else {

@@ -32,14 +32,14 @@
 namespace hemiola {
 
 // A control message to the worker `to`. It carries no values of the model.
-struct Note {
+struct TreeMessage {
   uint32_t to = 0;
   Kind kind{};         // `subtree_used` or `cycle`
   uint32_t round = 0;  // the first round of the cycle that the message is about
   // In `subtree_used`: the round after the last use of an edge in the sender's subtree.
   uint32_t extra = 0;
 
-  friend bool operator==(const Note&, const Note&) = default;
+  friend bool operator==(const TreeMessage&, const TreeMessage&) = default;
 };
 
 // The state of one worker.
@@ -58,33 +58,32 @@ class TreeRule {
   void ended(uint32_t round, std::span<const uint8_t> used);
 
   // Handles a message from another worker's rule. Returns false if it is invalid.
-  bool on_note(uint32_t from, Kind kind, uint32_t round, uint32_t extra);
+  bool on_tree_message(uint32_t from, Kind kind, uint32_t round, uint32_t extra);
 
   // The first round of the current cycle, as far as this worker knows.
   uint32_t cycle() const { return cycle_; }
 
   // Returns the messages that the caller must send.
-  std::vector<Note> take_notes() { return std::exchange(notes_, {}); }
+  std::vector<TreeMessage> take_tree_messages() { return std::exchange(outgoing_, {}); }
 
  private:
   struct TreeEdge {
-    uint32_t other = 0;         // the worker at the other end
-    size_t at = 0;              // the index of `other` among the graph's neighbours
-    bool up = false;            // whether `other` is this worker's parent
-    uint32_t used_before = 0;   // the round after its last use; 0: never used
-    uint32_t whole_before = 0;  // if `other` is a child: the largest used_before in its subtree
-    bool whole = false;         // all edges of that subtree were used in this cycle
+    uint32_t other = 0;                // the worker at the other end
+    size_t neighbour_index = 0;        // the index of `other` among the graph's neighbours
+    bool to_parent = false;            // whether `other` is this worker's parent
+    uint32_t used_before = 0;          // the round after its last use; 0: never used
+    uint32_t subtree_used_before = 0;  // for a child: the largest used_before in its subtree
+    bool subtree_used = false;         // all edges of that subtree were used in this cycle
   };
 
-  // Whether the edge has been used in this cycle.
-  bool established(const TreeEdge& e) const { return e.used_before > cycle_; }
+  bool used_in_cycle(const TreeEdge& e) const { return e.used_before > cycle_; }
   // If all edges of this worker's subtree have been used, tells the parent, or on the root begins
   // the next cycle.
   void check_subtree();
   void begin_cycle(uint32_t round);
 
   std::vector<TreeEdge> edges_;
-  std::vector<Note> notes_;
+  std::vector<TreeMessage> outgoing_;
   bool root_ = false;
   uint32_t cycle_ = 0;
   bool reported_ = false;  // `subtree_used` has been sent in this cycle

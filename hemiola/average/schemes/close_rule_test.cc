@@ -10,25 +10,26 @@
 namespace hemiola {
 namespace {
 
-// The tree rules of all workers; the test decides when notes arrive.
+// The tree rules of all workers; the test decides when their messages arrive.
 struct Rules {
   Graph graph, tree;
   std::vector<TreeRule> rules;
-  std::deque<std::pair<uint32_t, Note>> in_flight;  // each with its sender
+  std::deque<std::pair<uint32_t, TreeMessage>> in_flight;  // each with its sender
 
   explicit Rules(Graph g) : graph(std::move(g)), tree(spanning_tree(graph)) {
     for (uint32_t w = 0; w < graph.size(); ++w) rules.emplace_back(graph, tree, w);
   }
   void deliver() {
     for (gather(); !in_flight.empty(); gather()) {
-      const auto [from, note] = in_flight.front();
+      const auto [from, message] = in_flight.front();
       in_flight.pop_front();
-      ASSERT_TRUE(rules[note.to].on_note(from, note.kind, note.round, note.extra));
+      ASSERT_TRUE(
+          rules[message.to].on_tree_message(from, message.kind, message.round, message.extra));
     }
   }
   void gather() {
     for (uint32_t w = 0; w < rules.size(); ++w) {
-      for (const Note& n : rules[w].take_notes()) in_flight.emplace_back(w, n);
+      for (const TreeMessage& n : rules[w].take_tree_messages()) in_flight.emplace_back(w, n);
     }
   }
   std::vector<uint8_t> flags(uint32_t worker, const std::vector<bool>& ready) const {
@@ -118,13 +119,15 @@ TEST(TreeRule, A_round_closes_exactly_when_a_tree_edge_is_ready_that_the_cycle_h
 TEST(TreeRule, Invalid_notes_are_rejected_and_change_nothing) {
   Rules rules(path(4));
   TreeRule& rule = rules.rules[1];
-  EXPECT_FALSE(rule.on_note(3, Kind::subtree_used, 0, 1));  // not from a neighbour in the tree
-  EXPECT_FALSE(rule.on_note(0, Kind::subtree_used, 0, 1));  // from the parent
-  EXPECT_FALSE(rule.on_note(2, Kind::subtree_used, 5, 6));  // about a cycle that has not begun
-  EXPECT_FALSE(rule.on_note(2, Kind::cycle, 5, 0));         // from a child
-  EXPECT_FALSE(rule.on_note(0, Kind::cycle, 0, 0));         // about a cycle that has already begun
+  EXPECT_FALSE(
+      rule.on_tree_message(3, Kind::subtree_used, 0, 1));  // not from a neighbour in the tree
+  EXPECT_FALSE(rule.on_tree_message(0, Kind::subtree_used, 0, 1));  // from the parent
+  EXPECT_FALSE(
+      rule.on_tree_message(2, Kind::subtree_used, 5, 6));    // about a cycle that has not begun
+  EXPECT_FALSE(rule.on_tree_message(2, Kind::cycle, 5, 0));  // from a child
+  EXPECT_FALSE(rule.on_tree_message(0, Kind::cycle, 0, 0));  // about a cycle that has already begun
   EXPECT_EQ(rule.cycle(), 0u);
-  EXPECT_TRUE(rule.take_notes().empty());
+  EXPECT_TRUE(rule.take_tree_messages().empty());
 }
 
 }  // namespace

@@ -268,7 +268,7 @@ Bytes Diloco::encode(const ChunkHead& head, std::span<const float> values) {
 }
 
 void Diloco::add_decoded(const Bytes& message, float factor, std::span<float> sum) const {
-  const Refusal refusal =
+  const DecodeError refusal =
       codec_->decode_add(message.span().subspan(sizeof(ChunkHead)), factor, sum);
   if (!refusal.empty()) refuse(refusal);
 }

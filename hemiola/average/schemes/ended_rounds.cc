@@ -15,9 +15,9 @@ void EndedRounds::reached(uint32_t round) {
 
 void EndedRounds::ask(uint32_t round) {
   for (Side& side : sides_) {
-    if (std::max(side.asked, side.ended) >= round) continue;
-    side.asked = round;
-    notes_.push_back({side.other, Kind::ask_ended, round, 0});
+    if (std::max(side.query_sent, side.ended) >= round) continue;
+    side.query_sent = round;
+    outgoing_.push_back({side.other, Kind::ask_ended, round, 0});
   }
 }
 
@@ -26,12 +26,12 @@ bool EndedRounds::all(uint32_t round) const {
          std::all_of(sides_.begin(), sides_.end(), [&](const Side& s) { return s.ended >= round; });
 }
 
-bool EndedRounds::on_note(uint32_t from, Kind kind, uint32_t round) {
+bool EndedRounds::on_tree_message(uint32_t from, Kind kind, uint32_t round) {
   const auto side =
       std::find_if(sides_.begin(), sides_.end(), [&](const Side& s) { return s.other == from; });
   if (side == sides_.end()) return false;
   if (kind == Kind::ask_ended) {
-    side->wanted = std::max(side->wanted, round);
+    side->query_received = std::max(side->query_received, round);
   } else {
     side->ended = std::max(side->ended, round);
   }
@@ -41,18 +41,18 @@ bool EndedRounds::on_note(uint32_t from, Kind kind, uint32_t round) {
 
 void EndedRounds::answer() {
   for (Side& side : sides_) {
-    if (side.wanted <= side.answered) continue;
+    if (side.query_received <= side.answered) continue;
     uint32_t ended = round_;
     for (Side& other_side : sides_) {
       if (other_side.other == side.other) continue;
       ended = std::min(ended, other_side.ended);
-      if (std::max(other_side.asked, other_side.ended) >= side.wanted) continue;
-      other_side.asked = side.wanted;
-      notes_.push_back({other_side.other, Kind::ask_ended, side.wanted, 0});
+      if (std::max(other_side.query_sent, other_side.ended) >= side.query_received) continue;
+      other_side.query_sent = side.query_received;
+      outgoing_.push_back({other_side.other, Kind::ask_ended, side.query_received, 0});
     }
-    if (ended < side.wanted) continue;
+    if (ended < side.query_received) continue;
     side.answered = ended;
-    notes_.push_back({side.other, Kind::ended, ended, 0});
+    outgoing_.push_back({side.other, Kind::ended, ended, 0});
   }
 }
 

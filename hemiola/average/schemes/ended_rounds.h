@@ -29,12 +29,12 @@ class EndedRounds {
   // Whether this worker knows that all have finished the rounds before `round`.
   bool all(uint32_t round) const;
 
-  // Handles a *note*, which is a query (Kind::ask_ended) or an answer (Kind::ended) from another
-  // worker. Returns false if the message is invalid.
-  bool on_note(uint32_t from, Kind kind, uint32_t round);
+  // Handles a query (Kind::ask_ended) or an answer (Kind::ended) from another worker. Returns false
+  // if the message is invalid.
+  bool on_tree_message(uint32_t from, Kind kind, uint32_t round);
 
-  // Returns the notes that have accumulated since the last call, which the caller must send.
-  std::vector<Note> take_notes() { return std::exchange(notes_, {}); }
+  // Returns the messages that have accumulated since the last call, which the caller must send.
+  std::vector<TreeMessage> take_tree_messages() { return std::exchange(outgoing_, {}); }
 
  private:
   // The part of the tree that lies behind the edge to the neighbour `other`.
@@ -42,9 +42,9 @@ class EndedRounds {
     uint32_t other = 0;
     uint32_t ended = 0;  // all workers on that side have finished the rounds before this
     // The rounds that were named in the latest query or answer.
-    uint32_t asked = 0;     // in this worker's query to that side
-    uint32_t wanted = 0;    // in that side's query to this worker
-    uint32_t answered = 0;  // in this worker's answer
+    uint32_t query_sent = 0;      // in this worker's query to that side
+    uint32_t query_received = 0;  // in that side's query to this worker
+    uint32_t answered = 0;        // in this worker's answer
   };
 
   // Answers the open queries that can be answered, and forwards the others.
@@ -52,7 +52,7 @@ class EndedRounds {
 
   std::vector<Side> sides_;
   uint32_t round_ = 0;  // the latest argument of reached()
-  std::vector<Note> notes_;
+  std::vector<TreeMessage> outgoing_;
 };
 
 }  // namespace hemiola

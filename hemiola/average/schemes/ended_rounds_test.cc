@@ -23,14 +23,15 @@ TEST(EndedRounds, A_worker_learns_that_all_have_finished_a_round_but_never_too_e
     std::vector<EndedRounds> workers;
     for (uint32_t w = 0; w < n; ++w) workers.emplace_back(tree, w);
     std::vector<uint32_t> round(n), wanted(n);
-    std::map<std::pair<uint32_t, uint32_t>, std::deque<Note>> links;
+    std::map<std::pair<uint32_t, uint32_t>, std::deque<TreeMessage>> links;
     for (uint32_t w = 0; w < n; ++w) {
       wanted[w] = static_cast<uint32_t>(random.below(6));
       workers[w].ask(wanted[w]);
     }
     const auto gather = [&] {
       for (uint32_t w = 0; w < n; ++w) {
-        for (const Note& note : workers[w].take_notes()) links[{w, note.to}].push_back(note);
+        for (const TreeMessage& message : workers[w].take_tree_messages())
+          links[{w, message.to}].push_back(message);
       }
     };
     const auto least = [&] { return *std::min_element(round.begin(), round.end()); };
@@ -41,9 +42,10 @@ TEST(EndedRounds, A_worker_learns_that_all_have_finished_a_round_but_never_too_e
       if (!links.empty()) {
         auto link = std::next(links.begin(), static_cast<long>(random.below(links.size())));
         if (!link->second.empty()) {
-          const Note note = link->second.front();
+          const TreeMessage message = link->second.front();
           link->second.pop_front();
-          ASSERT_TRUE(workers[note.to].on_note(link->first.first, note.kind, note.round));
+          ASSERT_TRUE(
+              workers[message.to].on_tree_message(link->first.first, message.kind, message.round));
         }
       }
       for (uint32_t v = 0; v < n; ++v) {
@@ -57,13 +59,13 @@ TEST(EndedRounds, A_worker_learns_that_all_have_finished_a_round_but_never_too_e
 TEST(EndedRounds, A_neighbour_is_not_sent_the_same_query_twice) {
   const Graph tree = graph_of_edges(3, {{0, 1}, {1, 2}});
   EndedRounds middle(tree, 1);
-  EXPECT_TRUE(middle.on_note(0, Kind::ask_ended, 4));
-  EXPECT_EQ(middle.take_notes(), (std::vector<Note>{{2, Kind::ask_ended, 4, 0}}));
+  EXPECT_TRUE(middle.on_tree_message(0, Kind::ask_ended, 4));
+  EXPECT_EQ(middle.take_tree_messages(), (std::vector<TreeMessage>{{2, Kind::ask_ended, 4, 0}}));
   middle.ask(4);
-  EXPECT_EQ(middle.take_notes(), (std::vector<Note>{{0, Kind::ask_ended, 4, 0}}));
-  EXPECT_TRUE(middle.on_note(0, Kind::ask_ended, 4));
-  EXPECT_TRUE(middle.take_notes().empty());
-  EXPECT_FALSE(middle.on_note(7, Kind::ask_ended, 4));
+  EXPECT_EQ(middle.take_tree_messages(), (std::vector<TreeMessage>{{0, Kind::ask_ended, 4, 0}}));
+  EXPECT_TRUE(middle.on_tree_message(0, Kind::ask_ended, 4));
+  EXPECT_TRUE(middle.take_tree_messages().empty());
+  EXPECT_FALSE(middle.on_tree_message(7, Kind::ask_ended, 4));
 }
 
 }  // namespace

@@ -21,8 +21,8 @@ Gossip::Gossip(ReplicaGroup& replica_group) : Strategy(replica_group), links_(re
   const Graph graph = base_graph(topology, replica_group.size(), options.seed);
   for (const WorkerId w : replica_group.local()) {
     Member& m = members_.emplace_back();
-    m.due = options.rule.every;
-    m.draws = Random(mix(options.seed, w.value, kGossipPartnerSalt));
+    m.steps_until_proposal = options.rule.every;
+    m.random = Random(mix(options.seed, w.value, kGossipPartnerSalt));
     for (const uint32_t neighbour : graph.neighbours[w.value])
       m.partners.push_back(WorkerId{neighbour});
   }
@@ -30,7 +30,7 @@ Gossip::Gossip(ReplicaGroup& replica_group) : Strategy(replica_group), links_(re
 
 bool Gossip::needs_values(WorkerId worker) const {
   const Member& m = member(worker);
-  return m.due <= 1 && !m.exchange && !m.partners.empty();
+  return m.steps_until_proposal <= 1 && !m.exchange && !m.partners.empty();
 }
 
 void Gossip::stepped(WorkerId worker, Instant, Outbox& out) {
@@ -38,9 +38,9 @@ void Gossip::stepped(WorkerId worker, Instant, Outbox& out) {
   staleness_.add(static_cast<int32_t>(std::exchange(m.mixes, 0)));
   replica_group_.release(worker, out);
   const bool proposes = needs_values(worker);
-  if (m.due > 0) --m.due;
+  if (m.steps_until_proposal > 0) --m.steps_until_proposal;
   if (!proposes) return;
-  m.due = replica_group_.options().rule.every;
+  m.steps_until_proposal = replica_group_.options().rule.every;
   m.partner = draw_partner(m);
   m.awaits_answer = true;
   m.exchange = std::make_unique<ChunkExchange>(replica_group_, links_, worker);
@@ -52,9 +52,9 @@ bool Gossip::all_exchanges_complete() const {
 }
 
 WorkerId Gossip::draw_partner(Member& m) {
-  size_t i = m.draws.below(m.partners.size());
-  if (m.partners[i] == m.was_busy) i = (i + 1) % m.partners.size();
-  m.was_busy.reset();
+  size_t i = m.random.below(m.partners.size());
+  if (m.partners[i] == m.last_busy_partner) i = (i + 1) % m.partners.size();
+  m.last_busy_partner.reset();
   return m.partners[i];
 }
 
@@ -93,10 +93,10 @@ void Gossip::on_proposal(const PeerMessage& proposal, Outbox& out) {
     m.partner = proposer;
     advance(worker, out);
   } else if (sabotage() == AverageSabotage::hold_and_wait) {
-    m.held.push_back(proposal);
+    m.held_proposals.push_back(proposal);
   } else {
     const ReceivedChunk declined = links_.read(worker, proposer, 0, proposal.tail);
-    if (LinkCopies* copies = links_.of(worker, proposer)) copies->take(declined);
+    if (LinkCopies* copies = links_.of(worker, proposer)) copies->apply_received(declined);
     out.send(replica_group_.node_of(proposer), Kind::busy,
              with_floats(PeerHead{worker, proposer}, {}));
   }
@@ -122,18 +122,19 @@ void Gossip::advance(WorkerId worker, Outbox& out) {
   if (!m.exchange->mix(out)) return;
   m.exchange.reset();
   ++m.mixes;
-  replica_group_.others_changed(worker);
-  for (const PeerMessage& proposal : std::exchange(m.held, {})) on_proposal(proposal, out);
+  replica_group_.count_change_by_others(worker);
+  for (const PeerMessage& proposal : std::exchange(m.held_proposals, {}))
+    on_proposal(proposal, out);
 }
 
 // Backs off exponentially, because fewer proposals lead to more exchanges when most workers are
 // busy.
 void Gossip::on_busy(Member& m) {
-  m.was_busy = m.partner;
+  m.last_busy_partner = m.partner;
   m.awaits_answer = false;
   m.exchange.reset();
-  m.due =
-      1 + static_cast<uint32_t>(m.draws.below(1u << std::min(m.busy_in_a_row++, kMaxDoublings)));
+  m.steps_until_proposal =
+      1 + static_cast<uint32_t>(m.random.below(1u << std::min(m.busy_in_a_row++, kMaxDoublings)));
   count_reason("the partner was busy: another is asked");
 }
 

@@ -79,17 +79,17 @@ class Gossip final : public Strategy {
   // The state of one worker of this node.
   struct Member {
     std::vector<WorkerId> partners;  // its neighbours in the graph
-    Random draws{0};                 // the generator for its random choices
-    uint32_t due = 0;                // steps until the next proposal
-    uint32_t busy_in_a_row = 0;      // consecutive declined proposals; it backs off exponentially
+    Random random{0};
+    uint32_t steps_until_proposal = 0;
+    uint32_t busy_in_a_row = 0;  // consecutive declined proposals; it backs off exponentially
     std::unique_ptr<ChunkExchange> exchange;  // null unless the worker is engaged
     WorkerId partner;                         // in that exchange
     bool awaits_answer = false;               // it has proposed that exchange
-    std::optional<WorkerId> was_busy;         // the partner that last declined
-    uint32_t mixes = 0;                       // exchanges since the worker began its current step
+    std::optional<WorkerId> last_busy_partner;
+    uint32_t mixes = 0;  // exchanges since the worker began its current step
     // These are used only with sabotage(): unanswered proposals, and what the last answer added to
     // the first chunk of the worker's values.
-    std::vector<PeerMessage> held;
+    std::vector<PeerMessage> held_proposals;
     std::vector<float> last_change;
   };
 

@@ -39,24 +39,24 @@ LinkHead fit_scale_and_share(std::span<const float> change, std::span<const floa
 
 }  // namespace
 
-std::unique_ptr<LinkBasis> link_basis(ReplicaGroup& replica_group) {
+std::unique_ptr<LinkCodecContext> make_link_codec_context(ReplicaGroup& replica_group) {
   const CodecRule& rule = replica_group.options().codec;
   if (rule == CodecRule::Kind::none || replica_group.place().nodes == 1) return nullptr;
-  auto basis = std::make_unique<LinkBasis>();
-  basis->codec = make_codec(rule);
-  basis->start = replica_group.common_start();
-  basis->chunking = replica_group.chunking();
-  basis->seed = replica_group.options().seed;
-  return basis;
+  auto context = std::make_unique<LinkCodecContext>();
+  context->codec = make_codec(rule);
+  context->start = replica_group.common_start();
+  context->chunking = replica_group.chunking();
+  context->seed = replica_group.options().seed;
+  return context;
 }
 
-LinkCopies::LinkCopies(LinkBasis& basis, WorkerId own, WorkerId peer)
-    : basis_(&basis),
-      chunks_(basis.chunking.count(basis.start.size())),
-      random_(mix(mix(basis.seed, kLinkCodecSalt), own.value, peer.value)) {}
+LinkCopies::LinkCopies(LinkCodecContext& context, WorkerId own, WorkerId peer)
+    : context_(&context),
+      chunks_(context.chunking.count(context.start.size())),
+      random_(mix(mix(context.seed, kLinkCodecSalt), own.value, peer.value)) {}
 
 size_t LinkCopies::bytes_for_message(uint32_t chunk) const {
-  return sizeof(LinkHead) + basis_->codec->bytes_for(start_of(chunk).size());
+  return sizeof(LinkHead) + context_->codec->bytes_for(start_of(chunk).size());
 }
 
 void LinkCopies::encode(uint32_t chunk, std::span<const float> values, Writer& out) {
@@ -65,18 +65,18 @@ void LinkCopies::encode(uint32_t chunk, std::span<const float> values, Writer& o
   HEMIOLA_CHECK(n == start.size());
   Chunk& copies = chunks_[chunk];
   if (copies.mine.empty()) copies.mine.assign(start.begin(), start.end());
-  std::vector<float>& change = basis_->change;
-  std::vector<float>& decoded = basis_->decoded;
+  std::vector<float>& change = context_->change;
+  std::vector<float>& decoded = context_->decoded;
   change.resize(n);
   decoded.resize(n);
   for (size_t i = 0; i < n; ++i) change[i] = values[i] - copies.mine[i];
 
   LinkHead head;
-  const size_t head_at = out.size(), max_bytes = basis_->codec->bytes_for(n);
+  const size_t head_at = out.size(), max_bytes = context_->codec->bytes_for(n);
   out.put(head);
   const std::span<std::byte> buffer(out.skip(max_bytes), max_bytes);
-  const size_t used = basis_->codec->encode(change, copies.memory, random_, buffer);
-  HEMIOLA_CHECK(basis_->codec->decode(buffer.first(used), decoded).empty());
+  const size_t used = context_->codec->encode(change, copies.memory, random_, buffer);
+  HEMIOLA_CHECK(context_->codec->decode(buffer.first(used), decoded).empty());
   out.rewind(head_at + sizeof head + used);
 
   head = fit_scale_and_share(change, decoded);
@@ -93,13 +93,13 @@ ReceivedChunk LinkCopies::decode(uint32_t chunk, std::span<const std::byte> mess
   if (!is_valid) refuse("a message of a link with an invalid scale or share");
   const size_t n = start_of(chunk).size();
   MutableBytes decoded(n * sizeof(float));
-  const Refusal refusal = basis_->codec->decode(message.subspan(sizeof head),
-                                                {reinterpret_cast<float*>(decoded.data()), n});
+  const DecodeError refusal = context_->codec->decode(
+      message.subspan(sizeof head), {reinterpret_cast<float*>(decoded.data()), n});
   if (!refusal.empty()) refuse("invalid values: " + std::string(refusal));
   return {chunk, std::move(decoded).freeze(), head.scale, head.share};
 }
 
-void LinkCopies::take(const ReceivedChunk& received) {
+void LinkCopies::apply_received(const ReceivedChunk& received) {
   const std::span<const float> start = start_of(received.chunk);
   Chunk& copies = chunks_[received.chunk];
   if (copies.theirs.empty()) copies.theirs.assign(start.begin(), start.end());
@@ -108,8 +108,8 @@ void LinkCopies::take(const ReceivedChunk& received) {
 }
 
 LinkCopies* ReplicaGroupLinks::of(WorkerId own, WorkerId peer) {
-  if (!basis_ || replica_group_.here(peer)) return nullptr;
-  return &links_.try_emplace({own, peer}, *basis_, own, peer).first->second;
+  if (!context_ || replica_group_.here(peer)) return nullptr;
+  return &links_.try_emplace({own, peer}, *context_, own, peer).first->second;
 }
 
 Bytes ReplicaGroupLinks::message(const PeerHead& head) {

@@ -37,7 +37,7 @@
 namespace hemiola {
 
 // The codec and the buffers that all links of a node share. Used only by the event loop.
-struct LinkBasis {
+struct LinkCodecContext {
   std::unique_ptr<const Codec> codec;
   std::span<const float> start;  // the initial public copy, which is the same for all workers
   Chunking chunking;
@@ -46,10 +46,10 @@ struct LinkBasis {
   std::vector<float> change, decoded;  // the d and q of the chunk that is being encoded
 };
 
-// Makes this node's LinkBasis from `replica_group`, which gives access to the job's workers and to
-// this node's replicas. Returns nullptr if the job uses no codec or has only one node.
+// Makes this node's LinkCodecContext from `replica_group`, which gives access to the job's workers
+// and to this node's replicas. Returns nullptr if the job uses no codec or has only one node.
 // REQUIRES: training has not begun.
-std::unique_ptr<LinkBasis> link_basis(ReplicaGroup& replica_group);
+std::unique_ptr<LinkCodecContext> make_link_codec_context(ReplicaGroup& replica_group);
 
 // A valid chunk from a peer. With a codec, `floats` are the decoded difference, and `scale` and
 // `share` are as described at the top. Without a codec, `floats` are the peer's values.
@@ -63,8 +63,8 @@ struct ReceivedChunk {
 // message.
 class LinkCopies {
  public:
-  // `basis` outlives this.
-  LinkCopies(LinkBasis& basis, WorkerId own, WorkerId peer);
+  // `context` outlives this.
+  LinkCopies(LinkCodecContext& context, WorkerId own, WorkerId peer);
 
   // Appends the next message about a chunk to `out`, and applies it to this end's public copy.
   // `values` are those of the chunk.
@@ -73,12 +73,13 @@ class LinkCopies {
   // Decodes a message from the peer. Throws std::runtime_error if it is invalid.
   ReceivedChunk decode(uint32_t chunk, std::span<const std::byte> message) const;
   // Adds a decoded difference to theirs(), the peer's public copy. REQUIRES: the messages about a
-  // chunk are passed to take() in the order in which they were sent.
-  void take(const ReceivedChunk& received);
+  // chunk are passed to it in the order in which they were sent.
+  void apply_received(const ReceivedChunk& received);
 
   size_t bytes_for_message(uint32_t chunk) const;  // an upper bound on what encode() appends
 
-  // The public copies after the last encode() and the last take(). Empty before the first call.
+  // The public copies after the last encode() and the last apply_received(). Empty before the
+  // first call.
   std::span<const float> mine(uint32_t chunk) const { return chunks_[chunk].mine; }
   std::span<const float> theirs(uint32_t chunk) const { return chunks_[chunk].theirs; }
   // From 0 to 1: the share of the difference that the last encode() sent.
@@ -98,10 +99,10 @@ class LinkCopies {
   };
 
   std::span<const float> start_of(uint32_t chunk) const {
-    return basis_->chunking.chunk_of(basis_->start, chunk);
+    return context_->chunking.chunk_of(context_->start, chunk);
   }
 
-  LinkBasis* basis_;
+  LinkCodecContext* context_;
   std::vector<Chunk> chunks_;
   Random random_;  // for the codec's random choices
 };
@@ -111,7 +112,7 @@ class LinkCopies {
 class ReplicaGroupLinks {
  public:
   explicit ReplicaGroupLinks(ReplicaGroup& replica_group)
-      : replica_group_(replica_group), basis_(link_basis(replica_group)) {}
+      : replica_group_(replica_group), context_(make_link_codec_context(replica_group)) {}
 
   LinkCopies* of(WorkerId own, WorkerId peer);  // nullptr: values travel as floats
   // Builds a message of the header `head` and one chunk of the values of worker `head.from`.
@@ -123,7 +124,7 @@ class ReplicaGroupLinks {
 
  private:
   ReplicaGroup& replica_group_;
-  const std::unique_ptr<LinkBasis> basis_;
+  const std::unique_ptr<LinkCodecContext> context_;
   std::map<std::pair<WorkerId, WorkerId>, LinkCopies> links_;
 };
 

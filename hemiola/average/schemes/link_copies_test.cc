@@ -17,8 +17,8 @@ using test::normal_vector;
 struct Pair {
   explicit Pair(const char* codec, size_t n = 900)
       : start(n, 0.5f),
-        sender_basis{make_codec(codec), start, {}, 7, {}, {}},
-        receiver_basis{make_codec(codec), start, {}, 7, {}, {}} {}
+        sender_context{make_codec(codec), start, {}, 7, {}, {}},
+        receiver_context{make_codec(codec), start, {}, 7, {}, {}} {}
 
   Bytes message(std::span<const float> values) {
     Writer out;
@@ -26,12 +26,12 @@ struct Pair {
     return std::move(out).take();
   }
 
-  void deliver(const Bytes& sent) { receiver.take(receiver.decode(0, sent.span())); }
+  void deliver(const Bytes& sent) { receiver.apply_received(receiver.decode(0, sent.span())); }
 
   std::vector<float> start;
-  LinkBasis sender_basis, receiver_basis;
-  LinkCopies sender{sender_basis, WorkerId{3}, WorkerId{5}},
-      receiver{receiver_basis, WorkerId{5}, WorkerId{3}};
+  LinkCodecContext sender_context, receiver_context;
+  LinkCopies sender{sender_context, WorkerId{3}, WorkerId{5}},
+      receiver{receiver_context, WorkerId{5}, WorkerId{3}};
 };
 
 std::vector<float> copy_of(std::span<const float> x) { return {x.begin(), x.end()}; }
@@ -85,15 +85,15 @@ TEST(LinkCopies, Decoded_messages_change_the_copy_only_when_they_are_taken) {
   for (const Bytes& message : messages) held.push_back(pair.receiver.decode(0, message.span()));
   EXPECT_TRUE(pair.receiver.theirs(0).empty());
   for (size_t i = 0; i < held.size(); ++i) {
-    pair.receiver.take(held[i]);
+    pair.receiver.apply_received(held[i]);
     EXPECT_EQ(copy_of(pair.receiver.theirs(0)), copies[i]);
   }
 }
 
 TEST(LinkCopies, Each_chunk_has_its_own_copies_and_its_own_agreement) {
   const std::vector<float> start(900, 0.5f);
-  LinkBasis basis{make_codec("topk(0.1)"), start, {.values = 400}, 7, {}, {}};
-  LinkCopies copies(basis, WorkerId{3}, WorkerId{5});
+  LinkCodecContext context{make_codec("topk(0.1)"), start, {.values = 400}, 7, {}, {}};
+  LinkCopies copies(context, WorkerId{3}, WorkerId{5});
   Writer out;
   copies.encode(2, normal_vector(100, 1), out);
   EXPECT_EQ(copies.mine(2).size(), 100u);

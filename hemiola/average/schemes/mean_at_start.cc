@@ -10,21 +10,23 @@ namespace hemiola {
 namespace {
 
 Place including_leaving_nodes(const Place& place) {
-  return {place.self, place.parties(), place.workers_per_node};
+  return {place.self, place.participants(), place.workers_per_node};
 }
 
 }  // namespace
 
 MeanAtStart::MeanAtStart(ReplicaSet& replicas)
     : replicas_(replicas),
-      all_alike_(replicas.options().rule.keeps_replicas_alike()),
-      sum_(keeps_mean()          ? 2 * values() + 1
+      keeps_replicas_equal_(replicas.options().rule.keeps_replicas_equal()),
+      sum_(shifts_replicas()     ? 2 * values() + 1
            : averages_momentum() ? 2 * values()
                                  : values()),
       reduction_(including_leaving_nodes(replicas.place()), kLaneOfMeanAtStart, sum_.size(),
                  nullptr, 0, replicas.options().chunking.values) {}
 
-bool MeanAtStart::keeps_mean() const { return !all_alike_ && replicas_.place().leaving > 0; }
+bool MeanAtStart::shifts_replicas() const {
+  return !keeps_replicas_equal_ && replicas_.place().leaving > 0;
+}
 
 template <class F>
 void MeanAtStart::each_replica(F&& f) {
@@ -35,7 +37,7 @@ void MeanAtStart::each_replica(F&& f) {
 }
 
 bool MeanAtStart::begin(Outbox& out) {
-  const bool stays = keeps_mean() && !replicas_.place().leaves();
+  const bool stays = shifts_replicas() && !replicas_.place().leaves();
   std::fill(sum_.begin(), sum_.end(), 0.0f);
   double weight = 0;
   if (!replicas_.lacks_model()) {
@@ -53,13 +55,13 @@ bool MeanAtStart::begin(Outbox& out) {
   return reduction_.begin(sum_, weight, out);
 }
 
-void MeanAtStart::give_to_replicas() {
-  const bool takes_mean = all_alike_ || replicas_.lacks_model();
+void MeanAtStart::apply_to_replicas() {
+  const bool takes_mean = keeps_replicas_equal_ || replicas_.lacks_model();
   replicas_.on_model_received();
   if (averages_momentum()) replicas_.set_momentum(std::span(sum_).subspan(values()));
-  if (!takes_mean && !keeps_mean()) return;
+  if (!takes_mean && !shifts_replicas()) return;
   const double remaining_replicas =
-      keeps_mean() ? std::round(sum_.back() * reduction_.weight()) : 0;
+      shifts_replicas() ? std::round(sum_.back() * reduction_.weight()) : 0;
   const auto scale =
       static_cast<float>(remaining_replicas > 0 ? reduction_.weight() / remaining_replicas : 0);
   each_replica([&](Replica& replica) {

@@ -39,20 +39,20 @@ class MeanAtStart {
   // REQUIRES: the mean is complete.
   std::span<const float> mean() const { return std::span(sum_).first(values()); }
   // On a node that stays: sets the replicas to the values with which training continues.
-  void give_to_replicas();
+  void apply_to_replicas();
 
  private:
   size_t values() const { return replicas_.layout().values(); }  // parameters in a replica
   // Whether the remaining replicas must be shifted, because they differ and a node leaves.
-  bool keeps_mean() const;
+  bool shifts_replicas() const;
   bool averages_momentum() const { return replicas_.options().rule.has_outer_optimizer(); }
   template <class F>
   void each_replica(F&& f);
 
   ReplicaSet& replicas_;
-  const bool all_alike_;  // the scheme lets every replica continue from the mean
-  // The sum of the replicas, and later their mean. If keeps_mean(), it is followed by the sum of
-  // the remaining replicas and their count; if averages_momentum(), by the sum of the momentum.
+  const bool keeps_replicas_equal_;  // the scheme lets every replica continue from the mean
+  // The sum of the replicas, and later their mean. If shifts_replicas(), it is followed by the sum
+  // of the remaining replicas and their count; if averages_momentum(), by the sum of the momentum.
   std::vector<float> sum_;
   Reduction reduction_;  // the all-reduce of sum_
 };

@@ -44,7 +44,7 @@ class MeanAtStartTest : public testing::Test {
                 : void(leavers.push_back(std::make_unique<AverageLeaver>(*sets_[n])));
     }
     std::deque<Envelope> queue;
-    std::vector<Streams> streams(nodes, Streams(sets_[0]->place().parties()));
+    std::vector<Streams> streams(nodes, Streams(sets_[0]->place().participants()));
     const auto step = [&](uint32_t n, Event event) {
       Outbox out;
       if (n >= nodes) {
@@ -67,7 +67,7 @@ class MeanAtStartTest : public testing::Test {
     for (uint32_t n = 0; n < sets_.size(); ++n) EXPECT_EQ(times_completed[n], 1) << "node " << n;
     for (uint32_t n = 0; n < nodes; ++n) {
       mean_ = means[n]->mean()[0];
-      means[n]->give_to_replicas();
+      means[n]->apply_to_replicas();
     }
   }
   float mean_of_remaining_replicas() {

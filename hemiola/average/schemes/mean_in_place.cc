@@ -26,12 +26,12 @@ Reduction reduction_for(const ReplicaSet& replicas, Lane lane, size_t floats) {
 MeanInPlace::MeanInPlace(ReplicaSet& replicas, bool membership_changed)
     : replicas_(replicas),
       momentum_is_due_(membership_changed && replicas.options().rule.has_outer_optimizer()),
-      of_values_(reduction_for(replicas, kLaneOfMean, replicas.values())),
-      of_statistics_(reduction_for(replicas, kLaneOfStatistics, count_statistics(replicas))),
-      of_momentum_(reduction_for(replicas, kLaneOfOuterMomentum, replicas.values())),
+      values_reduction_(reduction_for(replicas, kLaneOfMean, replicas.values())),
+      statistics_reduction_(reduction_for(replicas, kLaneOfStatistics, count_statistics(replicas))),
+      momentum_reduction_(reduction_for(replicas, kLaneOfOuterMomentum, replicas.values())),
       statistics_(count_statistics(replicas)) {
   // Statistics include constants, such as an attention mask that is filled with the lowest float.
-  of_statistics_.combine_means_exactly();
+  statistics_reduction_.combine_means_exactly();
 }
 
 bool MeanInPlace::begin(std::vector<Part> parts, bool are_equal, Outbox& out) {
@@ -52,7 +52,7 @@ void MeanInPlace::begin_values(Outbox& out) {
     if (!sum_.empty()) vec().add(sum_.data(), replica->values().data(), sum_.size());
     ++models;
   }
-  of_values_.begin(sum_.empty() ? parts_[0].replica->values() : sum_, models, out);
+  values_reduction_.begin(sum_.empty() ? parts_[0].replica->values() : sum_, models, out);
 }
 
 void MeanInPlace::begin_statistics(Outbox& out) {
@@ -71,31 +71,32 @@ void MeanInPlace::begin_statistics(Outbox& out) {
     statistics_[i] = static_cast<float>(sums[i] / std::max(models, 1.0));
   }
   require_finite(statistics_);
-  of_statistics_.begin(statistics_, models, out);
+  statistics_reduction_.begin(statistics_, models, out);
 }
 
 void MeanInPlace::begin_momentum(Outbox& out) {
   std::vector<float>& momentum = replicas_.momentum();
   had_momentum_ = !momentum.empty();
   momentum.resize(replicas_.values());
-  of_momentum_.begin(momentum, had_momentum_ ? 1 : 0, out);
+  momentum_reduction_.begin(momentum, had_momentum_ ? 1 : 0, out);
 }
 
 // begin_momentum() has filled a new node's momentum with zeros, which must not count as a momentum
 // of its own in the next attempt.
 void MeanInPlace::abandon() {
-  if (of_momentum_.busy() && !had_momentum_) replicas_.momentum().clear();
+  if (momentum_reduction_.busy() && !had_momentum_) replicas_.momentum().clear();
 }
 
 bool MeanInPlace::on_message(uint32_t lane, const Envelope& message, Outbox& out) {
-  Reduction& reduction = lane == kLaneOfMean         ? of_values_
-                         : lane == kLaneOfStatistics ? of_statistics_
-                                                     : of_momentum_;
+  Reduction& reduction = lane == kLaneOfMean         ? values_reduction_
+                         : lane == kLaneOfStatistics ? statistics_reduction_
+                                                     : momentum_reduction_;
   return reduction.on_message(message, out) && try_to_finish();
 }
 
 bool MeanInPlace::try_to_finish() {
-  if (of_values_.busy() || of_statistics_.busy() || of_momentum_.busy()) return false;
+  if (values_reduction_.busy() || statistics_reduction_.busy() || momentum_reduction_.busy())
+    return false;
   for (const Part& part : std::exchange(parts_, {})) {
     Replica& replica = *part.replica;
     if (are_equal_) {

@@ -59,7 +59,7 @@ class MeanInPlace {
   bool momentum_is_due_;  // the next mean must include the momentum
   // Whether this node had a momentum of its own when the all-reduce of the momentum began.
   bool had_momentum_ = false;
-  Reduction of_values_, of_statistics_, of_momentum_;  // the three all-reduces
+  Reduction values_reduction_, statistics_reduction_, momentum_reduction_;
 
   std::vector<Part> parts_;  // empty between two means
   bool are_equal_ = false;

@@ -45,7 +45,7 @@ void MeanRounds::stepped(WorkerId worker, Instant, Outbox& out) {
     replica_group_.release(worker, out);
     return;
   }
-  due_.push_back(worker);
+  waiting_workers_.push_back(worker);
   try_round(out);
 }
 
@@ -66,10 +66,10 @@ void MeanRounds::try_round(Outbox& out) {
   if (reduction_.busy()) return;
   size_t idle = 0;
   for (const WorkerId w : replica_group_.local()) idle += replica_group_.is_idle(w);
-  if (due_.size() + idle < replica_group_.local().size()) return;
-  if (due_.empty() && !reduction_.wanted()) return;
+  if (waiting_workers_.size() + idle < replica_group_.local().size()) return;
+  if (waiting_workers_.empty() && !reduction_.begun_by_others()) return;
 
-  std::vector<WorkerId> parts = due_;
+  std::vector<WorkerId> parts = waiting_workers_;
   for (const WorkerId w : replica_group_.local()) {
     if (replica_group_.is_idle(w) && (steps(w) > 0 || replica_group_.options().idle_workers_count))
       parts.push_back(w);
@@ -104,7 +104,7 @@ void MeanRounds::end_round(Outbox& out) {
   }
   count_reason(reduction_.weight() == replica_group_.size() ? "all were ready"
                                                             : "all that had work left were ready");
-  const std::vector<WorkerId> due = std::exchange(due_, {});
+  const std::vector<WorkerId> due = std::exchange(waiting_workers_, {});
   for (const WorkerId w : due) replica_group_.release(w, out);
 }
 

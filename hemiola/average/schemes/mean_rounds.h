@@ -33,11 +33,10 @@ class MeanRounds final : public Strategy {
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   void became_idle(WorkerId worker, Instant now, Outbox& out) override;
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
-  // False while an all-reduce is running here, or another node has begun one (`wanted`). This must
-  // be checked because messages of the last all-reduce may still be in flight when all workers are
-  // idle.
+  // False while an all-reduce is running here, or another node has begun one. This must be checked
+  // because messages of the last all-reduce may still be in flight when all workers are idle.
   bool all_exchanges_complete() const override {
-    return !reduction_.busy() && !reduction_.wanted();
+    return !reduction_.busy() && !reduction_.begun_by_others();
   }
   // Whom the worker waits for, as text for a message: "node 2" or "worker 3".
   std::string waits_for(WorkerId worker) const override;
@@ -64,11 +63,11 @@ class MeanRounds final : public Strategy {
   std::unique_ptr<const Codec> codec_;  // nullptr: none
   Reduction reduction_;                 // runs the all-reduce between the nodes
   std::vector<uint32_t> steps_;         // steps since the last round, for each worker of this node
-  std::vector<WorkerId> due_;           // workers that wait for the round
-  std::vector<float> sum_;              // of the local workers' replicas, or of their changes
-  std::span<float> part_;               // this node's contribution to the current all-reduce
-  std::vector<float> reference_;        // the model after the last round, if changes are averaged
-  std::span<float> momentum_;           // of the outer optimiser
+  std::vector<WorkerId> waiting_workers_;  // for the next round
+  std::vector<float> sum_;                 // of the local workers' replicas, or of their changes
+  std::span<float> part_;                  // this node's contribution to the current all-reduce
+  std::vector<float> reference_;  // the model after the last round, if changes are averaged
+  std::span<float> momentum_;     // of the outer optimiser
 };
 
 }  // namespace hemiola

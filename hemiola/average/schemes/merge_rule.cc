@@ -64,15 +64,16 @@ void MergeRule::begin(const TableSpec& table, std::span<const float> before,
   before_ = before, curvature_ = curvature;
   shares_.resize(curvature.size()), all_shares_.assign(curvature.size(), 0);
   sum_.assign(before.size(), 0);
-  apart_.assign(rows_, 0);
-  by_sums_ = plan_.rule == MergePlan::Rule::adagrad && values_ > 1 && width_ == 2 * values_;
-  if (by_sums_) all_steps_.assign(rows_, 0);
-  steps_.resize(rows_);
+  row_statistic_.assign(rows_, 0);
+  weights_by_adagrad_ =
+      plan_.rule == MergePlan::Rule::adagrad && values_ > 1 && width_ == 2 * values_;
+  if (weights_by_adagrad_) total_step_ratios_.assign(rows_, 0);
+  step_ratios_.resize(rows_);
 }
 
 // Computes c for each row. Rows of one value have their own loops, because a table can have
 // millions of them.
-void MergeRule::find_steps(const float* changes, const std::vector<float>& shares) {
+void MergeRule::compute_step_ratios(const float* changes, const std::vector<float>& shares) {
   const size_t sampled = std::min(width_ - values_, kSampledSums);
   const float rate =
       kStepFactor * plan_.rate * static_cast<float>(values_) / static_cast<float>(sampled);
@@ -83,25 +84,25 @@ void MergeRule::find_steps(const float* changes, const std::vector<float>& share
   };
   if (!curvature_.empty()) {
     for (size_t k = 0; k < rows_; ++k) {
-      steps_[k] = rate * shares[k] * curvature_[k] /
-                  std::sqrt(epsilon + before_[2 * k + 1] + std::abs(changes[2 * k + 1]));
+      step_ratios_[k] = rate * shares[k] * curvature_[k] /
+                        std::sqrt(epsilon + before_[2 * k + 1] + std::abs(changes[2 * k + 1]));
     }
     return;
   }
   if (width_ == 2) {
-    for (size_t k = 0; k < rows_; ++k) steps_[k] = c_at(2 * k + 1);
+    for (size_t k = 0; k < rows_; ++k) step_ratios_[k] = c_at(2 * k + 1);
     return;
   }
   for (size_t k = 0; k < rows_; ++k) {
-    float steps = 0;
-    for (size_t s = 0; s < sampled; ++s) steps += c_at(k * width_ + values_ + s);
-    steps_[k] = steps;
+    float ratio = 0;
+    for (size_t s = 0; s < sampled; ++s) ratio += c_at(k * width_ + values_ + s);
+    step_ratios_[k] = ratio;
   }
 }
 
 // Calls f(element of sum_, its index, sqrt(S + dS)) for each value of a row.
 template <class F>
-void MergeRule::each_with_root(size_t row, const float* changes, F&& f) {
+void MergeRule::for_each_with_adagrad_weight(size_t row, const float* changes, F&& f) {
   const size_t at = row * width_, n = values_;
   const float epsilon = plan_.first_squares + kTiny;
   const float *squares = &before_[at + n], *added_squares = changes + at + n;
@@ -113,41 +114,44 @@ void MergeRule::each_with_root(size_t row, const float* changes, F&& f) {
 void MergeRule::add(std::span<const float> changes, float share) {
   const VecKernels& kernels = vec();
   const bool takes_mean = plan_.rule == MergePlan::Rule::mean;
-  if (!by_sums_) kernels.axpy(sum_.data(), takes_mean ? share : 1, changes.data(), changes.size());
+  if (!weights_by_adagrad_)
+    kernels.axpy(sum_.data(), takes_mean ? share : 1, changes.data(), changes.size());
   if (plan_.rule == MergePlan::Rule::adagrad) {
     for (size_t k = 0; k < shares_.size(); ++k) {
       all_shares_[k] += shares_[k] = changes[2 * k] != 0 ? share : 0;
     }
-    find_steps(changes.data(), shares_);
-    for (size_t k = 0; k < rows_; ++k) apart_[k] += steps_[k] / (1 + steps_[k]);
-    for (size_t k = 0; k < rows_ && by_sums_; ++k) {
-      all_steps_[k] += steps_[k];
-      each_with_root(k, changes.data(),
-                     [&](float& sum, size_t at, float root) { sum += changes[at] * root; });
+    compute_step_ratios(changes.data(), shares_);
+    for (size_t k = 0; k < rows_; ++k) row_statistic_[k] += step_ratios_[k] / (1 + step_ratios_[k]);
+    for (size_t k = 0; k < rows_ && weights_by_adagrad_; ++k) {
+      total_step_ratios_[k] += step_ratios_[k];
+      for_each_with_adagrad_weight(
+          k, changes.data(), [&](float& sum, size_t at, float root) { sum += changes[at] * root; });
       kernels.add(&sum_[k * width_ + values_], &changes[k * width_ + values_], values_);
     }
   } else if (!takes_mean) {
     for (size_t k = 0; k < rows_; ++k) {
       const float* row = &changes[k * width_];
-      apart_[k] = std::max(apart_[k], kernels.dot(row, row, values_));
+      row_statistic_[k] = std::max(row_statistic_[k], kernels.dot(row, row, values_));
     }
   }
 }
 
 std::span<const float> MergeRule::end() {
   if (plan_.rule == MergePlan::Rule::mean) return sum_;
-  std::vector<float>& factors = apart_;  // overwritten with the factor for each row's sum
+  std::vector<float>& factors = row_statistic_;  // overwritten with the factor for each row's sum
   if (plan_.rule == MergePlan::Rule::adagrad) {
-    find_steps(sum_.data(), all_shares_);
-    const std::vector<float>& total_steps = by_sums_ ? all_steps_ : steps_;
+    compute_step_ratios(sum_.data(), all_shares_);
+    const std::vector<float>& total_ratios =
+        weights_by_adagrad_ ? total_step_ratios_ : step_ratios_;
     for (size_t k = 0; k < rows_; ++k) {
-      factors[k] = (total_steps[k] + kTiny) / ((1 + steps_[k]) * (apart_[k] + kTiny));
+      factors[k] =
+          (total_ratios[k] + kTiny) / ((1 + step_ratios_[k]) * (row_statistic_[k] + kTiny));
     }
   } else {
     for (size_t k = 0; k < rows_; ++k) {
       const float sum_norm2 = vec().dot(&sum_[k * width_], &sum_[k * width_], values_);
-      factors[k] = std::min(
-          1.0F, std::sqrt(std::max(kMaxSumNorm * kMaxSumNorm, apart_[k]) / (sum_norm2 + kTiny)));
+      factors[k] = std::min(1.0F, std::sqrt(std::max(kMaxSumNorm * kMaxSumNorm, row_statistic_[k]) /
+                                            (sum_norm2 + kTiny)));
     }
   }
   if (values_ == 1) {
@@ -156,8 +160,9 @@ std::span<const float> MergeRule::end() {
   }
   for (size_t k = 0; k < rows_; ++k) {
     const float factor = factors[k];
-    if (by_sums_) {
-      each_with_root(k, sum_.data(), [&](float& sum, size_t, float root) { sum *= factor / root; });
+    if (weights_by_adagrad_) {
+      for_each_with_adagrad_weight(k, sum_.data(),
+                                   [&](float& sum, size_t, float root) { sum *= factor / root; });
     } else {
       for (size_t i = 0; i < values_; ++i) sum_[k * width_ + i] *= factor;
     }

@@ -51,11 +51,11 @@ class MergeRule {
   std::span<const float> end();  // returns the combined change
 
  private:
-  // Computes c for each row into steps_. `shares` is shares_ or all_shares_.
-  void find_steps(const float* changes, const std::vector<float>& shares);
+  // Computes c for each row into step_ratios_. `shares` is shares_ or all_shares_.
+  void compute_step_ratios(const float* changes, const std::vector<float>& shares);
   // Calls f(element of sum_, its index, sqrt(S + dS)) for each value of a row.
   template <class F>
-  void each_with_root(size_t row, const float* changes, F&& f);
+  void for_each_with_adagrad_weight(size_t row, const float* changes, F&& f);
 
   const MergePlan& plan_;
   // A row has width_ floats: values_ parameters, and then the optimiser's state.
@@ -67,10 +67,10 @@ class MergeRule {
   std::vector<float> sum_;  // of the changes so far
   // By row. For adagrad, the sum of c / (1 + c) over the nodes; for short_sum, the largest squared
   // norm of one node's change.
-  std::vector<float> apart_;
-  std::vector<float> steps_;      // by row: c
-  bool by_sums_ = false;          // changes are weighted by sqrt(S + dS)
-  std::vector<float> all_steps_;  // if by_sums_, by row: the sum of c over the nodes
+  std::vector<float> row_statistic_;
+  std::vector<float> step_ratios_;        // by row: c
+  bool weights_by_adagrad_ = false;       // changes are weighted by sqrt(S + dS)
+  std::vector<float> total_step_ratios_;  // in that case, by row: the sum of c over the nodes
 };
 
 }  // namespace hemiola

@@ -37,9 +37,9 @@ Merging::Merging(ReplicaGroup& replica_group)
     lists_.push_back(list_of(static_cast<float>(times) / std::numbers::sqrt2_v<float>));
   }
   lists_.push_back(list_of(0));
-  last_ = lists_.back();
+  final_list_ = lists_.back();
   if (replica_group.values() * replica_group.place().nodes <= replica_group.chunking().values) {
-    last_.chunks = 1;
+    final_list_.chunks = 1;
   }
   plan_round();
 }
@@ -74,33 +74,34 @@ void Merging::plan_round() {
   // minimum and tolerates long intervals, whereas embeddings drift apart: a factor of 8 lowers the
   // mean reciprocal rank on WordNet by 2 %.
   const double max_growth = o.merge.mean_example.empty() ? 2.5 : 8;
-  const double growth =
-      interval_grows
-          ? std::clamp(2 * std::sqrt(passes_ + in_pass_) + nominal_interval, 0.125, max_growth)
-          : 1;
-  share_ = static_cast<uint64_t>(growth * static_cast<double>(o.merge_after));
-  in_pass_ += growth * nominal_interval;
+  const double growth = interval_grows
+                            ? std::clamp(2 * std::sqrt(passes_ + pass_fraction_) + nominal_interval,
+                                         0.125, max_growth)
+                            : 1;
+  quota_ = static_cast<uint64_t>(growth * static_cast<double>(o.merge_after));
+  pass_fraction_ += growth * nominal_interval;
   for (size_t l = 0; l < lists_.size(); ++l) {
-    const bool merged = round_ == kLast || l <= round_ % kLists;
+    const bool merged = round_ == kFinalRound || l <= round_ % kLists;
     lists_[l].since = std::min(
         1.0F, (merged ? 0 : lists_[l].since) + static_cast<float>(growth * nominal_interval));
   }
   // A round shortly before the one that ends the pass would be wasted.
-  if (std::abs(1 - in_pass_) < growth * nominal_interval / 4) share_ *= 2;
+  if (std::abs(1 - pass_fraction_) < growth * nominal_interval / 4) quota_ *= 2;
   const uint32_t number = round_ / kLists + 1;
   auto level = std::min<uint32_t>(std::countr_zero(number), lists_.size() - 1);
   // Rarely merged rows are left for the round that ends the pass, if that comes soon enough
   // relative to their interval.
   const auto can_wait = [&] {
     const double list_interval = std::ldexp(growth * nominal_interval, static_cast<int>(level));
-    return list_interval > 0.5 || list_interval > 2 * (1 - in_pass_);
+    return list_interval > 0.5 || list_interval > 2 * (1 - pass_fraction_);
   };
   while (level > 0 && can_wait()) --level;
   round_ = number * kLists + level;
 }
 
 const Merging::List& Merging::list(uint32_t round) const {
-  return round == kLast ? last_ : lists_[std::min<size_t>(round % kLists, lists_.size() - 1)];
+  return round == kFinalRound ? final_list_
+                              : lists_[std::min<size_t>(round % kLists, lists_.size() - 1)];
 }
 
 std::vector<Merging::Slice> Merging::slices(const ChunkHead& head) const {
@@ -136,42 +137,44 @@ BasedRows Merging::rows_of(const Slice& slice) const {
 }
 
 void Merging::stepped(WorkerId worker, Instant, Outbox& out) {
-  done_ += replica_group_.examples(worker);
-  if (done_ < share_ && due_.empty() && !wanted()) return release(worker, out);
-  due_.push_back(worker);
+  examples_since_round_ += replica_group_.examples(worker);
+  if (examples_since_round_ < quota_ && waiting_workers_.empty() && !begun_by_others())
+    return release(worker, out);
+  waiting_workers_.push_back(worker);
   try_round(out);
 }
 
 void Merging::release(WorkerId worker, Outbox& out) {
-  replica_group_.may_skip(worker, (share_ - done_) / replica_group_.local().size() / 2);
+  replica_group_.set_examples_until_next_call(
+      worker, (quota_ - examples_since_round_) / replica_group_.local().size() / 2);
   replica_group_.release(worker, out);
 }
 
 // A round begins only when no worker of this node is computing, because the rows must not change
 // while they are merged.
 void Merging::try_round(Outbox& out) {
-  if (open_ > 0 || (due_.empty() && !wanted())) return;
+  if (open_chunks_ > 0 || (waiting_workers_.empty() && !begun_by_others())) return;
   size_t idle = 0;
   for (const WorkerId w : replica_group_.local()) idle += replica_group_.is_idle(w);
-  if (due_.size() + idle < replica_group_.local().size()) return;
+  if (waiting_workers_.size() + idle < replica_group_.local().size()) return;
   count_reason("a node had done its share");
   begin_round(out);
 }
 
 bool Merging::merge_all(Outbox& out) {
-  round_ = kLast;
+  round_ = kFinalRound;
   begin_round(out);
   return true;
 }
 
 void Merging::begin_round(Outbox& out) {
   const Place& place = replica_group_.place();
-  const uint32_t chunks = open_ = list(round_).chunks;
+  const uint32_t chunks = open_chunks_ = list(round_).chunks;
   // A single node gets each answer immediately and sends no further chunk in response, so it must
   // send all chunks here.
   const uint32_t ahead =
       place.nodes == 1 ? chunks : std::min(chunks, kChunksInFlight * place.nodes);
-  for_intercept_.resize(chunks);
+  intercept_corrections_.resize(chunks);
   if (chunks == 1) return send_part(0, out);
   // Each node sends to its successor first, so that they do not all start with node 0.
   for (uint32_t i = 0; i < ahead; ++i) {
@@ -190,8 +193,9 @@ Bytes Merging::message_of(const ChunkHead& head, F&& write_slice) {
 }
 
 void Merging::send_part(uint32_t chunk, Outbox& out) {
-  const ChunkHead head{
-      .round = round_, .chunk = chunk, .weight = static_cast<double>(done_) + kMinWeight};
+  const ChunkHead head{.round = round_,
+                       .chunk = chunk,
+                       .weight = static_cast<double>(examples_since_round_) + kMinWeight};
   Bytes body = message_of(head, [&](const Slice& slice, unsigned char* to) {
     bf16_kernels().changes_to_bf16(rows_of(slice), to);
   });
@@ -206,8 +210,8 @@ void Merging::on_message(const Envelope& message, Instant, Outbox& out) {
   const auto head = reader.get<ChunkHead>();
   const NodeId merger{head.chunk % replica_group_.place().nodes};
   const bool is_part = message.kind == Kind::chunk_part && merger == replica_group_.place().self;
-  const bool is_mean = message.kind == Kind::chunk_mean && merger == message.from && open_ > 0 &&
-                       head.round == round_;
+  const bool is_mean = message.kind == Kind::chunk_mean && merger == message.from &&
+                       open_chunks_ > 0 && head.round == round_;
   if (!reader.ok() || !(is_part || is_mean) || head.chunk >= list(head.round).chunks ||
       message.body.size() != bytes_of(head)) {
     refuse("changes that belong to no round");
@@ -229,10 +233,10 @@ std::span<const float> Merging::curvature_of(const Slice& slice) {
   return curvature_;
 }
 
-// Returns the combined change of a slice. Adds to `for_intercept` the change in the mean prediction
-// on an average node, minus the change that the combined rows cause.
+// Returns the combined change of a slice. Adds to `intercept_correction` the change in the mean
+// prediction on an average node, minus the change that the combined rows cause.
 const float* Merging::merge(const Slice& slice, const std::map<NodeId, Bytes>& parts,
-                            double& for_intercept) {
+                            double& intercept_correction) {
   const BasedRows rows = rows_of(slice);
   const size_t floats = slice.floats();
   std::span<const float> before(rows.base, floats);
@@ -262,10 +266,10 @@ const float* Merging::merge(const Slice& slice, const std::map<NodeId, Bytes>& p
     bf16_kernels().from_bf16(bytes_at(part, slice.at), floats, {changes_.data()});
     const double share = examples_of(part) / examples;
     rule_.add(changes_, static_cast<float>(share));
-    for_intercept += share * mean_prediction_change(changes_.data());
+    intercept_correction += share * mean_prediction_change(changes_.data());
   }
   const float* merged = rule_.end().data();
-  for_intercept -= mean_prediction_change(merged);
+  intercept_correction -= mean_prediction_change(merged);
   return merged;
 }
 
@@ -291,23 +295,23 @@ void Merging::take_mean(const ChunkHead& head, const Bytes& body, Outbox& out) {
   for (const Slice& slice : slices(head)) {
     bf16_kernels().changes_from_bf16(bytes_at(body, slice.at), rows_of(slice));
   }
-  for_intercept_[head.chunk] = head.weight;
-  if (--open_ > 0) {
+  intercept_corrections_[head.chunk] = head.weight;
+  if (--open_chunks_ > 0) {
     const uint32_t nodes = replica_group_.place().nodes,
                    next = head.chunk + kChunksInFlight * nodes;
     if (nodes > 1 && next < list(round_).chunks) send_part(next, out);
     return;
   }
   if (const size_t rows = replica_group_.options().merge.mean_example.size(); rows > 0) {
-    const auto correction =
-        static_cast<float>(std::accumulate(for_intercept_.begin(), for_intercept_.end(), 0.0));
+    const auto correction = static_cast<float>(
+        std::accumulate(intercept_corrections_.begin(), intercept_corrections_.end(), 0.0));
     const BasedRows intercept = rows_of({.first = rows - 1});
     *intercept.values = *intercept.base += correction;
   }
-  if (round_ == kLast) ++passes_, in_pass_ = 0;
-  done_ = 0;
+  if (round_ == kFinalRound) ++passes_, pass_fraction_ = 0;
+  examples_since_round_ = 0;
   plan_round();
-  for (const WorkerId w : std::exchange(due_, {})) release(w, out);
+  for (const WorkerId w : std::exchange(waiting_workers_, {})) release(w, out);
 }
 
 std::string Merging::waits_for(WorkerId) const {

@@ -57,9 +57,9 @@ class Merging final : public Strategy {
   void became_idle(WorkerId, Instant, Outbox& out) override { try_round(out); }
   // Begins the round that ends the pass. has_merged() says when that round is complete.
   bool merge_all(Outbox& out) override;
-  bool has_merged() const override { return open_ == 0; }
+  bool has_merged() const override { return open_chunks_ == 0; }
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
-  bool all_exchanges_complete() const override { return open_ == 0 && !wanted(); }
+  bool all_exchanges_complete() const override { return open_chunks_ == 0 && !begun_by_others(); }
   // Returns false: it is enough that a node tells node 0 when its workers are idle. It need not
   // tell every other node.
   bool needs_idle_from_each_node() const override { return false; }
@@ -76,7 +76,7 @@ class Merging final : public Strategy {
   // The id of a round is its number within the pass times kLists, plus the index in lists_ of the
   // rows that it merges.
   static constexpr uint32_t kLists = 32;
-  static constexpr uint32_t kLast = 0;  // the id of the round that ends a pass
+  static constexpr uint32_t kFinalRound = 0;  // the id of the round that ends a pass
 
   // The rows of a round.
   struct List {
@@ -107,7 +107,9 @@ class Merging final : public Strategy {
 
   // Whether another node has begun the round. Its changes to the first chunk that is assigned to
   // this node have then arrived.
-  bool wanted() const { return parts_.contains({round_, replica_group_.place().self.value}); }
+  bool begun_by_others() const {
+    return parts_.contains({round_, replica_group_.place().self.value});
+  }
   // Chooses the rows and the quota of the next round.
   void plan_round();
   // Lets the worker continue with its next step.
@@ -125,9 +127,10 @@ class Merging final : public Strategy {
   // fraction of a pass since the row's last merge. rule_ uses it to scale the sum of the changes.
   std::span<const float> curvature_of(const Slice& slice);
   // Combines the nodes' changes to one slice, and returns the result, which is valid until the next
-  // call. Adds the slice's contribution to the correction of the intercept to `for_intercept`.
+  // call. Adds the slice's contribution to the correction of the intercept to
+  // `intercept_correction`.
   const float* merge(const Slice& slice, const std::map<NodeId, Bytes>& parts,
-                     double& for_intercept);
+                     double& intercept_correction);
   // These receive one node's changes to a chunk, and the combined change of a chunk.
   void take_part(NodeId from, const ChunkHead& head, Bytes body, Outbox& out);
   void take_mean(const ChunkHead& head, const Bytes& body, Outbox& out);
@@ -136,22 +139,22 @@ class Merging final : public Strategy {
   // The rows to merge in every round, in every second, in every fourth, and so on. The last list
   // has all rows.
   std::vector<List> lists_;
-  // The list of round kLast. Other rounds need a chunk for each node, because a node learns that a
-  // round has begun when changes to its chunk arrive. Every node begins round kLast by itself, so a
-  // small model can be a single chunk, which one node merges.
-  List last_;
-  uint32_t round_ = kLast;  // the one that is under way, or the next
-  uint32_t open_ = 0;       // its chunks that are not merged yet
-  uint64_t done_ = 0;       // examples of this node since the last round
-  uint64_t share_ = 0;      // the quota: examples after which it begins a round
-  uint32_t passes_ = 0;     // completed since the set of nodes last changed
-  double in_pass_ = 0;      // when the round is expected, as a fraction of the pass
+  // The list of round kFinalRound. Other rounds need a chunk for each node, because a node learns
+  // that a round has begun when changes to its chunk arrive. Every node begins round kFinalRound by
+  // itself, so a small model can be a single chunk, which one node merges.
+  List final_list_;
+  uint32_t round_ = kFinalRound;       // the one that is under way, or the next
+  uint32_t open_chunks_ = 0;           // its chunks that are not merged yet
+  uint64_t examples_since_round_ = 0;  // on this node
+  uint64_t quota_ = 0;                 // examples after which it begins a round
+  uint32_t passes_ = 0;                // completed since the set of nodes last changed
+  double pass_fraction_ = 0;           // when the round is expected, as a fraction of the pass
   // The workers that have ended a step and wait for the round.
-  std::vector<WorkerId> due_;
+  std::vector<WorkerId> waiting_workers_;
   // The changes received, by round and chunk, and then by node.
   std::map<std::pair<uint32_t, uint32_t>, std::map<NodeId, Bytes>> parts_;
   // Corrections of the intercept, by chunk so that all nodes add them in the same order.
-  std::vector<double> for_intercept_;
+  std::vector<double> intercept_corrections_;
   // Scratch space for one slice: its rows in the mean, one node's changes to them, their elements
   // of MergePlan::mean_example, and the result of curvature_of().
   std::vector<float> before_, changes_, example_, curvature_;

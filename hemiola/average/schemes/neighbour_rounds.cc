@@ -35,11 +35,11 @@ NeighbourRounds::NeighbourRounds(ReplicaGroup& replica_group)
     Member& m = member(w);
     m.id = w;
     const MixRow row = metropolis_row(graph_, w.value);
-    for (size_t i = 0; i < row.of.size(); ++i) {
+    for (size_t i = 0; i < row.neighbour_weights.size(); ++i) {
       m.neighbours.push_back(
-          {WorkerId{graph_.neighbours[w.value][i]}, static_cast<float>(row.of[i])});
+          {WorkerId{graph_.neighbours[w.value][i]}, static_cast<float>(row.neighbour_weights[i])});
     }
-    m.ends = std::make_unique<EndedRounds>(tree_, w.value);
+    m.ended_rounds = std::make_unique<EndedRounds>(tree_, w.value);
     if (backup_) m.rule = std::make_unique<TreeRule>(graph_, tree_, w.value);
   }
 }
@@ -50,14 +50,14 @@ void NeighbourRounds::stepped(WorkerId worker, Instant, Outbox& out) {
 
 void NeighbourRounds::became_idle(WorkerId worker, Instant, Outbox& out) {
   Member& m = member(worker);
-  m.wanted = m.round;
-  m.ends->ask(m.wanted);
+  m.idle_since_round = m.round;
+  m.ended_rounds->ask(m.idle_since_round);
   advance(m, out);
 }
 
 bool NeighbourRounds::exchanges_complete(WorkerId worker) const {
   const Member& m = member(worker);
-  return m.ends->all(m.wanted);
+  return m.ended_rounds->all(m.idle_since_round);
 }
 
 bool NeighbourRounds::all_exchanges_complete() const {
@@ -67,7 +67,7 @@ bool NeighbourRounds::all_exchanges_complete() const {
 float NeighbourRounds::step_weight(WorkerId worker) const {
   const AverageOptions& options = replica_group_.options();
   if (!options.correct_participation) return 1;
-  return static_cast<float>(std::min(1.0 + member(worker).missed, options.correction_most));
+  return static_cast<float>(std::min(1.0 + member(worker).missed, options.max_correction));
 }
 
 void NeighbourRounds::on_message(const Envelope& message, Instant, Outbox& out) {
@@ -79,12 +79,12 @@ void NeighbourRounds::on_message(const Envelope& message, Instant, Outbox& out) 
   switch (message.kind) {
     case Kind::ask_ended:
     case Kind::ended:
-      is_accepted = m.ends->on_note(head.from.value, message.kind, head.round);
+      is_accepted = m.ended_rounds->on_tree_message(head.from.value, message.kind, head.round);
       break;
     case Kind::subtree_used:
     case Kind::cycle:
       is_accepted =
-          m.rule && m.rule->on_note(head.from.value, message.kind, head.round, head.extra);
+          m.rule && m.rule->on_tree_message(head.from.value, message.kind, head.round, head.extra);
       break;
     default: {
       const auto from = std::find_if(m.neighbours.begin(), m.neighbours.end(),
@@ -99,7 +99,7 @@ void NeighbourRounds::on_message(const Envelope& message, Instant, Outbox& out) 
 
 bool NeighbourRounds::is_valid(const Member& m, const Neighbour& from, Kind kind,
                                uint32_t round) const {
-  if (round > m.round + furthest()) return false;
+  if (round > m.round + max_rounds_ahead()) return false;
   const auto at = from.rounds.find(round);
   const PeerRound known = at == from.rounds.end() ? PeerRound{} : at->second;
   if (kind == Kind::mix && round < m.round) return false;
@@ -141,8 +141,8 @@ ChunkExchange& NeighbourRounds::exchange_of(Member& m, uint32_t round) {
 
 void NeighbourRounds::advance(Member& m, Outbox& out) {
   for (;;) {
-    if (!m.ready && becomes_ready(m)) get_ready(m, out);
-    if (m.ready && m.closed <= m.round) ask_rule(m, out);
+    if (!m.ready && becomes_ready(m)) mark_ready(m, out);
+    if (m.ready && m.closed <= m.round) try_close_round(m, out);
     if (m.closed <= m.round) break;
     if (!m.ready) {
       skip_round(m, out);
@@ -152,7 +152,7 @@ void NeighbourRounds::advance(Member& m, Outbox& out) {
       break;
     }
   }
-  send_notes(m, out);
+  send_tree_messages(m, out);
 }
 
 // An idle worker becomes ready only when another worker needs it, so it never starts a round.
@@ -166,13 +166,13 @@ bool NeighbourRounds::becomes_ready(const Member& m) const {
   });
 }
 
-void NeighbourRounds::get_ready(Member& m, Outbox& out) {
+void NeighbourRounds::mark_ready(Member& m, Outbox& out) {
   m.ready = true;
   if (!backup_) return;
   for (const Neighbour& n : m.neighbours) send_control(m, n.id, Kind::done, m.round, out);
 }
 
-void NeighbourRounds::ask_rule(Member& m, Outbox& out) {
+void NeighbourRounds::try_close_round(Member& m, Outbox& out) {
   if (!backup_ || m.neighbours.empty()) {
     m.closed = m.round + 1;
     return;
@@ -191,20 +191,21 @@ void NeighbourRounds::ask_rule(Member& m, Outbox& out) {
 
 // Forwards the decision that a round is closed. A worker that is not ready for the round sends
 // `skip` instead, which implies that the round is closed.
-void NeighbourRounds::raise_closed(Member& m, uint32_t closed, WorkerId heard_from, Outbox& out) {
+void NeighbourRounds::raise_closed(Member& m, uint32_t closed, WorkerId received_from,
+                                   Outbox& out) {
   if (closed <= m.closed) return;
   m.closed = closed;
   if (m.round + 1 == closed && !m.ready && !replica_group_.is_idle(m.id)) return;
   for (const Neighbour& n : m.neighbours) {
-    if (n.id != heard_from) send_control(m, n.id, Kind::close, closed - 1, out);
+    if (n.id != received_from) send_control(m, n.id, Kind::close, closed - 1, out);
   }
 }
 
 void NeighbourRounds::skip_round(Member& m, Outbox& out) {
   for (const Neighbour& n : m.neighbours) send_control(m, n.id, Kind::skip, m.round, out);
   ++m.missed;
-  ++m.part.missed;
-  m.part.longest_gap = std::max(m.part.longest_gap, m.missed);
+  ++m.participation.missed;
+  m.participation.longest_gap = std::max(m.participation.longest_gap, m.missed);
   next_round(m);
 }
 
@@ -233,7 +234,7 @@ void NeighbourRounds::end_round(Member& m, Outbox& out) {
   if (m.rule) m.rule->ended(m.round, record.used);
   m.recent.push_back(std::move(record));
   if (m.recent.size() > kRecent) m.recent.pop_front();
-  ++m.part.taken;
+  ++m.participation.taken;
   m.missed = 0;
   next_round(m);
   if (replica_group_.waits(m.id)) replica_group_.release(m.id, out);
@@ -249,7 +250,7 @@ void NeighbourRounds::next_round(Member& m) {
   if (backup_ && !m.neighbours.empty() && m.closed_by_self != m.round)
     count_reason("another worker closed the round");
   m.ready = false;
-  m.ends->reached(m.round);
+  m.ended_rounds->reached(m.round);
 }
 
 void NeighbourRounds::send_control(const Member& m, WorkerId to, Kind kind, uint32_t round,
@@ -258,12 +259,13 @@ void NeighbourRounds::send_control(const Member& m, WorkerId to, Kind kind, uint
   out.send(replica_group_.node_of(to), kind, std::move(Writer(sizeof head).put(head)).take());
 }
 
-void NeighbourRounds::send_notes(Member& m, Outbox& out) {
-  const auto send = [&](const std::vector<Note>& notes) {
-    for (const Note& n : notes) send_control(m, WorkerId{n.to}, n.kind, n.round, out, n.extra);
+void NeighbourRounds::send_tree_messages(Member& m, Outbox& out) {
+  const auto send = [&](const std::vector<TreeMessage>& messages) {
+    for (const TreeMessage& n : messages)
+      send_control(m, WorkerId{n.to}, n.kind, n.round, out, n.extra);
   };
-  send(m.ends->take_notes());
-  if (m.rule) send(m.rule->take_notes());
+  send(m.ended_rounds->take_tree_messages());
+  if (m.rule) send(m.rule->take_tree_messages());
 }
 
 std::string NeighbourRounds::waits_for(WorkerId worker) const {

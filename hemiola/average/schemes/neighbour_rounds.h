@@ -94,7 +94,7 @@ class NeighbourRounds final : public Strategy {
   const Graph& graph() const { return graph_; }
   const Graph& tree() const { return tree_; }
   // The following functions require a worker of this node.
-  const Participation& participation(WorkerId worker) const { return member(worker).part; }
+  const Participation& participation(WorkerId worker) const { return member(worker).participation; }
   std::span<const float> values(WorkerId worker) const { return replica_group_.values(worker); }
   uint32_t round(WorkerId worker) const { return member(worker).round; }
   // The last rounds of the worker, oldest first.
@@ -106,7 +106,7 @@ class NeighbourRounds final : public Strategy {
   // An upper bound on how many rounds another worker can be ahead: every worker takes part in at
   // least one round of each cycle, and the workers' current rounds span at most two cycles. It
   // serves only to reject invalid messages, so it need not be tight.
-  uint32_t furthest() const { return 4 * replica_group_.size() + 64; }
+  uint32_t max_rounds_ahead() const { return 4 * replica_group_.size() + 64; }
 
   // The messages received from a neighbour for one round.
   struct PeerRound {
@@ -124,15 +124,15 @@ class NeighbourRounds final : public Strategy {
     WorkerId id;
     std::vector<Neighbour> neighbours;
     std::map<uint32_t, ChunkExchange> exchanges;  // by round; chunks of the next may come early
-    std::unique_ptr<TreeRule> rule;     // decides when to close a round; nullptr under consensus
-    std::unique_ptr<EndedRounds> ends;  // finds out when all workers have finished a round
-    uint32_t round = 0;                 // the round that it is in
+    std::unique_ptr<TreeRule> rule;  // decides when to close a round; nullptr under consensus
+    std::unique_ptr<EndedRounds> ended_rounds;  // finds out when all workers have finished a round
+    uint32_t round = 0;                         // the round that it is in
     uint32_t closed = 0;
-    uint32_t closed_by_self = 0;  // the round after the last that this worker closed
-    uint32_t wanted = 0;          // its round when it became idle; all must finish the earlier ones
-    bool ready = false;           // takes part in its current round
-    uint32_t missed = 0;          // rounds since it last took part
-    Participation part;
+    uint32_t closed_by_self = 0;    // the round after the last that this worker closed
+    uint32_t idle_since_round = 0;  // all must finish the rounds before this one
+    bool ready = false;             // takes part in its current round
+    uint32_t missed = 0;            // rounds since it last took part
+    Participation participation;
     std::deque<MixRecord> recent;
   };
 
@@ -151,13 +151,13 @@ class NeighbourRounds final : public Strategy {
   // and the round is closed or a neighbour takes part in it.
   bool becomes_ready(const Member& m) const;
   // Marks the worker as ready. Under `backup_workers` it also sends `done` to its neighbours.
-  void get_ready(Member& m, Outbox& out);
+  void mark_ready(Member& m, Outbox& out);
   // Closes the current round if the scheme allows that now.
-  void ask_rule(Member& m, Outbox& out);
+  void try_close_round(Member& m, Outbox& out);
   // Records that the rounds before `closed` are closed, and passes that on to the neighbours other
-  // than `heard_from`. A worker that is neither ready nor idle does not pass it on if the last of
-  // these rounds is its current one.
-  void raise_closed(Member& m, uint32_t closed, WorkerId heard_from, Outbox& out);
+  // than `received_from`. A worker that is neither ready nor idle does not pass it on if the last
+  // of these rounds is its current one.
+  void raise_closed(Member& m, uint32_t closed, WorkerId received_from, Outbox& out);
   void skip_round(Member& m, Outbox& out);
   // Sends and mixes the chunks that it can. Returns true once all are mixed.
   bool exchange(Member& m, Outbox& out);
@@ -167,8 +167,8 @@ class NeighbourRounds final : public Strategy {
   // round number, which only some messages of Member::rule need.
   void send_control(const Member& m, WorkerId to, Kind kind, uint32_t round, Outbox& out,
                     uint32_t extra = 0);
-  // Sends the control messages that Member::rule and Member::ends have queued.
-  void send_notes(Member& m, Outbox& out);
+  // Sends the control messages that Member::rule and Member::ended_rounds have queued.
+  void send_tree_messages(Member& m, Outbox& out);
 
   const bool backup_;            // the scheme is `backup_workers`
   Graph graph_, tree_;           // tree_ is a spanning tree of graph_

@@ -65,9 +65,9 @@ uint32_t PushSum::next_step(WorkerId from, WorkerId to, uint32_t least) const {
 }
 
 // A worker whose message must arrive before this worker's next step.
-std::optional<WorkerId> PushSum::late(WorkerId worker) const {
+std::optional<WorkerId> PushSum::late_sender(WorkerId worker) const {
   const Member& m = member(worker);
-  const int64_t needed = int64_t{m.steps} - 1 - replica_group_.options().rule.late;
+  const int64_t needed = int64_t{m.steps} - 1 - replica_group_.options().rule.max_lag;
   for (const auto& [from, next] : m.next) {
     if (next.step <= needed) return from;
   }
@@ -75,14 +75,14 @@ std::optional<WorkerId> PushSum::late(WorkerId worker) const {
 }
 
 void PushSum::stepped(WorkerId worker, Instant, Outbox& out) {
-  if (replica_group_.options().sabotage == AverageSabotage::restarted_mass) {
+  if (replica_group_.options().sabotage == AverageSabotage::resets_mass) {
     for (uint32_t chunk = 0; chunk < replica_group_.chunks(); ++chunk) {
       const auto scale = static_cast<float>(1 / std::exchange(member(worker).masses[chunk], 1));
       for (float& x : replica_group_.values(worker, chunk)) x *= scale;
     }
   }
   push(worker, out);
-  if (late(worker)) return;
+  if (late_sender(worker)) return;
   count_reason("no message was missing");
   release(worker, out);
 }
@@ -100,7 +100,7 @@ void PushSum::state(StateFields& fields) {
   }
 }
 
-void PushSum::became_idle(WorkerId worker, Instant, Outbox& out) { push_as_asked(worker, out); }
+void PushSum::became_idle(WorkerId worker, Instant, Outbox& out) { push_while_idle(worker, out); }
 
 void PushSum::release(WorkerId worker, Outbox& out) {
   replica_group_.release(worker, out, member(worker).masses);
@@ -115,7 +115,7 @@ void PushSum::push(WorkerId worker, Outbox& out) {
 bool PushSum::may_send(const Member& m, WorkerId worker) const {
   if (is_last(m.unsent.chunk)) return true;
   return std::ranges::all_of(graph(m.unsent.step).out[worker.value], [&](uint32_t to) {
-    const auto is_in_window = [&](const Pushed& p) {
+    const auto is_in_window = [&](const ShareHead& p) {
       return p.to.value == to && !is_last(p.chunk);
     };
     return std::ranges::count_if(m.open, is_in_window) < replica_group_.chunking().window;
@@ -153,7 +153,7 @@ void PushSum::send_plain_shares(WorkerId worker, std::span<const WorkerId> to, f
     for (size_t i = 0; i < values.size(); ++i) share[i] = part * values[i];
   };
   for (const WorkerId peer : to) {
-    const Pushed head{worker, peer, step, chunk, mass};
+    const ShareHead head{worker, peer, step, chunk, mass};
     send(head, with_floats(head, values.size(), write_share), out);
   }
   const auto count = static_cast<float>(to.size());
@@ -171,7 +171,7 @@ void PushSum::send_encoded_shares(WorkerId worker, std::span<const WorkerId> to,
   for (size_t i = 0; i < values.size(); ++i) model_[i] = scale * values[i];
   for (const WorkerId peer : to) {
     LinkCopies& copies = *links_.of(worker, peer);
-    Pushed head{worker, peer, step, chunk};
+    ShareHead head{worker, peer, step, chunk};
     Writer body(sizeof head + copies.bytes_for_message(chunk));
     body.put(head);
     copies.encode(chunk, model_, body);
@@ -183,25 +183,25 @@ void PushSum::send_encoded_shares(WorkerId worker, std::span<const WorkerId> to,
   }
 }
 
-void PushSum::send(const Pushed& head, Bytes body, Outbox& out) {
+void PushSum::send(const ShareHead& head, Bytes body, Outbox& out) {
   out.send(replica_group_.node_of(head.to), Kind::push, std::move(body));
   member(head.from).open.push_back(head);
 }
 
-void PushSum::push_as_asked(WorkerId worker, Outbox& out) {
+void PushSum::push_while_idle(WorkerId worker, Outbox& out) {
   Member& m = member(worker);
-  while (m.steps <= m.asked && !late(worker)) push(worker, out);
+  while (m.steps <= m.latest_received_step && !late_sender(worker)) push(worker, out);
 }
 
 void PushSum::on_message(const Envelope& message, Instant, Outbox& out) {
-  const auto [kind, head, tail] = WorkerMessage<Pushed>::of(message, replica_group_.place());
+  const auto [kind, head, tail] = WorkerMessage<ShareHead>::of(message, replica_group_.place());
   if (kind == Kind::push) return on_push(head, tail, out);
   const Kind answer = is_last(head.chunk) ? Kind::done : Kind::chunk_taken;
   if (kind != answer || !tail.empty()) refuse("not a message of push-sum");
   on_ack(head, out);
 }
 
-void PushSum::on_push(const Pushed& head, const Bytes& tail, Outbox& out) {
+void PushSum::on_push(const ShareHead& head, const Bytes& tail, Outbox& out) {
   const WorkerId worker = head.to;
   Member& m = member(worker);
   const auto next = m.next.find(head.from);
@@ -210,27 +210,27 @@ void PushSum::on_push(const Pushed& head, const Bytes& tail, Outbox& out) {
   if (!is_expected) refuse("an invalid share");
   add_share(head, tail);
   if (!is_last(next->second.chunk++)) return ack(head, out);
-  replica_group_.others_changed(worker);
+  replica_group_.count_change_by_others(worker);
   lateness_.add(static_cast<int32_t>(int64_t{m.steps} - 1 - head.step));
   next->second = {next_step(head.from, worker, head.step + 1), 0};
-  m.asked = std::max<int64_t>(m.asked, head.step);
-  if (replica_group_.waits(worker) && !late(worker)) {
+  m.latest_received_step = std::max<int64_t>(m.latest_received_step, head.step);
+  if (replica_group_.waits(worker) && !late_sender(worker)) {
     count_reason("a missing message arrived");
     release(worker, out);
   }
   const bool had_no_open_push = !m.has_open_push();
-  if (replica_group_.is_idle(worker)) push_as_asked(worker, out);
+  if (replica_group_.is_idle(worker)) push_while_idle(worker, out);
   if (had_no_open_push && m.has_open_push()) {
-    m.due = head;
+    m.deferred_ack = head;
   } else {
     ack(head, out);
   }
 }
 
-void PushSum::add_share(const Pushed& head, const Bytes& tail) {
+void PushSum::add_share(const ShareHead& head, const Bytes& tail) {
   const ReceivedChunk received = links_.read(head.to, head.from, head.chunk, tail);
   LinkCopies* copies = links_.of(head.to, head.from);
-  if (copies) copies->take(received);
+  if (copies) copies->apply_received(received);
   const bool lost = replica_group_.options().sabotage == AverageSabotage::lost_shares &&
                     mix(head.from.value, head.to.value, head.step) % 10 == 0;
   if (lost) return;
@@ -240,32 +240,32 @@ void PushSum::add_share(const Pushed& head, const Bytes& tail) {
   member(head.to).masses[head.chunk] += head.mass;
 }
 
-void PushSum::on_ack(const Pushed& head, Outbox& out) {
+void PushSum::on_ack(const ShareHead& head, Outbox& out) {
   Member& m = member(head.to);
-  std::erase_if(m.open, [&](const Pushed& p) {
+  std::erase_if(m.open, [&](const ShareHead& p) {
     return p.to == head.from && p.step == head.step && p.chunk == head.chunk;
   });
   send_window(head.to, out);
-  if (!m.has_open_push() && m.due) ack(*std::exchange(m.due, std::nullopt), out);
+  if (!m.has_open_push() && m.deferred_ack) ack(*std::exchange(m.deferred_ack, std::nullopt), out);
 }
 
-void PushSum::ack(const Pushed& head, Outbox& out) {
+void PushSum::ack(const ShareHead& head, Outbox& out) {
   out.send(replica_group_.node_of(head.from), is_last(head.chunk) ? Kind::done : Kind::chunk_taken,
-           with_floats(Pushed{head.to, head.from, head.step, head.chunk}, {}));
+           with_floats(ShareHead{head.to, head.from, head.step, head.chunk}, {}));
 }
 
 std::string PushSum::waits_for(WorkerId worker) const {
-  const auto sender = late(worker);
+  const auto sender = late_sender(worker);
   return sender ? fmt::format("worker {}", sender->value) : "nobody";
 }
 
-std::vector<PushSum::Pushed> PushSum::open() const {
-  std::vector<Pushed> pushed;
+std::vector<PushSum::ShareHead> PushSum::open() const {
+  std::vector<ShareHead> pushed;
   for (const Member& m : members_) pushed.insert(pushed.end(), m.open.begin(), m.open.end());
   return pushed;
 }
 
-bool PushSum::has(const Pushed& pushed) const {
+bool PushSum::has(const ShareHead& pushed) const {
   return Position{pushed.step, pushed.chunk} < member(pushed.to).next.at(pushed.from);
 }
 

@@ -90,16 +90,16 @@ class PushSum final : public Strategy {
   uint32_t steps(WorkerId worker) const { return member(worker).steps; }
 
   // The header of a chunk of a push. The reply to a chunk consists of such a header alone.
-  struct Pushed {
+  struct ShareHead {
     WorkerId from, to;
     uint32_t step = 0;
     uint32_t chunk = 0;
     double mass = 0;
   };
   // The chunks that this node's workers have sent and that have not been acknowledged.
-  std::vector<Pushed> open() const;
+  std::vector<ShareHead> open() const;
   // Whether the receiver, which is a worker of this node, has added that chunk.
-  bool has(const Pushed& pushed) const;
+  bool has(const ShareHead& pushed) const;
 
  private:
   // A place in a sequence of pushes.
@@ -109,14 +109,14 @@ class PushSum final : public Strategy {
   };
   // The state of one worker of this node.
   struct Member {
-    std::vector<double> masses;         // by chunk
-    uint32_t steps = 0;                 // see PushSum::steps()
-    Position unsent;                    // the first chunk that it has not sent
-    int64_t asked = -1;                 // the latest step of all messages received
+    std::vector<double> masses;  // by chunk
+    uint32_t steps = 0;          // see PushSum::steps()
+    Position unsent;             // the first chunk that it has not sent
+    int64_t latest_received_step = -1;
     std::map<WorkerId, Position> next;  // by sender: the chunk that will arrive next
-    std::vector<Pushed> open;           // chunks that are not yet acknowledged
+    std::vector<ShareHead> open;        // chunks that are not yet acknowledged
     // A received push that the worker will acknowledge when its own pushes have been acknowledged.
-    std::optional<Pushed> due;
+    std::optional<ShareHead> deferred_ack;
 
     bool has_open_push() const { return unsent.step < steps || !open.empty(); }
   };
@@ -133,7 +133,7 @@ class PushSum final : public Strategy {
   // The first step from `least` on whose graph has an edge from `from` to `to`.
   uint32_t next_step(WorkerId from, WorkerId to, uint32_t least) const;
   // A sender whose message must arrive before this worker's next step.
-  std::optional<WorkerId> late(WorkerId worker) const;
+  std::optional<WorkerId> late_sender(WorkerId worker) const;
   void push(WorkerId worker, Outbox& out);
   bool is_last(uint32_t chunk) const { return chunk + 1 == replica_group_.chunks(); }
   // Whether the window lets the worker send Member::unsent to all its receivers.
@@ -146,13 +146,14 @@ class PushSum final : public Strategy {
   void send_plain_shares(WorkerId worker, std::span<const WorkerId> to, float part, double mass,
                          Outbox& out);
   void send_encoded_shares(WorkerId worker, std::span<const WorkerId> to, double mass, Outbox& out);
-  void send(const Pushed& head, Bytes body, Outbox& out);
+  void send(const ShareHead& head, Bytes body, Outbox& out);
   // Adds a received chunk to the receiver's x and mass. `tail` holds the bytes after the header.
-  void add_share(const Pushed& head, const Bytes& tail);
-  void push_as_asked(WorkerId worker, Outbox& out);  // an idle worker's pushes, up to Member::asked
-  void on_push(const Pushed& head, const Bytes& tail, Outbox& out);
-  void on_ack(const Pushed& head, Outbox& out);
-  void ack(const Pushed& head, Outbox& out);
+  void add_share(const ShareHead& head, const Bytes& tail);
+  // Pushes for the steps up to Member::latest_received_step, as far as the delay bound allows.
+  void push_while_idle(WorkerId worker, Outbox& out);
+  void on_push(const ShareHead& head, const Bytes& tail, Outbox& out);
+  void on_ack(const ShareHead& head, Outbox& out);
+  void ack(const ShareHead& head, Outbox& out);
   void release(WorkerId worker, Outbox& out);  // lets the worker continue
 
   ReplicaGroupLinks links_;      // the approximate copies c of the links that use compression

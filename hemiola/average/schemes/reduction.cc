@@ -72,13 +72,13 @@ Reduction::Reduction(const Place& place, uint32_t lane, size_t floats, const Cod
     : place_(place),
       lane_(lane),
       owners_(number_of_owners(place.nodes, lane, floats, chunk_floats)),
-      is_short_(
-          owners_ == place.nodes &&
-          (floats < place.nodes || (floats <= chunk_floats &&
-                                    (codec ? floats <= kShortEncoded
-                                           : floats * (std::max(place.nodes, 2u) - 1) <= kShort)))),
-      ahead_(std::max<size_t>(
-          1, kAheadBytes / (codec ? codec->bytes_for(kChunk) : kChunk * sizeof(float)))),
+      is_short_(owners_ == place.nodes &&
+                (floats < place.nodes ||
+                 (floats <= chunk_floats &&
+                  (codec ? floats <= kMaxShortEncodedFloats
+                         : floats * (std::max(place.nodes, 2u) - 1) <= kMaxShortFloats)))),
+      window_(std::max<size_t>(
+          1, kWindowBytes / (codec ? codec->bytes_for(kChunk) : kChunk * sizeof(float)))),
       codec_(is_short_ ? nullptr : codec),
       seed_(mix(seed, lane, place.self.value)),
       blocks_(place.nodes) {
@@ -112,7 +112,7 @@ bool Reduction::begin(std::span<float> values, double weight, Outbox& out) {
   busy_ = true;
   values_ = values;
   own_weight_ = weight;
-  open_ = chunks_.size();
+  open_chunks_ = chunks_.size();
   std::fill(ended_.begin(), ended_.end(), false);
   send_parts(out);
   Round& round = rounds_[round_];
@@ -152,7 +152,7 @@ void Reduction::send_parts(Outbox& out) {
     const NodeId to{(place_.self.value + step) % place_.nodes};
     Block& block = blocks_[to.value];
     block.next = block.first;
-    for (size_t i = 0; i < ahead_; ++i) send_next_part(to, out);
+    for (size_t i = 0; i < window_; ++i) send_next_part(to, out);
   }
 }
 
@@ -203,7 +203,7 @@ bool Reduction::take_mean(const Envelope& message, const ChunkHead& head, Outbox
   if (!is_owner || head.weight == 0 || head.round != round_ || !busy_ || ended_[head.chunk]) {
     throw std::runtime_error("a mean that nobody waits for");
   }
-  take(message.body, true, values_.subspan(chunk.from, chunk.count));
+  copy_or_add(message.body, true, values_.subspan(chunk.from, chunk.count));
   ended_[head.chunk] = true;
   weight_ = head.weight;
   send_next_part(message.from, out);
@@ -211,10 +211,10 @@ bool Reduction::take_mean(const Envelope& message, const ChunkHead& head, Outbox
 }
 
 // Copies the values of a body into `sum`, or adds them.
-void Reduction::take(const Bytes& body, bool first, std::span<float> sum) const {
+void Reduction::copy_or_add(const Bytes& body, bool first, std::span<float> sum) const {
   if (codec_) {
     const auto message = payload_bytes(body);
-    const Refusal refusal =
+    const DecodeError refusal =
         first ? codec_->decode(message, sum) : codec_->decode_add(message, 1, sum);
     if (!refusal.empty()) throw std::runtime_error(std::string(refusal));
     return;
@@ -281,19 +281,19 @@ Bytes Reduction::encoded_mean(const ChunkHead& head, const Gathered& gathered, d
     if (is_own) {
       (first ? vec().copy : vec().add)(sum_.data(), own.data(), own.size());
     } else {
-      take(gathered.parts[node], first, sum_);
+      copy_or_add(gathered.parts[node], first, sum_);
     }
     first = false;
   }
   const auto scale = static_cast<float>(1 / head.weight);
   for (float& value : sum_) value *= scale;
   Bytes mean_message = make_message(head, sum_);
-  take(mean_message, true, own);
+  copy_or_add(mean_message, true, own);
   return mean_message;
 }
 
 bool Reduction::end_chunk() {
-  if (--open_ > 0) return false;
+  if (--open_chunks_ > 0) return false;
   rounds_.erase(round_);
   ++round_;
   busy_ = false;

@@ -6,14 +6,14 @@
 // nodes, each sends 2 (n - 1) / n times the vector, and the latency is two hops. A short vector is
 // instead sent whole to every node, in one hop.
 //
-// Blocks are cut into chunks so that adding and sending overlap. Only a window of kAheadBytes is in
-// flight to each owner, and the next chunk is sent when the mean of an earlier one arrives. The
+// Blocks are cut into chunks so that adding and sending overlap. Only a window of kWindowBytes is
+// in flight to each owner, and the next chunk is sent when the mean of an earlier one arrives. The
 // data in use thus stay in the CPU caches however long the vector is.
 //
 // One all-reduce is called a *round*. Reductions that run at the same time are told apart by a
 // number in each message, their *lane*. In the lane kLaneOfRounds, which averages the model during
 // training, a node that begins a round sends a message to every other node. This is how a node
-// whose workers have all run out of data learns that it must take part; see wanted().
+// whose workers have all run out of data learns that it must take part; see begun_by_others().
 //
 // With a codec (lossy compression), both the parts and the means are encoded, so a value is encoded
 // twice whatever the number of nodes. The owner also uses the decoded mean, so that all nodes stay
@@ -37,11 +37,11 @@ namespace hemiola {
 class Reduction {
  public:
   static constexpr size_t kChunk = Chunking{}.values;  // floats
-  static constexpr size_t kAheadBytes = 256 << 10;     // the window, which holds at least one chunk
-  // A vector is short if sending it whole to all other nodes takes at most kShort floats in total;
-  // with a codec, if it has at most kShortEncoded floats.
-  static constexpr size_t kShort = 24 << 10;
-  static constexpr size_t kShortEncoded = 2 << 10;
+  static constexpr size_t kWindowBytes = 256 << 10;    // the window, which holds at least one chunk
+  // A vector is short if sending it whole to all other nodes takes at most kMaxShortFloats floats
+  // in total; with a codec, if it has at most kMaxShortEncodedFloats floats.
+  static constexpr size_t kMaxShortFloats = 24 << 10;
+  static constexpr size_t kMaxShortEncodedFloats = 2 << 10;
 
   // `place` holds this node's rank and the number of nodes. `floats` is the length of the vector.
   // `codec` must outlive this object, or be nullptr for plain floats. `seed` is for the codec's
@@ -61,8 +61,8 @@ class Reduction {
   void combine_means_exactly() { combines_means_ = true; }
   bool busy() const { return busy_; }
 
-  // Others have begun a round that this node has not begun.
-  bool wanted() const { return !busy_ && rounds_.contains(round_); }
+  // Whether others have begun a round that this node has not begun.
+  bool begun_by_others() const { return !busy_ && rounds_.contains(round_); }
 
   // Handles a `chunk_part` or `chunk_mean` message of this lane. Returns true if this ends the
   // round that the node has begun. Throws std::runtime_error for an invalid message.
@@ -112,7 +112,7 @@ class Reduction {
   // take_mean(), add_up() and end_chunk() return true if they complete the round.
   bool take_mean(const Envelope& message, const ChunkHead& head, Outbox& out);
   // Copies a message's values into `sum` if `first` is set, and otherwise adds them.
-  void take(const Bytes& body, bool first, std::span<float> sum) const;
+  void copy_or_add(const Bytes& body, bool first, std::span<float> sum) const;
   // These two compute a chunk's mean, store it in values_, and return it as a message.
   Bytes mean(const ChunkHead& head, const Gathered& gathered, double own_weight);
   Bytes encoded_mean(const ChunkHead& head, const Gathered& gathered, double own_weight);
@@ -125,7 +125,7 @@ class Reduction {
   // only the first nodes own one. In kLaneOfRounds, all nodes always do.
   const uint32_t owners_;
   const bool is_short_;
-  const size_t ahead_;  // the window, in chunks
+  const size_t window_;  // in chunks
   const Codec* const codec_;
   const uint64_t seed_;
   std::vector<Chunk> chunks_;
@@ -139,7 +139,7 @@ class Reduction {
   double own_weight_ = 0;
   double weight_ = 0;
   std::vector<bool> ended_;  // by chunk: whether its mean is known
-  size_t open_ = 0;          // chunks whose mean is missing
+  size_t open_chunks_ = 0;   // chunks whose mean is missing
 };
 
 }  // namespace hemiola

@@ -156,7 +156,7 @@ TEST(Reduction, Only_a_window_of_a_long_vector_is_in_flight_at_a_time) {
   World world(2, kFloats);
   world.begin(0, 1);
   world.begin(1, 1);
-  EXPECT_EQ(world.queue.size(), 2 * Reduction::kAheadBytes / (Reduction::kChunk * sizeof(float)));
+  EXPECT_EQ(world.queue.size(), 2 * Reduction::kWindowBytes / (Reduction::kChunk * sizeof(float)));
   Random random(3);
   world.deliver_all(random);
   EXPECT_EQ(world.completions, 2u);
@@ -230,7 +230,7 @@ TEST(Reduction, All_nodes_learn_that_a_round_has_begun_however_short_the_vector)
     Random random(floats);
     world.deliver_all(random);
     for (uint32_t n = 0; n < 160; ++n) {
-      EXPECT_EQ(world.reductions[n]->wanted(), n != 7) << n << " of " << floats;
+      EXPECT_EQ(world.reductions[n]->begun_by_others(), n != 7) << n << " of " << floats;
     }
   }
 }
@@ -290,10 +290,10 @@ TEST(Reduction, A_node_reports_whom_it_waits_for_and_the_others_learn_of_its_rou
   World world(3, 100'000);
   world.begin(0, 1);
   EXPECT_EQ(world.reductions[0]->waits_for(), NodeId{1});
-  EXPECT_FALSE(world.reductions[1]->wanted());
+  EXPECT_FALSE(world.reductions[1]->begun_by_others());
   Random random(2);
   world.deliver_all(random);
-  EXPECT_TRUE(world.reductions[1]->wanted());
+  EXPECT_TRUE(world.reductions[1]->begun_by_others());
 }
 
 }  // namespace

@@ -9,6 +9,7 @@
 #include <sstream>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/text/failure_text.h"
 #include "hemiola/net/openssl_memory.h"
 #include "hemiola/net/socket.h"
 
@@ -21,7 +22,7 @@ void require_file(bool loaded, const std::string& setting, const std::string& pa
   ERR_clear_error();
   if (loaded) return;
   if (::access(path.c_str(), R_OK) != 0) {
-    throw Error("cannot open the `" + setting + "` " + path + ": " + system_text(errno));
+    throw Error("cannot open the `" + setting + "` " + path + ": " + errno_text(errno));
   }
   throw Error("the `" + setting + "` " + path + " should be a PEM file with " + expected);
 }

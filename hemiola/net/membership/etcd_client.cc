@@ -145,13 +145,13 @@ EtcdClient::~EtcdClient() = default;
 
 // Sends the request to one member after another, until `read` accepts a response.
 template <class Read>
-auto EtcdClient::ask(const char* path, const Json& question, Read&& read)
-    -> std::optional<decltype(read(question))> {
-  const std::string text = to_text(question);
+auto EtcdClient::post(const char* path, const Json& request, Read&& read)
+    -> std::optional<decltype(read(request))> {
+  const std::string text = to_text(request);
   std::string reasons;
   size_t certificate_failures = 0;
   for (size_t i = 0; i < endpoints_.size(); ++i) {
-    const std::string& endpoint = endpoints_[at_];
+    const std::string& endpoint = endpoints_[endpoint_index_];
     Failure failure;
     if (const auto answer = http_->post(endpoint + path, text, failure)) {
       try {
@@ -162,7 +162,7 @@ auto EtcdClient::ask(const char* path, const Json& question, Read&& read)
     }
     reasons += (reasons.empty() ? "" : "; ") + endpoint + ": " + failure.why;
     if (failure.is_certificate_error) ++certificate_failures;
-    at_ = (at_ + 1) % endpoints_.size();
+    endpoint_index_ = (endpoint_index_ + 1) % endpoints_.size();
   }
   why_ = reasons;
   certificate_rejected_ = certificate_failures == endpoints_.size();
@@ -170,7 +170,7 @@ auto EtcdClient::ask(const char* path, const Json& question, Read&& read)
 }
 
 std::optional<KeyEntry> EtcdClient::get(const std::string& key) {
-  return ask("/v3/kv/range", Json::Object{{"key", base64_encode(key)}}, [](const Json& answer) {
+  return post("/v3/kv/range", Json::Object{{"key", base64_encode(key)}}, [](const Json& answer) {
     required_field(answer, "header");
     const Json* found = answer.find("kvs");
     if (!found || !found->array() || found->array()->empty()) return KeyEntry{};
@@ -181,8 +181,8 @@ std::optional<KeyEntry> EtcdClient::get(const std::string& key) {
   });
 }
 
-std::optional<bool> EtcdClient::swap(const std::string& key, int64_t revision,
-                                     const std::string& value, int64_t lease) {
+std::optional<bool> EtcdClient::compare_and_swap(const std::string& key, int64_t revision,
+                                                 const std::string& value, int64_t lease) {
   const Json::Object unchanged = {{"target", "MOD"},
                                   {"key", base64_encode(key)},
                                   {"result", "EQUAL"},
@@ -190,24 +190,24 @@ std::optional<bool> EtcdClient::swap(const std::string& key, int64_t revision,
   const Json::Object put = {{"key", base64_encode(key)},
                             {"value", base64_encode(value)},
                             {"lease", std::to_string(lease)}};
-  return ask("/v3/kv/txn",
-             Json::Object{{"compare", Json::Array{unchanged}},
-                          {"success", Json::Array{Json::Object{{"request_put", put}}}}},
-             [](const Json& answer) {
-               const Json* succeeded = answer.find("succeeded");
-               return succeeded && *succeeded == Json(true);
-             });
+  return post("/v3/kv/txn",
+              Json::Object{{"compare", Json::Array{unchanged}},
+                           {"success", Json::Array{Json::Object{{"request_put", put}}}}},
+              [](const Json& answer) {
+                const Json* succeeded = answer.find("succeeded");
+                return succeeded && *succeeded == Json(true);
+              });
 }
 
-std::optional<int64_t> EtcdClient::lease(std::chrono::seconds lasts) {
-  return ask("/v3/lease/grant", Json::Object{{"TTL", std::to_string(lasts.count())}},
-             [](const Json& answer) -> int64_t { return std::stoll(text_field(answer, "ID")); });
+std::optional<int64_t> EtcdClient::lease(std::chrono::seconds duration) {
+  return post("/v3/lease/grant", Json::Object{{"TTL", std::to_string(duration.count())}},
+              [](const Json& answer) -> int64_t { return std::stoll(text_field(answer, "ID")); });
 }
 
 bool EtcdClient::renew(int64_t lease) {
-  const auto ttl =
-      ask("/v3/lease/keepalive", Json::Object{{"ID", std::to_string(lease)}},
-          [](const Json& answer) { return number_field(required_field(answer, "result"), "TTL"); });
+  const auto ttl = post(
+      "/v3/lease/keepalive", Json::Object{{"ID", std::to_string(lease)}},
+      [](const Json& answer) { return number_field(required_field(answer, "result"), "TTL"); });
   return ttl && *ttl > 0;
 }
 

@@ -33,12 +33,12 @@ class EtcdClient {
   std::optional<KeyEntry> get(const std::string& key);
   // Compare-and-swap: writes if the key still has this revision (0 for a missing key), and returns
   // whether it did. The key is attached to `lease`.
-  std::optional<bool> swap(const std::string& key, int64_t revision, const std::string& value,
-                           int64_t lease);
+  std::optional<bool> compare_and_swap(const std::string& key, int64_t revision,
+                                       const std::string& value, int64_t lease);
 
   // Creates a lease and returns its id. etcd deletes keys with this lease when nobody has renewed
-  // the lease for the time `lasts`.
-  std::optional<int64_t> lease(std::chrono::seconds lasts);
+  // the lease for `duration`.
+  std::optional<int64_t> lease(std::chrono::seconds duration);
   bool renew(int64_t lease);  // false if the lease has expired or no member has answered
 
   const std::string& why() const { return why_; }
@@ -48,13 +48,13 @@ class EtcdClient {
 
  private:
   class Http;
-  // Posts `question` to `path`, and returns read(the answer).
+  // Posts `request` to `path`, and returns read(the answer).
   template <class Read>
-  auto ask(const char* path, const Json& question, Read&& read)
-      -> std::optional<decltype(read(question))>;
+  auto post(const char* path, const Json& request, Read&& read)
+      -> std::optional<decltype(read(request))>;
 
   std::vector<std::string> endpoints_;
-  size_t at_ = 0;  // the member to ask first: it answered last
+  size_t endpoint_index_ = 0;  // the member to ask first: it answered last
   std::unique_ptr<Http> http_;
   std::string why_;
   bool certificate_rejected_ = false;

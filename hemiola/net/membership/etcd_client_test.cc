@@ -34,8 +34,8 @@ TEST(SlowEtcdClientTest, Swap_writes_any_bytes_but_only_if_the_revision_is_uncha
     std::string value("\0\xff=ab\n\0", length);
     const auto before = client.get("k");
     ASSERT_TRUE(before);
-    EXPECT_EQ(client.swap("k", before->revision, value, 0), true);
-    EXPECT_EQ(client.swap("k", before->revision, "late", 0), false);
+    EXPECT_EQ(client.compare_and_swap("k", before->revision, value, 0), true);
+    EXPECT_EQ(client.compare_and_swap("k", before->revision, "late", 0), false);
     const auto after = client.get("k");
     ASSERT_TRUE(after);
     EXPECT_EQ(after->value, value);
@@ -50,7 +50,7 @@ TEST(SlowEtcdClientTest, A_leased_key_stays_while_the_lease_is_renewed_and_then_
   EtcdClient client({etcd.endpoints()}, &ended);
   const auto lease = retry_until_answered([&] { return client.lease(seconds(2)); });
   ASSERT_TRUE(lease) << client.why();
-  EXPECT_EQ(client.swap("k", 0, "v", *lease), true);
+  EXPECT_EQ(client.compare_and_swap("k", 0, "v", *lease), true);
   for (int i = 0; i < 4; ++i) {
     std::this_thread::sleep_for(seconds(1));
     EXPECT_TRUE(client.renew(*lease));
@@ -69,7 +69,8 @@ TEST(SlowEtcdClientTest, Two_of_three_members_are_a_quorum_but_one_is_not) {
   EtcdForTest etcd(3);
   const std::atomic<bool> ended{false};
   EtcdClient client({etcd.endpoints()}, &ended);
-  ASSERT_TRUE(retry_until_answered([&] { return client.swap("k", 0, "v", 0); })) << client.why();
+  ASSERT_TRUE(retry_until_answered([&] { return client.compare_and_swap("k", 0, "v", 0); }))
+      << client.why();
   etcd.kill(0);
   const auto entry = retry_until_answered([&] { return client.get("k"); });
   ASSERT_TRUE(entry) << client.why();

@@ -18,15 +18,18 @@ class EtcdKey final : public SharedKey {
       : key_(key), client_(access, ended), watch_(access, key) {}
 
   std::optional<KeyEntry> get() override { return client_.get(key_); }
-  std::optional<bool> swap(int64_t revision, const std::string& value, int64_t lease) override {
-    return client_.swap(key_, revision, value, lease);
+  std::optional<bool> compare_and_swap(int64_t revision, const std::string& value,
+                                       int64_t lease) override {
+    return client_.compare_and_swap(key_, revision, value, lease);
   }
 
-  std::optional<int64_t> lease(std::chrono::seconds lasts) override { return client_.lease(lasts); }
+  std::optional<int64_t> lease(std::chrono::seconds duration) override {
+    return client_.lease(duration);
+  }
   void renew(int64_t lease) override { client_.renew(lease); }
 
   void wait() override {
-    watch_.wait(watch_.holds() ? kPollIntervalWhileWatching : kEtcdPollInterval);
+    watch_.wait(watch_.is_established() ? kPollIntervalWhileWatching : kEtcdPollInterval);
   }
   void wake() override { watch_.wake(); }
 

@@ -84,32 +84,32 @@ class EtcdWatch::Stream {
 
 EtcdWatch::EtcdWatch(const EtcdAccess& access, const std::string& key)
     : endpoints_(etcd_endpoints(access.endpoints)),
-      question_(watch_request(key)),
+      request_body_(watch_request(key)),
       stream_(std::make_unique<Stream>(access)) {}
 
 EtcdWatch::~EtcdWatch() = default;
 
-void EtcdWatch::begin() {
-  again_ = steady_clock::now() + kReconnectInterval;
-  stream_->open(endpoints_[at_] + "/v3/watch", question_);
+void EtcdWatch::connect() {
+  next_connect_at_ = steady_clock::now() + kReconnectInterval;
+  stream_->open(endpoints_[endpoint_index_] + "/v3/watch", request_body_);
 }
 
-void EtcdWatch::end() {
+void EtcdWatch::disconnect() {
   stream_->close();
-  holds_ = false;
-  at_ = (at_ + 1) % endpoints_.size();
+  established_ = false;
+  endpoint_index_ = (endpoint_index_ + 1) % endpoints_.size();
 }
 
-void EtcdWatch::wait(std::chrono::milliseconds most) {
-  const auto until = steady_clock::now() + most;
+void EtcdWatch::wait(std::chrono::milliseconds timeout) {
+  const auto until = steady_clock::now() + timeout;
   while (true) {
     auto next = until;
-    if (!stream_->is_open() && steady_clock::now() >= again_) begin();
+    if (!stream_->is_open() && steady_clock::now() >= next_connect_at_) connect();
     const bool has_received = stream_->take_has_received();
-    holds_ = holds_ || has_received;
-    if (stream_->is_open() && stream_->has_ended()) end();
+    established_ = established_ || has_received;
+    if (stream_->is_open() && stream_->has_ended()) disconnect();
     if (has_received || woken_.exchange(false)) return;
-    if (!stream_->is_open()) next = std::min(next, again_);
+    if (!stream_->is_open()) next = std::min(next, next_connect_at_);
     const auto now = steady_clock::now();
     if (now >= until) return;
     // Rounding down would wake the thread just too early, over and over.

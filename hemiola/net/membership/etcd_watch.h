@@ -23,28 +23,27 @@ class EtcdWatch {
   EtcdWatch(const EtcdAccess& access, const std::string& key);
   ~EtcdWatch();
 
-  // Returns when the key may have changed, when the time `most` has passed, or if wake() was called
+  // Returns when the key may have changed, when `timeout` has passed, or if wake() was called
   // since the previous wait().
-  void wait(std::chrono::milliseconds most);
+  void wait(std::chrono::milliseconds timeout);
   // Makes the current or the next wait() return. Any thread may call it.
   void wake();
 
   // True while the watch is established with a member of the etcd cluster.
-  bool holds() const { return holds_; }
+  bool is_established() const { return established_; }
 
  private:
   class Stream;
-  // These open and close the connection.
-  void begin();
-  void end();
+  void connect();
+  void disconnect();
 
   const std::vector<std::string> endpoints_;
-  const std::string question_;  // the body of the watch request
-  size_t at_ = 0;               // the index in `endpoints_` of the member to ask next
+  const std::string request_body_;  // the body of the watch request
+  size_t endpoint_index_ = 0;       // the member to ask next
   std::unique_ptr<Stream> stream_;
-  std::chrono::steady_clock::time_point again_;  // do not connect before this
+  std::chrono::steady_clock::time_point next_connect_at_;
   std::atomic<bool> woken_{false};
-  bool holds_ = false;
+  bool established_ = false;
 };
 
 }  // namespace hemiola::net

@@ -20,7 +20,7 @@ constexpr auto kWatchTimeout = seconds(30);
 bool becomes_established(EtcdWatch& watch) {
   for (const auto end = steady_clock::now() + kWatchTimeout; steady_clock::now() < end;) {
     watch.wait(milliseconds(100));
-    if (watch.holds()) return true;
+    if (watch.is_established()) return true;
   }
   return false;
 }
@@ -32,7 +32,7 @@ class SlowWatchTest : public testing::Test {
     EtcdClient client({etcd.endpoints()}, &ended_);
     for (int tries = 0; tries < 100; ++tries) {
       const auto entry = client.get(key);
-      if (entry && client.swap(key, entry->revision, "v", 0)) return;
+      if (entry && client.compare_and_swap(key, entry->revision, "v", 0)) return;
       std::this_thread::sleep_for(milliseconds(100));
     }
     FAIL() << client.why();
@@ -65,7 +65,7 @@ TEST_F(SlowWatchTest, A_watch_wakes_when_its_key_changes_but_not_for_another_key
   const auto begin = steady_clock::now();
   watch.wait(milliseconds(300));
   EXPECT_GE(steady_clock::now() - begin, milliseconds(300));
-  EXPECT_TRUE(watch.holds());
+  EXPECT_TRUE(watch.is_established());
 }
 
 TEST_F(SlowWatchTest, A_watch_moves_to_another_etcd_member_when_its_member_is_killed) {
@@ -75,7 +75,7 @@ TEST_F(SlowWatchTest, A_watch_moves_to_another_etcd_member_when_its_member_is_ki
   ASSERT_TRUE(becomes_established(watch));
   write(etcd, "k");
   etcd.kill(0);
-  for (int i = 0; i < 20 && watch.holds(); ++i) watch.wait(milliseconds(100));
+  for (int i = 0; i < 20 && watch.is_established(); ++i) watch.wait(milliseconds(100));
   ASSERT_TRUE(becomes_established(watch));
   EXPECT_TRUE(is_woken_by(watch, [&] { write(etcd, "k"); }));
 }
@@ -85,7 +85,7 @@ TEST_F(SlowWatchTest, Without_a_reachable_member_a_watch_waits_for_its_timeout_o
   const auto begin = steady_clock::now();
   watch.wait(milliseconds(500));
   EXPECT_GE(steady_clock::now() - begin, milliseconds(500));
-  EXPECT_FALSE(watch.holds());
+  EXPECT_FALSE(watch.is_established());
   EXPECT_TRUE(is_woken_by(watch, [&] { watch.wake(); }));
   watch.wake();  // a wake() before the wait() must not be lost
   const auto again = steady_clock::now();

@@ -174,13 +174,13 @@ class ExternalStore final : public MembershipStore {
     if (stored.over())
       return proposal.after == Generation{0} && proposal.membership.generation == Generation{1};
     return proposal.after == stored.generation &&
-           (stored.parties() == 0 || stored.meets(proposal.membership));
+           (stored.participants() == 0 || stored.shares_process_with(proposal.membership));
   }
 
   // Only members renew the lease, so that it expires when all of them are gone.
   bool includes_this_process(const Membership& membership) const {
-    for (size_t i = 0; i < membership.parties(); ++i) {
-      if (membership.party(i).instance == instance_) return true;
+    for (size_t i = 0; i < membership.participants(); ++i) {
+      if (membership.participant(i).instance == instance_) return true;
     }
     return false;
   }
@@ -203,13 +203,14 @@ class ExternalStore final : public MembershipStore {
     if (entry.revision == 0) {
       // A signature covers the revision that created the key, so the key is first created with an
       // empty value.
-      if (!key_->swap(0, "", lease).has_value()) return false;
+      if (!key_->compare_and_swap(0, "", lease).has_value()) return false;
       const auto created = key_->get();
       if (!created) return false;
       if (created->version != 1) return true;
       entry = *created;
     }
-    return key_->swap(entry.revision, signer_.sign(text_of(membership), entry), lease).has_value();
+    return key_->compare_and_swap(entry.revision, signer_.sign(text_of(membership), entry), lease)
+        .has_value();
   }
 
   void renew(int64_t lease) {

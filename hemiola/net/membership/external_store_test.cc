@@ -28,7 +28,7 @@ class UnauthorisedWriter {
 
   KeyEntry get() { return client_.get(key_).value(); }
   void put(const std::string& value, int64_t lease = 0) {
-    EXPECT_EQ(client_.swap(key_, get().revision, value, lease), true);
+    EXPECT_EQ(client_.compare_and_swap(key_, get().revision, value, lease), true);
   }
   // Deletes the key by letting it expire.
   void remove() {

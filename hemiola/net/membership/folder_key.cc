@@ -13,6 +13,7 @@
 #include <system_error>
 #include <utility>
 
+#include "hemiola/core/text/failure_text.h"
 #include "hemiola/core/text/number_text.h"
 #include "hemiola/error.h"
 #include "hemiola/net/socket.h"
@@ -81,12 +82,13 @@ class FolderKey final : public SharedKey {
   std::optional<KeyEntry> get() override {
     return attempt([&] { return read_newest(); });
   }
-  std::optional<bool> swap(int64_t revision, const std::string& value, int64_t lease) override {
+  std::optional<bool> compare_and_swap(int64_t revision, const std::string& value,
+                                       int64_t lease) override {
     return attempt([&] { return write_revision(revision + 1, value, lease); });
   }
 
   // The id of a lease is its duration in seconds, and 0 means no lease.
-  std::optional<int64_t> lease(std::chrono::seconds lasts) override { return lasts.count(); }
+  std::optional<int64_t> lease(std::chrono::seconds duration) override { return duration.count(); }
   // No times are passed, so NFS sets the modification time from the server's clock.
   void renew(int64_t) override {
     ::utimensat(AT_FDCWD, path_of(highest_seen_).c_str(), nullptr, 0);
@@ -103,7 +105,7 @@ class FolderKey final : public SharedKey {
   }
 
   std::string name() const override { return "the folder " + parent_; }
-  std::string why() const override { return parent_ + ": " + system_text(error_); }
+  std::string why() const override { return parent_ + ": " + errno_text(error_); }
   void throw_if_misconfigured() const override {
     if (error_ == EIO || error_ == ESTALE || error_ == ETIMEDOUT) return;
     throw Error("cannot store the membership in " + why() +

@@ -27,7 +27,7 @@ class FolderKeyTest : public testing::Test {
     std::filesystem::last_write_time(file, std::filesystem::last_write_time(file) - by);
   }
   static KeyEntry put(SharedKey& key, const std::string& value, int64_t lease = 0) {
-    EXPECT_EQ(key.swap(key.get().value().revision, value, lease), true);
+    EXPECT_EQ(key.compare_and_swap(key.get().value().revision, value, lease), true);
     return key.get().value();
   }
 
@@ -42,7 +42,7 @@ TEST_F(FolderKeyTest, Of_competing_writes_exactly_one_succeeds) {
       const auto key = open();
       for (int done = 0; done < kIncrements;) {
         const KeyEntry entry = key->get().value();
-        done += key->swap(entry.revision, entry.value + "x", 0).value();
+        done += key->compare_and_swap(entry.revision, entry.value + "x", 0).value();
       }
     });
   }
@@ -60,7 +60,7 @@ TEST_F(FolderKeyTest, A_value_lasts_while_its_lease_is_renewed_and_then_expires_
   make_older(entry, std::chrono::seconds(600));
   EXPECT_EQ(open()->get().value().value, "");
   owner->renew(entry.lease);
-  EXPECT_EQ(owner->swap(entry.revision, "too late", entry.lease), false);
+  EXPECT_EQ(owner->compare_and_swap(entry.revision, "too late", entry.lease), false);
   EXPECT_EQ(owner->get().value().value, "");
 }
 

@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "hemiola/core/text/failure_text.h"
 #include "hemiola/error.h"
 
 namespace hemiola::net {
@@ -17,7 +18,7 @@ MembershipServer::MembershipServer(const std::string& path, Membership membershi
   ::unlink(path.c_str());
   if (!listener_ || ::bind(listener_.get(), address.get(), address.size) != 0 ||
       ::listen(listener_.get(), 128) != 0) {
-    throw Error("the membership store cannot listen at " + path + ": " + system_text(errno));
+    throw Error("the membership store cannot listen at " + path + ": " + errno_text(errno));
   }
 }
 

@@ -19,7 +19,7 @@ namespace hemiola::net {
 
 // Whether the proposal may replace the stored membership, as in a compare-and-swap. A generation is
 // the sequence number of a membership, and `after` is the one that the proposer expects to replace.
-inline bool replaces(const Outbox::Proposal& proposal, const Membership& stored) {
+inline bool may_replace(const Outbox::Proposal& proposal, const Membership& stored) {
   return proposal.after == stored.generation && proposal.membership.generation > proposal.after;
 }
 

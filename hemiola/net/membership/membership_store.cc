@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/text/failure_text.h"
 #include "hemiola/net/membership/membership_server.h"
 #include "hemiola/net/socket.h"
 
@@ -75,7 +76,7 @@ class ServiceClient final : public MembershipStore {
         exchange_frames(socket.get());
         why = "it has closed the connection";
       } else {
-        why = system_text(errno);
+        why = errno_text(errno);
       }
       if (ended_) return;
       if (!unreachable_since) unreachable_since = steady_clock::now();
@@ -145,7 +146,7 @@ class Service {
       server_.add_descriptors(fds);
       ::poll(fds.data(), fds.size(), -1);
       server_.serve([this](const Outbox::Proposal& proposal, int client) {
-        if (!replaces(proposal, server_.membership())) return server_.refuse(client);
+        if (!may_replace(proposal, server_.membership())) return server_.refuse(client);
         if (!save_file(proposal.membership)) discard_file(errno);
         server_.publish(proposal.membership);
       });
@@ -174,7 +175,7 @@ class Service {
     std::fprintf(stderr,
                  "hemiola: cannot write %s in the folder for temporary files: %s; the job goes on, "
                  "with its membership in memory only\n",
-                 file_.c_str(), system_text(error).c_str());
+                 file_.c_str(), errno_text(error).c_str());
   }
 
   const std::string file_;

@@ -27,9 +27,9 @@ class MembershipStore {
  public:
   virtual ~MembershipStore() = default;
 
-  // Connects to the store. A separate thread then passes the events above to `tell`. Call this
+  // Connects to the store. A separate thread then passes the events above to `notify`. Call this
   // once.
-  virtual void start(std::function<void(Event)> tell) = 0;
+  virtual void start(std::function<void(Event)> notify) = 0;
   // Asks the store to replace the membership, provided that the stored one still has the generation
   // that the proposal names. Any thread may call this, and it does not block. A proposal is lost if
   // the store cannot be reached.

@@ -30,11 +30,12 @@ class SharedKey {
   virtual std::optional<KeyEntry> get() = 0;
   // Compare-and-swap: writes if the key still has this revision, and returns whether it did. The
   // value is written with `lease`, or without a lease if that is 0.
-  virtual std::optional<bool> swap(int64_t revision, const std::string& value, int64_t lease) = 0;
+  virtual std::optional<bool> compare_and_swap(int64_t revision, const std::string& value,
+                                               int64_t lease) = 0;
 
   // Creates a lease and returns its id. A value that is written with this lease disappears when
-  // nobody has renewed the lease for the time `lasts`.
-  virtual std::optional<int64_t> lease(std::chrono::seconds lasts) = 0;
+  // nobody has renewed the lease for `duration`.
+  virtual std::optional<int64_t> lease(std::chrono::seconds duration) = 0;
   virtual void renew(int64_t lease) = 0;
 
   // Blocks until it is time to read the key again, because it has changed or a polling interval has

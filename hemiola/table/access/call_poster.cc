@@ -39,8 +39,8 @@ CallPoster::~CallPoster() {
 
 // The oldest call is at the front of `calls`, and is reused if it is done.
 template <class C>
-C& CallPoster::next(std::deque<std::unique_ptr<C>>& calls, size_t most, TableId table) {
-  if (calls.size() < most && (calls.empty() || !calls.front()->is_done())) {
+C& CallPoster::next(std::deque<std::unique_ptr<C>>& calls, size_t max_calls, TableId table) {
+  if (calls.size() < max_calls && (calls.empty() || !calls.front()->is_done())) {
     calls.push_back(std::make_unique<C>());
     calls.back()->done.store(1, std::memory_order_relaxed);
   } else {
@@ -89,7 +89,7 @@ void CallPoster::wait(TableCall& call, TableId table, Duration TableStats::*kind
   const Duration waited = port_.now() - since;
   TableStats& stats = stats_[table.value];
   stats.*kind = stats.*kind + waited;
-  if (call.waited_for.value < tables_.place().nodes) stats.blame(call.waited_for, waited);
+  if (call.waited_for.value < tables_.place().nodes) stats.add_wait_for(call.waited_for, waited);
 }
 
 void CallPoster::wait_for_pushes() {

@@ -51,10 +51,10 @@ class CallPoster {
   void wait_for_flushes();
 
  private:
-  // Returns a free call object from `calls`. It waits if `most` of them are in flight, and adds the
-  // time that this takes to the statistics of `table`.
+  // Returns a free call object from `calls`. It waits if `max_calls` of them are in flight, and
+  // adds the time that this takes to the statistics of `table`.
   template <class C>
-  C& next(std::deque<std::unique_ptr<C>>& calls, size_t most, TableId table);
+  C& next(std::deque<std::unique_ptr<C>>& calls, size_t max_calls, TableId table);
   // Records in the statistics how many rows and bytes a completed flush has sent.
   void count_sent(FlushCall& call);
 

@@ -15,7 +15,7 @@ void RotatedAccess::rows(ReadTime time, std::span<const Key> keys, Access access
   holds_rows_ = true;
   calls_.post(fetch_, time.clock);
   calls_.wait(fetch_, table_.id, &TableStats::wait_rows);
-  for (size_t i = 0; i < keys.size(); ++i) out[i] = fetch_.rows[distinct_.places()[i]];
+  for (size_t i = 0; i < keys.size(); ++i) out[i] = fetch_.rows[distinct_.inverse_indices()[i]];
   stats_.local_rows += keys.size() - fetch_.fetched;
   stats_.remote_rows += fetch_.fetched;
   stats_.missed_rows += fetch_.fetched;
@@ -44,7 +44,7 @@ void RotatedAccess::push(std::span<const Key> keys, std::span<const float> updat
   }
 }
 
-void RotatedAccess::here(ReadTime, std::span<const Key> keys, std::span<uint8_t> out) {
+void RotatedAccess::is_available(ReadTime, std::span<const Key> keys, std::span<uint8_t> out) {
   const std::lock_guard guard(table_.rotated->mutex);
   for (size_t i = 0; i < keys.size(); ++i) out[i] = table_.rotated->all[keys[i].value].owned;
 }

@@ -36,12 +36,12 @@ class RotatedAccess final : public TableAccess {
   void rows(ReadTime time, std::span<const Key> keys, Access access,
             std::span<float*> out) override;
   // Sets out[i] to 1 if this node currently owns partition keys[i], and otherwise to 0.
-  void here(ReadTime time, std::span<const Key> keys, std::span<uint8_t> out) override;
+  void is_available(ReadTime time, std::span<const Key> keys, std::span<uint8_t> out) override;
   // The worker will use `keys` soon. Returns those that the event loop should prefetch, which are
   // all of them, without repetitions.
   std::vector<Key> keys_to_announce(std::span<const Key> keys) override;
   // The worker no longer uses the pointers that rows() has returned. The argument is unused.
-  void give_up_rows(RowUses&) override { holds_rows_ = false; }
+  void release_rows(RowUses&) override { holds_rows_ = false; }
   bool holds_rows() const override { return holds_rows_; }
 
  private:

@@ -176,7 +176,7 @@ void RowAccess::rows(ReadTime time, std::span<const Key> keys, Access access,
 
 // Only the updates of repeated keys are copied. For the others, `updates_` points into `updates`.
 void RowAccess::sum_repeated(std::span<const float> updates) {
-  const std::span<const uint32_t> places = distinct_.places();
+  const std::span<const uint32_t> places = distinct_.inverse_indices();
   const size_t distinct = distinct_.keys().size(), length = table_.format.pushed_length();
   const size_t max_sums = std::min(distinct, places.size() - distinct);
   if (sums_.size() < max_sums * length) sums_.resize(max_sums * length);
@@ -237,7 +237,7 @@ void RowAccess::push(std::span<const Key>, std::span<const float> updates, Optim
   report->table = table_.id;
 }
 
-void RowAccess::here(ReadTime time, std::span<const Key> keys, std::span<uint8_t> out) {
+void RowAccess::is_available(ReadTime time, std::span<const Key> keys, std::span<uint8_t> out) {
   // Under `replicate`, a row stays in the cache from its first use, so a sampler may draw any row.
   if (table_.is_local || (table_.policy.replicates_all() && table_.policy.fits())) {
     std::fill_n(out.begin(), keys.size(), uint8_t{1});

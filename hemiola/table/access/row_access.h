@@ -37,18 +37,18 @@ class RowAccess final : public TableAccess {
   void push(std::span<const Key> keys, std::span<const float> updates, OptimizerStep step,
             TablePush* report) override;
   bool reports_pushes() const override { return !table_.is_local; }
-  // Returns pointers to the rows, which the worker holds until give_up_rows(). `access` says
+  // Returns pointers to the rows, which the worker holds until release_rows(). `access` says
   // whether it only reads the rows or also changes them.
   void rows(ReadTime time, std::span<const Key> keys, Access access,
             std::span<float*> out) override;
   // Sets out[i] to 1 if the row of keys[i] can be used without waiting, and otherwise to 0.
-  void here(ReadTime time, std::span<const Key> keys, std::span<uint8_t> out) override;
+  void is_available(ReadTime time, std::span<const Key> keys, std::span<uint8_t> out) override;
   // The worker will use `keys` soon. Returns those that the event loop must know about, for example
   // to prefetch their rows.
   std::vector<Key> keys_to_announce(std::span<const Key> keys) override;
   // Ends the use of the pointers from rows(), and moves the list of those rows into `uses`, which
   // must be empty.
-  void give_up_rows(RowUses& uses) override { std::swap(uses, uses_); }
+  void release_rows(RowUses& uses) override { std::swap(uses, uses_); }
   bool holds_rows() const override {
     return !uses_.owned.empty() || !uses_.written.empty() || !uses_.read.empty();
   }

@@ -49,14 +49,14 @@ class TableAccess {
   virtual void rows(ReadTime time, std::span<const Key> keys, Access access,
                     std::span<float*> out) = 0;
   // Sets out[i] to 1 if the row of keys[i] can be used without waiting, and otherwise to 0.
-  virtual void here(ReadTime time, std::span<const Key> keys, std::span<uint8_t> out) = 0;
+  virtual void is_available(ReadTime time, std::span<const Key> keys, std::span<uint8_t> out) = 0;
   // The worker has announced that it will use `keys` soon. Returns those that the event loop has to
   // know about, for example to prefetch them.
   virtual std::vector<Key> keys_to_announce(std::span<const Key> keys) = 0;
   // Ends the worker's use of the pointers from rows(), and moves the list of these rows into
   // `uses`, which must be empty. From it the event loop learns which rows may have changed.
-  virtual void give_up_rows(RowUses& uses) = 0;
-  // Whether give_up_rows() has any rows to list.
+  virtual void release_rows(RowUses& uses) = 0;
+  // Whether release_rows() has any rows to list.
   virtual bool holds_rows() const = 0;
 
   // A helper that finds the duplicates in a list of keys.

@@ -111,7 +111,7 @@ void CacheEvictor::end_leases(NodeId owner, std::span<const Key> keys) {
     if (wanted_.must_share(key)) continue;
     can_drop(copy) ? drop(slot) : schedule(slot, ticks_ + 1);
   }
-  tell_owners();
+  notify_owners();
   const RowFormat& format = table_.format;
   put_keys(context_.frames.open(owner, Section::released, table_.id), format, keys);
 }
@@ -125,7 +125,7 @@ void CacheEvictor::drop(uint32_t slot) {
 
 void CacheEvictor::finish() {
   if (cache_.size() >= size_of_next_search_) evict();
-  tell_owners();
+  notify_owners();
 }
 
 void CacheEvictor::evict() {
@@ -145,7 +145,7 @@ void CacheEvictor::evict() {
   size_of_next_search_ = cache_.size() > cache_.capacity() ? cache_.size() * 9 / 8 : 0;
 }
 
-void CacheEvictor::tell_owners() {
+void CacheEvictor::notify_owners() {
   sender_.finish();
   unsubscribed_.send(context_.frames, Section::unsubscribe, table_.id, table_.format);
 }

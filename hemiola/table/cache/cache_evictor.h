@@ -25,7 +25,7 @@
 namespace hemiola::table {
 
 // The caller holds the cache's exclusive lock, and ends each operation with finish() or
-// tell_owners().
+// notify_owners().
 class CacheEvictor {
  public:
   // `context` is the state that the components of this node's tables share, and `table` is this
@@ -51,8 +51,8 @@ class CacheEvictor {
   void end_leases(NodeId owner, std::span<const Key> keys);
 
   // Sends the changes of the copies that were dropped, and ends their subscriptions.
-  void tell_owners();
-  // Evicts copies until the cache is within its capacity, and calls tell_owners().
+  void notify_owners();
+  // Evicts copies until the cache is within its capacity, and calls notify_owners().
   void finish();
 
  private:
@@ -79,7 +79,7 @@ class CacheEvictor {
   // finish() looks for copies to evict only if the cache has at least this many. This avoids
   // repeated searches while all copies are in use.
   size_t size_of_next_search_ = 0;
-  // By owner, the ended subscriptions that tell_owners() has yet to report.
+  // By owner, the ended subscriptions that notify_owners() has yet to report.
   KeyLists unsubscribed_;
 };
 

@@ -18,10 +18,10 @@ constexpr double kMinHotUses = 4;
 
 HotRows::HotRows(uint32_t wanted, size_t limit)
     : by_threshold_(wanted == Placement::kByThreshold),
-      most_(std::min(by_threshold_ ? kMaxHotRowsByThreshold : wanted, limit)) {}
+      max_hot_rows_(std::min(by_threshold_ ? kMaxHotRowsByThreshold : wanted, limit)) {}
 
 void HotRows::count(std::span<const Key> keys) {
-  const size_t counters = std::max(kMinCounters, kCountersPerHotRow * most_);
+  const size_t counters = std::max(kMinCounters, kCountersPerHotRow * max_hot_rows_);
   for (const Key key : keys) {
     ++counts_.find_or_insert(key, 0);
     if (counts_.size() <= counters) continue;
@@ -44,18 +44,18 @@ void HotRows::lower_counts(uint32_t subtrahend, uint32_t divisor) {
   for (const auto& [key, count] : remaining) counts_.find_or_insert(key, count);
 }
 
-HotRows::Change HotRows::reconsider() {
+HotRows::Change HotRows::reselect() {
   if (counted_ < window_) return {};
   counted_ = 0;
-  window_ = std::min(2 * window_, std::max<uint64_t>(kMaxWindowUses, 16 * most_));
+  window_ = std::min(2 * window_, std::max<uint64_t>(kMaxWindowUses, 16 * max_hot_rows_));
   std::vector<std::pair<double, Key>> candidates;
   counts_.for_each([&](Key key, uint32_t count) {
-    const double share = !by_threshold_ ? 0 : is_hot(key) ? kColdShare : kHotShare;
+    const double share = !by_threshold_ ? 0 : is_hot(key) ? kColdThreshold : kHotThreshold;
     if (count < std::max(share * clocks_, by_threshold_ ? kMinHotUses : 2)) return;
     candidates.emplace_back(is_hot(key) ? 1.5 * count : count, key);
   });
   std::ranges::sort(candidates, std::greater{});
-  candidates.resize(std::min(candidates.size(), most_));
+  candidates.resize(std::min(candidates.size(), max_hot_rows_));
 
   Change change;
   KeyIndex chosen;

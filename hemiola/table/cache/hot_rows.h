@@ -19,8 +19,8 @@ namespace hemiola::table {
 class HotRows {
  public:
   // `wanted` is the number of hot rows, and the most used ones are chosen. If it has the special
-  // value Placement::kByThreshold (0), all rows whose use exceeds a threshold (kHotShare) are hot
-  // instead. There are never more than `limit`.
+  // value Placement::kByThreshold (0), all rows whose use exceeds a threshold (kHotThreshold) are
+  // hot instead. There are never more than `limit`.
   HotRows(uint32_t wanted, size_t limit);
 
   // Counts one use of each of these rows.
@@ -36,19 +36,19 @@ class HotRows {
   };
   // Chooses the hot rows anew if enough uses have been counted since the last time. Otherwise the
   // result is empty.
-  Change reconsider();
+  Change reselect();
 
  private:
-  // A row becomes hot when its uses per training step reach kHotShare, and stays hot until they
-  // fall below kColdShare, so that rows near the threshold do not oscillate.
-  static constexpr double kHotShare = 0.02;
-  static constexpr double kColdShare = 0.005;
+  // A row becomes hot when its uses per training step reach kHotThreshold, and stays hot until they
+  // fall below kColdThreshold, so that rows near the threshold do not oscillate.
+  static constexpr double kHotThreshold = 0.02;
+  static constexpr double kColdThreshold = 0.005;
 
   // Sets each count to (count - subtrahend) / divisor, and forgets those that reach zero.
   void lower_counts(uint32_t subtrahend, uint32_t divisor);
 
   const bool by_threshold_;
-  const size_t most_;       // the largest number of hot rows
+  const size_t max_hot_rows_;
   KeyIndex counts_;         // a hash map from keys to their uses
   KeyIndex hot_;            // the keys of the hot rows, used as a set
   double clocks_ = 0;       // the number of steps, which decays like the counts

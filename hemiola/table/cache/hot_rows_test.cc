@@ -14,7 +14,7 @@ void count_clocks(HotRows& rows, uint64_t first, int clocks, Random& random) {
     for (uint64_t i = 0; i < 100; ++i) keys.push_back(Key{i < 5 ? first + i : random()});
     rows.count(keys);
     rows.tick();
-    rows.reconsider();
+    rows.reselect();
   }
 }
 

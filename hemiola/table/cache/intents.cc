@@ -69,7 +69,7 @@ int32_t Intents::lead(WorkerId id) const {
   return std::min(poisson_quantile(2 * ticks), longest_lead_);
 }
 
-void Intents::took(Duration round_trip) {
+void Intents::record_round_trip(Duration round_trip) {
   smooth(round_trip_ns_, static_cast<double>(round_trip.ns));
 }
 

@@ -50,7 +50,7 @@ class Intents {
   // How many clocks before its first clock an intent of this worker becomes active.
   int32_t lead(WorkerId worker) const;
   // Reports the time from asking for a row to its arrival.
-  void took(Duration round_trip);
+  void record_round_trip(Duration round_trip);
 
  private:
   using ByClock = std::map<int64_t, std::vector<Intent>>;
@@ -70,7 +70,7 @@ class Intents {
   const WorkerId first_worker_;
   const int32_t longest_lead_;
   std::vector<Worker> workers_;
-  double round_trip_ns_ = 0;  // a moving average of the times given to took()
+  double round_trip_ns_ = 0;  // a moving average of the times given to record_round_trip()
 };
 
 }  // namespace hemiola::table

@@ -34,7 +34,7 @@ TEST(Intents, An_expired_intent_never_becomes_active) {
 TEST(Intents, The_lead_covers_two_round_trips_but_never_exceeds_its_limit) {
   Intents unlimited(Place{}), limited(Place{}, 3);
   for (Intents* intents : {&unlimited, &limited}) {
-    intents->took(milliseconds(50));
+    intents->record_round_trip(milliseconds(50));
     for (int32_t clock = 0; clock < 5; ++clock) {
       intents->activate(kOnlyWorker, Clock{clock}, Instant{milliseconds(clock).ns});
     }

@@ -138,7 +138,7 @@ bool RowFetcher::on_rows(NodeId owner, const RowsHead& head, std::span<const std
   if (head.mode != CopyMode::temporary && credits_[owner.value] == Credit::no_subscription)
     owe_credit(owner);
   if (timed_pull_ && timed_pull_->first == owner) {
-    intents_.took(context_.now - std::exchange(timed_pull_, std::nullopt)->second);
+    intents_.record_round_trip(context_.now - std::exchange(timed_pull_, std::nullopt)->second);
   }
   wake_workers(owner);
   return true;

@@ -45,7 +45,7 @@ std::vector<TableOptions> in_partitions(const TableOptions& whole,
     table.rotated = {spec, range};
     table.spec = {range.name, range.count, static_cast<uint32_t>(floats)};
     // A backup sends the whole partition, however little of it has changed, so it should be rare.
-    table.pace = seconds(1);
+    table.sync_interval = seconds(1);
   }
   return tables;
 }

@@ -54,7 +54,7 @@ enum class Sabotage : uint8_t {
 // training step since which the row has had no update (store/row_format.h).
 struct GrowthLimits {
   // The largest admit_after. Push counts up to it stay exact when rows are compressed to bf16.
-  static constexpr uint32_t kMostPushesToAdmit = 255;
+  static constexpr uint32_t kMaxAdmitAfter = 255;
 
   uint32_t admit_after = 1;  // a row is created (*admitted*) by this many pushes to its key
   // A row may be removed after this many steps without an update; 0: never.
@@ -73,7 +73,7 @@ struct TableOptions {
 
   // true: a thread locks a row to change it, so no change is lost. false: no locks; when two
   // threads change the same float at once, one change may be lost (Hogwild).
-  bool exact = true;
+  bool locks_rows = true;
 
   // How updates and fetched rows are compressed. Bulk synchronous training that must be
   // reproducible bit by bit (StalenessRule::strict) allows only uncompressed floats.
@@ -84,7 +84,7 @@ struct TableOptions {
   // copies, unless the placement is "static" (rows never move, and a node caches only those that it
   // uses). Keep this time short: nodes that change a frequently used row without seeing each
   // other's changes all correct the same error of the model, and together move the row too far.
-  Duration pace = milliseconds(10);
+  Duration sync_interval = milliseconds(10);
   // After a change of the membership (the set of nodes), workers wait until a table of up to this
   // many bytes is spread evenly over the nodes and backed up. The partitions of a larger table are
   // copied while the workers train.

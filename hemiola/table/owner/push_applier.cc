@@ -21,8 +21,8 @@ PushApplier::PushApplier(Context& context, NodeTable& table, std::vector<RowFind
       table_(table),
       finders_(finders),
       on_change_(std::move(on_change)),
-      applied_(context.place.parties()),
-      senders_(context.place.parties()) {}
+      applied_(context.place.participants()),
+      senders_(context.place.participants()) {}
 
 bool PushApplier::on_push(NodeId from, const Bytes& body) {
   Reader reader(body);
@@ -32,7 +32,7 @@ bool PushApplier::on_push(NodeId from, const Bytes& body) {
   Sender& sender = senders_[from.value];
   sender.status.received = head.number;
   sender.unreported_bytes += body.size();
-  add_news(from, ClockTree::needs_receipts(context_.place));
+  schedule_ack(from, ClockTree::needs_push_acks(context_.place));
   if (!table_.options.staleness.strict || head.resent != 0) return apply(push);
   held_back_.push_back(std::move(push));
   return true;
@@ -105,24 +105,24 @@ void PushApplier::set_safe(const std::vector<uint64_t>& safe) {
     Sender& sender = senders_[node.value];
     if (std::exchange(sender.status.safe, safe[node.value]) == safe[node.value]) continue;
     const bool is_leaving = node.value >= context_.place.nodes;
-    add_news(node, context_.tables.has_backups || is_leaving || node == context_.place.self ||
-                       sender.unreported_bytes >= kBytesPerStatus);
+    schedule_ack(node, context_.tables.has_backups || is_leaving || node == context_.place.self ||
+                           sender.unreported_bytes >= kBytesPerStatus);
   }
 }
 
-void PushApplier::add_news(NodeId node, bool urgent) {
+void PushApplier::schedule_ack(NodeId node, bool urgent) {
   Sender& sender = senders_[node.value];
   sender.is_urgent |= urgent;
-  if (!std::exchange(sender.has_news, true)) with_news_.push_back(node);
+  if (!std::exchange(sender.ack_is_pending, true)) pending_acks_.push_back(node);
 }
 
 void PushApplier::poll() {
-  std::erase_if(with_news_, [&](NodeId node) {
+  std::erase_if(pending_acks_, [&](NodeId node) {
     Sender& sender = senders_[node.value];
     if (!sender.is_urgent && !context_.frames.is_open(node)) return false;
     context_.frames.open(node, Section::push_status, table_.id).put(sender.status);
     if (sender.status.safe == sender.status.received) sender.unreported_bytes = 0;
-    sender.has_news = sender.is_urgent = false;
+    sender.ack_is_pending = sender.is_urgent = false;
     return true;
   });
 }

@@ -59,7 +59,7 @@ class PushApplier {
     PushStatus status;            // which of its pushes have arrived, and which are safe
     size_t unreported_bytes = 0;  // received since it was last told that all its pushes are safe
     // `status` has changed, and has not been sent yet.
-    bool has_news = false;
+    bool ack_is_pending = false;
     bool is_urgent = false;  // the sender may be waiting for that acknowledgement
   };
 
@@ -71,7 +71,7 @@ class PushApplier {
   // Whether the row's partition has already applied this push.
   bool contains(const OwnedRow& row, const Push& push) const;
   // Schedules an acknowledgement to `sender`.
-  void add_news(NodeId sender, bool urgent);
+  void schedule_ack(NodeId sender, bool urgent);
 
   Context& context_;
   NodeTable& table_;
@@ -80,7 +80,7 @@ class PushApplier {
   std::vector<uint64_t> applied_;
   std::vector<Sender> senders_;
   // The senders that are due an acknowledgement.
-  std::vector<NodeId> with_news_;
+  std::vector<NodeId> pending_acks_;
   std::vector<Push> held_back_;
   RowPacker packer_;  // decodes the updates, which may be compressed
 };

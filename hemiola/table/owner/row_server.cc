@@ -208,12 +208,12 @@ void RowServer::poll() {
 bool RowServer::is_round_due(NodeId node) {
   const Subscriber& subscriber = subscribers_[node.value];
   const bool bounded = table_.options.staleness.bounded();
-  if (subscriber.told < (bounded ? complete_ : last_barrier_)) return true;
+  if (subscriber.announced_clock < (bounded ? complete_ : last_barrier_)) return true;
   if (!subscriber.has_credit) return false;
   // Without a staleness bound, a round that has no rows only serves the statistics, so it is only
   // piggybacked on another message.
   if (!directory_.has_stale_copies(node))
-    return subscriber.told < complete_ && context_.frames.is_open(node);
+    return subscriber.announced_clock < complete_ && context_.frames.is_open(node);
   if (context_.now >= subscriber.next_round) return true;
   context_.wake_at(subscriber.next_round);
   rounds_may_be_due_ = true;
@@ -229,9 +229,9 @@ void RowServer::send_round(NodeId to) {
   context_.frames.open(to, Section::round, table_.id).put(complete_);
   Subscriber& subscriber = subscribers_[to.value];
   subscriber.has_credit = false;
-  subscriber.told = complete_;
+  subscriber.announced_clock = complete_;
   if (table_.policy.gathers_changes() && !outgoing_.empty())
-    subscriber.next_round = context_.now + table_.options.pace;
+    subscriber.next_round = context_.now + table_.options.sync_interval;
 }
 
 }  // namespace hemiola::table

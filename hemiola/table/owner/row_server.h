@@ -84,8 +84,8 @@ class RowServer {
   };
   struct Subscriber {
     bool has_credit = false;
-    Clock told;          // the clock that its last round has announced
-    Instant next_round;  // the earliest time at which a credit may be used
+    Clock announced_clock;  // by its last round
+    Instant next_round;     // the earliest time at which a credit may be used
   };
   // A row to send. If `values` is null, the row has not been created yet and has its initial
   // values.

@@ -105,7 +105,7 @@ bool Handover::send(uint32_t number) {
   return true;
 }
 
-bool Handover::take(const ReceivedSection& section) {
+bool Handover::handle(const ReceivedSection& section) {
   Reader reader(section.body);
   const auto number = apply_snapshot(table_, reader, read_watermarks(reader));
   if (number && table_.owners[*number] == context_.place.self) own(*number);
@@ -114,7 +114,7 @@ bool Handover::take(const ReceivedSection& section) {
 
 void Handover::own(uint32_t number) {
   const auto guard = table_.store->lock();
-  table_.store->own(number, context_.place.parties() > 1);
+  table_.store->own(number, context_.place.participants() > 1);
 }
 
 // The whole partition is rolled back. It ignores all resent pushes, because the checkpoint may

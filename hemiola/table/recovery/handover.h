@@ -39,7 +39,7 @@ class Handover {
   // Handles a `handover` message, in which another node sends the rows of a partition. `section`
   // is that message, one of a batch that was sent together (frames.h). Returns false if the message
   // is malformed.
-  bool take(const ReceivedSection& section);
+  bool handle(const ReceivedSection& section);
 
   // For each partition that this node owns: which other nodes will have an up-to-date or an
   // outdated copy of it once all nodes have finished the handover.

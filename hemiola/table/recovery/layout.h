@@ -24,7 +24,8 @@ namespace hemiola {
 struct Roster {
   // The number of the node at each rank. If this is empty, each node's number equals its rank.
   std::vector<uint32_t> nodes;
-  uint32_t first = 0;       // the job began with the nodes numbered 0 to first - 1
+  // The job began with the nodes numbered 0 to initial_nodes - 1.
+  uint32_t initial_nodes = 0;
   uint32_t generation = 1;  // the sequence number of this generation
 };
 

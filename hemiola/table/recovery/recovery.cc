@@ -9,10 +9,10 @@ Recovery::Recovery(Context& context, std::span<const std::unique_ptr<TableServic
     : context_(context),
       services_(services),
       lost_rows_(context, lost_rows),
-      inventories_(services.size(), std::vector<Bytes>(context.place.parties())),
-      inventories_missing_(context.place.parties()),
-      nodes_handing_over_(context.place.parties()) {
-  context.identities.assign(context.place.parties(), 0);
+      inventories_(services.size(), std::vector<Bytes>(context.place.participants())),
+      inventories_missing_(context.place.participants()),
+      nodes_handing_over_(context.place.participants()) {
+  context.identities.assign(context.place.participants(), 0);
 }
 
 void Recovery::begin() {
@@ -24,14 +24,14 @@ void Recovery::begin() {
     writer.put_all(std::move(of_table).take().span());
   }
   const Bytes inventory = std::move(writer).take();
-  for (NodeId node{0}; node.value < context_.place.parties(); ++node.value) {
+  for (NodeId node{0}; node.value < context_.place.participants(); ++node.value) {
     Writer& section = context_.frames.open(node, Section::inventory, {}, inventory.size());
     std::memcpy(section.skip(inventory.size()), inventory.data(), inventory.size());
   }
 }
 
-bool Recovery::take(ReceivedSection section) {
-  if (section.kind == Section::inventory) return take_inventory(section);
+bool Recovery::handle(ReceivedSection section) {
+  if (section.kind == Section::inventory) return handle_inventory(section);
   if (section.kind == Section::handed_over) {
     nodes_handing_over_ -= nodes_handing_over_ > 0 ? 1 : 0;
   } else {
@@ -40,7 +40,7 @@ bool Recovery::take(ReceivedSection section) {
   return true;
 }
 
-bool Recovery::take_inventory(const ReceivedSection& section) {
+bool Recovery::handle_inventory(const ReceivedSection& section) {
   Reader reader(section.body);
   const auto head = reader.get<InventoryHead>();
   if (head.identity == 0 || context_.identities[section.from.value] != 0) return false;
@@ -77,14 +77,14 @@ bool Recovery::proceed() {
   }
   planned_ = true;
   for (; !handovers_.empty(); handovers_.pop_front()) {
-    if (services_[handovers_.front().table.value]->take(handovers_.front())) continue;
+    if (services_[handovers_.front().table.value]->handle(handovers_.front())) continue;
     context_.out->log(Level::error, "dropped an unreadable partition");
   }
   while (services_done_ < services_.size()) {
     if (!services_[services_done_]->hand_over(lost_rows_)) return false;
     if (++services_done_ < services_.size()) continue;
     lost_rows_.finish();
-    for (NodeId node{0}; node.value < context_.place.parties(); ++node.value) {
+    for (NodeId node{0}; node.value < context_.place.participants(); ++node.value) {
       context_.frames.open(node, Section::handed_over);
     }
   }

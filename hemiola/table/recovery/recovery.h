@@ -37,14 +37,14 @@ class Recovery {
   void begin();
   // Handles any section (message) that arrives before the services have started. Returns false if
   // it is malformed.
-  bool take(ReceivedSection section);
+  bool handle(ReceivedSection section);
   // Advances the recovery as far as the messages so far allow. Returns true when it has started the
   // services, and has put the sections that it held back into the queue of incoming messages
   // (Context::frames).
   bool proceed();
 
  private:
-  bool take_inventory(const ReceivedSection& section);
+  bool handle_inventory(const ReceivedSection& section);
   bool make_plans();  // one for each table; returns false if an inventory is malformed
 
   Context& context_;

@@ -69,9 +69,9 @@ void Replicator::note_rewrite(uint32_t number) {
   changed_partitions_.push_back(number);
 }
 
-uint64_t Replicator::request_sweep(bool hurry) {
+uint64_t Replicator::request_sweep(bool urgent) {
   requested_sweep_ = begun_.number + 1;
-  if (hurry) hurried_sweep_ = requested_sweep_;
+  if (urgent) urgent_sweep_ = requested_sweep_;
   return requested_sweep_;
 }
 
@@ -91,7 +91,7 @@ void Replicator::poll() {
 bool Replicator::may_begin_sweep() {
   if (changed_partitions_.empty())
     return requested_sweep_ > begun_.number || applied_ != begun_.applied;
-  if (hurried_sweep_ > begun_.number) return true;
+  if (urgent_sweep_ > begun_.number) return true;
   if (begun_.number >= arrived_.number + kSweepsInFlight) return false;
   if (context_.now < next_sweep_) context_.wake_at(next_sweep_);
   return context_.now >= next_sweep_;
@@ -101,7 +101,7 @@ void Replicator::continue_sweep() {
   if (!sweep_) {
     sweep_ = begun_ = {begun_.number + 1, applied_};
     left_in_sweep_ = changed_partitions_.size();
-    if (left_in_sweep_ > 0) next_sweep_ = context_.now + table_.options.pace;
+    if (left_in_sweep_ > 0) next_sweep_ = context_.now + table_.options.sync_interval;
   }
   if (left_in_sweep_ > 0) {
     Batch& batch = begin_batch();
@@ -232,7 +232,7 @@ void Replicator::retire_batches() {
   if (stale_copies_ == 0 && safe_.number != arrived_.number) safe_ = arrived_;
 }
 
-bool Replicator::take(const ReceivedSection& section) {
+bool Replicator::handle(const ReceivedSection& section) {
   Reader reader(section.body);
   const auto number = reader.get<uint64_t>();
   if (section.kind == Section::backup_ack) {

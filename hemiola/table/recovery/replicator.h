@@ -8,8 +8,8 @@
 // are updated in two ways, and workers wait for neither:
 //
 // - A *sweep* sends a snapshot of the changed rows of every changed partition to its followers.
-//   Sweeps are at least the time TableOptions::pace apart, so a row that changes often is sent only
-//   once in each.
+//   Sweeps are at least the time TableOptions::sync_interval apart, so a row that changes often is
+//   sent only once in each.
 // - A *repair* sends a whole partition to a node that should be a follower but is not one yet. When
 //   that has arrived, the copies on nodes that should no longer have one are dropped.
 //
@@ -65,9 +65,9 @@ class Replicator {
   // REQUIRES: the caller holds the lock of table_.store, which has this node's rows.
   void note_rewrite(uint32_t partition);
 
-  // Returns the number of a sweep that will cover all changes so far. With `hurry` that sweep does
-  // not wait for TableOptions::pace to pass.
-  uint64_t request_sweep(bool hurry);
+  // Returns the number of a sweep that will cover all changes so far. With `urgent` that sweep does
+  // not wait for TableOptions::sync_interval to pass.
+  uint64_t request_sweep(bool urgent);
   struct Sweep {
     uint64_t number = 0;
     std::vector<uint64_t> applied;  // each node's last applied push when the sweep began
@@ -80,7 +80,7 @@ class Replicator {
   // Handles a *section*, which is one typed part of a message from another node: `backup`
   // (snapshots), `drop` (the request to delete copies) or `backup_ack` (the acknowledgement of
   // either). Returns false if it is malformed.
-  bool take(const ReceivedSection& section);
+  bool handle(const ReceivedSection& section);
   // Sends the sweeps and repairs that are due.
   void poll();
   // Call this when the set of nodes has changed, which ends a *generation*. For the recovery that
@@ -131,10 +131,10 @@ class Replicator {
   std::optional<Sweep> sweep_;               // that is being sent
   size_t left_in_sweep_ = 0;                 // how many of changed_partitions_ it has yet to send
   Sweep begun_, arrived_, safe_;             // the last sweep that began, was acknowledged, is safe
-  // The last number that request_sweep() has returned, and the last that it returned with `hurry`.
+  // The last number that request_sweep() has returned, and the last that it returned with `urgent`.
   uint64_t requested_sweep_ = 0;
-  uint64_t hurried_sweep_ = 0;
-  Instant next_sweep_;  // the earliest start of a sweep without `hurry`
+  uint64_t urgent_sweep_ = 0;
+  Instant next_sweep_;  // the earliest start of a sweep without `urgent`
 
   std::deque<uint32_t> repairs_;  // partitions whose copies are not the wanted ones
   size_t repairs_in_flight_ = 0;  // the number of unacknowledged batches of repairs

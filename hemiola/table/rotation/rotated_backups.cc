@@ -8,9 +8,9 @@ namespace hemiola::table {
 namespace {
 
 constexpr size_t kBackupWindowBytes = size_t{8} << 20;
-// The time between rounds is TableOptions::pace, plus one more `pace` for each kBytesPerPace that
-// the last round covered.
-constexpr size_t kBytesPerPace = size_t{16} << 20;
+// The time between rounds is TableOptions::sync_interval, plus one more `sync_interval` for each
+// kBytesPerSyncInterval that the last round covered.
+constexpr size_t kBytesPerSyncInterval = size_t{16} << 20;
 // A node that passes a partition on retains its copy until a later version is safe. To bound the
 // memory of those copies, the receiver backs up without waiting for a round once this many bytes
 // have arrived.
@@ -80,8 +80,8 @@ void RotatedBackups::begin_round(uint64_t number) {
 }
 
 Duration RotatedBackups::time_between_rounds() const {
-  return Duration{table_.options.pace.ns *
-                  static_cast<int64_t>(1 + bytes_of_last_round_ / kBytesPerPace)};
+  return Duration{table_.options.sync_interval.ns *
+                  static_cast<int64_t>(1 + bytes_of_last_round_ / kBytesPerSyncInterval)};
 }
 
 void RotatedBackups::poll() {

@@ -40,7 +40,7 @@ struct RotatedPartition {
   PartitionBuffer retained;
   // If the job keeps no backups: the unique id of the process to which this node has sent the
   // partition. Otherwise 0.
-  uint64_t given_to = 0;
+  uint64_t sent_to = 0;
 };
 
 struct RotatedPartitions {

@@ -12,17 +12,17 @@ Rotation::Rotation(Context& context, NodeTable& table)
       intents_(context.place),
       backups_(context, table),
       held_(context.place.workers_per_node) {
-  for (const NodeId home : table.homes) whereabouts_.push_back({.owner = home});
+  for (const NodeId home : table.homes) locations_.push_back({.owner = home});
 }
 
 void Rotation::write_inventory(Writer& writer) const {
   for (const RotatedPartition& copy : table_.rotated->all) {
-    writer.put(RotatedRecord{copy.retains, copy.version, copy.safe_version, copy.given_to});
+    writer.put(RotatedRecord{copy.retains, copy.version, copy.safe_version, copy.sent_to});
   }
 }
 
 bool Rotation::plan(std::span<const Bytes> inventories) {
-  const size_t count = whereabouts_.size();
+  const size_t count = locations_.size();
   const auto has_all_records = [&](const Bytes& bytes) {
     return bytes.size() == count * sizeof(RotatedRecord);
   };
@@ -38,20 +38,20 @@ bool Rotation::plan(std::span<const Bytes> inventories) {
 }
 
 bool Rotation::hand_over(LostRows& lost_rows) {
-  const bool some_are_lost = std::ranges::any_of(records_, [](const auto& by_node) {
+  const bool any_partition_lost = std::ranges::any_of(records_, [](const auto& by_node) {
     return std::ranges::none_of(by_node, &RotatedRecord::has_copy);
   });
-  if (some_are_lost && !lost_rows.prepare()) return false;
+  if (any_partition_lost && !lost_rows.prepare()) return false;
   const std::lock_guard guard(table_.rotated->mutex);
   for (uint32_t number = 0; number < records_.size(); ++number) {
-    recover(number, records_[number], some_are_lost, lost_rows);
+    recover(number, records_[number], any_partition_lost, lost_rows);
   }
   records_.clear();
   return true;
 }
 
-void Rotation::recover(uint32_t number, std::span<const RotatedRecord> by_node, bool some_are_lost,
-                       LostRows& lost_rows) {
+void Rotation::recover(uint32_t number, std::span<const RotatedRecord> by_node,
+                       bool any_partition_lost, LostRows& lost_rows) {
   const auto preference = [&](const RotatedRecord& record) {
     const bool prefers_stale = table_.options.sabotage == Sabotage::stale_copy_wins;
     return std::pair(record.has_copy, prefers_stale ? ~record.version : record.version);
@@ -64,7 +64,7 @@ void Rotation::recover(uint32_t number, std::span<const RotatedRecord> by_node, 
     safe_version = std::max(safe_version, record.safe_version);
     last_version = std::max({last_version, record.version, record.safe_version});
   }
-  whereabouts_[number] = {owner, last_version + 1};
+  locations_[number] = {owner, last_version + 1};
   const NodeId self = context_.place.self;
   if (owner.value >= context_.place.nodes && table_.homes[number] == self)
     in_transit_.insert(number);
@@ -73,10 +73,10 @@ void Rotation::recover(uint32_t number, std::span<const RotatedRecord> by_node, 
   RotatedPartition& copy = partition(number);
   const uint64_t rows = table_.options.rows_in(Key{number});
   const bool receiver_has_failed =
-      newest->given_to != 0 && std::ranges::count(context_.identities, newest->given_to) == 0;
+      newest->sent_to != 0 && std::ranges::count(context_.identities, newest->sent_to) == 0;
   // If partitions are lost, a node and its backup node have both failed. They may have had a newer
   // version of this partition, of which no surviving node knows.
-  const bool may_be_outdated = some_are_lost && !copy.was_owned;
+  const bool may_be_outdated = any_partition_lost && !copy.was_owned;
   if (!newest->has_copy) {
     reload(number, lost_rows);
   } else if (newest->version < safe_version || receiver_has_failed || may_be_outdated) {
@@ -106,19 +106,19 @@ void Rotation::start() {
   started_ = true;
   if (!context_.tables.recovers()) return;
   const std::lock_guard guard(table_.rotated->mutex);
-  for (uint32_t number = 0; number < whereabouts_.size(); ++number) {
+  for (uint32_t number = 0; number < locations_.size(); ++number) {
     RotatedPartition& copy = partition(number);
     if (context_.tables.copies() == 1) {
       copy.retains = false;
       copy.retained.reset();
     }
-    settle_residue(number);
+    request_if_residue(number);
   }
 }
 
 bool Rotation::is_ready_for_workers() const {
   if (!started_ || !residues_.empty() || !in_transit_.empty()) return false;
-  const size_t bytes = whereabouts_.size() * table_.format.float_form().bytes();
+  const size_t bytes = locations_.size() * table_.format.float_form().bytes();
   return bytes > table_.options.large_bytes || is_replicated();
 }
 
@@ -138,14 +138,14 @@ void Rotation::end_generation() {
   }
 }
 
-bool Rotation::take(const ReceivedSection& section) {
+bool Rotation::handle(const ReceivedSection& section) {
   const std::lock_guard guard(table_.rotated->mutex);
   Reader reader(section.body);
   if (section.kind == Section::partition_request ||
       section.kind == Section::partition_reservation) {
     const auto request = reader.get<PartitionRequest>();
-    if (!reader.finished() || request.partition >= whereabouts_.size() ||
-        request.origin.value >= context_.place.parties())
+    if (!reader.finished() || request.partition >= locations_.size() ||
+        request.origin.value >= context_.place.participants())
       return false;
     section.kind == Section::partition_request ? on_request(request) : on_reservation(request);
     return true;
@@ -156,7 +156,7 @@ bool Rotation::take(const ReceivedSection& section) {
       section.kind == Section::partition_backup || section.kind == Section::partition_quiet_backup;
   const auto* values = reinterpret_cast<const float*>(
       reader.skip(has_values ? table_.format.float_form().bytes() : 0));
-  if (!reader.finished() || head.partition >= whereabouts_.size()) return false;
+  if (!reader.finished() || head.partition >= locations_.size()) return false;
   switch (section.kind) {
     case Section::partition:
       return on_partition(section.from, head, values);
@@ -191,7 +191,7 @@ bool Rotation::on_partition(NodeId from, const PartitionHead& head, const float*
     if (needs_notice) context_.frames.open(node, Section::partition_arrived, table_.id).put(head);
   }
   if (!is_grant) overtaken_requests_.erase(number);
-  if (is_grant && whereabouts_[number].requested) overtaken_requests_.insert(number);
+  if (is_grant && locations_[number].requested) overtaken_requests_.insert(number);
   become_owner(number, head.version, values);
   backups_.note_arrival(number);
   if (is_grant) serve_reserve_call(head.worker, from);
@@ -199,7 +199,7 @@ bool Rotation::on_partition(NodeId from, const PartitionHead& head, const float*
 }
 
 void Rotation::request(uint32_t number, WorkerId reader) {
-  if (reader == kNoWorker && std::exchange(whereabouts_[number].requested, true)) return;
+  if (reader == kNoWorker && std::exchange(locations_[number].requested, true)) return;
   if (reader == kNoWorker && !timed_request_) timed_request_ = {number, context_.now};
   context_.frames.open(table_.homes[number], Section::partition_request, table_.id)
       .put(PartitionRequest{number, context_.place.self, reader});
@@ -208,7 +208,7 @@ void Rotation::request(uint32_t number, WorkerId reader) {
 // Each node forwards to a node that became the owner after it, so a request eventually reaches the
 // present owner.
 void Rotation::forward(Section kind, const PartitionRequest& request) {
-  const NodeId next = whereabouts_[request.partition].owner;
+  const NodeId next = locations_[request.partition].owner;
   if (next != context_.place.self) context_.frames.open(next, kind, table_.id).put(request);
 }
 
@@ -220,11 +220,11 @@ void Rotation::on_request(const PartitionRequest& request) {
     send_partition(context_, table_, request.origin, Section::partition_copy,
                    {copy.version, request.partition, request.worker}, copy.working->data());
   } else if (request.origin != context_.place.self) {
-    give(request.partition, request.origin);
+    transfer_partition(request.partition, request.origin);
   } else {
     // This node's own request has come back, because the partition has arrived in another way.
     overtaken_requests_.erase(request.partition);
-    whereabouts_[request.partition].requested = false;
+    locations_[request.partition].requested = false;
   }
 }
 
@@ -248,7 +248,7 @@ void Rotation::on_reservation(const PartitionRequest& reservation) {
   if (!partition(number).owned) {
     forward(Section::partition_reservation, reservation);
   } else if (reservation.origin != context_.place.self) {
-    give(number, reservation.origin, reservation.worker);
+    transfer_partition(number, reservation.origin, reservation.worker);
   } else if (reservations_.grant(reservation.worker, number)) {
     serve_reserve_call(reservation.worker, context_.place.self);
   }
@@ -263,21 +263,21 @@ void Rotation::serve_reserve_call(WorkerId worker, NodeId last_holder) {
   call.waited_for = last_holder;
 }
 
-void Rotation::give(uint32_t number, NodeId to, WorkerId granted_to) {
+void Rotation::transfer_partition(uint32_t number, NodeId to, WorkerId granted_to) {
   RotatedPartition& copy = partition(number);
   const float* const sent =
       send_partition(context_, table_, to, Section::partition, {++copy.version, number, granted_to},
                      copy.working->data());
-  if (whereabouts_[number].writers > 0) {
+  if (locations_[number].writers > 0) {
     copy.retained = copy.base = make_buffer(sent);
   } else {
     copy.retained = std::move(copy.working);
   }
   copy.owned = false;
   copy.retains = true;
-  copy.given_to = context_.tables.copies() == 1 ? context_.identities[to.value] : 0;
-  whereabouts_[number].owner = to;
-  whereabouts_[number].owner_version = copy.version;
+  copy.sent_to = context_.tables.copies() == 1 ? context_.identities[to.value] : 0;
+  locations_[number].owner = to;
+  locations_[number].owner_version = copy.version;
   if (context_.place.leaves()) in_transit_.insert(number);
 }
 
@@ -301,15 +301,14 @@ void Rotation::become_owner(uint32_t number, uint64_t version, const float* valu
   copy.owned = true;
   copy.retains = false;
   copy.version = version;
-  copy.given_to = 0;
+  copy.sent_to = 0;
   backups_.note_change(number);
-  Whereabouts& whereabouts = whereabouts_[number];
-  whereabouts = {context_.place.self, version, overtaken_requests_.contains(number),
-                 whereabouts.writers};
+  Location& location = locations_[number];
+  location = {context_.place.self, version, overtaken_requests_.contains(number), location.writers};
   residues_.erase(number);
   if (!context_.place.leaves()) in_transit_.erase(number);
   if (timed_request_ && timed_request_->first == number) {
-    intents_.took(context_.now - std::exchange(timed_request_, std::nullopt)->second);
+    intents_.record_round_trip(context_.now - std::exchange(timed_request_, std::nullopt)->second);
   }
   std::erase_if(waiting_[number], [&](const Waiting& waiting) {
     if (waiting.wants_copy) return false;
@@ -332,11 +331,11 @@ void Rotation::on_copy(const PartitionHead& head, const float* values) {
 }
 
 void Rotation::on_arrived(NodeId owner, const PartitionHead& head) {
-  Whereabouts& whereabouts = whereabouts_[head.partition];
+  Location& location = locations_[head.partition];
   RotatedPartition& copy = partition(head.partition);
-  if (head.version > whereabouts.owner_version) {
-    whereabouts.owner = owner;
-    whereabouts.owner_version = head.version;
+  if (head.version > location.owner_version) {
+    location.owner = owner;
+    location.owner_version = head.version;
   }
   // A leaving node may give a partition to a member with a residue instead of to its home.
   if (!context_.place.leaves() && owner.value < context_.place.nodes) {
@@ -363,7 +362,7 @@ void Rotation::fetch(FetchCall& call) {
     // If this node may have a residue, it needs the partition itself, because a read-only copy
     // would lack those changes.
     const bool wants_copy =
-        call.access == Access::read && !copy.base && !whereabouts_[number].requested;
+        call.access == Access::read && !copy.base && !locations_[number].requested;
     const Held& held = held_by(call.worker)[number];
     if (wants_copy && held.has_private_copy) {
       call.rows[i] = held.buffers.back()->data();
@@ -371,7 +370,7 @@ void Rotation::fetch(FetchCall& call) {
     }
     waiting_[number].push_back({&call, i, wants_copy});
     ++call.missing;
-    call.waited_for = whereabouts_[number].owner;
+    call.waited_for = locations_[number].owner;
     request(number, wants_copy ? call.worker : kNoWorker);
   }
   call.fetched = call.missing;
@@ -385,7 +384,7 @@ void Rotation::hand_to_worker(FetchCall& call, size_t index) {
   held.has_private_copy = false;
   call.rows[index] = buffer->data();
   if (call.access == Access::read) return;
-  if (!std::exchange(held.writes, true)) ++whereabouts_[number].writers;
+  if (!std::exchange(held.writes, true)) ++locations_[number].writers;
   backups_.note_change(number);
 }
 
@@ -405,18 +404,18 @@ void Rotation::flush(const FlushCall& call, RowUses&) {
   const std::lock_guard guard(table_.rotated->mutex);
   for (const auto& [number, held] : std::exchange(held_by(call.worker), {})) {
     if (!held.writes) continue;
-    --whereabouts_[number].writers;
-    partition(number).owned ? backups_.note_change(number) : settle_residue(number);
+    --locations_[number].writers;
+    partition(number).owned ? backups_.note_change(number) : request_if_residue(number);
   }
 }
 
-void Rotation::settle_residue(uint32_t number) {
+void Rotation::request_if_residue(uint32_t number) {
   RotatedPartition& copy = partition(number);
   if (!copy.base) return;
   if (!vec().equal(copy.working->data(), copy.base->data(), table_.format.length())) {
     if (!residues_.contains(number)) residues_[number] = ++last_residue_;
     request(number, kNoWorker);
-  } else if (whereabouts_[number].writers == 0) {
+  } else if (locations_[number].writers == 0) {
     copy.working.reset();
     copy.base.reset();
   }
@@ -436,8 +435,8 @@ void Rotation::poll() {
   const std::lock_guard guard(table_.rotated->mutex);
   // A leaving node fetches partitions only to add its residues, and then sends every partition that
   // it owns to its home.
-  for (uint32_t number = 0; context_.place.leaves() && number < whereabouts_.size(); ++number) {
-    if (partition(number).owned) give(number, table_.homes[number]);
+  for (uint32_t number = 0; context_.place.leaves() && number < locations_.size(); ++number) {
+    if (partition(number).owned) transfer_partition(number, table_.homes[number]);
   }
   if (first_round_ == 0 && in_transit_.empty() && context_.tables.recovers())
     first_round_ = begin_commit(true).round;

@@ -60,10 +60,10 @@ class Rotation final : public TableService {
   // Called when the set of nodes is about to change.
   void end_generation() override;
 
-  // take() handles a *section*, the part of another node's message that concerns this table, and
-  // returns false if it is malformed. poll() sends whatever is due. advance() reports the progress
-  // of the slowest worker, which does not matter here.
-  bool take(const ReceivedSection& section) override;
+  // handle() processes a *section*, the part of another node's message that concerns this table,
+  // and returns false if it is malformed. poll() sends whatever is due. advance() reports the
+  // progress of the slowest worker, which does not matter here.
+  bool handle(const ReceivedSection& section) override;
   void poll() override;
   void advance(Clock, bool) override {}
 
@@ -82,8 +82,8 @@ class Rotation final : public TableService {
   uint64_t flushed() const override { return last_residue_; }
   bool is_delivered(uint64_t flushed) const override;
   // A Commit has the numbers of the last residue and of the round of backups that it waits for.
-  // `hurry` says that a worker is waiting for the commit, and is ignored here.
-  Commit begin_commit(bool hurry) override;
+  // `urgent` says that a worker is waiting for the commit, and is ignored here.
+  Commit begin_commit(bool urgent) override;
   bool is_committed(const Commit& commit) const override {
     return backups_.is_complete(commit.round);
   }
@@ -96,7 +96,7 @@ class Rotation final : public TableService {
 
  private:
   // What this node has learnt about a partition since the set of nodes last changed.
-  struct Whereabouts {
+  struct Location {
     NodeId owner;                // the last one that is known here
     uint64_t owner_version = 0;  // the partition's version when it went to that owner
     bool requested = false;      // this node has asked to become its owner
@@ -117,9 +117,9 @@ class Rotation final : public TableService {
 
   RotatedPartition& partition(uint32_t number) const { return table_.rotated->all[number]; }
   std::map<uint32_t, Held>& held_by(WorkerId worker) { return held_[worker.value % held_.size()]; }
-  // Chooses a partition's owner from the nodes' inventories. `some_are_lost` says that at least one
-  // partition of the table has no surviving copy.
-  void recover(uint32_t number, std::span<const RotatedRecord> by_node, bool some_are_lost,
+  // Chooses a partition's owner from the nodes' inventories. `any_partition_lost` says that at
+  // least one partition of the table has no surviving copy.
+  void recover(uint32_t number, std::span<const RotatedRecord> by_node, bool any_partition_lost,
                LostRows& lost_rows);
   void reload(uint32_t number, LostRows& lost_rows);  // from a checkpoint or initial values
 
@@ -134,7 +134,7 @@ class Rotation final : public TableService {
   void serve_reserve_call(WorkerId worker, NodeId last_holder);
   // Sends a partition to `to`. If that answers a reservation, `granted_to` is the worker that made
   // it.
-  void give(uint32_t number, NodeId to, WorkerId granted_to = kNoWorker);
+  void transfer_partition(uint32_t number, NodeId to, WorkerId granted_to = kNoWorker);
   // Handles an arriving partition. Returns false if this node owns it already, or if it is granted
   // to a worker that has not reserved it.
   bool on_partition(NodeId from, const PartitionHead& head, const float* values);
@@ -144,7 +144,7 @@ class Rotation final : public TableService {
   void on_arrived(NodeId owner, const PartitionHead& head);
   void hand_to_worker(FetchCall& call, size_t index);
   // Requests the partition if this node has a residue to add to it.
-  void settle_residue(uint32_t number);
+  void request_if_residue(uint32_t number);
   PartitionBuffer make_buffer(const float* values);
 
   Context& context_;
@@ -159,7 +159,7 @@ class Rotation final : public TableService {
   // By partition and node: the copies that the nodes reported when the set of nodes last changed.
   std::vector<std::vector<RotatedRecord>> records_;
   bool started_ = false;
-  std::vector<Whereabouts> whereabouts_;              // by partition
+  std::vector<Location> locations_;                   // by partition
   std::vector<std::map<uint32_t, Held>> held_;        // by local worker
   std::map<uint32_t, std::vector<Waiting>> waiting_;  // by partition
   std::map<uint32_t, uint64_t> residues_;             // by partition: its residue's serial number

@@ -33,7 +33,7 @@ std::unique_ptr<Sampler> make_sampler(const SamplingRule& rule, TableId table,
   if (rule.kind == SamplingRule::Kind::pool) {
     return std::make_unique<PoolSampler>(rule, table, distribution, seed, rows);
   }
-  if (rows.all_here(table)) return std::make_unique<OnDemandSampler>(distribution, seed);
+  if (rows.is_local(table)) return std::make_unique<OnDemandSampler>(distribution, seed);
   if (rule.kind == SamplingRule::Kind::local) {
     return std::make_unique<LocalSampler>(table, distribution, seed, rows);
   }

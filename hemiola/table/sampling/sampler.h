@@ -30,10 +30,11 @@ class SampledRows {
   virtual ~SampledRows() = default;
 
   // Every row of the table is on this node and stays there.
-  virtual bool all_here(TableId table) const = 0;
+  virtual bool is_local(TableId table) const = 0;
 
   // out[i]: whether the row of keys[i] can be accessed without waiting for another node, as 0 or 1.
-  virtual void here(TableId table, std::span<const Key> keys, std::span<uint8_t> out) const = 0;
+  virtual void is_available(TableId table, std::span<const Key> keys,
+                            std::span<uint8_t> out) const = 0;
 
   // A prefetch hint: the rows will be used while the clock is in [first, last). Keys may repeat.
   virtual void intend(TableId table, std::span<const Key> keys, Clock first, Clock last) = 0;

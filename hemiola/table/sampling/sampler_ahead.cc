@@ -24,7 +24,7 @@ void AheadSampler::draw(Announcement& announcement, std::span<Key> keys) {
     announcement.next += keys.size();
     return;
   }
-  const size_t drawn = draw_those_here(announcement, keys);
+  const size_t drawn = draw_available_keys(announcement, keys);
   const size_t rest = keys.size() - drawn;
   std::copy_n(announcement.keys.begin() + announcement.used, rest, keys.begin() + drawn);
   announcement.used += rest;
@@ -33,15 +33,15 @@ void AheadSampler::draw(Announcement& announcement, std::span<Key> keys) {
 // This fills in fewer keys than requested only when it has checked all keys of the announcement.
 // Postponed keys move to the front of the announcement's keys, where they overwrite keys that were
 // already checked.
-size_t AheadSampler::draw_those_here(Announcement& announcement, std::span<Key> keys) {
+size_t AheadSampler::draw_available_keys(Announcement& announcement, std::span<Key> keys) {
   std::vector<Key>& drawn = announcement.keys;
   size_t filled = 0;
   while (filled < keys.size() && announcement.next < drawn.size()) {
     const size_t n = std::min({kBatch, keys.size() - filled, drawn.size() - announcement.next});
     const std::span<const Key> batch{drawn.data() + announcement.next, n};
-    rows_.here(table_, batch, {here_.data(), n});
+    rows_.is_available(table_, batch, {available_.data(), n});
     for (size_t i = 0; i < n; ++i) {
-      if (here_[i] != 0) {
+      if (available_[i] != 0) {
         keys[filled++] = batch[i];
       } else {
         drawn[announcement.postponed++] = batch[i];

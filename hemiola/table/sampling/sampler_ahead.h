@@ -31,16 +31,17 @@ class AheadSampler final : public Sampler {
  private:
   static constexpr size_t kBatch = 64;  // how many keys are checked at once
 
-  // Fills the front of `keys` with keys whose rows are *here*, that is, usable without waiting, and
-  // postpones the others that it meets. Returns how many keys it has filled in.
-  size_t draw_those_here(Announcement& announcement, std::span<Key> keys);
+  // Fills the front of `keys` with keys whose rows are *available*, that is, usable without
+  // waiting, and postpones the others that it meets. Returns how many keys it has filled in.
+  size_t draw_available_keys(Announcement& announcement, std::span<Key> keys);
 
   const bool postpones_;
   const TableId table_;
   const Distribution& distribution_;
   SampledRows& rows_;
   Random random_;
-  std::array<uint8_t, kBatch> here_{};  // for each key being checked: 1 if its row is here
+  std::array<uint8_t, kBatch>
+      available_{};  // for each key being checked: 1 if its row is available
 };
 
 }  // namespace hemiola

@@ -89,7 +89,7 @@ TEST(AheadSamplerTest, Drawing_does_not_wait_when_no_row_is_local) {
   ahead.rows.scatter(0, random);
   Announcement a = ahead.announce(300);
   EXPECT_EQ(ahead.draw(a, 300), ahead.rows.intents[0].keys);
-  EXPECT_EQ(ahead.rows.looked_at, 300U);  // each key is checked once
+  EXPECT_EQ(ahead.rows.keys_checked, 300U);  // each key is checked once
 }
 
 // The frequencies are right only over whole announcements. The rows of the rare keys are on other
@@ -104,8 +104,8 @@ TEST(AheadSamplerTest, Postponing_biases_the_first_draws_but_not_whole_announcem
     all.insert(all.end(), first_draws.end() - 10, first_draws.end());
     for (const Key key : ahead.draw(a, 90)) all.push_back(key);
   }
-  EXPECT_GT(marginal_misfit(first_draws, ahead.distribution), 10 * kFar);
-  EXPECT_LT(std::abs(marginal_misfit(all, ahead.distribution)), kFar);
+  EXPECT_GT(marginal_misfit(first_draws, ahead.distribution), 10 * kMaxMisfit);
+  EXPECT_LT(std::abs(marginal_misfit(all, ahead.distribution)), kMaxMisfit);
 }
 
 }  // namespace

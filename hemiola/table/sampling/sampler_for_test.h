@@ -14,25 +14,26 @@ namespace hemiola {
 
 constexpr TableId kTable{0};  // the id of the table from which the tests draw
 
-// A fake table in which the test decides which rows are "here", that is, on this node.
+// A fake table in which the test decides which rows are "available", that is, on this node.
 class RowsForTest final : public SampledRows {
  public:
-  explicit RowsForTest(uint32_t keys, bool are_here = true) : here_(keys, are_here ? 1 : 0) {}
+  explicit RowsForTest(uint32_t keys, bool available = true)
+      : available_(keys, available ? 1 : 0) {}
 
-  bool all_here(TableId) const override { return all; }
-  void here(TableId, std::span<const Key> keys, std::span<uint8_t> out) const override {
-    for (size_t i = 0; i < keys.size(); ++i) out[i] = here_.at(keys[i].value);
-    looked_at += keys.size();
+  bool is_local(TableId) const override { return all; }
+  void is_available(TableId, std::span<const Key> keys, std::span<uint8_t> out) const override {
+    for (size_t i = 0; i < keys.size(); ++i) out[i] = available_.at(keys[i].value);
+    keys_checked += keys.size();
   }
   void intend(TableId, std::span<const Key> keys, Clock first, Clock last) override {
     intents.push_back({std::vector<Key>(keys.begin(), keys.end()), first, last});
   }
 
-  void set(uint32_t key, bool is_here) { here_.at(key) = is_here ? 1 : 0; }
-  bool has(Key key) const { return here_.at(key.value) != 0; }
-  // Each row is here with this probability.
+  void set(uint32_t key, bool available) { available_.at(key) = available ? 1 : 0; }
+  bool has(Key key) const { return available_.at(key.value) != 0; }
+  // Each row is available with this probability.
   void scatter(double chance, Random& random) {
-    for (uint8_t& h : here_) h = random.chance(chance) ? 1 : 0;
+    for (uint8_t& h : available_) h = random.chance(chance) ? 1 : 0;
   }
 
   // A recorded call of intend(), the hint to prefetch these rows for the steps [first, last).
@@ -41,11 +42,11 @@ class RowsForTest final : public SampledRows {
     Clock first, last;
   };
   std::vector<Intent> intents;
-  mutable uint64_t looked_at = 0;  // how many keys here() was asked about
-  bool all = false;  // the answer of all_here(): every row is permanently on this node
+  mutable uint64_t keys_checked = 0;  // how many keys is_available() was asked about
+  bool all = false;  // the answer of is_local(): every row is permanently on this node
 
  private:
-  std::vector<uint8_t> here_;
+  std::vector<uint8_t> available_;
 };
 
 // Describes the uniform distribution over the keys first .. first + count - 1. The fields of a
@@ -96,7 +97,7 @@ inline double misfit(const std::vector<double>& counts, const std::vector<double
 
 // The limit on a misfit, in standard deviations. By chance alone, one test in 16,000 would be this
 // far from the mean; the seeds are fixed.
-inline constexpr double kFar = 4;
+inline constexpr double kMaxMisfit = 4;
 
 // Draws n keys. It reserves `announced` future draws at a time with Sampler::prepare(), and takes
 // `at_once` of them with each Sampler::draw(). An Announcement is such a reservation, and `left`

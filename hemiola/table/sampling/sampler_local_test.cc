@@ -8,7 +8,7 @@ namespace hemiola {
 namespace {
 
 constexpr uint32_t kKeys = 1000;
-using Way = LocalSampler::Way;
+using DrawMethod = LocalSampler::DrawMethod;
 
 struct LocalSamplerSetup {
   explicit LocalSamplerSetup(const SamplerSpec& spec)
@@ -46,9 +46,9 @@ class WalkingSampler final : public Sampler {
   void draw(Announcement&, std::span<Key> keys) override {
     for (Key& key : keys) {
       key = distribution_.draw(random_);
-      for (uint8_t here = 0;; key = Key{(key.value + 1) % kKeys}) {
-        rows_.here(kTable, {&key, 1}, {&here, 1});
-        if (here != 0) break;
+      for (uint8_t available = 0;; key = Key{(key.value + 1) % kKeys}) {
+        rows_.is_available(kTable, {&key, 1}, {&available, 1});
+        if (available != 0) break;
       }
     }
   }
@@ -73,9 +73,10 @@ TEST(LocalSamplerTest, Both_methods_follow_the_distribution_restricted_to_local_
       local.rows.scatter(chance, random);
       local.rows.set(0, false);  // the most frequent key of the Zipf distributions
       local.warm_up();
-      EXPECT_EQ(local.sampler.way(), chance > 0.15 ? Way::rejection : Way::index) << chance;
+      EXPECT_EQ(local.sampler.method(), chance > 0.15 ? DrawMethod::rejection : DrawMethod::index)
+          << chance;
       for (const uint32_t at_once : {1U, 7U, 1000U}) {
-        EXPECT_LT(local.misfit_of(local.sampler, 400'000, at_once), kFar)
+        EXPECT_LT(local.misfit_of(local.sampler, 400'000, at_once), kMaxMisfit)
             << spec.name << " " << chance << " " << at_once;
       }
     }
@@ -88,7 +89,7 @@ TEST(LocalSamplerTest, The_frequency_check_detects_a_sampler_that_takes_the_next
     LocalSamplerSetup local(spec);
     local.rows.scatter(0.5, random);
     WalkingSampler walking(local.distribution, local.rows);
-    EXPECT_GT(local.misfit_of(walking, 400'000), 10 * kFar) << spec.name;
+    EXPECT_GT(local.misfit_of(walking, 400'000), 10 * kMaxMisfit) << spec.name;
   }
 }
 
@@ -105,7 +106,7 @@ TEST(LocalSamplerTest, Successive_draws_are_independent_with_both_methods) {
       return static_cast<size_t>(key.value * 10 / (kKeys * chance));
     };
     for (size_t i = 0; i < keys.size(); i += 2) ++cells[decile(keys[i]) * 10 + decile(keys[i + 1])];
-    EXPECT_LT(std::abs(misfit(cells, std::vector<double>(100, 1.0))), kFar);
+    EXPECT_LT(std::abs(misfit(cells, std::vector<double>(100, 1.0))), kMaxMisfit);
   }
 }
 
@@ -118,7 +119,7 @@ TEST(LocalSamplerTest, Rows_that_leave_are_not_drawn_and_the_others_keep_their_p
     for (int round = 0; round < 5; ++round) {
       for (int i = 0; i < 300; ++i)
         local.rows.set(static_cast<uint32_t>(random.below(kKeys)), false);
-      EXPECT_LT(local.misfit_of(local.sampler, 200'000), kFar) << round;
+      EXPECT_LT(local.misfit_of(local.sampler, 200'000), kMaxMisfit) << round;
     }
   }
 }
@@ -128,8 +129,8 @@ TEST(LocalSamplerTest, Rejection_sampling_draws_newly_arrived_rows_immediately) 
   Random random(2);
   for (int round = 0; round < 5; ++round) {
     local.rows.scatter(0.5 + 0.1 * round, random);
-    EXPECT_LT(local.misfit_of(local.sampler, 200'000), kFar) << round;
-    EXPECT_EQ(local.sampler.way(), Way::rejection);
+    EXPECT_LT(local.misfit_of(local.sampler, 200'000), kMaxMisfit) << round;
+    EXPECT_EQ(local.sampler.method(), DrawMethod::rejection);
   }
 }
 
@@ -143,8 +144,8 @@ TEST(LocalSamplerTest, Newly_arrived_rows_are_drawn_after_the_index_is_rebuilt) 
     const uint64_t builds = local.sampler.builds();
     local.warm_up();
     EXPECT_GT(local.sampler.builds(), builds);
-    EXPECT_LT(local.misfit_of(local.sampler, 200'000), kFar) << round;
-    EXPECT_EQ(local.sampler.way(), Way::index);
+    EXPECT_LT(local.misfit_of(local.sampler, 200'000), kMaxMisfit) << round;
+    EXPECT_EQ(local.sampler.method(), DrawMethod::index);
   }
 }
 
@@ -153,11 +154,11 @@ TEST(LocalSamplerTest, Rejection_sampling_resumes_when_most_rows_are_local_again
   Random random(2);
   local.rows.scatter(0.05, random);
   local.warm_up();
-  EXPECT_EQ(local.sampler.way(), Way::index);
+  EXPECT_EQ(local.sampler.method(), DrawMethod::index);
   local.rows.scatter(0.9, random);
   local.warm_up();
-  EXPECT_EQ(local.sampler.way(), Way::rejection);
-  EXPECT_LT(local.misfit_of(local.sampler, 200'000), kFar);
+  EXPECT_EQ(local.sampler.method(), DrawMethod::rejection);
+  EXPECT_LT(local.misfit_of(local.sampler, 200'000), kMaxMisfit);
 }
 
 TEST(LocalSamplerTest, The_whole_distribution_is_used_until_a_drawable_row_is_local) {
@@ -166,8 +167,8 @@ TEST(LocalSamplerTest, The_whole_distribution_is_used_until_a_drawable_row_is_lo
   local.rows.scatter(0, random);
   local.rows.set(3, true);  // this key has the weight 0
   const auto keys = draw_many(local.sampler, 200'000);
-  EXPECT_LT(std::abs(marginal_misfit(keys, local.distribution)), kFar);
-  EXPECT_EQ(local.sampler.way(), Way::nothing_here);
+  EXPECT_LT(std::abs(marginal_misfit(keys, local.distribution)), kMaxMisfit);
+  EXPECT_EQ(local.sampler.method(), DrawMethod::unrestricted);
   local.rows.set(700, true);
   local.warm_up();
   for (const Key key : draw_many(local.sampler, 1000)) EXPECT_EQ(key, Key{700});
@@ -180,7 +181,7 @@ TEST(LocalSamplerTest, Drawing_does_not_hang_when_all_indexed_rows_have_left) {
   local.warm_up();
   local.rows.scatter(0, random);
   draw_many(local.sampler, 100);
-  EXPECT_EQ(local.sampler.way(), Way::nothing_here);
+  EXPECT_EQ(local.sampler.method(), DrawMethod::unrestricted);
 }
 
 // This holds however few rows are local, and even if the set of local rows keeps changing.
@@ -191,12 +192,12 @@ TEST(LocalSamplerTest, A_draw_checks_only_a_few_rows_on_average) {
       LocalSamplerSetup local(unigram_keys(kKeys));
       local.rows.scatter(chance, random);
       local.warm_up();
-      local.rows.looked_at = 0;
+      local.rows.keys_checked = 0;
       for (int i = 0; i < 100; ++i) {
         if (changing) local.rows.scatter(chance, random);
         draw_many(local.sampler, 1000, 1000, 5);
       }
-      EXPECT_LT(local.rows.looked_at, 100'000 * (chance < 0.3 ? 14 : 3)) << chance << changing;
+      EXPECT_LT(local.rows.keys_checked, 100'000 * (chance < 0.3 ? 14 : 3)) << chance << changing;
     }
   }
 }

@@ -12,24 +12,24 @@ PoolSampler::PoolSampler(const SamplingRule& rule, TableId table, const Distribu
       table_(table),
       distribution_(distribution),
       rows_(rows),
-      all_here_(rows.all_here(table)),
+      is_local_(rows.is_local(table)),
       random_(seed),
       group_(rule.group),
       at_(group_.size()),
-      order_(reuse_) {
+      use_count_(reuse_) {
   HEMIOLA_CHECK(rule.reuse > 0 && rule.group > 0);
 }
 
-// If all rows are here, choosing ahead gains nothing.
+// If all rows are local, choosing ahead gains nothing.
 void PoolSampler::prepare(Announcement& announcement, Clock first, Clock last) {
-  if (all_here_) return;
+  if (is_local_) return;
   announcement.keys.resize(announcement.left);
   take(announcement.keys);
   rows_.intend(table_, announcement.keys, first, last);
 }
 
 void PoolSampler::draw(Announcement& announcement, std::span<Key> keys) {
-  if (all_here_) {
+  if (is_local_) {
     take(keys);
     return;
   }
@@ -39,7 +39,7 @@ void PoolSampler::draw(Announcement& announcement, std::span<Key> keys) {
 
 void PoolSampler::take(std::span<Key> keys) {
   while (!keys.empty()) {
-    if (at_ == group_.size()) begin_order();
+    if (at_ == group_.size()) begin_next_use();
     const size_t n = std::min(keys.size(), group_.size() - at_);
     std::copy_n(group_.begin() + at_, n, keys.begin());
     at_ += n;
@@ -47,14 +47,14 @@ void PoolSampler::take(std::span<Key> keys) {
   }
 }
 
-void PoolSampler::begin_order() {
+void PoolSampler::begin_next_use() {
   at_ = 0;
-  if (order_ < reuse_) {
-    ++order_;
+  if (use_count_ < reuse_) {
+    ++use_count_;
     shuffle(group_, random_);
     return;
   }
-  order_ = 1;
+  use_count_ = 1;
   for (Key& key : group_) key = distribution_.draw(random_);
 }
 

@@ -29,17 +29,17 @@ class PoolSampler final : public Sampler {
   // Fills `keys` with the next keys of the sequence.
   void take(std::span<Key> keys);
   // Begins the next use of the group, or draws a new group after the last use.
-  void begin_order();
+  void begin_next_use();
 
   const uint32_t reuse_;  // U
   const TableId table_;
   const Distribution& distribution_;
   SampledRows& rows_;
-  const bool all_here_;  // every row of the table is on this node
+  const bool is_local_;  // every row of the table is on this node
   Random random_;
   std::vector<Key> group_;  // the G keys, in the order of the current use
   size_t at_;               // the index in group_ of the next key
-  uint32_t order_;          // which use of the group this is, from 1 to reuse_
+  uint32_t use_count_;      // which use of the group this is, from 1 to reuse_
 };
 
 }  // namespace hemiola

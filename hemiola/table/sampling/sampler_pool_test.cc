@@ -63,7 +63,7 @@ TEST(PoolSamplerTest, With_a_reuse_of_one_no_key_is_repeated) {
 TEST(PoolSamplerTest, With_a_reuse_and_a_group_size_of_one_draws_are_independent) {
   PoolSamplerSetup pool("pool(1, 1)", 20);
   const auto keys = draw_many(pool.sampler, 1'000'000);
-  EXPECT_LT(std::abs(successor_misfit(keys, pool.distribution)), kFar);
+  EXPECT_LT(std::abs(successor_misfit(keys, pool.distribution)), kMaxMisfit);
 }
 
 // The test counts how often a key at position i of a group's first permutation is at position j of
@@ -88,7 +88,7 @@ TEST(PoolSamplerTest, The_permutations_of_a_group_are_independent) {
     const double expected = static_cast<double>(kGroups) / kGroup;
     for (const double n : position_counts) sum += (n - expected) * (n - expected) / expected;
     const double scale = static_cast<double>(kGroup - 1) / kGroup;
-    EXPECT_LT(std::abs(deviation(sum * scale, (kGroup - 1) * (kGroup - 1))), kFar);
+    EXPECT_LT(std::abs(deviation(sum * scale, (kGroup - 1) * (kGroup - 1))), kMaxMisfit);
   }
 }
 

@@ -10,7 +10,7 @@ namespace {
 constexpr uint32_t kSlotBits = 20;
 constexpr uint32_t kSlotMask = (1U << kSlotBits) - 1;
 constexpr uint32_t kGenerations = 1U << (32 - kSlotBits);
-static_assert(SamplerSet::kOpenMax == kSlotMask + 1);
+static_assert(SamplerSet::kMaxOpen == kSlotMask + 1);
 
 // Makes the seeds of samplers differ from those of all other random number generators.
 constexpr uint64_t kSamplerSeedSalt = 0x73616d706c657273;
@@ -42,7 +42,7 @@ void SamplerSet::begin_pass(uint32_t pass) {
     const Sampling::Source& source = sampling_.sources[i];
     const bool depends_on_location =
         rule.kind == SamplingRule::Kind::local || rule.kind == SamplingRule::Kind::postponed;
-    if (depends_on_location && !rows_.all_here(source.table)) continue;
+    if (depends_on_location && !rows_.is_local(source.table)) continue;
     samplers_[i] = make_sampler(rule, source.table, *source.distribution, seed_of(i, pass), rows_);
   }
 }
@@ -53,8 +53,8 @@ uint32_t SamplerSet::prepare(uint32_t sampler, uint32_t n, Clock first, Clock la
                 std::to_string(samplers_.size()));
   }
   if (free_.empty()) {
-    if (slots_.size() == kOpenMax) {
-      throw Error("more than " + std::to_string(kOpenMax) +
+    if (slots_.size() == kMaxOpen) {
+      throw Error("more than " + std::to_string(kMaxOpen) +
                   " announcements of samples are open: draw each to its end");
     }
     free_.push_back(static_cast<uint32_t>(slots_.size()));

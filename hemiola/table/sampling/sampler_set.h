@@ -32,7 +32,7 @@ class SamplerSet {
   void begin_pass(uint32_t pass);
 
   // Announces n draws from the sampler with index `sampler`, for the clocks in [first, last), and
-  // returns a ticket. Throws Error if there is no such sampler, or if more than kOpenMax
+  // returns a ticket. Throws Error if there is no such sampler, or if more than kMaxOpen
   // announcements are open.
   uint32_t prepare(uint32_t sampler, uint32_t n, Clock first, Clock last);
 
@@ -43,7 +43,7 @@ class SamplerSet {
   // The number of open announcements.
   size_t open() const { return slots_.size() - free_.size(); }
 
-  static constexpr uint32_t kOpenMax = 1U << 20;
+  static constexpr uint32_t kMaxOpen = 1U << 20;
 
  private:
   // A slot holds one announcement, and is reused afterwards. A ticket encodes the index of its slot

@@ -121,7 +121,7 @@ TEST(SamplerSetTest, The_number_of_open_announcements_is_limited) {
   RowsForTest rows(20);
   const Sampling sampling = two_samplers("local");
   SamplerSet set(sampling, WorkerId{0}, rows);
-  for (uint32_t i = 0; i < SamplerSet::kOpenMax; ++i) set.prepare(0, 1, kFirst, kLast);
+  for (uint32_t i = 0; i < SamplerSet::kMaxOpen; ++i) set.prepare(0, 1, kFirst, kLast);
   EXPECT_EQ(error_thrown_by([&] { set.prepare(0, 1, kFirst, kLast); }),
             "more than 1048576 announcements of samples are open: draw each to its end");
 }
@@ -175,17 +175,17 @@ TEST(SamplerSetTest, The_streams_of_different_workers_or_samplers_are_independen
   for (const auto& a : all) {
     for (const auto& b : all) {
       if (&a == &b) continue;
-      EXPECT_LT(std::abs(pair_misfit(a, b, distribution)), kFar);
+      EXPECT_LT(std::abs(pair_misfit(a, b, distribution)), kMaxMisfit);
       for (const size_t lag : {1U, 2U}) {
         const auto later = std::span<const Key>(b).subspan(lag);
         const auto earlier = std::span<const Key>(a).first(later.size());
-        EXPECT_LT(std::abs(pair_misfit(earlier, later, distribution)), kFar);
+        EXPECT_LT(std::abs(pair_misfit(earlier, later, distribution)), kMaxMisfit);
       }
     }
   }
   // As a negative control, the check must detect identical streams, which equal seeds would give.
   const auto& one = *all.begin();
-  EXPECT_GT(pair_misfit(one, one, distribution), 10 * kFar);
+  EXPECT_GT(pair_misfit(one, one, distribution), 10 * kMaxMisfit);
 }
 
 class SoleWorkerPort final : public WorkerPort {
@@ -217,7 +217,7 @@ TEST(SamplerSetTest, A_client_draws_from_the_samplers_of_its_tables) {
     }
     const double reuse = std::string_view(rule).starts_with("pool") ? 4 : 1;
     const Distribution& distribution = *tables.sampling().sources[1].distribution;
-    EXPECT_LT(std::abs(marginal_misfit(keys, distribution, reuse)), kFar) << rule;
+    EXPECT_LT(std::abs(marginal_misfit(keys, distribution, reuse)), kMaxMisfit) << rule;
   }
 }
 

@@ -22,13 +22,13 @@ TEST(SamplerTest, When_all_rows_are_local_draws_follow_the_distribution_without_
       rows.all = true;
       const auto sampler = make_sampler(parse_sampling(rule), kTable, distribution, 7, rows);
       const auto keys = draw_many(*sampler, 500'000);
-      EXPECT_LT(std::abs(marginal_misfit(keys, distribution)), kFar) << rule << spec.name;
+      EXPECT_LT(std::abs(marginal_misfit(keys, distribution)), kMaxMisfit) << rule << spec.name;
       Announcement a;
       a.left = 1000;
       sampler->prepare(a, Clock{0}, Clock{1});
       EXPECT_EQ(a.keys.capacity(), 0U) << rule;
       EXPECT_TRUE(rows.intents.empty()) << rule;
-      EXPECT_EQ(rows.looked_at, 0U) << rule;
+      EXPECT_EQ(rows.keys_checked, 0U) << rule;
     }
   }
 }
@@ -49,7 +49,7 @@ TEST(SamplerTest, Frequencies_are_those_of_the_distribution_while_rows_come_and_
       }
       const bool pool = parsed.kind == SamplingRule::Kind::pool;
       const double misfit = marginal_misfit(keys, distribution, pool ? parsed.reuse : 1);
-      EXPECT_LT(std::abs(misfit), kFar) << rule << " " << spec.name;
+      EXPECT_LT(std::abs(misfit), kMaxMisfit) << rule << " " << spec.name;
     }
   }
 }
@@ -59,14 +59,14 @@ TEST(SamplerTest, The_frequency_check_detects_draws_that_are_restricted_to_local
   RowsForTest rows(1000);
   for (uint32_t k = 0; k < 1000; k += 20) rows.set(k, false);
   const auto sampler = make_sampler(parse_sampling("local"), kTable, distribution, 8, rows);
-  EXPECT_GT(marginal_misfit(draw_many(*sampler, 500'000), distribution), 10 * kFar);
+  EXPECT_GT(marginal_misfit(draw_many(*sampler, 500'000), distribution), 10 * kMaxMisfit);
 }
 
 TEST(SamplerTest, The_frequency_check_detects_reused_draws) {
   const Distribution distribution(specs()[0]);
   RowsForTest rows(1000);
   const auto sampler = make_sampler(parse_sampling("pool(16, 250)"), kTable, distribution, 8, rows);
-  EXPECT_GT(marginal_misfit(draw_many(*sampler, 800'000), distribution), 10 * kFar);
+  EXPECT_GT(marginal_misfit(draw_many(*sampler, 800'000), distribution), 10 * kMaxMisfit);
 }
 
 TEST(SamplerTest, Successive_draws_are_independent_under_the_default_rule) {
@@ -76,7 +76,7 @@ TEST(SamplerTest, Successive_draws_are_independent_under_the_default_rule) {
   for (const bool all : {false, true}) {
     rows.all = all;
     const auto sampler = make_sampler({}, kTable, distribution, 9, rows);
-    EXPECT_LT(std::abs(successor_misfit(draw_many(*sampler, 1'000'000), distribution)), kFar);
+    EXPECT_LT(std::abs(successor_misfit(draw_many(*sampler, 1'000'000), distribution)), kMaxMisfit);
   }
 }
 
@@ -84,7 +84,7 @@ TEST(SamplerTest, The_independence_check_detects_the_reuse_of_a_pool) {
   const Distribution distribution(unigram_keys(20));
   RowsForTest rows(20);
   const auto pool = make_sampler(parse_sampling("pool(100, 25)"), kTable, distribution, 9, rows);
-  EXPECT_GT(successor_misfit(draw_many(*pool, 1'000'000), distribution), 5 * kFar);
+  EXPECT_GT(successor_misfit(draw_many(*pool, 1'000'000), distribution), 5 * kMaxMisfit);
 }
 
 }  // namespace

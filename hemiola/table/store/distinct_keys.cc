@@ -8,17 +8,17 @@ void DistinctKeys::find(std::span<const Key> all) {
   Result* result = recent_.find(all);
   if (result == nullptr) compute(all, *(result = &recent_.add(all)));
   keys_ = std::span(result->keys).subspan(1, result->count);
-  places_ = result->places;
+  inverse_indices_ = result->inverse_indices;
 }
 
 // Each position is written to both lists, and kept in one, which avoids an unpredictable branch.
 void DistinctKeys::find_repetitions() {
   first_positions_.resize(keys_.size() + 1);
-  repetitions_.resize(places_.size() - keys_.size() + 1);
+  repetitions_.resize(inverse_indices_.size() - keys_.size() + 1);
   uint32_t seen = 0;
-  for (uint32_t position = 0; position < places_.size(); ++position) {
+  for (uint32_t position = 0; position < inverse_indices_.size(); ++position) {
     first_positions_[seen] = repetitions_[position - seen] = position;
-    seen += places_[position] == seen ? 1 : 0;
+    seen += inverse_indices_[position] == seen ? 1 : 0;
   }
   first_positions_.pop_back();
   repetitions_.pop_back();
@@ -31,10 +31,10 @@ void DistinctKeys::compute(std::span<const Key> all, Result& result) {
   // keys[0] stands for a free cell. It is set to the key that is being looked up, so that one
   // comparison ends the search both at a free cell and at the cell that has the key.
   if (result.keys.size() < all.size() + 2) result.keys.resize(all.size() + 2);
-  result.places.resize(all.size());
+  result.inverse_indices.resize(all.size());
   Key* const keys = result.keys.data();
   uint32_t* const cells = cells_.data();
-  uint32_t* const places = result.places.data();
+  uint32_t* const inverse_indices = result.inverse_indices.data();
   uint32_t count = 0;
   for (size_t i = 0; i < all.size(); ++i) {
     const Key key = all[i];
@@ -46,7 +46,7 @@ void DistinctKeys::compute(std::span<const Key> all, Result& result) {
     keys[count + 1] = key;
     count += is_new;
     cells[at] += is_new * count;
-    places[i] = cells[at] - 1;
+    inverse_indices[i] = cells[at] - 1;
   }
   result.count = count;
 }

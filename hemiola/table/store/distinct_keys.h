@@ -21,7 +21,7 @@ class DistinctKeys {
   // Each key once, in the order of its first occurrence.
   std::span<const Key> keys() const { return keys_; }
   // For each element of the list, the position of its key in keys().
-  std::span<const uint32_t> places() const { return places_; }
+  std::span<const uint32_t> inverse_indices() const { return inverse_indices_; }
 
   // Computes first_positions() and repetitions(), which are valid until the next find().
   void find_repetitions();
@@ -34,14 +34,14 @@ class DistinctKeys {
   struct Result {
     std::vector<Key> keys;  // element 0 is unused, so that 0 can mark a free entry of cells_
     uint32_t count = 0;     // the number of distinct keys
-    std::vector<uint32_t> places;
+    std::vector<uint32_t> inverse_indices;
   };
 
   void compute(std::span<const Key> all, Result& result);
 
   RecentLists<Result> recent_;  // the results for the last few lists
   std::span<const Key> keys_;
-  std::span<const uint32_t> places_;
+  std::span<const uint32_t> inverse_indices_;
   std::vector<uint32_t> first_positions_, repetitions_;
   std::vector<uint32_t> cells_;  // a hash table of positions in Result::keys; 0: free
 };

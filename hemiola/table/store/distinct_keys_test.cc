@@ -24,8 +24,9 @@ TEST(DistinctKeys, Lists_each_key_once_in_order_even_when_an_input_is_repeated) 
     }
     distinct.find(all);
     ASSERT_TRUE(std::ranges::equal(distinct.keys(), expected));
-    ASSERT_EQ(distinct.places().size(), all.size());
-    for (size_t i = 0; i < all.size(); ++i) ASSERT_EQ(expected[distinct.places()[i]], all[i]);
+    ASSERT_EQ(distinct.inverse_indices().size(), all.size());
+    for (size_t i = 0; i < all.size(); ++i)
+      ASSERT_EQ(expected[distinct.inverse_indices()[i]], all[i]);
   }
 }
 

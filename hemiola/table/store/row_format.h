@@ -45,7 +45,7 @@ class RowFormat {
         floats_(spec_.row_length),
         gradient_(spec_.values()),
         coded_(spec_.row_length, spec_.values(), options.coding),
-        read_(spec_.row_length, spec_.values(), options.coding.of_reads()) {}
+        read_(spec_.row_length, spec_.values(), options.coding.for_fetches()) {}
 
   // A row has length() floats: values() parameters, followed by the optimizer's state and the
   // growth column, if any.

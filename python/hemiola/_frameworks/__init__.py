@@ -34,7 +34,7 @@ def check_version(package: str, tested: tuple[int, int]) -> None:
                       f"{remedy}", stacklevel=3)
 
 
-def refuse(reasons: dict[str, tuple[Any, str]]) -> None:
+def reject_unsupported(reasons: dict[str, tuple[Any, str]]) -> None:
     """Raises Error for the first option in use. `reasons` maps options to (is_used, reason)."""
     for option, (is_used, reason) in reasons.items():
         if is_used:
@@ -42,7 +42,7 @@ def refuse(reasons: dict[str, tuple[Any, str]]) -> None:
 
 
 @contextmanager
-def replaced(target: object, **attributes: Any) -> Iterator[None]:
+def patch_attributes(target: object, **attributes: Any) -> Iterator[None]:
     """Temporarily sets attributes on an instance. They also override methods of a subclass."""
     instance_dict = vars(target)
     previous = {name: instance_dict[name] for name in attributes if name in instance_dict}

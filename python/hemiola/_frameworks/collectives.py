@@ -92,7 +92,7 @@ class Collectives:
                 break
         self.run._random_state.advance()
 
-    def everywhere(self, action: Callable[[], T], needs_model: bool = True) -> T:
+    def on_every_node(self, action: Callable[[], T], needs_model: bool = True) -> T:
         """Runs `action` on every node. is_writer is true on one node that completes it."""
         results: list[T] = []
         self.once(lambda: results.append(action()), needs_model)

@@ -21,7 +21,7 @@ import numpy as np
 
 from .. import _core
 from .._core import Error
-from .._optional import needed
+from .._optional import import_optional
 from .._saved import MANIFEST, write_manifest
 from .arrays import as_array, as_floats, as_ids
 from .saved import BATCH_BYTES, SavedTable, rows_per_batch
@@ -67,8 +67,10 @@ def _array_source(name: str, ids: Any, vectors: Any) -> Source:
 
 
 def _parquet_source(name: str, path: str) -> Source:
-    arrow, parquet = needed("pyarrow", "Parquet"), needed("pyarrow.parquet", "Parquet")
-    compute, datasets = needed("pyarrow.compute", "Parquet"), needed("pyarrow.dataset", "Parquet")
+    arrow = import_optional("pyarrow", "Parquet")
+    parquet = import_optional("pyarrow.parquet", "Parquet")
+    compute = import_optional("pyarrow.compute", "Parquet")
+    datasets = import_optional("pyarrow.dataset", "Parquet")
 
     def read(size: int) -> Batches:
         try:

@@ -13,8 +13,8 @@ import numpy as np
 from .. import _core
 from .._core import Error
 from .._engine import whole_number
-from .._optional import needed
-from .._publish import published
+from .._optional import import_optional
+from .._publish import open_atomically
 from .arrays import FLOAT32, INT64, as_floats, as_ids
 
 BATCH_BYTES = 16 << 20
@@ -93,10 +93,11 @@ class SavedTable:
 
     def to_parquet(self, path: str | os.PathLike) -> None:
         """Writes the columns `id` and `vector` to a file or an fsspec URL, a batch at a time."""
-        arrow, parquet = needed("pyarrow", "Parquet"), needed("pyarrow.parquet", "Parquet")
+        arrow = import_optional("pyarrow", "Parquet")
+        parquet = import_optional("pyarrow.parquet", "Parquet")
         schema = arrow.schema({"id": arrow.int64(),
                                "vector": arrow.list_(arrow.float32(), self.dim)})
-        with published(path) as file, \
+        with open_atomically(path) as file, \
                 parquet.ParquetWriter(file, schema, use_dictionary=False) as writer:
             for ids, vectors in self.batches():
                 lists = arrow.FixedSizeListArray.from_arrays(vectors.ravel(), self.dim)

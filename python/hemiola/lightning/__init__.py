@@ -8,9 +8,9 @@ docs/python/frameworks.md.
 """
 
 from .._frameworks import check_version
-from .._optional import needed
+from .._optional import import_optional
 
-needed("lightning", "hemiola.lightning")
+import_optional("lightning", "hemiola.lightning")
 check_version("lightning", tested=(2, 6))
 
 from ._strategy import Strategy  # noqa: E402

@@ -13,7 +13,7 @@ import torch
 from lightning.pytorch.utilities.data import extract_batch_size
 
 from .._core import Error
-from .._frameworks import replaced
+from .._frameworks import patch_attributes
 from .._frameworks.collectives import Collectives
 
 _OPTIONS = ("prog_bar", "logger", "on_step", "on_epoch", "enable_graph", "add_dataloader_idx",
@@ -47,7 +47,7 @@ def capture(trainer: pl.Trainer) -> Iterator[list[Call]]:
     def log(fx: str, name: str, value: Any, **options: Any) -> None:
         calls.append((describe(fx, name, options), value, options["batch_size"]))
 
-    with replaced(trainer._results, log=log):
+    with patch_attributes(trainer._results, log=log):
         yield calls
 
 

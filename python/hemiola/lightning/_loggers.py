@@ -67,6 +67,6 @@ def share_between_nodes(trainer: pl.Trainer, collectives: Collectives) -> None:
             return
         collectives.log({name: value for name, value in metrics.items() if name != "step"})
         if trainer.loggers:
-            collectives.everywhere(partial(log_metrics, metrics), needs_model=False)
+            collectives.on_every_node(partial(log_metrics, metrics), needs_model=False)
 
     trainer._logger_connector.log_metrics = log_once

@@ -4,7 +4,7 @@ import lightning.pytorch as pl
 from lightning.pytorch import callbacks
 from lightning.pytorch.utilities.signature_utils import is_param_in_hook_signature
 
-from .._frameworks import refuse
+from .._frameworks import reject_unsupported
 
 _FIXED_STEPS = "the number of micro-batches in a step is fixed; set accumulate_grad_batches"
 
@@ -16,7 +16,7 @@ def check_trainer(trainer: pl.Trainer, devices: int) -> None:
     def has(kind: type) -> bool:
         return any(isinstance(callback, kind) for callback in trainer.callbacks)
 
-    refuse({
+    reject_unsupported({
         "more than one device or num_nodes": (
             devices > 1, "a node trains on one device, and the launcher decides how many nodes "
             "there are; set devices=1"),
@@ -50,7 +50,7 @@ def check_trainer(trainer: pl.Trainer, devices: int) -> None:
 
 def check_local_steps(trainer: pl.Trainer) -> None:
     """Checks the limits of averaging schemes after join(), since the launcher may choose one."""
-    refuse({"WeightAveraging under an averaging scheme": (
+    reject_unsupported({"WeightAveraging under an averaging scheme": (
         any(isinstance(callback, callbacks.WeightAveraging) for callback in trainer.callbacks),
         "it keeps a second model, which would differ between the nodes; remove it")})
 
@@ -63,7 +63,7 @@ def check_loops(trainer: pl.Trainer) -> None:
         is_between_steps = interval % accumulation == 0 and batches % accumulation == 0
     else:
         is_between_steps = interval % accumulation == 0 or interval == batches
-    refuse({
+    reject_unsupported({
         "more than one training DataLoader": (
             not hasattr(trainer.train_dataloader, "loader"), "a micro-batch comes from one data "
             "set; combine them with StackDataset or ConcatDataset"),

@@ -14,9 +14,9 @@ spread over the nodes, has the same loop and other guarantees (docs/python/embed
 package is plain Python on top of the engine, so the wheel does not depend on a version of PyTorch.
 """
 
-from .._optional import needed
+from .._optional import import_optional
 
-needed("torch", "hemiola.torch")
+import_optional("torch", "hemiola.torch")
 
 from ._embeddings.modules import Embedding, EmbeddingBag  # noqa: E402
 from ._join import join  # noqa: E402

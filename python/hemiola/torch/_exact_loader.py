@@ -27,7 +27,8 @@ class ExactLoader(Loader):
         engine = self._stepper.engine
         data = None
         try:
-            with closing(self._random_state.through(engine.steps(len(self)), int)) as indices:
+            steps = engine.steps(len(self))
+            with closing(self._random_state.seed_iterations(steps, int)) as indices:
                 for index in indices:
                     data = data or _ExactPass(self, derive_key(self._seed, engine.loop_number))
                     step = ExactStep(self._stepper, self._random_state, data, index)

@@ -71,13 +71,13 @@ class Run(_run.Run, abc.ABC):
 
     def epochs(self, count: int) -> Generator[int, None, None]:
         """As hemiola.Run.epochs(). Each epoch begins with the same random state on all nodes."""
-        return self._random_state.through(super().epochs(count), int)
+        return self._random_state.seed_iterations(super().epochs(count), int)
 
     def blocks(self, count: int, size: int, *,
                evaluates: bool = False) -> Generator[slice, None, None]:
         """As hemiola.Run.blocks(). A block has the same random state on whichever node gets it."""
         blocks = super().blocks(count, size, evaluates=evaluates)
-        return self._random_state.through(blocks, lambda block: block.start)
+        return self._random_state.seed_iterations(blocks, lambda block: block.start)
 
     def once(self, function: Callable[[], object]) -> None:
         """As hemiola.Run.once(). Afterwards all nodes have the same random state again."""

@@ -55,8 +55,8 @@ class SharedRandomState:
         """Makes the state equal again after code that only some nodes have run."""
         self.move_to(derive_key(self._key, "next"))
 
-    def through(self, loop: Generator[T, None, None],
-                number_of: Callable[[T], int]) -> Generator[T, None, None]:
+    def seed_iterations(self, loop: Generator[T, None, None],
+                        number_of: Callable[[T], int]) -> Generator[T, None, None]:
         """Yields from a loop, and seeds the generators for each iteration and after the loop.
 
         This process may see only some iterations. The random state does not depend on which ones.

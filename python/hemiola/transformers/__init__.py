@@ -8,11 +8,11 @@ scheme="diloco". See docs/python/frameworks.md.
 """
 
 from .._frameworks import check_version
-from .._optional import needed
+from .._optional import import_optional
 from ._environment import hide_launcher
 
 for _package in ("torch", "accelerate", "transformers"):
-    needed(_package, "hemiola.transformers")
+    import_optional(_package, "hemiola.transformers")
 check_version("transformers", tested=(5, 27))
 hide_launcher()
 

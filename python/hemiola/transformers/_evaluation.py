@@ -12,7 +12,7 @@ from typing import Any
 
 from transformers.trainer_utils import EvalLoopOutput
 
-from .._frameworks import replaced
+from .._frameworks import patch_attributes
 from .._frameworks.collectives import Collectives, NotShareable
 from .._frameworks.step_loop import has_random_access, map_batches
 
@@ -44,8 +44,8 @@ class SharedEvaluation:
         if outputs is None:
             metrics, examples = self._collectives.from_leader(lambda: loop()[-2:])
             return EvalLoopOutput(None, None, metrics, examples)
-        with replaced(self, prediction_step=lambda *arguments, **options: next(outputs),
-                      preprocess_logits_for_metrics=None):
+        with patch_attributes(self, prediction_step=lambda *arguments, **options: next(outputs),
+                              preprocess_logits_for_metrics=None):
             return loop()
 
     def _predict_batch(self, loss_only: bool, ignore_keys: list[str] | None, inputs: Any,

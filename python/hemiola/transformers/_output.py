@@ -18,7 +18,7 @@ from transformers.trainer_callback import ProgressCallback
 from transformers.trainer_utils import PREFIX_CHECKPOINT_DIR, rotate_checkpoints, sort_checkpoints
 
 from .._core import Error
-from .._frameworks import replaced
+from .._frameworks import patch_attributes
 from .._frameworks.collectives import Collectives
 
 _WRITING_EVENTS = ("on_train_begin", "on_log", "on_save", "on_train_end")
@@ -95,7 +95,7 @@ class SingleWriter:
             if event == "on_epoch_begin" and not self._allows_epoch_begin:
                 # Ignore this call from Trainer's loop, which also visits the finished epochs.
                 return control
-            result = (collectives.everywhere(call, needs_model=event != "on_log")
+            result = (collectives.on_every_node(call, needs_model=event != "on_log")
                       if event in _WRITING_EVENTS else call())
             self._callbacks_started = True
             return result
@@ -103,7 +103,7 @@ class SingleWriter:
         self.callback_handler.call_event = dispatch
 
     def _begin_epoch(self) -> None:
-        with replaced(self, _allows_epoch_begin=True):
+        with patch_attributes(self, _allows_epoch_begin=True):
             self.control = self.callback_handler.on_epoch_begin(self.args, self.state, self.control)
 
     def _on_writer_change(self, is_writer: bool) -> None:
@@ -130,8 +130,8 @@ class SingleWriter:
 
         def write() -> None:
             with _staging_folder(output_dir) as staging:
-                with (replaced(self, _get_output_dir=lambda trial: str(staging)),
-                      replaced(self.state, best_model_checkpoint=None)):
+                with (patch_attributes(self, _get_output_dir=lambda trial: str(staging)),
+                      patch_attributes(self.state, best_model_checkpoint=None)):
                     save(model, trial)
                 self.state.save_to_json(str(staging / name / TRAINER_STATE_NAME))
                 _move(staging / name, Path(output_dir, name))

@@ -18,7 +18,7 @@ from transformers.trainer_callback import ExportableState
 
 from .. import torch as hemiola_torch
 from .._core import Error
-from .._frameworks import refuse, replaced
+from .._frameworks import patch_attributes, reject_unsupported
 from .._frameworks.collectives import Collectives
 from .._frameworks.packing import StateAtEachStep, StateWithModel
 from .._frameworks.step_loop import StepLoop, check_train_loader
@@ -39,7 +39,7 @@ _SHARDED = "every node needs the whole model and optimizer to take over from any
 
 
 def _check_arguments(args: transformers.TrainingArguments) -> None:
-    refuse({
+    reject_unsupported({
         "deepspeed": (args.deepspeed, _SHARDED),
         "fsdp": (args.fsdp, _SHARDED),
         "parallelism_config": (args.parallelism_config, _SHARDED),
@@ -127,7 +127,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         with launcher_visible():
             self.run = hemiola_torch.join(self.model, self.optimizer.optimizer, state=state,
                                           **self._join_options)
-        refuse({f"optim={self.args.optim.value!r} under an averaging scheme": (
+        reject_unsupported({f"optim={self.args.optim.value!r} under an averaging scheme": (
             self.run.averages and "schedule_free" in self.args.optim.value,
             "it keeps a second model, which is not averaged; choose another optimizer")})
         self.run.state("trainer", StateAtEachStep(self._progress, self._restore_progress))
@@ -162,11 +162,12 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         options.update(
             epochs_trained=epoch, resume_from_checkpoint="the job" if steps_done else None,
             steps_trained_in_current_epoch=steps_done * self.args.gradient_accumulation_steps)
-        with replaced(self, get_batch_samples=self._begin_step, training_step=self._compute_step,
-                      get_resumed_dataloader=lambda loader, batches: loader,
-                      _load_rng_state=lambda checkpoint: None,
-                      floating_point_ops=lambda inputs: 0,
-                      _track_num_input_tokens=lambda inputs: None):
+        with patch_attributes(self, get_batch_samples=self._begin_step,
+                              training_step=self._compute_step,
+                              get_resumed_dataloader=lambda loader, batches: loader,
+                              _load_rng_state=lambda checkpoint: None,
+                              floating_point_ops=lambda inputs: 0,
+                              _track_num_input_tokens=lambda inputs: None):
             super()._run_epoch(epoch=epoch, **options)
 
     def _begin_step(self, batches: Iterator[Any], count: int,
@@ -183,7 +184,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
             return torch.zeros((), device=self.args.device)
         model.train()
         self.optimizer.train()  # a schedule-free optimizer changes the parameters in this call
-        with replaced(self, current_gradient_accumulation_steps=1):
+        with patch_attributes(self, current_gradient_accumulation_steps=1):
             for inputs in step:
                 self._compute_micro_batch(model, step, inputs)
         if self._loop.is_local:
@@ -200,7 +201,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         # which may be a subclass.
         cls = type(self)
         operations = cls.floating_point_ops(self, inputs)
-        with replaced(self.state, num_input_tokens_seen=0):
+        with patch_attributes(self.state, num_input_tokens_seen=0):
             cls._track_num_input_tokens(self, inputs)
             tokens = self.state.num_input_tokens_seen
         # Trainer takes the mean over the labels of the whole batch if it can count them, and

@@ -7,7 +7,7 @@ from typing import Any
 import torch
 
 from ..._core import Error
-from ..._publish import publish
+from ..._publish import write_atomically
 from .. import _replica as replica
 from .._embeddings.modules import connect, declarations_in
 from .._embeddings.tables import JobTables
@@ -60,7 +60,7 @@ class TableRun(Run):
         """
         super().save()
         if path is not None:
-            self.once(lambda: publish(path, self._model_file()))
+            self.once(lambda: write_atomically(path, self._model_file()))
 
     @property
     def steps_done(self) -> int:

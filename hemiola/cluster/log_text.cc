@@ -1,4 +1,4 @@
-#include "hemiola/cluster/why.h"
+#include "hemiola/cluster/log_text.h"
 
 #include <fmt/core.h>
 

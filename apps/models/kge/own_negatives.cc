@@ -1,4 +1,4 @@
-#include "models/kge/own.h"
+#include "models/kge/own_negatives.h"
 
 #include <algorithm>
 
@@ -7,7 +7,8 @@
 
 namespace hemiola {
 
-KgeOwn::KgeOwn(const KgeShape& shape, const KgeOptions& options, const KgeKernels& kernels)
+KgeOwnTrainer::KgeOwnTrainer(const KgeShape& shape, const KgeOptions& options,
+                             const KgeKernels& kernels)
     : KgeTrainer(shape, options, kernels),
       scores_(options.negatives + 1),
       weights_(options.negatives + 1),
@@ -15,11 +16,12 @@ KgeOwn::KgeOwn(const KgeShape& shape, const KgeOptions& options, const KgeKernel
       dq_(shape.values),
       d_row_(shape.values) {
   for (auto& d : d_entity_) d.resize(shape.values);
-  for (auto& d : d_relation_) d.resize(std::max(shape.spread, shape.relation_values));
-  if (questions_.spreads()) spread_.resize(shape.spread);
+  for (auto& d : d_relation_)
+    d.resize(std::max(shape.expanded_relation_values, shape.relation_values));
+  if (questions_.needs_expansion()) expanded_.resize(shape.expanded_relation_values);
 }
 
-double KgeOwn::train(const KgeBatch& batch, Parameters& params) {
+double KgeOwnTrainer::train(const KgeBatch& batch, Parameters& params) {
   find_rows(batch, params);
   entity_step_ = negative_step_ = update_of(kKgeEntities, batch.rate);
   negative_step_.l2 = negative_step_.n3 = 0;
@@ -32,7 +34,7 @@ double KgeOwn::train(const KgeBatch& batch, Parameters& params) {
   return sum;
 }
 
-void KgeOwn::find_rows(const KgeBatch& batch, Parameters& params) {
+void KgeOwnTrainer::find_rows(const KgeBatch& batch, Parameters& params) {
   triples_ = batch.triples.size();
   entity_keys_.clear();
   relation_keys_.clear();
@@ -50,13 +52,13 @@ void KgeOwn::find_rows(const KgeBatch& batch, Parameters& params) {
   kge_fetch(kKgeRelations, relation_keys_, Access::write, params, relation_rows_);
 }
 
-KgeOwn::Places KgeOwn::places(size_t triple) const {
+KgeOwnTrainer::Places KgeOwnTrainer::places(size_t triple) const {
   return {{entity_rows_[2 * triple], entity_rows_[2 * triple + 1]},
           {relation_rows_[2 * triple], relation_rows_[2 * triple + 1]},
           entity_rows_.data() + 2 * triples_ + 2 * triple * options_.negatives};
 }
 
-void KgeOwn::prefetch(size_t triple) const {
+void KgeOwnTrainer::prefetch(size_t triple) const {
   const KgeUpdate& step = entity_step_;
   const size_t length = step.values + (step.adagrad ? (step.by_row ? 1 : step.values) : 0);
   const Places at = places(triple);
@@ -64,7 +66,7 @@ void KgeOwn::prefetch(size_t triple) const {
   for (size_t j = 0; j < 2 * options_.negatives; ++j) kernels_.prefetch(at.negatives[j], length);
 }
 
-double KgeOwn::train_one(const KgeBatch& batch, size_t triple, Parameters& params) {
+double KgeOwnTrainer::train_one(const KgeBatch& batch, size_t triple, Parameters& params) {
   const Places at = places(triple);
   const uint64_t seed = mix(batch.seed, triple);
   for (auto& d : d_entity_) std::fill(d.begin(), d.end(), 0.0f);
@@ -81,24 +83,24 @@ double KgeOwn::train_one(const KgeBatch& batch, size_t triple, Parameters& param
   }
   for (size_t s = 0; s < (shape_.reciprocal ? 2 : 1); ++s) {
     float* d = d_relation_[s].data();
-    if (questions_.spreads()) questions_.spread(at.relation[s], spread_.data());
-    questions_.gather(spread_.data(), d, d);
+    if (questions_.needs_expansion()) questions_.expand_relation(at.relation[s], expanded_.data());
+    questions_.relation_row_gradient(expanded_.data(), d, d);
     relation_step_.rate = batch.rate_of(kKgeRelations, relation_keys_[2 * triple + s]);
     update(at.relation[s], d, relation_step_, params.latches(kKgeRelations));
   }
   return sum;
 }
 
-double KgeOwn::train_side(KgeSide side, const Places& at, unsigned seed, Latches& latches) {
+double KgeOwnTrainer::train_side(KgeSide side, const Places& at, unsigned seed, Latches& latches) {
   const size_t n = options_.negatives, s = side == KgeSide::tail ? 0 : 1;
   float *const from = at.entity[s], *const answer = at.entity[1 - s];
   float* const* negatives = at.negatives + s * n;
   const float* relation = at.relation[s];
-  if (questions_.spreads()) {
-    questions_.spread(at.relation[s], spread_.data());
-    relation = spread_.data();
+  if (questions_.needs_expansion()) {
+    questions_.expand_relation(at.relation[s], expanded_.data());
+    relation = expanded_.data();
   }
-  questions_.ask(side, from, relation, q_.data());
+  questions_.compute_vector(side, from, relation, q_.data());
   if (options_.dropout > 0) fill().drop(q_.data(), shape_.values, seed, options_.dropout);
 
   kernels_.match(shape_.match, q_.data(), {negatives}, n, shape_.values, scores_.data());
@@ -131,7 +133,7 @@ double KgeOwn::train_side(KgeSide side, const Places& at, unsigned seed, Latches
   return sum;
 }
 
-void KgeOwn::step_negatives(float* const* rows, Latches& latches) {
+void KgeOwnTrainer::step_negatives(float* const* rows, Latches& latches) {
   for (size_t j = 0; j < options_.negatives; ++j) {
     std::fill(d_row_.begin(), d_row_.end(), 0.0f);
     kernels_.match_gradient(shape_.match, q_.data(), rows[j], shape_.values, scores_[j],
@@ -140,7 +142,7 @@ void KgeOwn::step_negatives(float* const* rows, Latches& latches) {
   }
 }
 
-void KgeOwn::update(float* row, float* gradient, const KgeUpdate& step, Latches& latches) {
+void KgeOwnTrainer::update(float* row, float* gradient, const KgeUpdate& step, Latches& latches) {
   LatchGuard guard(latches, row);
   kernels_.update(row, gradient, step);
 }

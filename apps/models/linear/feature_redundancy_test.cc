@@ -1,4 +1,4 @@
-#include "models/linear/together.h"
+#include "models/linear/feature_redundancy.h"
 
 #include <gtest/gtest.h>
 
@@ -7,8 +7,8 @@
 namespace hemiola {
 namespace {
 
-// Returns features_alike() for 30 features with different scales and signs. The first `copies` of
-// them are multiples of the same random value, and the others are independent.
+// Returns feature_redundancy() for 30 features with different scales and signs. The first `copies`
+// of them are multiples of the same random value, and the others are independent.
 float features_alike_with_copies(uint32_t copies) {
   std::vector<uint64_t> offset = {0};
   std::vector<uint32_t> index, examples;
@@ -26,7 +26,7 @@ float features_alike_with_copies(uint32_t copies) {
   }
   SparseSpans data;
   data.offset = offset, data.index = index, data.value = value;
-  return features_alike(data, examples, 40);
+  return feature_redundancy(data, examples, 40);
 }
 
 TEST(LinearTogether, Copies_of_a_feature_are_counted_whatever_their_scale) {

@@ -10,11 +10,11 @@
 
 namespace hemiola {
 
-class KgeOwn : public KgeTrainer {
+class KgeOwnTrainer : public KgeTrainer {
  public:
   // `shape` has the kind of model and the sizes of its rows, and `kernels` the vectorised functions
   // for scores, gradients and updates.
-  KgeOwn(const KgeShape& shape, const KgeOptions& options, const KgeKernels& kernels);
+  KgeOwnTrainer(const KgeShape& shape, const KgeOptions& options, const KgeKernels& kernels);
   // Returns the sum of the losses of the batch.
   double train(const KgeBatch& batch, Parameters& params) override;
 
@@ -50,9 +50,9 @@ class KgeOwn : public KgeTrainer {
   // Buffers for the current question. scores_ has the negatives' scores, and weights_ the loss's
   // derivatives with respect to them. q_ is the question's vector, which combines the given entity
   // and the relation, and against which answers are scored. dq_ is its gradient, and d_row_ the
-  // gradient of one negative. spread_ is only for the model RotatE, and holds the relation with its
-  // angles expanded to complex numbers.
-  std::vector<float> scores_, weights_, q_, dq_, d_row_, spread_;
+  // gradient of one negative. expanded_ is only for the model RotatE, and holds the relation with
+  // its angles expanded to complex numbers.
+  std::vector<float> scores_, weights_, q_, dq_, d_row_, expanded_;
   // The gradients of the rows in Places.
   std::vector<float> d_entity_[2], d_relation_[2];
 };

@@ -1,4 +1,4 @@
-#include "hemiola/report/stalls.h"
+#include "hemiola/report/straggler_detector.h"
 
 #include <fmt/core.h>
 
@@ -6,7 +6,7 @@
 #include <cmath>
 #include <vector>
 
-#include "hemiola/cluster/why.h"
+#include "hemiola/cluster/log_text.h"
 
 namespace hemiola {
 

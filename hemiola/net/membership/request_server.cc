@@ -1,4 +1,4 @@
-#include "hemiola/net/membership/questions.h"
+#include "hemiola/net/membership/request_server.h"
 
 #include <sys/socket.h>
 #include <unistd.h>
@@ -7,6 +7,7 @@
 #include <cstring>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/text/failure_text.h"
 
 namespace hemiola::net {
 namespace {
@@ -45,18 +46,18 @@ std::string read_text(int fd) {
 
 }  // namespace
 
-Questions::Questions(const std::string& path)
+RequestServer::RequestServer(const std::string& path)
     : path_(path), listener_(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)) {
   const SocketAddress address = unix_address(path);
   if (!listener_ || ::bind(listener_.get(), address.get(), address.size) != 0 ||
       ::listen(listener_.get(), 16) != 0) {
-    throw Error("cannot listen at " + path + ": " + system_text(errno));
+    throw Error("cannot listen at " + path + ": " + errno_text(errno));
   }
 }
 
-Questions::~Questions() { ::unlink(path_.c_str()); }
+RequestServer::~RequestServer() { ::unlink(path_.c_str()); }
 
-void Questions::serve(const std::function<std::string(const std::string&)>& answer) {
+void RequestServer::serve(const std::function<std::string(const std::string&)>& answer) {
   for (;;) {
     const Fd client(::accept4(listener_.get(), nullptr, nullptr, SOCK_CLOEXEC));
     if (!client) return;
@@ -65,12 +66,12 @@ void Questions::serve(const std::function<std::string(const std::string&)>& answ
   }
 }
 
-std::optional<std::string> ask(const std::string& path, const std::string& question) {
+std::optional<std::string> send_request(const std::string& path, const std::string& request) {
   const SocketAddress address = unix_address(path);
   const Fd socket(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
   if (!socket || ::connect(socket.get(), address.get(), address.size) != 0) return std::nullopt;
   set_socket_timeouts(socket.get());
-  send_text(socket.get(), question);
+  send_text(socket.get(), request);
   ::shutdown(socket.get(), SHUT_WR);
   return read_text(socket.get());
 }

@@ -24,7 +24,7 @@ std::vector<float> mean_squares(const SparseSpans& data, std::span<const uint32_
 
 // Returns an estimate of how many features carry the same information: 1 if they are independent,
 // and 30 for 30 copies of one.
-float features_alike(const SparseSpans& data, std::span<const uint32_t> examples,
-                     uint32_t features);
+float feature_redundancy(const SparseSpans& data, std::span<const uint32_t> examples,
+                         uint32_t features);
 
 }  // namespace hemiola

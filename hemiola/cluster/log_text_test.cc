@@ -1,17 +1,17 @@
-#include "hemiola/cluster/why.h"
+#include "hemiola/cluster/log_text.h"
 
 #include <gtest/gtest.h>
 
 namespace hemiola {
 namespace {
 
-TEST(Why, Times_have_one_decimal_at_most) {
+TEST(LogText, Times_have_one_decimal_at_most) {
   EXPECT_EQ(text_of(seconds(12.34)), "12.3 s");
   EXPECT_EQ(text_of(seconds(60)), "60 s");
   EXPECT_EQ(text_of(milliseconds(40)), "0 s");
 }
 
-TEST(Why, Up_to_four_nodes_are_listed_and_the_rest_are_counted) {
+TEST(LogText, Up_to_four_nodes_are_listed_and_the_rest_are_counted) {
   const std::vector<NodeId> nodes = {NodeId{1}, NodeId{2}, NodeId{3}, NodeId{5}, NodeId{7}};
   EXPECT_EQ(names_of(std::span(nodes).first(1)), "node 1");
   EXPECT_EQ(names_of(std::span(nodes).first(2)), "nodes 1 and 2");
@@ -19,7 +19,7 @@ TEST(Why, Up_to_four_nodes_are_listed_and_the_rest_are_counted) {
   EXPECT_EQ(names_of(nodes), "nodes 1, 2, 3, 5 and 1 more");
 }
 
-TEST(Why, Workers_are_named_with_their_nodes) {
+TEST(LogText, Workers_are_named_with_their_nodes) {
   Membership membership;
   membership.members = {{NodeId{0}, "", 2, WorkerId{0}}, {NodeId{1}, "", 3, WorkerId{2}}};
   const std::vector<WorkerId> all = {WorkerId{0}, WorkerId{1}, WorkerId{2}, WorkerId{3},

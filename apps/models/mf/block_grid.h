@@ -1,4 +1,4 @@
-// Divides (*cuts*) the ratings for matrix factorisation (Mf) into a grid of blocks, with one block
+// Divides the ratings for matrix factorisation (Mf) into a grid of blocks, with one block
 // for each pair of a group of users and a group of items.
 //
 // Blocks in different rows and different columns of the grid share no parameters, so workers can
@@ -24,12 +24,12 @@ struct RatingSpans {
   size_t size() const { return values.size(); }
 };
 
-class MfCut {
+class MfBlockGrid {
  public:
   // Copies the ratings into user_groups x item_groups blocks. The order of ratings within a block
   // depends on the seed.
   // REQUIRES: this object has no blocks yet.
-  void cut(const RatingSpans& ratings, uint32_t user_groups, uint32_t item_groups, uint64_t seed);
+  void build(const RatingSpans& ratings, uint32_t user_groups, uint32_t item_groups, uint64_t seed);
 
   // Lists the members that are stored in the on-disk cache of parsed data.
   template <class Fields>  // DataFields (data/cache/data_cache.h)

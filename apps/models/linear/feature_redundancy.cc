@@ -1,4 +1,4 @@
-#include "models/linear/together.h"
+#include "models/linear/feature_redundancy.h"
 
 #include <algorithm>
 #include <cmath>
@@ -119,8 +119,8 @@ std::vector<float> mean_squares(const SparseSpans& data, std::span<const uint32_
   return squares;
 }
 
-float features_alike(const SparseSpans& data, std::span<const uint32_t> examples,
-                     uint32_t features) {
+float feature_redundancy(const SparseSpans& data, std::span<const uint32_t> examples,
+                         uint32_t features) {
   const std::vector<uint32_t> uses = uses_in(data, examples, features);
   return std::max({1.0F, frequent_feature_redundancy(data, examples, uses),
                    rare_feature_redundancy(data, examples, uses)});

@@ -1,4 +1,4 @@
-#include "models/mf/cut.h"
+#include "models/mf/block_grid.h"
 
 #include <algorithm>
 #include <cmath>
@@ -8,8 +8,8 @@
 
 namespace hemiola {
 
-void MfCut::cut(const RatingSpans& ratings, uint32_t user_groups, uint32_t item_groups,
-                uint64_t seed) {
+void MfBlockGrid::build(const RatingSpans& ratings, uint32_t user_groups, uint32_t item_groups,
+                        uint64_t seed) {
   user_groups_ = user_groups;
   item_groups_ = item_groups;
   ratings_.resize(ratings.size());

@@ -11,16 +11,16 @@
 
 namespace hemiola::net {
 
-// The server's side. A *question* is the text of a request.
-class Questions {
+// The server's side.
+class RequestServer {
  public:
   // Listens at the Unix socket `path`, and removes it on destruction. Throws Error.
-  explicit Questions(const std::string& path);
-  ~Questions();
-  Questions(const Questions&) = delete;
-  Questions& operator=(const Questions&) = delete;
+  explicit RequestServer(const std::string& path);
+  ~RequestServer();
+  RequestServer(const RequestServer&) = delete;
+  RequestServer& operator=(const RequestServer&) = delete;
 
-  int fd() const { return listener_.get(); }  // readable when a question waits
+  int fd() const { return listener_.get(); }  // readable when a request waits
   // Answers all pending requests, each with what `answer` returns for its text. A client that sends
   // nothing delays this by up to 2 s.
   void serve(const std::function<std::string(const std::string&)>& answer);
@@ -30,8 +30,8 @@ class Questions {
   Fd listener_;
 };
 
-// The client's side: sends `question` and returns the answer. Returns nullopt if nobody listens at
+// The client's side: sends `request` and returns the answer. Returns nullopt if nobody listens at
 // `path`, and an empty string if no answer came within 2 s.
-std::optional<std::string> ask(const std::string& path, const std::string& question);
+std::optional<std::string> send_request(const std::string& path, const std::string& request);
 
 }  // namespace hemiola::net

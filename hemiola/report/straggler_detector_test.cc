@@ -1,4 +1,4 @@
-#include "hemiola/report/stalls.h"
+#include "hemiola/report/straggler_detector.h"
 
 #include <gtest/gtest.h>
 
