@@ -69,8 +69,8 @@ def print_table(rows, before):
 
 
 def main():
-    parser = argparse.ArgumentParser(description="runs benches against their budgets")
-    parser.add_argument("names", nargs="*", help="benches to run; all unless given")
+    parser = argparse.ArgumentParser(description="checks benchmarks against their budgets")
+    parser.add_argument("names", nargs="*", help="the benchmarks to run (default: all)")
     parser.add_argument("--build", default="build", help="build directory, default: build")
     args = parser.parse_args()
     folder = ROOT / args.build / "bench"
@@ -78,8 +78,8 @@ def main():
         p for p in folder.glob("*") if p.is_file() and p.stat().st_mode & 0o100)
     missing = [p for p in programs if not p.is_file()]
     if missing or not programs:
-        sys.exit(f"compare.py: no bench {missing[0] if missing else folder}; "
-                 "build them first: scripts/build.sh")
+        sys.exit(f"compare.py: no benchmark {missing[0] if missing else folder}; build them first: "
+                 "scripts/build.sh")
     RESULTS.mkdir(exist_ok=True)
     before, rows, failed = previous_results(), [], []
     for program in programs:
@@ -93,7 +93,8 @@ def main():
     failed += [f"{name} misses its budget" for name, *_, is_met in rows if not is_met]
     for line in failed:
         print(line)
-    print(f"{len(rows) - sum(not r[-1] for r in rows)} within budget, {len(failed)} to look at")
+    print(f"{len(rows) - sum(not r[-1] for r in rows)} within budget, {len(failed)} missed or "
+          "failed")
     return 1 if failed else 0
 
 

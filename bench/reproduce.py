@@ -50,21 +50,24 @@ def publish(name, finding):
     page, matches = re.subn(f"(?s)<!-- {name} -->.*?(?=<!-- end -->)", lambda _: section,
                             PAGE.read_text(encoding="utf-8"))
     if matches != 1:
-        raise ExperimentError(f"{PAGE} must have <!-- {name} --> once, and <!-- end --> behind it")
+        raise ExperimentError(f"{PAGE} must have <!-- {name} --> once, followed by <!-- end -->")
     PAGE.write_text(page, encoding="utf-8")
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("works", nargs="*", help=f"of {', '.join(EXPERIMENTS)}; else all")
+    parser.add_argument("works", nargs="*",
+                        help=f"the experiments to run, from {', '.join(EXPERIMENTS)} (default: "
+                             "all)")
     parser.add_argument("--search", action="store_true",
-                        help="first search the best rates, and write them into the job files")
+                        help="first search for the best learning rates, and write them into the "
+                             "job files")
     parser.add_argument("--data", type=Path, default=ROOT.parent / "shared" / "data",
                         help="folder with kos/, mnist/ and cifar10/")
     parser.add_argument("--program", type=Path, default=ROOT / "build" / "hemiola")
     args = parser.parse_args()
     for name in set(args.works) - set(EXPERIMENTS):
-        parser.error(f"there is no work `{name}`; choose from {', '.join(EXPERIMENTS)}")
+        parser.error(f"there is no experiment `{name}`; choose from {', '.join(EXPERIMENTS)}")
     lab = Lab(args.program, ROOT / "bench-results" / "reproduction", args.data.resolve(),
               search=args.search)
     as_expected = True

@@ -7,7 +7,7 @@ cd "$(dirname "$0")/.."
 begin="$(date +%s)"
 stage() { echo "[$(($(date +%s) - begin)) s] $*"; }
 
-stage "1/4 install what is missing"
+stage "1/4 install missing packages"
 scripts/setup.sh
 stage "2/4 compile the program"
 scripts/build.sh hemiola

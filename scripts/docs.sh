@@ -13,7 +13,7 @@ case "${1:-}" in
   "") set -- build --site-dir "$built/site" ;;
   --serve) set -- serve ;;
   *)
-    echo "docs.sh: unknown argument '$1'; write --serve or nothing" >&2
+    echo "docs.sh: unknown argument '$1'; the only option is --serve" >&2
     exit 2
     ;;
 esac

@@ -47,8 +47,10 @@ def main():
     parser.add_argument("out", type=pathlib.Path, help="the PNG file to write")
     parser.add_argument("--dark", action="store_true", help="use the dark theme")
     parser.add_argument("--whole", action="store_true", help="show the whole page")
-    parser.add_argument("--width", type=int, default=1100, help="of the window (default: 1100)")
-    parser.add_argument("--program", default=ROOT / "build" / "hemiola", help="the hemiola to use")
+    parser.add_argument("--width", type=int, default=1100,
+                        help="the width of the window in pixels (default: 1100)")
+    parser.add_argument("--program", default=ROOT / "build" / "hemiola",
+                        help="the path of the hemiola executable")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder:
         page = pathlib.Path(folder) / "report.html"

@@ -26,13 +26,13 @@ case "${1:-}" in
   --browser) packages="$packages $tests $browser" ;;
   --dev) packages="$packages $tests $dev" ;;
   *)
-    echo "setup.sh: unknown argument '$1'; write --python, --tests, --browser or --dev" >&2
+    echo "setup.sh: unknown argument '$1'; use --python, --tests, --browser or --dev" >&2
     exit 2
     ;;
 esac
 
 if ! command -v dpkg-query >/dev/null; then
-  echo "setup.sh: this system has no dpkg. Install by hand what stands for:" $packages >&2
+  echo "setup.sh: this system has no dpkg. Install the equivalents of these packages:" $packages >&2
   exit 1
 fi
 missing=""

@@ -22,7 +22,7 @@ case "${1:-}" in
     set --
     ;;
   *)
-    echo "test.sh: unknown argument '$1'; write --all or nothing" >&2
+    echo "test.sh: unknown argument '$1'; the only option is --all" >&2
     exit 2
     ;;
 esac

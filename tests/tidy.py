@@ -69,7 +69,8 @@ BANNED_CALLS = [
      r"hemiola/(net/|launch/|report/(event_stream|terminal_listener)|runtime/emergency_checkpoint)"
      r"|apps/(cli/training_commands|trainer/trainer)\.cc",
      "take `now` as an argument or ask the WorkerPort"),
-    ("a random device or generator of the library", r"\bstd::(random_device|mt19937\w*)|\bs?rand\(",
+    ("a random device or a standard library generator",
+     r"\bstd::(random_device|mt19937\w*)|\bs?rand\(",
      r"hemiola/net/", "take a seed and use core/random.h"),
     ("a thread", r"\bstd::j?thread\b(?!::)|\bstd::async\b|\bpthread_create\b",
      r"hemiola/(net/|runtime/(real_node|preparation)\.|storage/background\.|report/terminal_)"
@@ -87,47 +88,47 @@ HEAVY_HEADERS = ["CLI/", "toml++/", "spdlog/"]
 # Source files that may lack a header or a test (see has_companion_file), each with the reason.
 EXCEPTIONS = {
     "apps/cli/program.cc": "the whole program: tests/cli/command_line_test.py",
-    "apps/cli/training_commands.cc": "whole commands: tests/cli",
+    "apps/cli/training_commands.cc": "complete commands: tests/cli",
     "apps/data/options.cc": "settings: job/job_test.cc",
-    "apps/models/list.cc": "what it lists is in job/job_test.cc",
+    "apps/models/list.cc": "the list of models: job/job_test.cc",
     "apps/models/model.cc": "one function that job/load_vectors_test.cc uses",
     "apps/models/predictor.cc": "needs saved models: cli/predict_test.cc",
-    "apps/tune/tune.cc": "needs jobs that learn: tests/cli/tune_test.py",
+    "apps/tune/tune.cc": "needs training jobs: tests/cli/tune_test.py",
     "hemiola/average/groups/controller.cc":
         "needs its members: tests/averaging/average_groups_test.cc",
     "hemiola/average/groups/groups.cc":
-        "needs a job around it: tests/averaging/average_groups_test.cc",
+        "tested in a job: tests/averaging/average_groups_test.cc",
     "hemiola/average/groups/member.cc":
         "needs its controller: tests/averaging/average_groups_test.cc",
     "hemiola/average/groups/trade.cc":
         "a part of GroupController: tests/averaging/average_groups_test.cc",
-    "hemiola/average/leaver.cc": "half of mean_at_start_test.cc",
+    "hemiola/average/leaver.cc": "tested in mean_at_start_test.cc",
     "hemiola/average/replicas/options.cc": "settings: job/sync_test.cc",
     "hemiola/average/replicas/strategy.cc":
-        "needs a job around it: tests/averaging/average_mean_test.cc",
+        "tested in a job: tests/averaging/average_mean_test.cc",
     "hemiola/average/schemes/chunk_exchange.cc":
-        "needs a job around it: tests/averaging/average_chunks_test.cc",
+        "tested in a job: tests/averaging/average_chunks_test.cc",
     "hemiola/average/schemes/diloco.cc":
-        "needs a job around it: tests/averaging/average_diloco_test.cc",
+        "tested in a job: tests/averaging/average_diloco_test.cc",
     "hemiola/average/schemes/gossip.cc":
-        "needs a job around it: tests/averaging/average_gossip_test.cc",
+        "tested in a job: tests/averaging/average_gossip_test.cc",
     "hemiola/average/schemes/mean_in_place.cc":
-        "needs a job around it: tests/averaging/average_borrowed_test.cc",
+        "tested in a job: tests/averaging/average_borrowed_test.cc",
     "hemiola/average/schemes/mean_rounds.cc":
-        "needs a job around it: tests/averaging/average_mean_test.cc",
+        "tested in a job: tests/averaging/average_mean_test.cc",
     "hemiola/average/schemes/merging.cc":
-        "needs a job around it: tests/averaging/average_merge_test.cc",
+        "tested in a job: tests/averaging/average_merge_test.cc",
     "hemiola/average/schemes/pushsum.cc":
-        "needs a job around it: tests/averaging/average_pushsum_test.cc",
+        "tested in a job: tests/averaging/average_pushsum_test.cc",
     "hemiola/average/state_machine.cc":
-        "needs a job around it: tests/averaging/average_mean_test.cc",
+        "tested in a job: tests/averaging/average_mean_test.cc",
     "hemiola/cluster/link_monitor.cc": "a part of the state machine: scenario_test.cc",
     "hemiola/cluster/membership_planner.cc": "a part of the state machine: scenario_test.cc",
     "hemiola/cluster/work_coordinator.cc": "a part of the state machine: scenario_test.cc",
     "hemiola/cluster/worker_calls.cc": "a part of the state machine: scenario_test.cc",
     "hemiola/config/scheme.cc": "one of the settings of job/sync_test.cc",
-    "hemiola/config/written_settings.cc": "engine_settings_test.cc",
-    "hemiola/core/error.cc": "exit_status_test.cc",
+    "hemiola/config/written_settings.cc": "tested in engine_settings_test.cc",
+    "hemiola/core/error.cc": "tested in exit_status_test.cc",
     "hemiola/launch/job_result.cc": "a part of the supervisor: supervisor_test.cc",
     "hemiola/launch/node_place.cc": "a part of the supervisor: supervisor_test.cc",
     "hemiola/launch/node_process.cc": "a part of the supervisor: supervisor_test.cc",
@@ -140,50 +141,52 @@ EXCEPTIONS = {
     "hemiola/net/membership/membership_frames.cc": "a part of the store: membership_store_test.cc",
     "hemiola/net/membership/membership_server.cc": "a part of the store: membership_store_test.cc",
     "hemiola/launch/this_process.cc": "needs real processes: tests/cli/verdict_test.py",
-    "hemiola/record/node_recorder.cc": "needs a job around it: tests/runs/record_survival_test.cc",
+    "hemiola/record/node_recorder.cc": "tested in a job: tests/runs/record_survival_test.cc",
     "hemiola/record/node_totals.cc": "a part of the diagnosis: diagnosis_test.cc",
-    "hemiola/record/state_machine.cc": "needs a job around it: tests/runs/record_survival_test.cc",
+    "hemiola/record/state_machine.cc": "tested in a job: tests/runs/record_survival_test.cc",
     "hemiola/report/event_stream.cc": "its header is events.h",
-    "hemiola/report/terminal_listener.cc": "in events.h and event_stream_test.cc",
+    "hemiola/report/terminal_listener.cc": "its header is events.h: event_stream_test.cc",
     "hemiola/runtime/simulate.cc": "its header is run.h",
-    "hemiola/sim/worker.cc": "lives in a World only: world_test.cc",
-    "hemiola/steps/chunked_sum.cc": "needs a job around it: tests/steps",
-    "hemiola/steps/coordinator.cc": "needs a job around it: tests/steps",
-    "hemiola/steps/fixed_point.cc": "accumulator_test.cc",
-    "hemiola/steps/meeting.cc": "needs a job around it: tests/steps",
-    "hemiola/steps/messages.cc": "needs a job around it: tests/steps",
-    "hemiola/steps/state_machine.cc": "needs a job around it: tests/steps",
-    "hemiola/steps/state_transfer.cc": "needs a job around it: tests/steps",
-    "hemiola/steps/sum_simd.cc": "accumulator_test.cc",
-    "hemiola/table/access/call_poster.cc": "needs peers: tests/tables/table_survival_test.cc",
-    "hemiola/table/access/rotated_access.cc": "needs peers: tests/tables/placement_sweep_test.cc",
-    "hemiola/table/access/row_access.cc": "needs peers: tests/tables/sweep_test.cc",
-    "hemiola/table/cache/cache_evictor.cc": "needs peers: tests/tables/table_scale_test.cc",
-    "hemiola/table/cache/row_cache.cc": "needs peers: tests/tables/table_scale_test.cc",
-    "hemiola/table/cache/row_fetcher.cc": "needs peers: tests/tables/sweep_test.cc",
-    "hemiola/table/cache/update_sender.cc": "needs peers: tests/tables/table_coding_test.cc",
-    "hemiola/table/client.cc": "needs peers: tests/tables/sweep_test.cc",
-    "hemiola/table/clock_tree.cc": "needs peers: tests/tables/sweep_test.cc",
-    "hemiola/table/node_table.cc": "needs peers: tests/tables/table_survival_test.cc",
-    "hemiola/table/owner/push_applier.cc": "needs peers: tests/tables/sweep_test.cc",
-    "hemiola/table/owner/row_server.cc": "needs peers: tests/tables/placement_sweep_test.cc",
-    "hemiola/table/recovery/handover.cc": "needs peers: tests/tables/table_survival_test.cc",
-    "hemiola/table/recovery/lost_rows.cc": "needs peers: tests/tables/table_survival_test.cc",
-    "hemiola/table/recovery/recovery.cc": "needs peers: tests/tables/table_survival_test.cc",
-    "hemiola/table/recovery/snapshot.cc": "needs peers: tests/tables/table_survival_test.cc",
-    "hemiola/table/rotation/rotated_backups.cc": "needs peers: tests/tables/table_survival_test.cc",
-    "hemiola/table/rotation/rotation.cc": "needs peers: tests/tables/placement_sweep_test.cc",
-    "hemiola/table/row_service.cc": "needs peers: tests/tables/placement_sweep_test.cc",
-    "hemiola/table/safe_points.cc": "needs peers: tests/tables/table_survival_test.cc",
-    "hemiola/table/state_machine.cc": "needs peers: tests/tables/sweep_test.cc",
-    "hemiola/table/worker_calls.cc": "needs peers: tests/tables/sweep_test.cc",
+    "hemiola/sim/worker.cc": "runs only inside a World: world_test.cc",
+    "hemiola/steps/chunked_sum.cc": "tested in a job: tests/steps",
+    "hemiola/steps/coordinator.cc": "tested in a job: tests/steps",
+    "hemiola/steps/fixed_point.cc": "tested in accumulator_test.cc",
+    "hemiola/steps/meeting.cc": "tested in a job: tests/steps",
+    "hemiola/steps/messages.cc": "tested in a job: tests/steps",
+    "hemiola/steps/state_machine.cc": "tested in a job: tests/steps",
+    "hemiola/steps/state_transfer.cc": "tested in a job: tests/steps",
+    "hemiola/steps/sum_simd.cc": "tested in accumulator_test.cc",
+    "hemiola/table/access/call_poster.cc": "needs other nodes: tests/tables/table_survival_test.cc",
+    "hemiola/table/access/rotated_access.cc":
+        "needs other nodes: tests/tables/placement_sweep_test.cc",
+    "hemiola/table/access/row_access.cc": "needs other nodes: tests/tables/sweep_test.cc",
+    "hemiola/table/cache/cache_evictor.cc": "needs other nodes: tests/tables/table_scale_test.cc",
+    "hemiola/table/cache/row_cache.cc": "needs other nodes: tests/tables/table_scale_test.cc",
+    "hemiola/table/cache/row_fetcher.cc": "needs other nodes: tests/tables/sweep_test.cc",
+    "hemiola/table/cache/update_sender.cc": "needs other nodes: tests/tables/table_coding_test.cc",
+    "hemiola/table/client.cc": "needs other nodes: tests/tables/sweep_test.cc",
+    "hemiola/table/clock_tree.cc": "needs other nodes: tests/tables/sweep_test.cc",
+    "hemiola/table/node_table.cc": "needs other nodes: tests/tables/table_survival_test.cc",
+    "hemiola/table/owner/push_applier.cc": "needs other nodes: tests/tables/sweep_test.cc",
+    "hemiola/table/owner/row_server.cc": "needs other nodes: tests/tables/placement_sweep_test.cc",
+    "hemiola/table/recovery/handover.cc": "needs other nodes: tests/tables/table_survival_test.cc",
+    "hemiola/table/recovery/lost_rows.cc": "needs other nodes: tests/tables/table_survival_test.cc",
+    "hemiola/table/recovery/recovery.cc": "needs other nodes: tests/tables/table_survival_test.cc",
+    "hemiola/table/recovery/snapshot.cc": "needs other nodes: tests/tables/table_survival_test.cc",
+    "hemiola/table/rotation/rotated_backups.cc":
+        "needs other nodes: tests/tables/table_survival_test.cc",
+    "hemiola/table/rotation/rotation.cc": "needs other nodes: tests/tables/placement_sweep_test.cc",
+    "hemiola/table/row_service.cc": "needs other nodes: tests/tables/placement_sweep_test.cc",
+    "hemiola/table/safe_points.cc": "needs other nodes: tests/tables/table_survival_test.cc",
+    "hemiola/table/state_machine.cc": "needs other nodes: tests/tables/sweep_test.cc",
+    "hemiola/table/worker_calls.cc": "needs other nodes: tests/tables/sweep_test.cc",
     "hemiola/table/options/options.cc": "rotated tables: table/table_set_test.cc",
     "hemiola/table/store/partition.cc": "a part of RowStore: row_store_test.cc",
     "hemiola/transfer/calls.cc": "two messages that machine_test.cc sends",
 }
 # Files in pure folders that may have catch blocks, each with the reason.
 CATCHES = {
-    "hemiola/core/node_core.cc": "a value that is not finite is found deep inside a machine",
+    "hemiola/core/node_core.cc": "non-finite values are detected deep inside a state machine",
     "hemiola/average/state_machine.cc": "a malformed message is dropped with a log line",
     "hemiola/table/access/call_poster.cc": "its destructor waits for calls that may fail",
 }
@@ -201,10 +204,10 @@ LOCKS = {
 
 # Files that may have mutable static variables, each with the reason.
 STATICS = {
-    "apps/cli/training_commands.cc": "what a signal handler sees has no owner",
-    "hemiola/core/memory/bytes.cc": "like malloc, it serves whoever makes a message",
-    "hemiola/net/socket.cc": "what a handler of fork() sees has no owner",
-    "hemiola/net/stop_signals.cc": "what a handler of a signal sees has no owner",
+    "apps/cli/training_commands.cc": "a signal handler can only access global state",
+    "hemiola/core/memory/bytes.cc": "a process-wide allocator for messages, like malloc",
+    "hemiola/net/socket.cc": "a fork() handler can only access global state",
+    "hemiola/net/stop_signals.cc": "a signal handler can only access global state",
 }
 
 CPP_SUFFIXES = (".h", ".cc")
@@ -332,8 +335,8 @@ def function_length(files):
             continue
         for first, last in spans:
             if last - first + 1 > FUNCTION_LINES:
-                yield f.path, first, (f"a function of {last - first + 1} lines; give its parts "
-                                      f"names so that none passes {FUNCTION_LINES}")
+                yield f.path, first, (f"a function of {last - first + 1} lines; split it into "
+                                      f"functions of at most {FUNCTION_LINES} lines")
 
 
 def layer_violation(f, target):
@@ -343,7 +346,7 @@ def layer_violation(f, target):
         return f"a public header includes {target}, which is not installed"
     if not f.path.startswith("apps/"):
         if target.startswith("apps/"):
-            return f"the engine includes {target}; it must not know any application"
+            return f"the engine includes {target}; it must not depend on an application"
         if folder in ("net", "sim") and f.folder == "runtime" and not f.is_test:
             return None if DRIVERS.fullmatch(f.path) else f"only a driver may include {folder}"
         allowed = ENGINE_LAYERS[f.folder] + ["api"]
@@ -355,7 +358,7 @@ def layer_violation(f, target):
         return f"an application includes {target}; use the public headers in include/hemiola"
     if folder in allowed + [f.folder]:
         return None
-    return f"{f.folder} includes {folder}; it may only see {', '.join(allowed) or 'the API'}"
+    return f"{f.folder} includes {folder}; it may only include {', '.join(allowed) or 'the API'}"
 
 
 def layers(files):
@@ -363,7 +366,7 @@ def layers(files):
         if not f.folder:
             continue
         if f.folder not in (APPLICATION_LAYERS if f.path.startswith("apps/") else ENGINE_LAYERS):
-            yield f.path, 1, f"folder {f.folder} is in no layer of tests/tidy.py; give it a place"
+            yield f.path, 1, f"folder {f.folder} is not in any layer; add it in tests/tidy.py"
             continue
         for number, name in f.includes():
             target = included_file(name, files)
@@ -377,7 +380,7 @@ def include_paths(files):
             continue
         for number, name in f.includes():
             if name.startswith('"') and not included_file(name, files):
-                yield f.path, number, f'{name} is no file of ours; write "hemiola/folder/file.h"'
+                yield f.path, number, f'{name} is not a project file; write "hemiola/folder/file.h"'
         if f.suffix == ".h" and "#pragma once" not in f.text:
             yield f.path, 1, "no include guard; write #pragma once after the opening comment"
 
@@ -387,10 +390,10 @@ def purity(files):
         if f.folder in PURE and not f.is_test:
             for number, name in f.includes():
                 if IMPURE_HEADERS.fullmatch(name) and not (f.path in LOCKS and "mutex" in name):
-                    yield f.path, number, (f"{f.folder} includes {name}; it is pure: take time, "
-                                           "chance and data as arguments")
+                    yield f.path, number, (f"{f.folder} includes {name}; pure code must take "
+                                           "time, randomness and data as arguments")
             for number in [] if f.path in CATCHES else f.matches(r"\bcatch\s*\("):
-                yield f.path, number, "a catch block; failures are data here: hand them on"
+                yield f.path, number, "a catch block in pure code; return failures as values"
 
 
 def banned_calls(files):
@@ -407,7 +410,7 @@ def ownership(files):
     for f in files.values():
         if f.is_cpp:
             for number in f.matches(r"(?<!<)\bnew\b|(?<!=)(?<!= )\bdelete\b(?!;)"):
-                yield f.path, number, "new or delete; let unique_ptr or a container own it"
+                yield f.path, number, "new or delete; use unique_ptr or a container"
 
 
 def mutable_statics(files):
@@ -421,7 +424,7 @@ def mutable_statics(files):
     for f in files.values():
         if f.is_cpp and f.folder and f.path not in STATICS:
             for number in sorted(set(f.matches(inner)) | set(f.matches(outer))):
-                yield f.path, number, "a variable that nobody owns; own it where main sees it"
+                yield f.path, number, "a mutable static or global variable; pass it explicitly"
 
 
 def has_companion_file(stem, ending, files):
@@ -452,11 +455,11 @@ def companions(files):
         if missing and f.path in EXCEPTIONS:
             unused_exceptions.discard(f.path)
         elif missing:
-            yield f.path, 1, (f"{' and '.join(missing)} missing; write it, or a line in EXCEPTIONS "
-                              "of tests/tidy.py that says why not")
+            yield f.path, 1, (f"{' and '.join(missing)} missing; add it, or give a reason in "
+                              "EXCEPTIONS in tests/tidy.py")
     if "tests/tidy.py" in files:
         for path in sorted(unused_exceptions):
-            yield "tests/tidy.py", 1, f"{path} is no exception any more; take its line out"
+            yield "tests/tidy.py", 1, f"{path} no longer needs an exception; remove its entry"
 
 
 def unused_headers(files):
@@ -464,7 +467,7 @@ def unused_headers(files):
                 for _, name in f.includes()}
     for f in files.values():
         if f.suffix == ".h" and f.path not in included and f.path != "include/hemiola/hemiola.h":
-            yield f.path, 1, "nobody includes this header; use it or take it out"
+            yield f.path, 1, "this header is not included anywhere; use it or remove it"
 
 
 def heavy_headers(files):
@@ -478,15 +481,15 @@ def heavy_headers(files):
     for (heavy, _), paths in users.items():
         headers = [p for p in paths if p.endswith(".h")]
         for path in headers or sorted(paths)[1:]:
-            yield path, paths[path], (f"{heavy} here too; it costs seconds to compile: include it "
-                                      "in one source file and give that a plain interface")
+            yield path, paths[path], (f"{heavy} is slow to compile; include it in only one "
+                                      "source file per folder, behind a simple interface")
 
 
 def leftover_marks(files):
     for f in files.values():
         for number, line in enumerate(f.lines, 1):
             if re.search(r"\b(FIX" r"ME|TO" r"DO|XX" r"X|HA" r"CK)\b", line):
-                yield f.path, number, "a leftover mark; do it, or say in words why it is not done"
+                yield f.path, number, "a leftover marker; resolve it, or explain why it remains"
 
 
 def local_paths_and_review_remarks(files):
@@ -496,9 +499,9 @@ def local_paths_and_review_remarks(files):
     for f in files.values():
         for number, line in enumerate(f.lines, 1):
             if re.search(paths, line):
-                yield f.path, number, "a path of one machine; make it relative or an option"
+                yield f.path, number, "a machine-specific path; make it relative or an option"
             if f.path not in ("tests/tidy.py", "tests/tidy_test.py") and re.search(words, line):
-                yield f.path, number, "talk about the change; that belongs in the commit message"
+                yield f.path, number, "a remark to a reviewer; move it to the commit message"
 
 
 def anchors(text):
@@ -520,9 +523,9 @@ def dead_links(files, root):
             path = (root / f.path).parent / target if target else root / f.path
             number = text.count("\n", 0, found.start()) + 1
             if not path.exists():
-                yield f.path, number, f"a dead link to {target}; name a file that is here"
+                yield f.path, number, f"a dead link to {target}; link to an existing file"
             elif anchor and path.suffix == ".md" and anchor not in anchors(path.read_text()):
-                yield f.path, number, f"a dead link to #{anchor}; no heading there reads so"
+                yield f.path, number, f"a dead link to #{anchor}; no such heading exists"
 
 
 def test_names(files):
@@ -551,7 +554,7 @@ def main(args):
     count, found = complaints(root)
     for path, number, text in found:
         print(f"{path}:{number}: {text}")
-    print(f"tidy: {count} files, {len(found)} to mend")
+    print(f"tidy: {count} files checked, violations: {len(found)}")
     return 1 if found else 0
 
 

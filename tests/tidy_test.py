@@ -29,14 +29,14 @@ BAD = {
         "bench/a.cc:3: a function of 72 lines"),
     "a long Python function": (
         "bench/a.py", "def f():\n" + "    x = 1\n" * 70, "bench/a.py:1: a function of 71 lines"),
-    "a folder without a place": ("hemiola/utils/a.h", GUARD, "utils is in no layer"),
+    "a folder without a place": ("hemiola/utils/a.h", GUARD, "utils is not in any layer"),
     "a relative include": (
-        "hemiola/core/a.h", GUARD + '#include "types.h"\n', '"types.h" is no file of ours'),
+        "hemiola/core/a.h", GUARD + '#include "types.h"\n', '"types.h" is not a project file'),
     "no include guard": ("hemiola/core/a.h", "struct A;\n", "no include guard"),
     "a thread in a pure folder": (
-        "hemiola/table/a.h", GUARD + "#include <thread>\n", "table includes <thread>; it is pure"),
+        "hemiola/table/a.h", GUARD + "#include <thread>\n", "table includes <thread>; pure code"),
     "a socket in a pure folder": (
-        "hemiola/cluster/a.h", GUARD + "#include <sys/socket.h>\n", "it is pure"),
+        "hemiola/cluster/a.h", GUARD + "#include <sys/socket.h>\n", "pure code must take"),
     "a catch block in a machine": (
         "hemiola/cluster/a.h", GUARD + "void f() {\n  try {\n  } catch (int) {\n  }\n}\n",
         "hemiola/cluster/a.h:4: a catch block"),
@@ -54,19 +54,21 @@ BAD = {
     "delete": ("bench/a.cc", "void f(int* x) { delete x; }\n", "bench/a.cc:1: new or delete"),
     "a static variable": (
         "hemiola/net/a.h", GUARD + "int f() {\n  static int calls = 0;\n  return ++calls;\n}\n",
-        "hemiola/net/a.h:3: a variable that nobody owns"),
+        "hemiola/net/a.h:3: a mutable static or global variable"),
     "a thread_local variable": (
-        "hemiola/net/a.h", GUARD + "thread_local int calls;\n", "a variable that nobody owns"),
+        "hemiola/net/a.h", GUARD + "thread_local int calls;\n", "a mutable static or global"),
     "a global variable": (
-        "hemiola/net/a.h", GUARD + "std::vector<int> all;\n", "a variable that nobody owns"),
+        "hemiola/net/a.h", GUARD + "std::vector<int> all;\n", "a mutable static or global"),
     "a source without header": ("apps/data/a.cc", "", "apps/data/a.h and"),
     "a source without test": ("apps/data/a.cc", "", "apps/data/a_test.cc missing"),
-    "an unused header": ("apps/data/a.h", GUARD, "nobody includes this header"),
+    "an unused header": ("apps/data/a.h", GUARD, "this header is not included anywhere"),
     "a costly header in a header": (
-        "apps/job/a.h", GUARD + "#include <toml++/toml.h>\n", "toml++/ here too"),
-    "a leftover mark": ("bench/a.cc", "// TO" "DO: more\n", "bench/a.cc:1: a leftover mark"),
-    "a path of one machine": ("docs/a.md", "See /ho" "me/me/x.\n", "docs/a.md:1: a path of one"),
-    "talk": ("docs/a.md", "Done as req" "uested.\n", "docs/a.md:1: talk about the change"),
+        "apps/job/a.h", GUARD + "#include <toml++/toml.h>\n", "toml++/ is slow to compile"),
+    "a leftover marker": ("bench/a.cc", "// TO" "DO: more\n", "bench/a.cc:1: a leftover marker"),
+    "a machine-specific path": (
+        "docs/a.md", "See /ho" "me/me/x.\n", "docs/a.md:1: a machine-specific path"),
+    "a remark to a reviewer": (
+        "docs/a.md", "Done as req" "uested.\n", "docs/a.md:1: a remark to a reviewer"),
     "a dead link": ("docs/a.md", "\n[x](b.md)\n", "docs/a.md:2: a dead link to b.md"),
     "a dead anchor": ("docs/a.md", "# One\n[x](#two)\n", "docs/a.md:2: a dead link to #two"),
     "a test name that says nothing": ("tests/a_test.cc", "TEST(A, Works) {}\n", "write a sentence"),
@@ -83,7 +85,7 @@ def test_a_bad_snippet_is_reported(what, tmp_path):
 # A file, the path of what it includes, and the complaint.
 FORBIDDEN_INCLUDES = [
     ("hemiola/net/a.h", "hemiola/table/client.h", "net includes table"),
-    ("hemiola/core/a.h", "hemiola/net/node.h", "core includes net; it may only see kernels"),
+    ("hemiola/core/a.h", "hemiola/net/node.h", "core includes net; it may only include kernels"),
     ("hemiola/runtime/worker.h", "hemiola/net/node.h", "only a driver may include net"),
     ("hemiola/runtime/a_test.cc", "apps/job/job.h", "the engine includes apps/job/job.h"),
     ("include/hemiola/run.h", "hemiola/runtime/worker.h", "which is not installed"),
@@ -105,14 +107,14 @@ def test_the_second_source_with_a_costly_header_is_reported(tmp_path):
         "apps/job/b.cc": "#include <toml++/toml.h>\n",
     })
     assert [line for line in found if "toml++" in line] == [
-        "apps/job/b.cc:1: toml++/ here too; it costs seconds to compile: include it in one "
-        "source file and give that a plain interface"]
+        "apps/job/b.cc:1: toml++/ is slow to compile; include it in only one source file per "
+        "folder, behind a simple interface"]
 
 
 def test_an_exception_that_is_no_longer_needed_is_reported(tmp_path, monkeypatch):
     monkeypatch.setattr(tidy, "EXCEPTIONS", {"apps/data/gone.cc": "a reason"})
     found = complaints(tmp_path, {"tests/tidy.py": ""})
-    assert any("apps/data/gone.cc is no exception any more" in line for line in found)
+    assert any("apps/data/gone.cc no longer needs an exception" in line for line in found)
 
 
 GOOD = {

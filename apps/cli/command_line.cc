@@ -90,7 +90,8 @@ void add_ray(CLI::App& app, Command& command) {
   app.add_option("--on", "start the nodes on a Ray cluster")
       ->type_name("ray")
       ->check([](const std::string&) {
-        return "it takes `ray`, and needs the `hemiola` that pip installs (docs/python/ray.md)";
+        return "the only value is `ray`, which needs the `hemiola` that pip installs "
+               "(docs/python/ray.md)";
       });
   app.add_option("--node-program", command.launching.program)->group("");
 }
@@ -231,7 +232,8 @@ void add_predict(CLI::App& app, PredictOptions& options) {
     app.add_option(flag, text, help)->type_name(type);
   };
   add_query("--near", options.near, "the rows most similar to this one");
-  add_query("--analogy", options.analogy, "what is to C as B is to A", "\"A B C\"");
+  add_query("--analogy", options.analogy, "solve the analogy: A is to B as C is to what?",
+            "\"A B C\"");
   add_query("--head", options.head, "with --relation: the most likely tails of this head");
   add_query("--relation", options.relation, "the relation for --head or --tail");
   add_query("--tail", options.tail, "with --relation: the most likely heads of this tail");
@@ -278,13 +280,15 @@ std::vector<std::string> parse_hosts(const std::string& list,
   for (std::string host; std::getline(in, host, ',');) {
     // ssh would take a name that begins with a dash for an option.
     if (host.empty() || host[0] == '-' || host.find_first_of(" \t'\"") != host.npos) {
-      throw Error("`" + list + "` is no value for --hosts; write for example a,b,c");
+      throw Error("`" + list +
+                  "` is not a valid value for --hosts; expected a value such as a,b,c");
     }
     hosts.push_back(host);
   }
   if (nodes && hosts.size() > *nodes) {
-    throw Error(fmt::format("--hosts names {} machines and --nodes says {}: leave one of them out",
-                            hosts.size(), *nodes));
+    throw Error(
+        fmt::format("--hosts names {} machines, but --nodes is only {}; raise --nodes or omit it",
+                    hosts.size(), *nodes));
   }
   return hosts;
 }
@@ -329,7 +333,7 @@ void apply_simulation_options(Simulation& simulation, const RawArguments& raw) {
     constexpr uint32_t kMaxNodes = 1 << 20;
     const auto [node, slowdown] = parse_slow_node(text, "--slow-node");
     if (node >= kMaxNodes)
-      throw Error(fmt::format("--slow-node names node {}, which no job has", node));
+      throw Error(fmt::format("--slow-node names node {}, but that number is too large", node));
     if (!slowed.insert(node).second) {
       throw Error(fmt::format("--slow-node names node {} twice; name it once", node));
     }
@@ -405,7 +409,7 @@ std::optional<std::string> unknown_command(std::string_view word) {
     return text + ": did you mean `" + *near + "`?\n";
   }
   return text +
-         "; there are train, run, tune, join, leave, sim, options, data, export, "
+         "; the commands are train, run, tune, join, leave, sim, options, data, export, "
          "predict, inspect, report, compare and runs\n";
 }
 
@@ -416,7 +420,7 @@ CLI::App* add_run_command(CLI::App& app, Command& command, RawArguments& raw) {
       ->type_name("N");
   run->add_option("--workers", raw.workers, "worker threads per node (cluster.workers)")
       ->type_name("W");
-  add_out(*run, command, "runs/NAME/7, the next number");
+  add_out(*run, command, "runs/NAME/N, with the next run number N");
   add_launch_options(*run, command, raw);
   run->footer(
       "Write the options and any key=value settings first, then the program and its arguments.");
@@ -533,7 +537,7 @@ EarlyExit early_exit_for(const CLI::App& app, const CLI::ParseError& error) {
 std::variant<Command, EarlyExit> parse_command_line(int argc, const char* const* argv) {
   Command command;
   RawArguments raw;
-  CLI::App app("Hemiola trains one model on many machines that do not keep the same beat.",
+  CLI::App app("Hemiola trains one model on many machines, and tolerates stragglers and failures.",
                "hemiola");
   app.set_version_flag("--version", std::string("hemiola " HEMIOLA_VERSION));
   app.require_subcommand(1);
@@ -555,8 +559,8 @@ std::variant<Command, EarlyExit> parse_command_line(int argc, const char* const*
   CLI::App* node = app.add_subcommand("node", "")->group("");
   CLI::App* serve_membership = app.add_subcommand("membership-store", "")->group("");
   for (CLI::App* a : {train, tune, sim}) add_run_options(*a, command, raw);
-  add_out(*train, command, "runs/NAME/7, the next number");
-  add_out(*sim, command, "runs/NAME/sim/7, the next number");
+  add_out(*train, command, "runs/NAME/N, with the next run number N");
+  add_out(*sim, command, "runs/NAME/sim/N, with the next run number N");
   for (CLI::App* a : {train, run, tune, sim}) add_events(*a, command);
   for (CLI::App* a : {train, run, sim}) add_faults(*a, command, raw);
   add_launch_options(*train, command, raw);

@@ -28,9 +28,9 @@ std::string make_wordnet(const std::string& folder, const DataSetOptions& reques
   write_wordnet(folder, wordnet);
   const TripleData& data = wordnet.data;
   return fmt::format(
-      "{1} triples to train on, {2} to try settings, {3} to test; {4} entities, {5} relations\n"
+      "{1} triples to train on, {2} to validate, {3} to test; {4} entities, {5} relations\n"
       "{0}/train.txt, valid.txt, test.txt: triples\n"
-      "{0}/synsets.tsv: what the entities are\n",
+      "{0}/synsets.tsv: descriptions of the entities\n",
       folder, data.train.size(), data.valid.size(), data.test.size(), data.entities.size(),
       data.relations.size());
 }

@@ -191,7 +191,7 @@ class Exporter {
     BufferedTextFile file(path);
     for (uint32_t r = 0; r < labels.rows(); ++r) file << labels.label(r) << "\n";
     file.commit();
-    out_ << path << ": " << labels.rows() << " names, a line each, " << size_of(path) << "\n";
+    out_ << path << ": " << labels.rows() << " names, one per line, " << size_of(path) << "\n";
   }
 
   // Writes how the inputs of a neural net are standardised, which another program needs to use it.
@@ -281,7 +281,7 @@ void export_model(const ExportOptions& options, std::ostream& out) {
   static constexpr std::string_view kFormats[] = {"npy", "csv", "word2vec", "word2vec-binary",
                                                   "safetensors"};
   if (std::find(std::begin(kFormats), std::end(kFormats), options.format) == std::end(kFormats)) {
-    throw Error("--to knows npy, csv, word2vec, word2vec-binary and safetensors, not `" +
+    throw Error("--to must be npy, csv, word2vec, word2vec-binary or safetensors, not `" +
                 options.format + "`");
   }
   const ModelReader model(options.folder);

@@ -41,7 +41,7 @@ class Export : public testing::Test {
 TEST_F(Export, Npy_writes_a_file_per_table_and_a_file_of_row_names) {
   EXPECT_EQ(exported("npy"), folder.path("run/export/input.npy") + ": 3 x 2 floats, 152 B\n" +
                                  folder.path("run/export/input.names.txt") +
-                                 ": 3 names, a line each, 19 B\n" +
+                                 ": 3 names, one per line, 19 B\n" +
                                  folder.path("run/export/output.npy") + ": 2 x 1 floats, 136 B\n");
   EXPECT_EQ(folder.read("run/export/input.npy"),
             npy_header(3, 2) + bytes_of({1, -0.5f, 0.1f, 1e-20f, 3, 4}));
@@ -108,7 +108,7 @@ TEST_F(Export, Word2vec_formats_default_to_the_first_table_and_replace_spaces_in
 TEST_F(Export, Safetensors_has_all_tables_in_one_file_in_order_of_their_rows) {
   EXPECT_EQ(exported("safetensors"),
             folder.path("run/export/model.safetensors") + ": input 3 x 2, output 2 x 1, 288 B\n" +
-                folder.path("run/export/input.names.txt") + ": 3 names, a line each, 19 B\n");
+                folder.path("run/export/input.names.txt") + ": 3 names, one per line, 19 B\n");
   const SafetensorsFile file(folder.path("run/export/model.safetensors"));
   ASSERT_EQ(file.tensors().size(), 2U);
   const auto data = file.data(file.tensor("input", DType::f32, 2));
@@ -136,7 +136,7 @@ TEST_F(Export, The_out_option_names_either_a_file_or_a_folder) {
 
 TEST_F(Export, An_unknown_format_or_table_or_an_unusable_path_is_reported) {
   EXPECT_EQ(error_message_of([&] { exported("xlsx"); }),
-            "--to knows npy, csv, word2vec, word2vec-binary and safetensors, not `xlsx`");
+            "--to must be npy, csv, word2vec, word2vec-binary or safetensors, not `xlsx`");
   EXPECT_EQ(
       error_message_of([&] { exported("csv", "inputs"); }),
       "there is no table `inputs` in " + folder.path("run/model") + ": did you mean `input`?");

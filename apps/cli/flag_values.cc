@@ -28,7 +28,8 @@ double parse_quantity(const std::string& text, const std::string& flag, std::spa
       if (rest == unit.name) return number * unit.factor;
     }
   }
-  throw Error("`" + text + "` is no value for " + flag + "; write for example " + example);
+  throw Error("`" + text + "` is not a valid value for " + flag + "; expected a value such as " +
+              example);
 }
 
 }  // namespace
@@ -64,7 +65,9 @@ std::pair<uint32_t, uint64_t> parse_throw(const std::string& text, const std::st
   std::pair<uint32_t, uint64_t> where{};
   const bool valid = read(at, end, where.first) && at != end && *at++ == ':' &&
                      read(at, end, where.second) && at == end && where.second > 0;
-  if (!valid) throw Error("`" + text + "` is no value for " + flag + "; write for example 2:100");
+  if (!valid)
+    throw Error("`" + text + "` is not a valid value for " + flag +
+                "; expected a value such as 2:100");
   return where;
 }
 
@@ -72,7 +75,8 @@ std::pair<uint32_t, Duration> parse_node_time(const std::string& text, const std
   uint32_t node = 0;
   const auto [at, error] = std::from_chars(text.data(), text.data() + text.size(), node);
   if (error != std::errc() || *at != ':') {
-    throw Error("`" + text + "` is no value for " + flag + "; write for example 3:2s");
+    throw Error("`" + text + "` is not a valid value for " + flag +
+                "; expected a value such as 3:2s");
   }
   return {node, parse_duration(at + 1, flag)};
 }
@@ -82,11 +86,12 @@ std::pair<uint32_t, double> parse_slow_node(const std::string& text, const std::
   uint32_t node = 0;
   const auto [at, error] = std::from_chars(text.data(), text.data() + text.size(), node);
   if (colon == std::string::npos || error != std::errc() || at != text.data() + colon) {
-    throw Error("`" + text + "` is no value for " + flag + "; write for example 3:6x");
+    throw Error("`" + text + "` is not a valid value for " + flag +
+                "; expected a value such as 3:6x");
   }
   static constexpr Unit kUnits[] = {{"x", 1}, {"", 1}};
   const double slowdown = parse_quantity(text.substr(colon + 1), flag, kUnits, "3:6x");
-  if (slowdown <= 0) throw Error("a node of " + flag + " cannot be 0 times as slow");
+  if (slowdown <= 0) throw Error("the factor of " + flag + " must be greater than 0");
   return {node, slowdown};
 }
 

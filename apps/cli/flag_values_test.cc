@@ -30,7 +30,8 @@ TEST(Flags, Bandwidth_is_in_bits_or_bytes) {
     parse_bandwidth("fast", "--bandwidth");
     FAIL();
   } catch (const Error& e) {
-    EXPECT_STREQ(e.what(), "`fast` is no value for --bandwidth; write for example 10Gbit");
+    EXPECT_STREQ(e.what(),
+                 "`fast` is not a valid value for --bandwidth; expected a value such as 10Gbit");
   }
 }
 

@@ -47,10 +47,10 @@ void print_run(const Manifest& m, std::ostream& out) {
       out << ", " << metric.name << " " << short_text(metric.value);
     }
   }
-  out << "\n  under " << m.scheme << ", seed " << m.seed << ", clock " << m.clock << "\n  "
+  out << "\n  scheme " << m.scheme << ", seed " << m.seed << ", clock " << m.clock << "\n  "
       << count_text(m.nodes, "node") << " x " << count_text(m.workers, "worker");
   // A user's program need not say how many examples it has.
-  if (m.examples > 0) out << ", " << count_text(m.examples, "example") << " an epoch";
+  if (m.examples > 0) out << ", " << count_text(m.examples, "example") << " per epoch";
   out << "\n";
 }
 
@@ -60,7 +60,7 @@ void print_tables(const Manifest& m, std::ostream& out) {
         << " x " << table.columns;
     if (table.sparse()) out << ", sparse";
     if (!table.optimizer.empty()) out << ", optimizer " << shown(table.optimizer);
-    if (table.state_columns > 0) out << ", optimiser's state " << table.state_columns;
+    if (table.state_columns > 0) out << ", optimiser state " << table.state_columns;
     out << (table.names.name.empty() ? "" : ", rows have names") << "\n";
   }
   for (const StoredFile& file : m.files()) {
@@ -79,10 +79,10 @@ bool describe_folder(const std::string& path, bool fast, std::ostream& out) {
     if (manifest.sequence > 0) print_run(manifest, out);
     print_tables(manifest, out);
     if (!fast) verify(path, manifest);
-    out << (fast ? "  not read: --fast\n" : "  whole: all checksums are right\n");
+    out << (fast ? "  checksums not verified (--fast)\n" : "  intact: all checksums match\n");
     return true;
   } catch (const Error& error) {
-    out << "  NOT GOOD: " << error.what() << "\n";
+    out << "  INVALID: " << error.what() << "\n";
     return false;
   }
 }

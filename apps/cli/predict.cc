@@ -112,24 +112,25 @@ class PredictCommand {
               << source << ":" << metrics_text(scored.quality) << "\n";
     }
     if (scored.unlabelled > 0) {
-      errors_ << "not measured: " << human_count(static_cast<double>(scored.unlabelled))
+      errors_ << "not evaluated: " << human_count(static_cast<double>(scored.unlabelled))
               << (scored.unlabelled == 1 ? " line" : " lines") << source
               << ", with labels that are " << (scored.label.empty() ? "missing or " : "")
-              << "none of the model's" << (scored.label.empty() ? "" : ": " + scored.label) << "\n";
+              << "unknown to the model" << (scored.label.empty() ? "" : ": " + scored.label)
+              << "\n";
     }
     if (scored.unscored > 0) {
       // Only models of users and items have a baseline prediction (models/user_items.h).
       const bool has_baseline = scored.examples == "ratings" || scored.examples == "clicks";
-      errors_ << (has_baseline ? "the baseline prediction for " : "no score for ")
+      errors_ << (has_baseline ? "used the baseline prediction for " : "no score for ")
               << human_count(static_cast<double>(scored.unscored))
               << (scored.unscored == 1 ? " line" : " lines") << source
-              << "; the first: " << scored.first_unscored_reason << "\n";
+              << "; first case: " << scored.first_unscored_reason << "\n";
     }
     if (!scored.note.empty()) errors_ << scored.note << "\n";
     if (!scored.quality.empty() && options_.facts.empty() && lacks_validation_facts(model)) {
-      errors_
-          << "the ranks leave out only the facts of this input and those that the model was "
-             "given; if there is a validation set, name it with --facts, or the MRR is too low\n";
+      errors_ << "the ranks filter out only the facts of this input and those that the model was "
+                 "given; if there is a validation set, pass it with --facts, or the MRR will be "
+                 "too low\n";
     }
     return 0;
   }

@@ -82,7 +82,7 @@ TEST_F(Predict, An_analogy_leaves_out_its_own_words) {
   EXPECT_EQ(answers({.analogy = "nearly east\teast\tnorth"}).size(), 3U);
   EXPECT_EQ(rejection_of({.analogy = "east north"}),
             "an analogy is three names, such as \"man king woman\" (separated by tabs if names "
-            "have blanks), but there are 2 in \"east north\"");
+            "contain spaces), but there are 2 in \"east north\"");
 }
 
 TEST_F(Predict, JSON_output_includes_the_query_and_the_name_of_the_score) {
@@ -145,7 +145,7 @@ TEST_F(Predict, Users_and_items_are_asked_for_by_their_ids) {
   EXPECT_EQ(answers({.user = "7", .item = "dune"})[0].second, 4);
   EXPECT_EQ(answers({.near = "dune"})[0].first, "item 7");
   EXPECT_EQ(rejection_of({.user = "anne"}),
-            "no user anne in the training data; near it are `user ann`");
+            "no user anne in the training data; similar names: `user ann`");
 }
 
 TEST_F(Predict, Predictions_for_a_file_go_to_stdout_and_their_quality_to_stderr) {
@@ -155,8 +155,8 @@ TEST_F(Predict, Predictions_for_a_file_go_to_stdout_and_their_quality_to_stderr)
   EXPECT_EQ(output_of({.input = file}), "6\n3\n3\n");
   EXPECT_EQ(status, 0);
   EXPECT_EQ(error_output, "3 ratings of " + file +
-                              ":  rmse 0.57735\nthe baseline prediction for 1 line of " + file +
-                              "; the first: no item 7 in the training data\n");
+                              ":  rmse 0.57735\nused the baseline prediction for 1 line of " +
+                              file + "; first case: no item 7 in the training data\n");
 }
 
 // ---- links: each scorer against its formula ------------------------------------------------
@@ -282,18 +282,18 @@ TEST_F(PredictLinks, Known_facts_are_left_out_on_request) {
   EXPECT_EQ(rejection_of(without), "--facts needs --new or --input too");
   PredictOptions near{.near = "e4"};
   near.only_new = true;
-  EXPECT_EQ(rejection_of(near), "--new goes with --head, --relation and --tail only");
+  EXPECT_EQ(rejection_of(near), "--new can only be used with --head, --relation and --tail");
 }
 
 TEST_F(PredictLinks, An_unknown_name_or_an_inverse_relation_is_reported) {
   save_links("distmult", 1, true);
   EXPECT_EQ(rejection_of({.head = "e44", .relation = "r1"}),
-            "no row of table `entities` is called `e44`; near it are `e4`");
+            "no row of table `entities` is called `e44`; similar names: `e4`");
   EXPECT_EQ(rejection_of({.head = "e4", .relation = "x"}),
             "no row of table `relations` is called `x`");
   EXPECT_EQ(rejection_of({.head = "e4", .relation = "#4"}),
-            "`#4` is the inverse of a relation, which the model uses for questions about heads; "
-            "name the relation itself");
+            "`#4` is the inverse of a relation, which the model uses to predict heads; give the "
+            "relation itself");
 }
 
 TEST_F(PredictLinks, A_manifest_that_does_not_fit_its_tables_is_reported) {
@@ -306,14 +306,14 @@ TEST_F(PredictLinks, A_manifest_that_does_not_fit_its_tables_is_reported) {
     folder.write("run/model/manifest.json", text);
     return rejection_of({.head = "e4", .relation = "r1"});
   };
-  const std::string prefix = path + " contradicts itself: ";
+  const std::string prefix = path + " is inconsistent: ";
   EXPECT_EQ(error_after_replacing("\"distmult\"", "\"tucker\""),
             prefix + "model.scorer is `tucker`");
   EXPECT_EQ(error_after_replacing("model.scorer", "model.other"),
             prefix + "`model.scorer` is missing");
   EXPECT_EQ(error_after_replacing("\"6\"", "\"six\""), prefix + "model.dim is `six`");
   EXPECT_EQ(error_after_replacing("\"6\"", "\"7\""),
-            prefix + "its tables are not of the sizes that model.scorer and model.dim ask for");
+            prefix + "the sizes of its tables do not match model.scorer and model.dim");
   EXPECT_EQ(error_after_replacing("\"relations\"", "\"others\""),
             "there is no table `relations` in " + folder.path("run/model") +
                 "; its tables are `entities`, `others`");
@@ -321,12 +321,12 @@ TEST_F(PredictLinks, A_manifest_that_does_not_fit_its_tables_is_reported) {
 
 TEST_F(Predict, Invalid_combinations_of_options_and_models_are_reported) {
   save_words();
-  EXPECT_EQ(rejection_of({}).substr(0, 40), "say what to predict: --near NAME, --anal");
+  EXPECT_EQ(rejection_of({}).substr(0, 44), "specify what to predict: --near NAME, --anal");
   EXPECT_EQ(rejection_of({.near = "east", .analogy = "a b c"}),
-            "ask one question at a time: --near, --analogy, the end of a fact, a rating, --topic "
-            "or --input");
-  EXPECT_EQ(rejection_of({.near = "east", .input = "x"}).substr(0, 26),
-            "ask one question at a time");
+            "give only one kind of query: --near, --analogy, --head/--relation/--tail, "
+            "--user/--item, --topic or --input");
+  EXPECT_EQ(rejection_of({.near = "east", .input = "x"}).substr(0, 27),
+            "give only one kind of query");
   EXPECT_EQ(rejection_of({.input = "x"}), "--input needs a model that scores examples, but " +
                                               folder.path("run/model") +
                                               " holds one of kind word2vec");
@@ -342,13 +342,13 @@ TEST_F(Predict, Invalid_combinations_of_options_and_models_are_reported) {
   EXPECT_EQ(rejection_of({.relation = "r"}), "--relation needs --head or --tail too");
   EXPECT_EQ(rejection_of({.head = "a"}), "--head and --tail need --relation too");
   EXPECT_EQ(rejection_of({.head = "a", .relation = "r", .tail = "a"}),
-            "leave out one of --head and --tail: it is what is predicted");
+            "give only one of --head and --tail; the other is predicted");
   EXPECT_EQ(rejection_of({.table = "entities", .head = "a", .relation = "r"}),
-            "--table goes with --near and --analogy only");
+            "--table can only be used with --near or --analogy");
   save("mf", {{"factors", {{1, 2}}, {}}});
   EXPECT_EQ(rejection_of({.item = "1"}), "--item needs --user too");
   EXPECT_EQ(rejection_of({.user = "1"}), folder.path("run/model/manifest.json") +
-                                             " contradicts itself: the fact `mean` is missing");
+                                             " is inconsistent: `mean` is missing from `facts`");
   save("linear", {{"weights", {{1}, {2}}, {}}});
   EXPECT_EQ(rejection_of({.near = "1"}),
             "rows of table `weights` are single numbers, which have no directions to compare; "
@@ -356,8 +356,8 @@ TEST_F(Predict, Invalid_combinations_of_options_and_models_are_reported) {
   save("dense", {{"features", {{1, 2}, {3, 4}}, {}}});
   EXPECT_EQ(rejection_of({.near = "1"}),
             folder.path("run/model") +
-                " holds a model of kind dense, whose rows are weights of its layers: it answers "
-                "no questions, but --input gives the classes of a file of examples");
+                " holds a model of kind dense, whose rows are layer weights and cannot be queried; "
+                "use --input to classify a file of examples");
 }
 
 }  // namespace

@@ -34,7 +34,9 @@ void write_page_to(const std::string& typed_path, const std::string& page) {
   refuse_special_file(path);
   const std::string existing = read_regular_file(path);
   if (!existing.empty() && !existing.starts_with(record::kPageOpening)) {
-    throw Error(typed_path + " is not from Hemiola, and is kept; name another file with --out");
+    throw Error(
+        typed_path +
+        " was not written by Hemiola and will not be overwritten; choose another file with --out");
   }
   Publisher file(path);
   file.write(page.data(), page.size());

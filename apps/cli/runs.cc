@@ -92,7 +92,7 @@ std::string result_epoch(const std::string& run) {
 
 std::string result_of(const std::string& run) {
   const std::string epoch = result_epoch(run);
-  if (is_alive(run)) return "alive, " + epoch;
+  if (is_alive(run)) return "running, " + epoch;
   return is_there(run + "/summary.json") ? epoch : "stopped, " + epoch;
 }
 
@@ -139,7 +139,7 @@ std::string find_single_run(const std::string& name) {
     std::error_code error;
     if (runs.empty()) continue;
     if (fs::equivalent(runs.back(), place, error)) return runs.back();
-    throw Error(name + " may be several runs: name one, for example " +
+    throw Error(name + " is a job and not a single run; name one, for example " +
                 (runs[0].starts_with("runs/") ? short_name(runs[0]) : runs[0]));
   }
   throw Error("there is no run " + name);

@@ -43,7 +43,7 @@ TEST_F(Runs, Each_run_is_listed_with_its_size_and_its_result) {
   create_run("runs/a/sim", R"({"epoch": 1, "loss": 1, "metrics": {}})");
   const RunFolder alive = create_run("runs/a", "");
   EXPECT_EQ(output_of(),
-            "a/2       9 B  alive, no epoch yet\n"
+            "a/2       9 B  running, no epoch yet\n"
             "a/1      63 B  epoch 3: loss 0.25, rmse 0.5\n"
             "a/sim/1  47 B  stopped, epoch 1: loss 1\n");
 }

@@ -123,7 +123,8 @@ class GuessedJobFile {
       return;
     }
     EventStream(config_.output)
-        .log(Level::warning, path + " is yours and stays, so the job of this run is not saved");
+        .log(Level::warning,
+             path + " was not written by Hemiola and is kept, so this run's job file is not saved");
   }
 
   const Job& job_;
@@ -156,11 +157,11 @@ int join_manually(const Job& job, const Command& command) {
   const uint32_t node = command.nodes.nodes[0];
   if (node >= job.engine.max_nodes()) {
     throw Error(
-        fmt::format("there is no node {} in a job of at most {} (cluster.max_nodes): they "
-                    "count from 0",
+        fmt::format("there is no node {} in a job of at most {} nodes (cluster.max_nodes); nodes "
+                    "are numbered from 0",
                     node, job.engine.max_nodes()));
   }
-  print(command.config, fmt::format("joins as node {}\n", node));
+  print(command.config, fmt::format("joining as node {}\n", node));
   return train_as_node(job, config_for(job, command.config),
                        {.launcher = "hand",
                         .rank = node,
@@ -187,7 +188,8 @@ int train_command(JobText text, const Command& command, const FileJob* file) {
   const bool is_first = !launched || (launched->rank == 0 && !launched->later);
   if (is_first) print_notices(job, config);
   if (!is_first) file = nullptr;
-  if (launched && launched->later) print(config, fmt::format("joins as node {}\n", launched->rank));
+  if (launched && launched->later)
+    print(config, fmt::format("joining as node {}\n", launched->rank));
 
   GuessedJobFile job_file(job, command.config);
   const auto print_introduction = [&] {
@@ -234,7 +236,7 @@ int sim_command(const JobText& text, const Command& command) {
     if (!cost_is_guessed) return;
     EventStream(config.output)
         .log(Level::warning,
-             fmt::format("no run has measured this job, so an example is taken to cost 100 ns; a "
+             fmt::format("no run has measured this job, so an example is assumed to take 100 ns; a "
                          "short `hemiola train {}{}` with the same model measures it",
                          command.job_file, job.engine.nodes() > 1 ? " --nodes 2" : ""));
   };
@@ -292,7 +294,8 @@ int run_command(const Command& command) {
 
 // The supervisor prints the reason of a failure, which the node has reported to it.
 int node_command() {
-  if (!has_supervisor()) throw Error("the launcher has sent no order");
+  if (!has_supervisor())
+    throw Error("`hemiola node` is internal and must be started by Hemiola's launcher");
   JobText text;
   for (const NamedSetting& s : launcher_settings()) text.add({s.key, s.text, false, s.where, ""});
   const Job job = make_job(text);
@@ -317,10 +320,10 @@ int resize_command(const Command& command) {
   if (!answer && joins && job && job->engine.has_external_store())
     return join_manually(*job, command);
   if (!answer) {
-    throw Error(
-        fmt::format("no run {} is alive on this machine; name its folder with --out, or start "
-                    "and stop nodes with the launcher that has started it",
-                    out.empty() ? "of the job `" + name + "`" : "in " + out));
+    throw Error(fmt::format(
+        "no run {} is in progress on this machine; name its folder with --out, or start "
+        "and stop nodes with the launcher that has started it",
+        out.empty() ? "of the job `" + name + "`" : "in " + out));
   }
   std::fputs(((answer->ok ? "" : "hemiola: ") + answer->text).c_str(),
              answer->ok ? stdout : stderr);

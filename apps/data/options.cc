@@ -43,16 +43,15 @@ void declare(Settings& s, DataOptions& o) {
          {"images", DataKind::images}},
         "the kind of data, by default the one that model.kind trains on");
   s.add("data.train", o.train,
-        "file to train on, plain or compressed (.gz, .zst, .bz2); or several, separated by commas, "
-        "a "
-        "folder, or a pattern")
+        "file to train on, plain or compressed (.gz, .zst, .bz2); or a comma-separated list of "
+        "files, a folder, or a glob pattern")
       .only("data.kind=ratings|libsvm|table|triples|text|bow|images")
       .path(true);
   s.add("data.valid", o.valid, "held-out file for choosing settings")
       .only("data.kind=triples")
       .path(true);
   s.add("data.test", o.test,
-        "held-out file to evaluate on; without it a share of the training data is")
+        "held-out file to evaluate on; without it, a fraction of the training data is held out")
       .only("data.kind=ratings|libsvm|table|triples|bow|images")
       .path(true);
   s.add("data.source", o.source,
@@ -63,8 +62,8 @@ void declare(Settings& s, DataOptions& o) {
       .from(0, 0.9)
       .only("data.kind=ratings|libsvm|table|triples|text|bow|images");
   s.add("data.columns", o.columns, column_name,
-        "names or numbers of the columns for user, item, rating; head, relation, tail; label, and "
-        "those to ignore; else those that look like it")
+        "name or number of the column for each role (user, item, rating; head, relation, tail; "
+        "label, ignore); detected by default")
       .unit("{ user = \"user_id\", item = \"isbn\" }")
       .only("data.kind=ratings|triples|table");
   s.add("data.skip_bad", o.skip_bad, "skip and count lines that cannot be read")
@@ -73,8 +72,7 @@ void declare(Settings& s, DataOptions& o) {
        "data.cache", o.cache,
        "folder for cached copies of files over 64 MB, which later runs need not parse; empty: none")
       .only("data.kind=ratings|libsvm|table|triples|text|bow|images");
-  s.add("data.memory_mb", o.memory_mb,
-        "most memory for cached copies in each node; 0: as much as the system has to spare")
+  s.add("data.memory_mb", o.memory_mb, "memory limit for cached data on each node; 0: no limit")
       .only("data.kind=ratings|libsvm|table|triples|text");
   s.add("data.generator", o.generator,
         {{"ratings", Generator::ratings},
@@ -82,7 +80,7 @@ void declare(Settings& s, DataOptions& o) {
          {"sparse", Generator::sparse},
          {"lasso", Generator::lasso},
          {"numbers", Generator::numbers}},
-        "which synthetic data are made")
+        "which synthetic data to generate")
       .only("data.kind=synthetic");
 }
 

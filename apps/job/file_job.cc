@@ -101,8 +101,8 @@ std::string requested_kind(const JobText& overrides) {
 
 [[noreturn]] void refuse_unknown_format(const std::string& path) {
   throw Error(path +
-              " holds neither ratings, triples, a table, libsvm nor text, as far as its first "
-              "lines tell; if it does, say so with data.kind and data.columns");
+              " does not look like ratings, triples, a table, libsvm or text; specify its format "
+              "with data.kind and data.columns");
 }
 
 Recipe recipe_for(const std::string& path, const JobText& command_line,
@@ -130,7 +130,7 @@ Recipe recipe_for(const std::string& path, const JobText& command_line,
   }
   if (kind.empty() && model.empty()) refuse_unknown_format(path);
   throw Error((kind.empty() ? "model.kind=" + model : "data.kind=" + kind) +
-              " needs a job file, but " + path + " is none");
+              " needs a job file, but " + path + " is a data file");
 }
 
 std::string shell_quoted(const std::string& word) {
@@ -174,16 +174,16 @@ std::string describe_data(const std::string& path, const Recipe& recipe,
     if (is_present) names[r] += " in column " + format.columns.selector_of(r);
   }
   if (!names.empty()) text += ": " + list_of(names);
-  if (shows_positions) text += "; data.columns names others";
+  if (shows_positions) text += "; set data.columns to use other columns";
   if (!format.why_not_ratings.empty()) {
     const std::string name = format.columns.selector_of(2);
     text += (format.columns.header_line > 0 ? "; " : "; column ") + name + " " +
-            format.why_not_ratings + ", data.columns.rating=" + shell_quoted(name) +
-            " reads it as ratings";
+            format.why_not_ratings + "; set data.columns.rating=" + shell_quoted(name) +
+            " to read it as ratings";
   }
   if (format.ambiguous) {
-    text += std::string("; data.kind=") +
-            (format.content == Content::triples ? "ratings" : "triples") + " reads it otherwise";
+    text += fmt::format("; set data.kind={0} to read it as {0}",
+                        format.content == Content::triples ? "ratings" : "triples");
   }
   return text + "\n";
 }
@@ -191,9 +191,9 @@ std::string describe_data(const std::string& path, const Recipe& recipe,
 std::string describe_data(const std::string& path, const TablePlan& table,
                           const DetectedFormat& format) {
   const std::string other = format.columns.count == 2 ? "clicks" : "ratings";
-  return path + " holds a table; learns " + table.text() +
-         "; data.columns.label names another column" +
-         (format.ambiguous ? ", data.kind=" + other + " reads it otherwise\n" : "\n");
+  return path + " holds a table; predicting " + table.text() +
+         "; set data.columns.label to predict another column" +
+         (format.ambiguous ? ", or data.kind=" + other + " to read it as " + other + "\n" : "\n");
 }
 
 bool is_text(const TableColumn& column) { return column.kind == TableColumn::Kind::text; }
@@ -273,7 +273,7 @@ FileJob job_for_file(std::string path, std::vector<std::string> overrides) {
       table ? describe_data(path, *table, format) : describe_data(path, recipe, format);
   std::vector<std::string> left_out;
   (void)listed_files(path, &left_out);
-  if (!left_out.empty()) job.description += "leaves out " + list_of(left_out) + "\n";
+  if (!left_out.empty()) job.description += "ignoring " + list_of(left_out) + "\n";
   job.example_predict_options = example_query(recipe, format);
   // Paths are made absolute, so that the saved job file finds the data.
   const std::string working_folder = fs::current_path().string();

@@ -53,10 +53,11 @@ TEST_F(FileJobTest, The_contents_of_a_file_determine_the_model_and_its_settings)
   EXPECT_EQ(make_job(job_for("1 2:1\n7 3:1\n").text).engine.text("model.loss"), "squared");
   const FileJob table = job_for("age,rooms,bought\n41,8,no\n17,2,yes\n30,1,no\n");
   EXPECT_EQ(table.description, path_ +
-                                   " holds a table; learns bought from the other 2 columns; "
-                                   "data.columns.label names another column\n");
-  EXPECT_TRUE(job_for("a,b,c\n1,2,3\n2,3,4\n")
-                  .description.ends_with("another column, data.kind=ratings reads it otherwise\n"));
+                                   " holds a table; predicting bought from the other 2 columns; "
+                                   "set data.columns.label to predict another column\n");
+  EXPECT_TRUE(
+      job_for("a,b,c\n1,2,3\n2,3,4\n")
+          .description.ends_with("another column, or data.kind=ratings to read it as ratings\n"));
   EXPECT_EQ(make_job(table.text).engine.text("model.loss"), "logistic");
   EXPECT_EQ(make_job(job_for("a,b\n1.5,2\n2.5,4\n3.5,6\n").text).engine.text("model.loss"),
             "squared");
@@ -72,8 +73,9 @@ TEST_F(FileJobTest, The_contents_of_a_file_determine_the_model_and_its_settings)
 TEST_F(FileJobTest, Overrides_are_applied_and_can_change_how_the_file_is_read) {
   EXPECT_EQ(make_job(job_for(ratings_, {"model.dim=4"}).text).engine.text("model.dim"), "4");
   const std::string numbers = "1 2 3\n4 5 6\n";
-  EXPECT_EQ(job_for(numbers).description,
-            path_ + " holds ratings: user, item, rating; data.kind=triples reads it otherwise\n");
+  EXPECT_EQ(
+      job_for(numbers).description,
+      path_ + " holds ratings: user, item, rating; set data.kind=triples to read it as triples\n");
   for (const char* setting : {"data.kind=triples", "model.kind=kge", "data.columns.tail=2"}) {
     EXPECT_EQ(make_job(job_for(numbers, {setting}).text).model_name, "kge") << setting;
   }
@@ -94,8 +96,8 @@ TEST_F(FileJobTest, Settings_can_force_a_file_to_be_read_as_clicks_or_as_ratings
   const std::string plays = "user_id,item_id,plays\nann,dune,2500\nbob,it,3\n";
   EXPECT_EQ(job_for(plays).description,
             path_ +
-                " holds clicks: user_id, item_id; plays does not look like ratings, "
-                "data.columns.rating=plays reads it as ratings\n");
+                " holds clicks: user_id, item_id; plays does not look like ratings; set "
+                "data.columns.rating=plays to read it as ratings\n");
   const auto model = [&](const std::string& text, const std::vector<std::string>& overrides) {
     return make_job(job_for(text, overrides).text).model_name;
   };
@@ -121,18 +123,19 @@ TEST_F(FileJobTest, Columns_detected_in_unusual_positions_are_stored_in_the_sett
 }
 
 TEST_F(FileJobTest, The_description_reports_which_columns_are_used) {
-  EXPECT_EQ(
-      job_for("1997-09-20 03:05:10,ann,dune\n1997-09-20 03:06:10,bob,it\n").description,
-      path_ + " holds clicks: user in column 2, item in column 3; data.columns names others\n");
+  EXPECT_EQ(job_for("1997-09-20 03:05:10,ann,dune\n1997-09-20 03:06:10,bob,it\n").description,
+            path_ +
+                " holds clicks: user in column 2, item in column 3; set data.columns to use other "
+                "columns\n");
 }
 
 TEST_F(FileJobTest, A_file_that_no_model_can_train_on_is_rejected_with_the_reason) {
   EXPECT_EQ(job_error("3430\n6906\n353160\n"),
-            "FILE holds neither ratings, triples, a table, libsvm nor text, as far as its first "
-            "lines tell; if it does, say so with data.kind and data.columns");
+            "FILE does not look like ratings, triples, a table, libsvm or text; specify its format "
+            "with data.kind and data.columns");
   EXPECT_EQ(job_error("a,b,c,d,e,f\n1,2,3,4,5,x\n1,2,3,4,5,y\n1,2,3,4,5,z\n"),
-            "no column of FILE looks like a label; a label is a number or one of up to 256 words; "
-            "name it with data.columns.label");
+            "no column of FILE looks like a label; a label column must be numeric or have up to "
+            "256 classes; name it with data.columns.label");
   EXPECT_EQ(job_error(ratings_, {"data.kind=images"}).substr(0, 33),
             "data.kind=images needs a job file");
 }

@@ -65,7 +65,7 @@ void complete(Settings& settings, Model& model, Job& job, bool replicas_fit) {
   model.complete(job.data);
   if (!generated && job.data.train.empty()) {
     throw Error("`data.train` is missing: " + key_and_value(kind) +
-                ", so it names the file to train on");
+                ", which needs a file to train on");
   }
   job.engine.complete({.name = "model.kind = \"" + job.model_name + "\"",
                        .can_average = model.can_average(),
@@ -129,7 +129,7 @@ void refuse_unused(const WrittenSettings& written, Settings& settings, const Job
     if (models.empty()) refuse_unknown_key(entry, keys);
     if (is_default) continue;
     if (!models.contains(job.model_name)) {
-      condition = fmt::format("model.kind = {}, but that is \"{}\"",
+      condition = fmt::format("model.kind = {}, not \"{}\"",
                               words_text({models.begin(), models.end()}), job.model_name);
     }
     if (!is_superseded(written, entry, condition)) refuse_without_effect(entry, condition);
@@ -172,7 +172,7 @@ Job make_job(const JobText& text, bool replicas_fit) {
   if (!folder.starts_with("runs/") || folder == "runs/") {
     throw Error(
         "job.name = \"" + job.engine.name() +
-        "\" does not name a folder in runs/; use another name, or choose a folder by --out");
+        "\" does not name a folder in runs/; use another name, or choose a folder with --out");
   }
   complete(settings, *model, job, replicas_fit);
   refuse_unused(written, settings, job);

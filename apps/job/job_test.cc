@@ -26,7 +26,7 @@ TEST(Job, The_model_must_match_the_kind_of_data) {
             "model.kind = \"linear\" learns from sparse examples, but data.generator is "
             "\"ratings\"");
   EXPECT_EQ(error_of({"model.kind=kge"}),
-            "`data.train` is missing: data.kind is \"triples\", so it names the file to train on");
+            "`data.train` is missing: data.kind is \"triples\", which needs a file to train on");
   EXPECT_EQ(error_of({"model.kind=kge", "data.kind=synthetic"}),
             "model.kind = \"kge\" learns from triples, but data.kind is \"synthetic\"");
   EXPECT_EQ(job_with({"model.kind=linear", "data.train=x"}).engine.text("data.kind"), "libsvm");
@@ -54,7 +54,7 @@ TEST(Job, Softmax_is_a_loss_of_linear_and_its_old_name_keeps_its_defaults) {
 
 TEST(Job, Values_that_are_only_valid_for_other_models_are_rejected) {
   EXPECT_EQ(error_of({"model.kind=linear", "model.loss=bpr"}),
-            "`model.loss` in the command line is the text \"bpr\", but must be \"logistic\", "
+            "`model.loss` in the command line is the string \"bpr\", but must be \"logistic\", "
             "\"squared\" or \"softmax\"");
   EXPECT_NE(error_of({"model.kind=kge", "data.train=x", "model.sharing=window"}), "");
   EXPECT_NE(error_of({"model.kind=word2vec", "data.train=x", "model.sharing=shared"}), "");
@@ -62,16 +62,14 @@ TEST(Job, Values_that_are_only_valid_for_other_models_are_rejected) {
 
 TEST(Job, A_setting_that_the_model_optimizer_or_scheme_does_not_support_is_rejected) {
   EXPECT_EQ(error_of({"model.kind=dense", "model.n3=0.5"}),
-            "`model.n3` in the command line is only for model.kind = \"kge\", but that is "
-            "\"dense\"; leave it out");
-  EXPECT_EQ(
-      error_of({"model.kind=dense", "train.momentum=0.9", "train.optimizer=adagrad"}),
-      "`train.momentum` in the command line is only for train.optimizer = \"sgd\", but that is "
-      "\"adagrad\"; leave it out");
+            "`model.n3` in the command line applies only to model.kind = \"kge\", not "
+            "\"dense\"; remove it");
+  EXPECT_EQ(error_of({"model.kind=dense", "train.momentum=0.9", "train.optimizer=adagrad"}),
+            "`train.momentum` in the command line applies only to train.optimizer = \"sgd\", not "
+            "\"adagrad\"; remove it");
   EXPECT_EQ(error_of({"cluster.nodes=2", "sync.scheme=gossip", "sync.outer_rate=1"}),
-            "`sync.outer_rate` in the command line is only for sync.scheme = \"outer\" or "
-            "\"diloco\", but that is "
-            "\"gossip\"; leave it out");
+            "`sync.outer_rate` in the command line applies only to sync.scheme = \"outer\" or "
+            "\"diloco\", not \"gossip\"; remove it");
   // Default values are accepted, also where they have no effect.
   EXPECT_EQ(error_of({"model.kind=dense", "model.margin=9", "train.learning_rate=auto"}), "");
 }
@@ -113,7 +111,7 @@ TEST(Job, Evaluation_needs_a_file_or_held_out_data) {
 
 TEST(Job, A_missing_training_file_setting_is_reported) {
   EXPECT_EQ(error_of({"data.kind=ratings"}),
-            "`data.train` is missing: data.kind is \"ratings\", so it names the file to train on");
+            "`data.train` is missing: data.kind is \"ratings\", which needs a file to train on");
   EXPECT_NE(error_of({"data.kind=ratings", "data.train=x", "data.fold_column=4"}), "");
 }
 
@@ -136,15 +134,16 @@ TEST(Job, An_unknown_key_is_reported_with_its_location_and_the_most_similar_key)
 }
 
 TEST(Job, A_value_of_the_wrong_type_is_rejected_with_the_valid_values) {
-  EXPECT_EQ(error_in_file("train.epochs", "three"),
-            "`train.epochs` in job.toml:12 is the text \"three\", but must be a whole number from "
-            "0 to 1e+06");
+  EXPECT_EQ(
+      error_in_file("train.epochs", "three"),
+      "`train.epochs` in job.toml:12 is the string \"three\", but must be a whole number from "
+      "0 to 1e+06");
   EXPECT_EQ(error_in_file("train.epochs", 2.5),
             "`train.epochs` in job.toml:12 is 2.5, but must be a whole number from 0 to 1e+06");
   EXPECT_EQ(error_in_file("job.name", true),
-            "`job.name` in job.toml:12 is true, but must be a text");
+            "`job.name` in job.toml:12 is true, but must be a string");
   EXPECT_EQ(error_in_file("model.kind", "forest"),
-            "`model.kind` in job.toml:12 is the text \"forest\", but must be " +
+            "`model.kind` in job.toml:12 is the string \"forest\", but must be " +
                 words_text(model_names()));
 }
 
@@ -178,7 +177,8 @@ TEST(Job, Overrides_take_the_type_of_their_setting) {
 }
 
 TEST(Job, An_override_without_equals_sign_is_refused) {
-  EXPECT_EQ(error_of({"bsp"}), "`bsp` is no setting; write key=value, such as sync.scheme=async");
+  EXPECT_EQ(error_of({"bsp"}),
+            "`bsp` is not a setting; write key=value, such as sync.scheme=async");
   EXPECT_NE(error_of({"train.epochs=many"}), "");
 }
 

@@ -33,7 +33,7 @@ Written toml_value(const std::string& key, const toml::node& node, const std::st
   if (const auto* s = node.as_string()) return s->get();
   const char* what = node.is_array() ? "a list" : node.is_table() ? "a table" : "a date or time";
   throw Error("`" + key + "` in " + where + " is " + what +
-              ", but must be a single value; `hemiola options --all` says which");
+              ", but must be a single value; see `hemiola options --all`");
 }
 
 // Adds the settings of a TOML table. A table that is nested in a section is a setting that maps
@@ -59,7 +59,8 @@ void read_into(JobText& job, const std::string& prefix, const toml::table& table
   if (const auto suggestion = nearest_name(name, kSections)) {
     text += ": did you mean [" + *suggestion + "]?";
   } else {
-    text += "; there are [job], [data], [model], [train], [sync], [cluster] and [checkpoint]";
+    text +=
+        "; the sections are [job], [data], [model], [train], [sync], [cluster] and [checkpoint]";
   }
   throw Error(text);
 }
@@ -77,7 +78,7 @@ void JobText::set(std::string_view assignment) {
   const size_t at = assignment.find('=');
   if (at == std::string_view::npos || at == 0) {
     throw Error("`" + std::string(assignment) +
-                "` is no setting; write key=value, such as sync.scheme=async");
+                "` is not a setting; write key=value, such as sync.scheme=async");
   }
   add({std::string(assignment.substr(0, at)), std::string(assignment.substr(at + 1)), false,
        "the command line", ""});

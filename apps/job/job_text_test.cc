@@ -84,21 +84,21 @@ TEST(JobText, An_unknown_key_is_reported_with_its_line_and_the_most_similar_key)
 
 TEST(JobText, An_unknown_section_is_reported_with_the_most_similar_section) {
   EXPECT_EQ(error_in("[synk]\n"), "unknown section [synk] in job.toml:1: did you mean [sync]?");
-  EXPECT_EQ(error_in("[colours]\n"),
-            "unknown section [colours] in job.toml:1; there are [job], [data], [model], [train], "
-            "[sync], [cluster] and [checkpoint]");
+  EXPECT_EQ(
+      error_in("[colours]\n"),
+      "unknown section [colours] in job.toml:1; the sections are [job], [data], [model], [train], "
+      "[sync], [cluster] and [checkpoint]");
   EXPECT_EQ(error_in("data = 3\n"), "`data` in job.toml:1 must be a section: write [data]");
 }
 
 TEST(JobText, A_value_of_the_wrong_type_is_reported_with_its_line) {
   EXPECT_EQ(error_in("[train]\nlearning_rate = \"fast\"\n"),
-            "`train.learning_rate` in job.toml:2 is the text \"fast\", but must be a number from "
+            "`train.learning_rate` in job.toml:2 is the string \"fast\", but must be a number from "
             "1e-12 to "
             "1e+06");
-  EXPECT_EQ(
-      error_in("[train]\nepochs = [1]\n"),
-      "`train.epochs` in job.toml:2 is a list, but must be a single value; `hemiola options --all` "
-      "says which");
+  EXPECT_EQ(error_in("[train]\nepochs = [1]\n"),
+            "`train.epochs` in job.toml:2 is a list, but must be a single value; see `hemiola "
+            "options --all`");
 }
 
 TEST(JobText, Broken_TOML_is_reported_with_its_line) {

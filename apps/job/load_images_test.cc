@@ -77,9 +77,10 @@ TEST_F(LoadImages, A_job_that_names_no_images_takes_fashion_mnist) {
 }
 
 TEST_F(LoadImages, Invalid_settings_and_mismatched_data_are_reported_before_training) {
-  EXPECT_EQ(error({"model.hidden=256;128"}),
-            "`model.hidden` is \"256;128\", but must be numbers from 1 to 65536 by commas, such as "
-            "\"256, 128\"");
+  EXPECT_EQ(
+      error({"model.hidden=256;128"}),
+      "`model.hidden` is \"256;128\", but must be comma-separated numbers from 1 to 65536, such as "
+      "\"256, 128\"");
   EXPECT_NE(error({"model.filters=0"}).find("`model.filters` is \"0\""), std::string::npos);
   EXPECT_NE(error({"model.filters=5,,5"}).find("`model.filters` is"), std::string::npos);
   EXPECT_NE(error({"model.filters=5,5,5"}).find("too small"), std::string::npos);
@@ -102,7 +103,7 @@ TEST_F(LoadImages, The_learning_rate_decay_is_a_factor_or_the_name_of_a_curve) {
 TEST_F(LoadImages, Momentum_and_Adam_are_rejected_for_tables_that_several_nodes_share) {
   for (const char* setting : {"train.momentum=0.9", "train.optimizer=adam"}) {
     EXPECT_NE(error({setting, "cluster.nodes=2", "sync.scheme=bsp"})
-                  .find("does not fit to tables that several nodes share"),
+                  .find("cannot be used with tables that several workers share"),
               std::string::npos);
     EXPECT_EQ(error({setting, "cluster.nodes=2", "sync.scheme=gossip"}), "no error");
     EXPECT_EQ(error({setting, "cluster.nodes=1", "cluster.workers=2"}), "no error");

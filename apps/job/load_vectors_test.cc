@@ -92,7 +92,7 @@ TEST(LoadVectors, Text_becomes_two_tables_with_a_row_for_each_word) {
   EXPECT_EQ(tables[0].rows, 5u);
   EXPECT_EQ(loaded.row_names(TableId{0})(0), "the");
   EXPECT_EQ(loaded.row_names(TableId{1})(1), "and");
-  EXPECT_NE(loaded.description.find("5 different ones, 1 analogies, 1 pairs of"), std::string::npos)
+  EXPECT_NE(loaded.description.find("5 distinct words, 1 analogies, 1 pairs of"), std::string::npos)
       << loaded.description;
   EXPECT_NE(loaded.description.find("1 with unknown words"), std::string::npos);
 }

@@ -22,7 +22,7 @@ TEST(JobSync, Table_schemes_rotate_partitions_by_default_where_that_is_possible)
             "\"rotate\" needs blocks of data that each use few partitions of the rows, which "
             "model.kind = \"linear\" does not have");
   EXPECT_EQ(error_of({"cluster.nodes=4", "sync.scheme=rotate", "sync.compress=bf16"}),
-            "under \"rotate\" partitions are sent uncompressed; leave sync.compress out");
+            "\"rotate\" sends partitions uncompressed; remove sync.compress");
 }
 
 TEST(JobSync, Several_nodes_change_the_default_scheme) {
@@ -39,7 +39,7 @@ TEST(JobSync, Several_nodes_change_the_default_scheme) {
             "rotate");
   EXPECT_THROW(job_with({"cluster.nodes=4", "sync.scheme=merge", "sync.strict=true"}), Error);
   EXPECT_EQ(error_of({"cluster.nodes=4", "sync.scheme=shared"}),
-            "sync.scheme = \"shared\" is for one node; with 4 nodes choose bsp, bsp strict, "
+            "sync.scheme = \"shared\" supports only one node; with 4 nodes choose bsp, bsp strict, "
             "ssp(S), essp(S) or async");
 }
 

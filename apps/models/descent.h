@@ -14,7 +14,7 @@ namespace hemiola {
 
 // A worker's clock is its count of finished steps, so it "ticks" (grows by 1) after each batch.
 inline Setting& declare_batch(Settings& s, uint32_t& batch) {
-  return s.add("train.batch_size", batch, "examples in a step of a worker; its clock then ticks")
+  return s.add("train.batch_size", batch, "number of examples that a worker processes in one step")
       .from(1, 1e9);
 }
 
@@ -24,7 +24,7 @@ inline Setting& declare_rate(Settings& s, float& rate) {
 
 // How many steps ahead a worker prefetches the rows (parameter vectors) that it will use.
 inline void declare_lookahead(Settings& s, uint32_t& steps) {
-  s.add("train.lookahead", steps, "steps ahead for which rows are requested").from(0, 1e6);
+  s.add("train.lookahead", steps, "how many steps ahead rows are prefetched").from(0, 1e6);
 }
 
 // The range of learning rates that the hyperparameter search (`hemiola tune`) tries for a model
@@ -46,11 +46,11 @@ template <class Options>
 void declare_descent(Settings& s, Options& o, const Words<Optimizer>& more = {}) {
   Words<Optimizer> optimizers = {{"adagrad", Optimizer::adagrad}, {"sgd", Optimizer::sgd}};
   optimizers.insert(optimizers.end(), more.begin(), more.end());
-  s.add("train.optimizer", o.optimizer, optimizers, "how a gradient changes a row");
+  s.add("train.optimizer", o.optimizer, optimizers, "optimizer that applies the gradients");
   declare_rate(s, o.rate).automatic();
   s.add("train.decay", o.schedule.decay, parse_decay,
-        "factor on the learning rate after each epoch; or \"cosine\": it falls to 0 by the end of "
-        "the run; or \"step(30, 0.1)\": a factor after every 30 epochs")
+        "factor by which the learning rate is multiplied after each epoch; \"cosine\": decay to 0 "
+        "by the end of the run; \"step(30, 0.1)\": multiply by 0.1 every 30 epochs")
       .or_number();
   s.add("train.warmup", o.schedule.warmup,
         "the learning rate rises from 0 during this part of the run")

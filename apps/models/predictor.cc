@@ -94,7 +94,7 @@ std::vector<std::string> three_names(const std::string& text) {
   if (names.size() != 3) {
     throw Error(
         fmt::format("an analogy is three names, such as \"man king woman\" (separated by tabs if "
-                    "names have blanks), but there are {} in \"{}\"",
+                    "names contain spaces), but there are {} in \"{}\"",
                     names.size(), text));
   }
   return names;
@@ -184,7 +184,7 @@ std::vector<Answer> best_rows(std::span<const float> scores, uint32_t first, uin
 }
 
 void manifest_contradicts(const ModelReader& model, const std::string& what) {
-  throw Error(model.folder() + "/" + std::string(kManifestFile) + " contradicts itself: " + what);
+  throw Error(model.folder() + "/" + std::string(kManifestFile) + " is inconsistent: " + what);
 }
 
 double fact_or(const ModelReader& model, const std::string& name, double otherwise) {
@@ -195,7 +195,7 @@ double fact_or(const ModelReader& model, const std::string& name, double otherwi
 double fact(const ModelReader& model, const std::string& name) {
   const auto found = model.manifest().facts.find(name);
   if (found == model.manifest().facts.end()) {
-    manifest_contradicts(model, "the fact `" + name + "` is missing");
+    manifest_contradicts(model, "`" + name + "` is missing from `facts`");
   }
   return found->second;
 }
@@ -206,19 +206,19 @@ void check(const PredictOptions& o) {
                         (o.topic ? 1 : 0) + (o.input.empty() ? 0 : 1);
   if (questions == 0) {
     throw Error(
-        "say what to predict: --near NAME, --analogy \"A B C\", --relation with --head or --tail, "
-        "--user with or without --item, --topic NUMBER, or --input FILE");
+        "specify what to predict: --near NAME, --analogy \"A B C\", --relation with --head or "
+        "--tail, --user with or without --item, --topic NUMBER, or --input FILE");
   }
   if (questions > 1) {
     throw Error(
-        "ask one question at a time: --near, --analogy, the end of a fact, a rating, --topic or "
-        "--input");
+        "give only one kind of query: --near, --analogy, --head/--relation/--tail, --user/--item, "
+        "--topic or --input");
   }
   if (!o.table.empty() && !o.near && !o.analogy) {
-    throw Error("--table goes with --near and --analogy only");
+    throw Error("--table can only be used with --near or --analogy");
   }
   if (o.only_new && !about_links) {
-    throw Error("--new goes with --head, --relation and --tail only");
+    throw Error("--new can only be used with --head, --relation and --tail");
   }
   if (o.item && !o.user) throw Error("--item needs --user too");
   if (!o.facts.empty() && !o.only_new && o.input.empty()) {
@@ -254,7 +254,7 @@ std::unique_ptr<Predictor> Model::predictor(const DataOptions&, const PredictOpt
                 " holds one of kind " + model.manifest().model);
   };
   reject_if(o.head || o.relation || o.tail, "kind kge", "--head, --relation and --tail");
-  reject_if(o.topic.has_value(), "kind lda", "questions with --topic");
+  reject_if(o.topic.has_value(), "kind lda", "queries with --topic");
   reject_if(o.user || o.item, "users and items", "--user and --item");
   const StoredTable& table = o.table.empty() ? model.manifest().tables[0] : model.table(o.table);
   if (o.near) return std::make_unique<Neighbours>(model, table);

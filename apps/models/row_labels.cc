@@ -86,17 +86,17 @@ uint32_t RowLabels::find(std::string_view label) const {
     throw Error("no row of table `" + table_ + "` is called " + quoted + suggestions_for(label));
   }
   if (first_index_) {
-    throw Error(
-        fmt::format("{} is no row of table `{}`: its rows are the features `{}` to `{}` and `bias`",
-                    quoted, table_, *first_index_, *first_index_ + rows_ - 2));
+    throw Error(fmt::format(
+        "{} is not a row of table `{}`: its rows are the features `{}` to `{}` and `bias`", quoted,
+        table_, *first_index_, *first_index_ + rows_ - 2));
   }
   if (users_ == 0) {
-    throw Error(
-        fmt::format("{} is no row of table `{}`: they have no names, only numbers from 0 to {}",
-                    quoted, table_, rows_ - 1));
+    throw Error(fmt::format(
+        "{} is not a row of table `{}`: its rows have no names and are numbered from 0 to {}",
+        quoted, table_, rows_ - 1));
   }
   throw Error(fmt::format(
-      "{} is no row of table `{}`: its rows are `user 0` to `user {}` and `item 0` to `item {}`",
+      "{} is not a row of table `{}`: its rows are `user 0` to `user {}` and `item 0` to `item {}`",
       quoted, table_, users_ - 1, rows_ - users_ - 1));
 }
 
@@ -123,7 +123,8 @@ std::string RowLabels::suggestions_for(std::string_view label) const {
   std::partial_sort(found.begin(), found.begin() + static_cast<ptrdiff_t>(count), found.end());
   std::string text;
   for (size_t i = 0; i < count; ++i) {
-    text += (i == 0 ? "; near it are `" : ", `") + std::string(names_.name(found[i].second)) + "`";
+    text +=
+        (i == 0 ? "; similar names: `" : ", `") + std::string(names_.name(found[i].second)) + "`";
   }
   return text;
 }

@@ -38,7 +38,7 @@ class RowLabels {
   };
   Range rows_of_same_kind(uint32_t row) const;
 
-  // Suggests similar names for an error message: "; near it are `dog`, `dogs`", or nothing.
+  // Suggests similar names for an error message: "; similar names: `dog`, `dogs`", or nothing.
   std::string suggestions_for(std::string_view label) const;
 
  private:

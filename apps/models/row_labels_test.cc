@@ -36,10 +36,11 @@ TEST(ModelLabels, A_name_is_found_and_the_error_for_a_missing_name_suggests_simi
   EXPECT_EQ(names.labels->label(4), "Paris");
   EXPECT_TRUE(names.labels->has_names());
   const std::string begin = "no row of table `words` is called ";
-  EXPECT_EQ(names.lookup_error("dog"), begin + "`dog`; near it are `dog.n.01`, `dog.n.02`, `dogs`");
-  EXPECT_EQ(names.lookup_error("paris"), begin + "`paris`; near it are `Paris`");
+  EXPECT_EQ(names.lookup_error("dog"),
+            begin + "`dog`; similar names: `dog.n.01`, `dog.n.02`, `dogs`");
+  EXPECT_EQ(names.lookup_error("paris"), begin + "`paris`; similar names: `Paris`");
   EXPECT_EQ(names.lookup_error("dgo.n.01"),
-            begin + "`dgo.n.01`; near it are `dog.n.01`, `dog.n.02`");
+            begin + "`dgo.n.01`; similar names: `dog.n.01`, `dog.n.02`");
   EXPECT_EQ(names.lookup_error("elephant"), begin + "`elephant`");
   EXPECT_EQ(names.lookup_error(""), begin + "``");
   EXPECT_EQ(names.labels->rows_of_same_kind(3).begin, 0U);
@@ -52,10 +53,9 @@ TEST(ModelLabels, Rows_without_names_are_labelled_with_their_numbers) {
   EXPECT_EQ(numbers.labels->label(2), "2");
   EXPECT_FALSE(numbers.labels->has_names());
   for (const char* wrong : {"3", "-1", "x", "", "1 ", "99999999999"}) {
-    EXPECT_EQ(numbers.lookup_error(wrong),
-              "`" + std::string(wrong) +
-                  "` is no row of table `weights`: they have no names, only "
-                  "numbers from 0 to 2");
+    EXPECT_EQ(numbers.lookup_error(wrong), "`" + std::string(wrong) +
+                                               "` is not a row of table `weights`: its rows have "
+                                               "no names and are numbered from 0 to 2");
   }
 }
 
@@ -69,7 +69,7 @@ TEST(ModelLabels, Features_are_numbered_as_in_the_file_and_the_last_row_is_the_b
   }
   EXPECT_EQ(features.labels->row_of("0"), Dictionary::kNone);
   EXPECT_EQ(features.lookup_error("3"),
-            "`3` is no row of table `weights`: its rows are the features `1` to `2` and `bias`");
+            "`3` is not a row of table `weights`: its rows are the features `1` to `2` and `bias`");
 }
 
 TEST(ModelLabels, Users_and_items_are_told_apart) {
@@ -83,7 +83,7 @@ TEST(ModelLabels, Users_and_items_are_told_apart) {
   for (const char* wrong : {"user 2", "item 3", "1", "user", "item x"}) {
     EXPECT_EQ(both.lookup_error(wrong),
               "`" + std::string(wrong) +
-                  "` is no row of table `factors`: its rows are `user 0` to "
+                  "` is not a row of table `factors`: its rows are `user 0` to "
                   "`user 1` and `item 0` to `item 2`");
   }
 }

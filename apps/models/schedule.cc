@@ -37,14 +37,15 @@ Decay parse_decay(std::string_view text) {
   }
   throw Error("`train.decay` is \"" + std::string(text) +
               "\", but must be a factor above 0 and at most 1, such as 0.9, or \"cosine\", or "
-              "a factor for every so many epochs, such as \"step(30, 0.1)\"");
+              "a factor that is applied every few epochs, such as \"step(30, 0.1)\"");
 }
 
 void RateSchedule::set_epochs(uint32_t run_epochs) {
   epochs = run_epochs;
   if (!decay.cosine || epochs > 0) return;
   throw Error(
-      "train.decay = \"cosine\" needs train.epochs: the learning rate is 0 after the last of them");
+      "train.decay = \"cosine\" needs train.epochs, because the learning rate reaches 0 after the "
+      "last epoch");
 }
 
 float RateSchedule::at(uint32_t epoch, double done) const {

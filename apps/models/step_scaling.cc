@@ -61,7 +61,7 @@ std::string step_scaling_text(const Parallelism& parallelism, uint32_t set,
                               const StepScaling& scaling) {
   if (scaling.batch == set && scaling.rate == 1) return "";
   const std::string rate_text =
-      scaling.rate == 1 ? "" : fmt::format(" at {:.3g} times the rate", scaling.rate);
+      scaling.rate == 1 ? "" : fmt::format(" at {:.3g} times the learning rate", scaling.rate);
   return fmt::format("each of {} workers takes steps of {} examples{}", parallelism.workers,
                      scaling.batch, rate_text);
 }

@@ -55,7 +55,7 @@ TEST(StepScaling, Nothing_is_adapted_when_scaling_is_turned_off) {
 TEST(StepScaling, The_scaling_is_described_only_if_it_changes_the_settings) {
   EXPECT_EQ(step_scaling_text(kReplicas, 64, {64}), "");
   EXPECT_EQ(step_scaling_text(kReplicas, 64, {16, 2}),
-            "each of 4 workers takes steps of 16 examples at 2 times the rate");
+            "each of 4 workers takes steps of 16 examples at 2 times the learning rate");
 }
 
 }  // namespace

@@ -30,7 +30,7 @@ std::string unknown_name_text(const char* kind, const std::string& name) {
 uint32_t users_of(const ModelReader& model) {
   const double users = fact(model, "users");
   if (!(users >= 1 && users < model.table("factors").rows)) {
-    manifest_contradicts(model, "its table is not of the size that its facts ask for");
+    manifest_contradicts(model, "the size of its table does not match the values under `facts`");
   }
   return static_cast<uint32_t>(users);
 }

@@ -32,8 +32,8 @@ bool may_differ(std::string_view key) {
 [[noreturn]] void throw_setting_mismatch(const std::string& key, const std::string& saved,
                                          const std::string& current) {
   throw Error(
-      fmt::format("the checkpoint is of a run with {} = {}, but this job has {}; resume with "
-                  "the same, or start without --resume",
+      fmt::format("the checkpoint was written with {} = {}, but this job has {}; resume with the "
+                  "same value, or start without --resume",
                   key, saved.empty() ? "\"\"" : saved, current.empty() ? "\"\"" : current));
 }
 
@@ -47,7 +47,7 @@ void require_same_choices(const Manifest& manifest, const Job& job, const Loaded
   }
   if (needed.empty()) return;
   throw Error(
-      fmt::format("the checkpoint has other settings than those chosen for these data; "
+      fmt::format("the checkpoint's settings differ from those chosen for these data; "
                   "resume with{}, or start without --resume",
                   needed));
 }
@@ -57,7 +57,7 @@ void require_same_choices(const Manifest& manifest, const Job& job, const Loaded
 void require_compatible(const Manifest& manifest, const Job& job) {
   if (manifest.sequence == 0) {
     if (manifest.model == job.model_name) return;
-    throw Error(fmt::format("the saved model is of kind {}, from which one of kind {} cannot start",
+    throw Error(fmt::format("a saved model of kind {} cannot initialise a model of kind {}",
                             manifest.model, job.model_name));
   }
   if (manifest.model != job.model_name)
@@ -86,7 +86,7 @@ ResumeChoice choose_how_to_resume(const Manifest& checkpoint, bool other_data, c
   ResumeChoice choice{.start_over = other_data && (complete || plan.stops_early)};
   if (complete) {
     choice.note = other_data ? "the run was complete, so its epochs begin again on these data"
-                             : "the run is complete; with a larger train.epochs it goes on";
+                             : "the run is complete; increase train.epochs to continue it";
   }
   return choice;
 }

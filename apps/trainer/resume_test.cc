@@ -22,9 +22,8 @@ TEST(Resume, A_checkpoint_with_different_settings_is_rejected_and_the_setting_is
   EXPECT_EQ(error_message_of([&] {
               require_compatible(m, job_of({"model.dim=8", "train.learning_rate=0.2"}));
             }),
-            "the checkpoint is of a run with train.learning_rate = 0.1, but this job has 0.2; "
-            "resume with "
-            "the same, or start without --resume");
+            "the checkpoint was written with train.learning_rate = 0.1, but this job has 0.2; "
+            "resume with the same value, or start without --resume");
   EXPECT_NE(error_message_of([&] {
               require_compatible(m, job_of({"train.learning_rate=0.1"}));
             }).find("model.dim"),

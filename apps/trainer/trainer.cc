@@ -28,15 +28,15 @@ std::string scheme_and_scaling_text(const Job& job, const Task& task, const Trai
   const EngineSettings& engine = job.engine;
   const std::string steps = task.step_scaling_note().empty() ? "" : task.step_scaling_note() + "\n";
   if (engine.nodes() == 1 || engine.has_named("sync.scheme")) return steps;
-  const char* how = engine.rotates()    ? "rows travel to the node that works on them"
-                    : engine.merges()   ? "nodes merge what they have changed now and then"
-                    : engine.averages() ? "nodes take the mean of their models now and then"
+  const char* how = engine.rotates()    ? "partitions of the model rotate among the nodes"
+                    : engine.merges()   ? "nodes merge their updates periodically"
+                    : engine.averages() ? "nodes average their models periodically"
                                         : "nodes share rows in tables";
   const std::string text =
       fmt::format("{}: {}{}\n{}", engine.scheme(), how, notes.why_sharded, steps);
   if (!notes.on_one_machine || !notes.why_sharded.empty()) return text;
   return text + fmt::format(
-                    "all nodes are on this machine: one process would be faster, --nodes 1 "
+                    "all nodes are on this machine, so one process would be faster: use --nodes 1 "
                     "--workers {}\n",
                     engine.nodes() * engine.workers());
 }
@@ -107,7 +107,7 @@ void require_convergence(Run& run, const Task& task, bool last_epoch) {
   if (std::isfinite(latest.loss) && !ended_worse) return;
   throw Error(
       fmt::format("training diverged: the loss of epoch {} is {:f}, that of epoch 1 was {:f}; "
-                  "lower train.learning_rate, or take fewer workers",
+                  "lower train.learning_rate, or use fewer workers",
                   latest.epoch, latest.loss, first_loss),
       ErrorCode::diverged);
 }
@@ -120,9 +120,9 @@ void warn_of_poor_result(Run& run, const Job& job, const Task& task, const Train
   if (plan.stops_early && is_unsolved(kept)) {
     run.events().log(
         Level::warning,
-        fmt::format("the weights still move after {} epochs, so they are not the exact "
-                    "solution; set train.epochs higher{}",
-                    kept.epoch, run.workers() > 1 ? ", or take fewer workers" : ""));
+        fmt::format("the weights have not converged after {} epochs, so they are not the exact "
+                    "solution; increase train.epochs{}",
+                    kept.epoch, run.workers() > 1 ? ", or use fewer workers" : ""));
   }
   const double baseline = kept.loss > 0 ? task.baseline_loss() : 0;
   if (baseline == 0 || kept.loss < 0.99 * baseline) return;
@@ -130,7 +130,7 @@ void warn_of_poor_result(Run& run, const Job& job, const Task& task, const Train
   run.events().log(
       Level::warning,
       fmt::format(
-          "the model has learnt nothing: its loss is {:.4g}, and guessing has {:.4g}; train "
+          "the model has learnt nothing: its loss is {:.4g}, and that of guessing is {:.4g}; train "
           "longer{}",
           kept.loss, baseline, has_rate ? ", or try another train.learning_rate" : ""));
 }

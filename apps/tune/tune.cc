@@ -91,17 +91,18 @@ class Trials {
       start_.push_back(value > 0 ? std::clamp(at, 0.0, 1.0) : 0.5);
     }
     if (!ranges_.empty()) return;
-    throw Error(set_by_user.empty()
-                    ? "a model of kind " + job.model_name + " has nothing to tune"
-                    : "there is nothing to tune, because the job sets " +
-                          join_words(set_by_user, " and ") + "; leave out what to search");
+    throw Error(set_by_user.empty() ? "a model of kind " + job.model_name + " has nothing to tune"
+                                    : "there is nothing to tune, because the job sets " +
+                                          join_words(set_by_user, " and ") +
+                                          "; remove the settings that should be tuned");
   }
 
   TuningResult run() {
     search(start_, [this](const Point& at) { return error(at); });
     if (!first_failure_.empty() && least_ == kNoValue) throw Error(first_failure_);
     if (least_ == kNoValue) {
-      throw Error("the search was over before the first epoch; give it more time with --time");
+      throw Error(
+          "the search ended before the first epoch had finished; give it more time with --time");
     }
     return std::move(tuned_);
   }
@@ -151,8 +152,8 @@ class Trials {
   void begin_search(const LoadedTask& loaded) {
     if (!loaded.holds_out()) {
       throw Error(
-          "nothing is held out to judge settings by; set data.hold_out, or name a file with "
-          "data.test");
+          "there are no held-out data on which to compare settings; set data.hold_out, or name a "
+          "file with data.test");
     }
     const Job job = make_job(text_);
     tuned_.evaluated_on = job.data.valid.empty()
@@ -160,7 +161,7 @@ class Trials {
                               : loaded.evaluated_on;
     std::vector<std::string> keys;
     for (const SearchRange& range : ranges_) keys.push_back(range.key);
-    events_.text(loaded.description + "\ntries " + join_words(keys, ", ") + "\n");
+    events_.text(loaded.description + "\ntuning " + join_words(keys, ", ") + "\n");
   }
 
   void print_trial(const TuningResult::Trial& trial) const {
@@ -168,7 +169,7 @@ class Trials {
         fmt::format("trial {:<3} {} {:<8.5g} {:>8}  ", tuned_.trials, trial.quality.name,
                     trial.quality.value, human_seconds(best_epochs_.back().elapsed));
     const std::string settings = join_words(trial.settings, " ");
-    events_.text(line + (settings.empty() ? "the job as it is" : settings) + "\n");
+    events_.text(line + (settings.empty() ? "the job's own settings" : settings) + "\n");
   }
 
   // `time_share` is the share of the time budget that this trial has used.

@@ -211,8 +211,9 @@ void require_memory(const Job& job, const Task& task, uint64_t limit) {
   }
   if (needed <= limit) return;
   throw Error(
-      fmt::format("the simulated nodes would need {} for their copies of the model, and may use {}",
-                  human_bytes(needed), human_bytes(limit)),
+      fmt::format(
+          "the simulated nodes would need {} for their copies of the model, but the limit is {}",
+          human_bytes(needed), human_bytes(limit)),
       ErrorCode::out_of_memory);
 }
 
@@ -255,7 +256,8 @@ void RecordedJob::add_data(const std::string& paths) {
   for (const std::string& path : listed_files(paths)) {
     std::error_code error;
     const uint64_t bytes = std::filesystem::file_size(path, error);  // fails for pipes and devices
-    if (error) throw Error(fmt::format("its data file {} is missing, or no regular file", path));
+    if (error)
+      throw Error(fmt::format("its data file {} is missing or is not a regular file", path));
     data_bytes_ += bytes;
   }
   data_.push_back(paths);
@@ -275,7 +277,9 @@ Job RecordedJob::job_for(const Scheme& scheme, size_t nodes) const {
 Throughput RecordedJob::simulate(const Scheme& scheme, const Machines& machines) const {
   const Job job = job_for(scheme, machines.nodes.size());
   const uint64_t workers = uint64_t{job.engine.nodes()} * job.engine.workers();
-  if (workers > kMaxSimulatedWorkers) throw Error(fmt::format("{} workers are too many", workers));
+  if (workers > kMaxSimulatedWorkers)
+    throw Error(fmt::format("it would have {} workers, but at most {} can be simulated", workers,
+                            kMaxSimulatedWorkers));
   Meter meter(workers);
   Config config =
       config_for(job, {.writes_files = false, .output = {.quiet = true, .log = nullptr}});

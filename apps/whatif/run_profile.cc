@@ -129,7 +129,7 @@ std::vector<NodeSpeed> speeds_of(const std::vector<NodeHistory>& nodes, double e
   std::vector<NodeSpeed> speeds;
   for (const NodeHistory& node : nodes) speeds.push_back(speed_of(node, examples_per_step));
   const NodeSpeed slowest = std::ranges::max(speeds, {}, &NodeSpeed::step_seconds);
-  if (!(slowest.step_seconds > 0)) throw Error("its record has no times of steps");
+  if (!(slowest.step_seconds > 0)) throw Error("its record has no step times");
   for (NodeSpeed& speed : speeds) {
     if (!(speed.step_seconds > 0)) speed = slowest;
   }

@@ -33,7 +33,8 @@ Machines machines_for(const RunProfile& profile, const Question& question) {
   Machines machines = recorded_machines(profile);
   const size_t nodes = question.nodes.value_or(machines.nodes.size());
   if (nodes == 0 || nodes > kMaxNodes) {
-    throw Error(fmt::format("a replay has 1 to {} nodes, not {}; set --nodes", kMaxNodes, nodes));
+    throw Error(
+        fmt::format("a replay supports 1 to {} nodes, not {}; set --nodes", kMaxNodes, nodes));
   }
   machines.nodes.resize(nodes, profile.typical_node());
   for (const auto& [node, slowdown] : question.slow_nodes) {
@@ -275,7 +276,8 @@ std::optional<std::string> simulate_job(const RecordedJob& job, Answer& answer,
   }
   if (answer.ranking.empty()) return failure;
   if (profile.had_all_nodes && profile.nodes.size() <= kMaxNodes) {
-    answer.replayed = simulate(profile.scheme, recorded_machines(profile), "the run as it was");
+    answer.replayed =
+        simulate(profile.scheme, recorded_machines(profile), "the recorded configuration");
   }
   answer.simulates_job = true;
   answer.data = job.data();

@@ -82,7 +82,7 @@ std::vector<std::string> warnings_of(const Answer& answer) {
   std::vector<std::string> warnings = answer.omissions;
   if (!profile.scheme_is_replayable && !answer.simulates_job) {
     warnings.push_back(fmt::format(
-        "The run's own scheme, {}, is not in the table, and may be faster than all that are. Its "
+        "The run's own scheme, {}, is not in the table, and may be faster than those listed. Its "
         "messages depend on the data, so only a simulation of the job itself can predict it.",
         profile.scheme.name));
   }
@@ -91,7 +91,7 @@ std::vector<std::string> warnings_of(const Answer& answer) {
         answer.replayed->examples_per_second / profile.measured.examples_per_second - 1;
     if (std::abs(replay_error) > kMaxReplayError) {
       warnings.push_back(fmt::format(
-          "The replay of the run as it was {} its throughput by {:.0f} %, so the "
+          "The replay of the recorded run {} its throughput by {:.0f} %, so the "
           "predictions are rough.",
           replay_error > 0 ? "overestimates" : "underestimates", 100 * std::abs(replay_error)));
     }
@@ -117,18 +117,18 @@ std::string assumption_about_batch(const Answer& answer) {
 
 std::string assumption_about_epochs(const RunProfile& profile) {
   if (!(profile.steps_per_epoch > 0)) {
-    return "The record has no complete epoch, so the ends of epochs are left out. Short epochs "
-           "make the schemes that wait least slower than predicted.";
+    return "The record has no complete epoch, so the ends of epochs are left out. With short "
+           "epochs, the schemes that synchronise least are slower than predicted.";
   }
   return fmt::format(
-      "An epoch keeps its {} examples, and all workers wait for each other at its end.",
+      "An epoch still has {} examples, and all workers wait for each other at its end.",
       human_count(profile.steps_per_epoch * profile.examples_per_step));
 }
 
 std::vector<std::string> assumptions_about_job(const Answer& answer) {
   std::vector<std::string> assumptions = {
-      "An example takes as long as it did, under every scheme. That is optimistic for schemes that "
-      "look up single rows, such as essp and async."};
+      "Under every scheme, an example takes as long as in the recorded run. That is optimistic for "
+      "schemes that look up single rows, such as essp and async."};
   if (answer.profile.nodes.size() == 1 && answer.machines.nodes.size() > 1) {
     assumptions.emplace_back(
         "Several nodes compute as fast as one did. A run on two nodes gives a better prediction.");
@@ -144,18 +144,19 @@ std::vector<std::string> assumptions_of(const Answer& answer) {
           : std::vector{assumption_about_batch(answer), assumption_about_epochs(profile)};
   assumptions.push_back(
       answer.machines.nodes.size() > profile.nodes.size()
-          ? "Every node has a machine of its own, and added ones compute like the median one."
-          : "Every node has a machine of its own, and computes as fast as it did.");
+          ? "Every node has its own machine, and added nodes are as fast as the median recorded "
+            "node."
+          : "Every node has its own machine, and computes as fast as in the recorded run.");
   if (!answer.question.bytes_per_second && answer.machines.nodes.size() > 1) {
-    assumptions.push_back(
-        !profile.link ? "The run had no link, so a fast one is assumed."
-        : profile.link->bytes_per_second > 0
-            ? "The links deliver what they did in the run, which may be less than they can."
-            : "The run shows no limit of its links, as on one machine.");
-    assumptions.back() += " --bandwidth and --latency set others.";
+    assumptions.push_back(!profile.link ? "The run used no network, so a fast one is assumed."
+                          : profile.link->bytes_per_second > 0
+                              ? "The bandwidth is that measured in the run, which may be below the "
+                                "network's capacity."
+                              : "The run shows no bandwidth limit, as is usual on one machine.");
+    assumptions.back() += " Use --bandwidth and --latency to assume another network.";
   }
   if (answer.simulates_job) {
-    assumptions.emplace_back("Messages cost the processor as much as on a typical machine.");
+    assumptions.emplace_back("Messages take as much processor time as on a typical machine.");
     assumptions.emplace_back("Start-up, evaluations and checkpoints are left out.");
     return assumptions;
   }

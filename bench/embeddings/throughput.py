@@ -106,7 +106,7 @@ def main() -> int:
     systems = {"hemiola": train_with_hemiola, "torchrec": train_with_torchrec}
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--examples", type=int, default=200 * BATCH_SIZE)
-    parser.add_argument("--system", choices=systems, help="be one process of a job")
+    parser.add_argument("--system", choices=systems, help="run as one process of a job")
     arguments = parser.parse_args()
     examples = max(1, arguments.examples // BATCH_SIZE) * BATCH_SIZE
     if arguments.system:

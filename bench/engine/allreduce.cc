@@ -260,7 +260,7 @@ void measure(const Job& job) {
     const double payload_rate = 2.0 * (job.nodes - 1) * double(bytes) / (rounds.median_us * 1e-6);
     print_rounds(bytes, rounds);
     if (rate > 0) {
-      std::printf("  %.2f GB/s carried, %.2f of streaming\n", payload_rate * 1e-9,
+      std::printf("  %.2f GB/s sent, %.2f of the streaming rate\n", payload_rate * 1e-9,
                   payload_rate / rate);
     }
   }

@@ -36,11 +36,11 @@ def build(name, compiler, *libraries):
     command = [compiler, "-std=c++20", "-O3", f"-I{ROOT}", str(source), "-o", str(program),
                *libraries]
     if not shutil.which(compiler):
-        print(f"left out: {name}, for there is no {compiler}")
+        print(f"skipped {name}: {compiler} is not installed")
         return None
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     if done.returncode != 0:
-        print(f"left out: {name}, for its program does not compile:\n{done.stderr[-500:]}")
+        print(f"skipped {name}: its program does not compile:\n{done.stderr[-500:]}")
         return None
     return program
 
@@ -97,7 +97,7 @@ def print_table(nodes, sizes, turns):
     peers = [peer for peer in PEERS if peer in turns[0][0]]
     rate = statistics.median(rate for _, rate in turns)
     print(f"\n{nodes} processes; our transport streams {rate:.2f} GB/s between them (median)\n")
-    print("| size | ours | least | GB/s | of streaming | over tcp | "
+    print("| size | ours | minimum | GB/s | of streaming | over tcp | "
           + " | ".join(f"x {p}" for p in peers) + " |")
     print("|---" * (6 + len(peers)) + "|")
     for size in sizes:

@@ -159,7 +159,7 @@ void measure(Where where, const AccessPattern& access, double plain) {
     work(port, tables, figures, where, access);
   };
   const auto figures = run(job)[0];
-  std::printf("%s of %s rows: %.1f ns, on an array %.1f ns; %.0f %% came, %.0f %% relocated\n",
+  std::printf("%s of %s rows: %.1f ns, on an array %.1f ns; %.0f %% arrived, %.0f %% relocated\n",
               access.name, name_of(where), figures[0], plain, 100 * figures[1], 100 * figures[2]);
   result(std::string(access.name) + "_" + name_of(where), figures[0], "ns", access.budget);
 }

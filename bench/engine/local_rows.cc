@@ -108,7 +108,7 @@ void one_thread(const char* name, uint32_t rows, size_t count, const char* budge
     table = std::min(table, table_ns(client, keys, delta.data()));
     prefetched = std::min(prefetched, plain_ns(plain.data(), keys, delta.data(), true));
   }
-  std::printf("%s: plain %.1f ns, plain with prefetch %.1f ns, table %.1f ns a row\n", name,
+  std::printf("%s: plain %.1f ns, plain with prefetch %.1f ns, table %.1f ns per row\n", name,
               reference, prefetched, table);
   result(std::string("local_row_") + name, table / reference, "ratio", budget);
 }

@@ -97,7 +97,8 @@ Cost measure(const Stream& stream) {
     cost.bytes += node[3] / stream.nodes;
   }
   std::printf(
-      "%s, %u nodes, said %d ahead: %.2f us CPU a row, %.2f %% local, %.0f B sent, %.2f s\n",
+      "%s, %u nodes, intents %d clocks ahead: %.2f us CPU per row, "
+      "%.2f %% local, %.0f B sent, %.2f s\n",
       stream.placement, stream.nodes, stream.ahead, cost.us_per_row, 100 * cost.local, cost.bytes,
       cost.seconds);
   std::fflush(stdout);

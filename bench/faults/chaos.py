@@ -145,11 +145,10 @@ def main():
             print(f"  undisturbed {fault_free_seconds:.1f} s, {job.metric} "
                   f"{fault_free['final']['metrics'][job.metric]:.4g}")
             print(f"  {len(killed)} nodes killed: {chaos_seconds:.1f} s, {job.metric} "
-                  f"{chaos['final']['metrics'][job.metric]:.4g}, "
-                  f"{chaos['view_changes']} membership changes, in which all stood still for "
+                  f"{chaos['final']['metrics'][job.metric]:.4g}, {chaos['view_changes']} "
+                  "membership changes, which paused all nodes for "
                   f"{survived['seconds_paused']:.1f} s, {survived['longest_pause']:.2f} s at most; "
-                  f"{survived['blocks_again']} blocks done again, "
-                  f"{survived['rows_lost']} rows lost")
+                  f"{survived['blocks_again']} blocks redone, {survived['rows_lost']} rows lost")
             print(f"  goodput {fault_free_seconds / chaos_seconds:.3f}", end="")
             if found:
                 print(f", pause {statistics.median(found):.2f} s in the median, "

@@ -79,7 +79,7 @@ def main():
             cells.append(f"{value:.4f}" + (f" ({change:+.1%})" if cells else ""))
         cells += ["-"] * (3 - len(cells))
         print(f"| {name} | {metric} | {' | '.join(cells)} | {scheme} |", flush=True)
-    print(f"\n{worse} are worse than one node by more than 1 % (accuracy: 1 point)")
+    print(f"\n{worse} runs failed or are worse than one node by more than 1 % (accuracy: 1 point)")
     return 1 if worse else 0
 
 

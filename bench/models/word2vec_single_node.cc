@@ -62,7 +62,7 @@ struct Dataset {
   explicit Dataset(const std::string& path) {
     const double start = wall_seconds(), cpu = cpu_seconds();
     read_text({&path, 1}, {}, on_threads, corpus);
-    std::printf("%s: %zu words of %llu, %u different; read in %.2f s, %.2f CPU s\n", path.c_str(),
+    std::printf("%s: %zu words of %llu, %u distinct; read in %.2f s, %.2f CPU s\n", path.c_str(),
                 corpus.tokens.size(), static_cast<unsigned long long>(corpus.words_read),
                 corpus.words.size(), wall_seconds() - start, cpu_seconds() - cpu);
     const std::string folder = kQuestions;
@@ -161,7 +161,7 @@ void evaluate_file(const Dataset& dataset, const std::string& path) {
   size_t words = 0;
   Word2VecOptions options;
   file >> words >> options.dim;
-  if (!file || options.dim == 0) throw Error(path + " is no word2vec text file");
+  if (!file || options.dim == 0) throw Error(path + " is not a word2vec text file");
   const Word2VecTask task(dataset.data(), options);
   LocalTables tables(task.tables(), false);
   std::string word;
@@ -200,7 +200,7 @@ int main(int argc, char** argv) {
     } else if (args[0] == "evaluate" && args.size() == 2) {
       evaluate_file(Dataset(kWiki), args[1]);
     } else {
-      std::printf("usage: see the head of bench/models/word2vec_single_node.cc\n");
+      std::printf("usage: see the top of bench/models/word2vec_single_node.cc\n");
       return 2;
     }
   } catch (const hemiola::Error& error) {

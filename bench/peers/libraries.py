@@ -98,7 +98,8 @@ def main():
     names = ["clicks", "ratings", "words", "graph", "two_classes", "many_classes", "frame", "large"]
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("tasks", nargs="*", default=names, help=", ".join(names))
-    parser.add_argument("-r", "--repeats", type=int, default=5, help="`large` runs once")
+    parser.add_argument("-r", "--repeats", type=int, default=5,
+                        help="the number of repetitions (`large` runs only once)")
     parser.add_argument("--data", type=Path, default="../shared/data")
     args = parser.parse_args()
     for name in args.tasks:

@@ -98,5 +98,6 @@ def memory(report: Report, quick: bool) -> None:
                  for event in job.events("step")}
     beyond = {name: (peak - plain) / (4 * parameters) for name, peak in peaks.items()}
     for name, peak in peaks.items():
-        report.log(f"  {name}: {peak / 1e6:.0f} MB, or {beyond[name]:.2f} x the parameters more")
+        report.log(f"  {name}: {peak / 1e6:.0f} MB, or plain PyTorch plus {beyond[name]:.2f} x the "
+                   "size of the parameters")
     report.result("memory_beyond_plain", max(beyond.values()), "x", "<=3.5")

@@ -141,7 +141,8 @@ def main() -> int:
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("cases", nargs="*", default=list(CASES), help="default: all")
     parser.add_argument("--schemes", nargs="+", default=SCHEMES)
-    parser.add_argument("--parameters", type=int, choices=SIZES, help="in millions, for all cases")
+    parser.add_argument("--parameters", type=int, choices=SIZES,
+                        help="the model size in millions of parameters, for all cases")
     args = parser.parse_args()
     if not set(args.cases) <= set(CASES):
         parser.error(f"the cases are {', '.join(CASES)}")

@@ -198,8 +198,9 @@ def main() -> int:
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("cases", nargs="*", default=["groups", "backup"], help="default: all")
     parser.add_argument("--images", nargs="+", choices=TARGETS, default=list(TARGETS))
-    parser.add_argument("--data", type=Path, default=DATA, help="has the folders mnist and cifar10")
-    parser.add_argument("--seeds", nargs="+", type=int, default=[1, 2], help="for backup")
+    parser.add_argument("--data", type=Path, default=DATA, help="folder with mnist/ and cifar10/")
+    parser.add_argument("--seeds", nargs="+", type=int, default=[1, 2],
+                        help="for the case `backup`")
     parser.add_argument("--epochs", type=int, default=6)
     parser.add_argument("--micro-batch-ms", type=float, default=40)
     args = parser.parse_args()

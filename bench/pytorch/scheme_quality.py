@@ -193,13 +193,15 @@ def main() -> int:
     parser.add_argument("--speeds", nargs="+", default=["1:1:1:1", "1:1:2:4"])
     parser.add_argument("--seeds", nargs="+", type=int, default=[1, 2])
     parser.add_argument("--text", type=Path, default=DATA / "wiki100m/wiki100m.bz2")
-    parser.add_argument("--steps", type=int, default=1500, help="others have no budgets")
+    parser.add_argument("--steps", type=int, default=1500,
+                        help="the number of steps; budgets are checked only for the default")
     parser.add_argument("--step-ms", type=float, default=36,
-                        help="of the whole job; raise it if the nodes do not reach their speeds")
+                        help="the planned time of a step of the whole job; raise it if the nodes "
+                             "do not reach their speeds")
     parser.add_argument("--output", type=Path, default=ROOT / "bench-results/scheme_quality.txt")
     args = parser.parse_args()
     if not args.text.exists():
-        print(f"Skipped, because there is no {args.text}. Name a file of English with --text.")
+        print(f"Skipped, because there is no {args.text}. Pass a file of English text with --text.")
         return 0
 
     report = Report(args.output, has_budgets=args.steps == parser.get_default("steps"))

@@ -225,11 +225,11 @@ def main() -> int:
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("cases", nargs="*", default=cases, help="default: all")
     parser.add_argument("--parameters", type=int, choices=SIZES, default=25,
-                        help="in millions, for diloco and torchft")
+                        help="the model size in millions of parameters, for diloco and torchft")
     parser.add_argument("--rounds", type=int, default=2, help="for diloco and torchft")
-    parser.add_argument("--schemes", nargs="+", default=LINK_SCHEMES, help="for links")
-    parser.add_argument("--links", nargs="+", default=LINKS, help="rates as tc takes them")
-    parser.add_argument("--seconds", type=float, default=6, help="for each scheme and link")
+    parser.add_argument("--schemes", nargs="+", default=LINK_SCHEMES, help="for the case `links`")
+    parser.add_argument("--links", nargs="+", default=LINKS, help="link rates in the syntax of tc")
+    parser.add_argument("--seconds", type=float, default=6, help="the duration of each run")
     args = parser.parse_args()
     if not set(args.cases) <= set(cases):
         parser.error(f"the cases are {', '.join(cases)}")

@@ -268,7 +268,7 @@ std::vector<Example> read_examples(const std::string& path) {
   std::ifstream file(path, std::ios::binary);
   std::vector<Example> examples;
   for (Example one{}; file.read(reinterpret_cast<char*>(&one), sizeof one);) {
-    if (!(one.label >= 0 && one.label < kClasses)) throw Error(path + " has a label beyond 0 to 9");
+    if (!(one.label >= 0 && one.label < kClasses)) throw Error(path + " has a label not in 0 to 9");
     examples.push_back(one);
   }
   if (examples.size() < kWorkers * kBatch) throw Error(path + " is missing or too short");

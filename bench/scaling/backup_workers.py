@@ -97,7 +97,8 @@ def main():
     parser.add_argument("--jobs", default=",".join(TARGETS))
     parser.add_argument("--epochs", type=int, default=4)
     parser.add_argument("--real", action="store_true")
-    parser.add_argument("--set", action="append", default=[], help="sync.compress=bf16, for both")
+    parser.add_argument("--set", action="append", default=[],
+                        help="a setting for both schemes, such as sync.compress=bf16")
     parser.add_argument("--program", default=ROOT / "build" / "hemiola")
     parser.add_argument("--data", type=Path, default=ROOT.parent / "shared" / "data")
     args = parser.parse_args()
@@ -112,7 +113,7 @@ def main():
                 print(f"skipped {job}: its data are not in {args.data}")
                 break
             results[scheme] = f = figures(summary, target)
-            reached = f"{f['target']:.2f} s to {target}" if f["target"] else f"never {target}"
+            reached = f"{f['target']:.2f} s to {target}" if f["target"] else f"{target} not reached"
             print(f"| {job} | {scheme} | {1e3 * f['round']:.1f} ms | {f['rate']:.0f} | {reached} | "
                   f"{f['accuracy']:.4f} |", flush=True)
         if len(results) < 2:

@@ -22,8 +22,8 @@ ROOT = Path(__file__).resolve().parents[2]
 RESULTS_FILE = ROOT / "bench-results" / "choosing.json"
 NODES = 8
 SITUATIONS = {
-    "even": ("eight even machines, 10 Gbit/s", ["--bandwidth", "10Gbit"]),
-    "thin": ("a thin network, 100 Mbit/s and 1 ms", ["--bandwidth", "100Mbit", "--latency", "1ms"]),
+    "even": ("eight equal machines, 10 Gbit/s", ["--bandwidth", "10Gbit"]),
+    "thin": ("a slow network, 100 Mbit/s and 1 ms", ["--bandwidth", "100Mbit", "--latency", "1ms"]),
     "stalls": ("one step in ten takes six times as long", ["--stall-chance", "0.1"]),
     "slow": ("one machine is always six times as slow", ["--slow-node", "3:6x"]),
 }
@@ -81,7 +81,7 @@ def simulate(args, job, situation, scheme):
 def print_table(results, job, situations):
     metric = JOBS[job][0]
     print(f"\n| {job} | " + " | ".join(SITUATIONS[s][0] for s in situations) +
-          " | bytes a sample |")
+          " | bytes per example |")
     print("|---" * (len(situations) + 2) + "|")
     for scheme in SCHEMES[job]:
         cells = []
@@ -98,10 +98,12 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__.split("\n", maxsplit=1)[0])
     parser.add_argument("--jobs", default=",".join(JOBS))
     parser.add_argument("--situations", default=",".join(SITUATIONS))
-    parser.add_argument("--schemes", help='between semicolons, as in "gossip; gossip + bf16"')
+    parser.add_argument("--schemes",
+                        help='schemes separated by semicolons, as in "gossip; gossip + bf16"')
     parser.add_argument("--program", default=ROOT / "build" / "hemiola")
     parser.add_argument("--data", type=Path, default=ROOT.parent / "shared" / "data")
-    parser.add_argument("--again", action="store_true", help="only print what was kept")
+    parser.add_argument("--again", action="store_true",
+                        help="print the saved results without running anything")
     args = parser.parse_args()
     RESULTS_FILE.parent.mkdir(exist_ok=True)
     results = json.loads(RESULTS_FILE.read_text(encoding="utf-8")) if RESULTS_FILE.exists() else {}

@@ -72,16 +72,16 @@ def cost(args, folder, name, settings):
     # which cancels in the difference between the two runs.
     baseline, _ = epoch_cpu(args.program, folder, [*settings, "sync.updates=lockfree"], 1,
                             args.nodes)
-    print(f"{name}: 1 node of {args.nodes} workers: {baseline:.2f} CPU s an epoch", flush=True)
+    print(f"{name}: 1 node of {args.nodes} workers: {baseline:.2f} CPU s per epoch", flush=True)
     for placement in ("intent", "nups"):
         distributed = [*settings, *DISTRIBUTED, f"sync.placement={placement}"]
         cpu, run = epoch_cpu(args.program, folder, distributed, args.nodes, 1)
         rows = run["rows"]
         accesses = rows["local"] + rows["remote"]
         print(f"{name}: {args.nodes} nodes, {placement}: {cpu:.2f} CPU s; {accesses / 1e6:.1f} M "
-              f"accesses, {rows['moved'] / 1e6:.2f} M times a row moved, "
-              f"{run['messages'] / 1e6:.2f} M messages, "
-              f"{run['bytes_sent'] / run['samples']:.0f} B sent for an example", flush=True)
+              f"accesses, {rows['moved'] / 1e6:.2f} M row migrations, {run['messages'] / 1e6:.2f} "
+              f"M messages, {run['bytes_sent'] / run['samples']:.0f} B sent per "
+              "example", flush=True)
         print(f"RESULT placement_cost_{name}_{placement}_cpu {cpu / baseline:.4g} x <=1.25")
         local = 100 * share_local(rows)
         print(f"RESULT placement_cost_{name}_{placement}_local {local:.4g} % >=98", flush=True)
@@ -106,7 +106,7 @@ def main():
     args = parser.parse_args()
     args.data = Path(os.path.abspath(args.data))
     if not args.data.is_dir():
-        print(f"skipped: there is no {args.data}; say where the data are with --data")
+        print(f"skipped: there is no {args.data}; give the data folder with --data")
         return 0
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)

@@ -124,7 +124,7 @@ def simulate(program, job, placement, nodes):
         if run.returncode != 0:
             return {"error": run.stderr.strip()}
         summary = json.loads(Path(out, "summary.json").read_text(encoding="utf-8"))
-    busy = [line for line in run.stdout.splitlines() if line.startswith("loops were busy")]
+    busy = [line for line in run.stdout.splitlines() if line.startswith("event loops were busy")]
     rows = summary["rows"]
     return {"seconds": summary["epochs"][-1]["seconds"], "loss": summary["final"]["loss"],
             "samples": summary["epochs"][-1]["samples"],
@@ -145,7 +145,7 @@ def speed_up(results, job, placement, nodes):
 
 def print_table(results, job, counts):
     print(f"\n| {job} | " + " | ".join(f"{n} nodes" for n in counts) +
-          f" | missed, bytes an example at {counts[-1]} |")
+          f" | missed accesses, bytes per example on {counts[-1]} nodes |")
     print("|---" * (len(counts) + 2) + "|")
     for placement, name in PLACEMENTS.items():
         cells = []
@@ -191,7 +191,8 @@ def main():
     parser.add_argument("--placements", default=",".join(PLACEMENTS))
     parser.add_argument("--nodes", default="8,16,64")
     parser.add_argument("--program", default=ROOT / "build" / "hemiola")
-    parser.add_argument("--again", action="store_true", help="measure also what is kept")
+    parser.add_argument("--again", action="store_true",
+                        help="also repeat the runs whose results are saved")
     parser.add_argument("--plot", action="store_true", help="only draw what was measured before")
     args = parser.parse_args()
     jobs, placements = args.jobs.split(","), args.placements.split(",")

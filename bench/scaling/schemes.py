@@ -69,7 +69,7 @@ def main():
                 print(f"| {scheme} | {nodes} | {value:.4f} | {change:+.2%} | "
                       f"{result['seconds']:.2f} | {stale['mean']:.2f} / {stale['max']} |",
                       flush=True)
-    print(f"\n{missed} beyond 1 %")
+    print(f"\n{missed} runs failed or were over 1 % worse than one node")
     return 1 if missed else 0
 
 

@@ -48,7 +48,7 @@ class Jobs:
 
     def unpacked(self, path, pipe="cat"):
         if not os.path.exists(f"{self.data}/{path}"):
-            sys.exit(f"{self.data}/{path} is missing; name its folder by --data, or take --short")
+            sys.exit(f"{self.data}/{path} is missing; give its folder with --data, or use --short")
         output = f"{self.folder}/{os.path.basename(path)}.txt"
         tool = "bzip2" if path.endswith("bz2") else "zstd"
         subprocess.run(f"{tool} -dc '{self.data}/{path}' | {pipe} > {output}", shell=True,
@@ -261,7 +261,7 @@ def compare(name, settings, arguments):
             # The timeout comes from a run just before, because the machine's speed drifts.
             Run(program, [*settings, f"sync.scheme={scheme}"], 2,
                 timeout=Run(program, settings, 2).whole / 1.2)
-            yield f"{name}: {scheme} is faster than {real[2][0].scheme}, which config/sync.cc takes"
+            yield f"{name}: {scheme} is faster than {real[2][0].scheme}, which is the default"
         except subprocess.TimeoutExpired:
             pass
 

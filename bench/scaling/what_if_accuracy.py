@@ -182,7 +182,7 @@ def main() -> int:
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--build", type=Path, default=ROOT / "build")
     parser.add_argument("--development", action="store_true")
-    parser.add_argument("--seconds", type=float, default=4, help="of each run")
+    parser.add_argument("--seconds", type=float, default=4, help="the duration of each run")
     args = parser.parse_args()
     if os.geteuid() != 0 or not shutil.which("tc"):
         print("Skipped, because network namespaces need root and iproute2.")

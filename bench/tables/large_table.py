@@ -162,7 +162,8 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, usage=argparse.SUPPRESS,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("scenarios", nargs="*", metavar="SCENARIO", help="the default is all")
-    parser.add_argument("--memory-mb", type=float, default=2000, help="of each node")
+    parser.add_argument("--memory-mb", type=float, default=2000,
+                        help="the memory limit of each node")
     parser.add_argument("--cgroup", default="", metavar="FOLDER")
     parser.add_argument("--build", type=lambda path: Path(path).resolve(), default=ROOT / "build")
     args = parser.parse_args()

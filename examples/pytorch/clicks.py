@@ -101,7 +101,8 @@ def read_criteo(path: Path) -> torch.utils.data.TensorDataset:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--criteo", type=Path, nargs=2, metavar=("TRAIN", "TEST"))
-    parser.add_argument("--examples", type=int, default=1_000_000, help="of generated clicks")
+    parser.add_argument("--examples", type=int, default=1_000_000,
+                        help="number of generated examples")
     parser.add_argument("--epochs", type=int, default=1)
     parser.add_argument("--batch-size", type=int, default=1024)
     arguments = parser.parse_args()

@@ -28,7 +28,8 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--output", default="lora", help="the folder for the adapter")
     parser.add_argument("--steps", type=int, default=100)
     parser.add_argument("--context", type=int, default=128, help="tokens in an example")
-    parser.add_argument("--micro-batches", type=int, default=8, help="in a step of the whole job")
+    parser.add_argument("--micro-batches", type=int, default=8,
+                        help="micro-batches per step, over all nodes")
     parser.add_argument("--micro-batch-size", type=int, default=2)
     return parser.parse_args()
 

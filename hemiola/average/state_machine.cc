@@ -211,7 +211,7 @@ void AverageStateMachine::on_message(const Envelope& message, Instant now, Outbo
     strategy_->on_message(message, now, out);
   } catch (const std::runtime_error& e) {
     out.log(Level::warning,
-            fmt::format("dropped a message of node {}: {}", message.from.value, e.what()));
+            fmt::format("dropped a message from node {}: {}", message.from.value, e.what()));
   }
 }
 
@@ -222,7 +222,7 @@ void AverageStateMachine::on_idle(const Envelope& message) {
   const bool is_for_one_worker = head.worker.value < replica_group_.size() &&
                                  replica_group_.node_of(head.worker) == message.from;
   if (!reader.finished() || !(is_for_all_workers || is_for_one_worker) || head.pass < pass_)
-    throw std::runtime_error("an invalid idle worker");
+    throw std::runtime_error("an invalid idle announcement");
   idle_workers_[head.pass].insert(head.worker);
 }
 

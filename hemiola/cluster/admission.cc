@@ -53,11 +53,13 @@ std::optional<std::string> refusal(const ClusterOptions& here, NodeId from, cons
   const std::string node_name = name_of(from);
   if (join.version != kWireVersion) {
     return fmt::format(
-        "{} speaks version {} and node 0 version {}: run the same Hemiola on all nodes", node_name,
-        join.version, kWireVersion);
+        "{} uses protocol version {}, but node 0 uses version {}: run the same version of Hemiola "
+        "on all nodes",
+        node_name, join.version, kWireVersion);
   }
   if (join.rank != from) {
-    return node_name + " says that it is " + name_of(join.rank) + ": a mix-up of ranks";
+    return node_name + " identifies itself as " + name_of(join.rank) +
+           ": check the ranks of the nodes";
   }
   if (join.nodes != here.nodes) {
     return fmt::format(
@@ -70,19 +72,19 @@ std::optional<std::string> refusal(const ClusterOptions& here, NodeId from, cons
   }
   if (const std::string mismatch = difference(join.job_summary, here.job_summary);
       !mismatch.empty()) {
-    return node_name + " runs another job: " + mismatch;
+    return node_name + " runs a different job: " + mismatch;
   }
   if (join.job_hash != here.job_hash) {
-    return node_name + " runs another job: its job file or data differ from those of node 0";
+    return node_name + " runs a different job: its job file or data differ from those of node 0";
   }
   if (join.workers == 0 || join.workers > 65536) {
-    return fmt::format("{} has {} workers: 1 to 65536 are possible", node_name, join.workers);
+    return fmt::format("{} has {} workers, but must have 1 to 65536", node_name, join.workers);
   }
   if (join.nodes > 1 && join.address.empty()) return node_name + " has no address for its peers";
   const auto holder = joined.find(join.rank);
   if (holder != joined.end() && holder->second.instance != join.instance) {
     return "two processes claim to be " + node_name + ": the one at " + holder->second.address +
-           " was first, the one at " + join.address + " is refused";
+           " joined first, so the one at " + join.address + " is refused";
   }
   return std::nullopt;
 }

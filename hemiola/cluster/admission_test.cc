@@ -33,8 +33,9 @@ TEST_F(Admission, A_node_of_the_same_job_is_admitted) { EXPECT_EQ(verdict(), "le
 
 TEST_F(Admission, Another_version_is_refused_and_both_versions_are_named) {
   join_.version = 99;
-  EXPECT_EQ(verdict(), "node 2 speaks version 99 and node 0 version " +
-                           std::to_string(kWireVersion) + ": run the same Hemiola on all nodes");
+  EXPECT_EQ(verdict(), "node 2 uses protocol version 99, but node 0 uses version " +
+                           std::to_string(kWireVersion) +
+                           ": run the same version of Hemiola on all nodes");
 }
 
 TEST_F(Admission, A_different_number_of_nodes_is_refused) {
@@ -46,15 +47,17 @@ TEST_F(Admission, A_different_number_of_nodes_is_refused) {
 
 TEST_F(Admission, Other_settings_are_refused_and_the_first_difference_is_named) {
   join_.job_summary = "model.dim = 32\nsync.scheme = ssp(3)\n";
-  EXPECT_EQ(verdict(),
-            "node 2 runs another job: model.dim = 32 there and model.dim = 16 here, and 1 more");
+  EXPECT_EQ(
+      verdict(),
+      "node 2 runs a different job: model.dim = 32 there and model.dim = 16 here, and 1 more");
   join_.job_summary = "sync.scheme = bsp\n";
-  EXPECT_EQ(verdict(), "node 2 runs another job: no model.dim there and model.dim = 16 here");
+  EXPECT_EQ(verdict(), "node 2 runs a different job: no model.dim there and model.dim = 16 here");
 }
 
 TEST_F(Admission, A_difference_that_no_setting_shows_is_refused_by_the_hash) {
   join_.job_hash = 6;
-  EXPECT_EQ(verdict(), "node 2 runs another job: its job file or data differ from those of node 0");
+  EXPECT_EQ(verdict(),
+            "node 2 runs a different job: its job file or data differ from those of node 0");
 }
 
 TEST_F(Admission, A_rank_that_is_taken_is_refused_unless_the_same_process_asks_again) {
@@ -62,20 +65,21 @@ TEST_F(Admission, A_rank_that_is_taken_is_refused_unless_the_same_process_asks_a
   EXPECT_EQ(verdict(), "let in");
   join_.instance = 21;
   join_.address = "tcp:d:1";
-  EXPECT_EQ(verdict(),
-            "two processes claim to be node 2: the one at tcp:c:1 was first, the one at tcp:d:1 "
-            "is refused");
+  EXPECT_EQ(
+      verdict(),
+      "two processes claim to be node 2: the one at tcp:c:1 joined first, so the one at tcp:d:1 "
+      "is refused");
 }
 
 TEST_F(Admission, A_rank_that_differs_from_the_sender_or_is_out_of_range_is_refused) {
-  EXPECT_EQ(verdict(NodeId{3}), "node 3 says that it is node 2: a mix-up of ranks");
+  EXPECT_EQ(verdict(NodeId{3}), "node 3 identifies itself as node 2: check the ranks of the nodes");
   join_.rank = NodeId{4};
   EXPECT_EQ(verdict(NodeId{4}), "there is no node 4 in a job of 4 nodes: ranks count from 0");
 }
 
 TEST_F(Admission, A_node_without_workers_or_address_is_refused) {
   join_.workers = 0;
-  EXPECT_EQ(verdict(), "node 2 has 0 workers: 1 to 65536 are possible");
+  EXPECT_EQ(verdict(), "node 2 has 0 workers, but must have 1 to 65536");
   join_.workers = 1;
   join_.address = "";
   EXPECT_EQ(verdict(), "node 2 has no address for its peers");

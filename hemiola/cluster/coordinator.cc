@@ -44,7 +44,7 @@ void Coordinator::on_message(const Envelope& message, Instant now, Outbox& out) 
   // again only under the next membership.
   if (planner_.ignores(from)) return;
   if (!on_member_message(message, now, out)) {
-    on_failed(protocol_error(from, "a message that makes no sense"), options_.self, now, out);
+    on_failed(protocol_error(from, "an invalid message"), options_.self, now, out);
   }
 }
 
@@ -128,8 +128,8 @@ void Coordinator::on_ready(NodeId from, const Ready& ready, Instant now, Outbox&
   if (work_.rows_recovered().initial > 0 && !options_.allow_row_reset) {
     return end(Result::retryable,
                fmt::format("{} rows were lost with all nodes that had them, and no checkpoint has "
-                           "them; start the job again, or set cluster.allow_row_reset=true to go "
-                           "on from their initial values in such a case",
+                           "them; start the job again, or set cluster.allow_row_reset=true to "
+                           "reset lost rows to their initial values and continue",
                            work_.rows_recovered().initial),
                now, out, ErrorCode::rows_lost);
   }
@@ -166,8 +166,8 @@ void Coordinator::on_finished(NodeId from, WorkerId worker, Instant now, Outbox&
   if (worker == kNoWorker) return on_end_confirmed(from, out);
   if (phase_ != Phase::running || planner_.ignores(from)) return;
   if (!owns(from, worker)) {
-    return on_failed(protocol_error(from, "the end of another node's worker"), options_.self, now,
-                     out);
+    return on_failed(protocol_error(from, "a completion message for another node's worker"),
+                     options_.self, now, out);
   }
   if (!work_.on_finished(worker, now)) return;
   end(Result::succeeded, shutdown_reason_.empty() ? "all workers are done" : shutdown_reason_, now,
@@ -178,7 +178,7 @@ void Coordinator::on_failed(const Failed& failed, NodeId from, Instant now, Outb
   if (is_ending()) return;
   if (phase_ != Phase::gathering && from != options_.self && !membership_.has(from)) {
     planner_.drop_joining(from);
-    out.log(Level::warning, name_of(from) + " wanted to join and failed: " + failed.text);
+    out.log(Level::warning, name_of(from) + " failed while joining: " + failed.text);
     return;
   }
   const Verdict verdict = judge_failure(failed, from, options_.self);
@@ -197,8 +197,8 @@ void Coordinator::on_lost(NodeId node, const std::string& why, Instant now, Outb
   const bool was_joining = planner_.drop_joining(node);
   if (phase_ == Phase::gathering) {
     if (!was_joining || early_failure_) return;
-    out.log(Level::warning,
-            name_of(node) + " went away before the start (" + why + "): waiting for it again");
+    out.log(Level::warning, name_of(node) + " disconnected before the job started (" + why +
+                                "): waiting for it to reconnect");
   } else if (phase_ == Phase::ending) {
     on_end_confirmed(node, out);
   } else if (membership_.has(node)) {
@@ -237,9 +237,9 @@ void Coordinator::on_tick(Instant now, Outbox& out, const std::set<NodeId>& load
   const TimeLimit& limit = options_.time_limit;
   if (phase_ == Phase::running && limit.seconds > 0 && shutdown_reason_.empty() &&
       (elapsed(now) - work_.log().history().resumed_at).seconds() >= limit.seconds) {
-    out.log(Level::warning,
-            "the time is up (train.time = \"" + limit.name() + "\"): shutting down gracefully");
-    shut_down_gracefully("ended early: its time was up", out);
+    out.log(Level::warning, "the time limit was reached (train.time = \"" + limit.name() +
+                                "\"): shutting down gracefully");
+    shut_down_gracefully("ended early: the time limit was reached", out);
   }
   const bool leavers_may_go = !membership_.leaving.empty() && need_leavers_.empty();
   if (phase_ == Phase::running && leavers_may_go && !planner_.is_pending()) send_start(now, out);

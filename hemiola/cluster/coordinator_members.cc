@@ -30,7 +30,7 @@ void Coordinator::on_join(NodeId from, const Join& join, Instant now, Outbox& ou
   std::optional<std::string> why = refusal(options_, from, join, planner_.joining());
   if (!why && phase_ == Phase::ending) return out.send(from, Kind::end, end_message_);
   if (!why && started && !options_.survives_failures) {
-    why = name_of(from) + " came too late: the job has started without that process";
+    why = name_of(from) + " cannot join: the job has already started without that process";
   }
   const auto own = ready_.find(options_.self);
   if (!why && own != ready_.end()) {
@@ -43,10 +43,11 @@ void Coordinator::on_join(NodeId from, const Join& join, Instant now, Outbox& ou
                     End{false, join.instance, *why, false, ErrorCode::invalid_input}.encode());
   }
   const bool is_new = planner_.add_joining(from, join);
-  const std::string arrival = name_of(from) + " is here with " + number_of(join.workers, "worker");
+  const std::string arrival =
+      name_of(from) + " has connected with " + number_of(join.workers, "worker");
   if (started) {
     out.log(Level::info,
-            arrival + (join.is_loading_data ? " and reads its data" : " and wants to join"));
+            arrival + (join.is_loading_data ? " and is loading its data" : " and asks to join"));
     return propose_membership(now, out);
   }
   if (early_failure_) return end_after_early_failure(now, out);
@@ -94,8 +95,9 @@ void Coordinator::remove(NodeId node, const std::string& reason, Instant now, Ou
   if (!options_.survives_failures || too_few || is_needed) {
     std::string why = reason;
     if (options_.survives_failures && remaining > 0 && remaining < options_.min_nodes) {
-      why += fmt::format("; {} {} left and the job wants at least {}", number_of(remaining, "node"),
-                         remaining == 1 ? "is" : "are", options_.min_nodes);
+      why +=
+          fmt::format("; {} {} left, but the job needs at least {}", number_of(remaining, "node"),
+                      remaining == 1 ? "is" : "are", options_.min_nodes);
     }
     return end(otherwise, why, now, out, code);
   }
@@ -111,19 +113,19 @@ void Coordinator::on_ask_leave(NodeId from, const AskLeave& ask, Instant now, Ou
     const bool leaves_alone = options_.survives_failures && !ask.whole_job && from != options_.self;
     if (leaves_alone && present > std::max(options_.min_nodes, 1u)) {
       work_.on_left_before_work(from);
-      return remove(from, name_of(from) + " leaves before the training begins", now, out);
+      return remove(from, name_of(from) + " is leaving before training begins", now, out);
     }
     if (!ask.may_wait) {
       shutdown_reason_ = "interrupted before the training began";
       return end(Result::succeeded, shutdown_reason_, now, out);
     }
   }
-  if (ask.whole_job) return shut_down_gracefully("ended early, as it was asked to", out);
+  if (ask.whole_job) return shut_down_gracefully("ended early on request", out);
   if (!membership_.rank_of(from)) return;
   const bool is_first =
       planner_.request_leave(from, ask.may_wait && options_.survives_failures, now);
   if (is_first && options_.survives_failures)
-    out.log(Level::info, name_of(from) + " wants to leave");
+    out.log(Level::info, name_of(from) + " has asked to leave");
 }
 
 // If the job cannot continue without the nodes that have to leave, it shuts down gracefully.
@@ -143,8 +145,8 @@ void Coordinator::let_nodes_leave(Instant all_heard, Instant now, Outbox& out) {
   // Wait for a heartbeat from every member, so that no state is handed to a node that has failed.
   if (all_heard < departure->first_request) return;
   planner_.approve(*departure);
-  out.log(Level::warning,
-          fmt::format("{} {}: going on with {}", names, is_singular ? "leaves" : "leave", staying));
+  out.log(Level::warning, fmt::format("{} {}: continuing with {}", names,
+                                      is_singular ? "is leaving" : "are leaving", staying));
   propose_membership(now, out);
 }
 
@@ -161,7 +163,7 @@ void Coordinator::log_absent(Instant now, Outbox& out) {
   if (waited < logged_wait_ + options_.log_wait) return;
   logged_wait_ = waited;
   out.log(Level::warning,
-          fmt::format("waiting {} for {}; {} of {} nodes are here", text_of(waited),
+          fmt::format("waiting {} for {}; {} of {} nodes have connected", text_of(waited),
                       names_of(absent()), planner_.joining().size(), options_.nodes));
 }
 
@@ -176,8 +178,8 @@ void Coordinator::log_unready(const std::set<NodeId>& loading, Instant now, Outb
     std::erase_if(unready_nodes, [&](NodeId n) { return !loading.contains(n); });
     // If all nodes are still loading, none is waiting for another.
     if (unready_nodes.size() == membership_.participants()) return;
-    detail = unready_nodes.size() == 1 ? ", which still reads its data"
-                                       : ", which still read their data";
+    detail = unready_nodes.size() == 1 ? ", which is still loading its data"
+                                       : ", which are still loading their data";
   }
   out.log(Level::warning,
           fmt::format("waiting {} for {}{}", text_of(waited), names_of(unready_nodes), detail));

@@ -64,13 +64,15 @@ class CoordinatorTest : public testing::Test {
 TEST_F(CoordinatorTest, A_second_process_with_the_same_rank_is_refused) {
   join(1, 2);
   EXPECT_EQ(join(1, 3), Lines{"1: end refused: two processes claim to be node 1: the one at "
-                              "tcp:x2:1 was first, the one at tcp:x3:1 is refused"});
+                              "tcp:x2:1 joined first, so the one at tcp:x3:1 is refused"});
 }
 
 TEST_F(CoordinatorTest, A_new_process_that_joins_after_the_start_is_refused) {
   start_job();
-  EXPECT_EQ(join(1, 3), Lines{"1: end refused: node 1 came too late: the job has started without "
-                              "that process"});
+  EXPECT_EQ(
+      join(1, 3),
+      Lines{
+          "1: end refused: node 1 cannot join: the job has already started without that process"});
 }
 
 TEST_F(CoordinatorTest, Work_starts_only_when_all_nodes_are_ready) {
@@ -88,19 +90,19 @@ TEST_F(CoordinatorTest, A_node_that_never_gets_ready_is_named_when_the_job_fails
   now_ = now_ + seconds(61);
   coordinator_.on_tick(now_, out_);
   EXPECT_EQ(take_sent(),
-            Lines{"1: end failed: node 1 has no connection to all other nodes: waited 60 s"});
+            Lines{"1: end failed: node 1 is not connected to all other nodes: waited 60 s"});
 }
 
 TEST_F(CoordinatorTest, Reporting_the_end_of_a_worker_of_another_node_fails_the_job) {
   start_job();
   EXPECT_EQ(deliver(1, Kind::finished, Finished{WorkerId{0}}.encode()),
-            Lines{"1: end failed: node 1 sent the end of another node's worker"});
+            Lines{"1: end failed: node 1 sent a completion message for another node's worker"});
 }
 
 TEST_F(CoordinatorTest, An_unreadable_message_ends_the_job) {
   start_job();
   EXPECT_EQ(deliver(1, Kind::want_block, Bytes::copy_of("abc")),
-            Lines{"1: end failed: node 1 sent a message that makes no sense"});
+            Lines{"1: end failed: node 1 sent an invalid message"});
 }
 
 TEST_F(CoordinatorTest, Messages_from_nodes_that_have_not_joined_are_ignored) {

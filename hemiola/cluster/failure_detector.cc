@@ -18,7 +18,8 @@ SilenceVerdict judge_silence(NodeId peer, const PeerHistory& history, Instant no
                              const ClusterOptions& o) {
   if (history.expected != Expectation::heartbeats) return {};
   const Duration silence = now - std::max(history.heard, history.expected_since) - o.busy_allowance;
-  const std::string description = name_of(peer) + " is silent for " + text_of(now - history.heard);
+  const std::string description =
+      name_of(peer) + " has been silent for " + text_of(now - history.heard);
   if (o.on_silence == OnSilence::remove) {
     const Duration adaptive_limit{kSilenceLimitFactor * history.longest.ns};
     if (silence >= std::min(o.silence_limit, std::max(kShortestLimit, adaptive_limit))) {
@@ -52,7 +53,7 @@ std::optional<std::string> FailureDetector::heard(NodeId peer, Instant now) {
   at->second = {now, {}, std::max(now - before.heard, decayed)};
   if (before.expected == Expectation::answer) at->second.expected = Expectation::nothing;
   if (before.logged_silence == Duration{}) return std::nullopt;
-  return name_of(peer) + " answers again after " + text_of(now - before.heard);
+  return name_of(peer) + " is responding again after " + text_of(now - before.heard);
 }
 
 bool FailureDetector::is_overdue(NodeId peer, Instant now) const {
@@ -78,7 +79,7 @@ FailureDetector::Findings FailureDetector::judge(Instant now) {
       history.expected_since = std::min(now, history.expected_since + findings.absence);
     }
     if (gap >= options_.silence_warn + options_.busy_allowance) {
-      findings.stall_warning = "this node was held up for " + text_of(gap);
+      findings.stall_warning = "this node was stalled for " + text_of(gap);
     }
   }
   for (auto& [peer, history] : peers_) {

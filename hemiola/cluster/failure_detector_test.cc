@@ -18,11 +18,11 @@ TEST(FailureDetector, A_silence_causes_a_warning_after_3_s_and_again_10_s_later)
   const ClusterOptions o;
   const SilenceVerdict first = judge_silence(kPeer, {at(10), {}}, at(13.1), o);
   EXPECT_EQ(first.what, Silence::warn);
-  EXPECT_EQ(first.reason, "node 2 is silent for 3.1 s: waiting for it");
+  EXPECT_EQ(first.reason, "node 2 has been silent for 3.1 s: waiting for it");
   const PeerHistory logged_silence = {at(10), seconds(3.1)};
   EXPECT_EQ(judge_silence(kPeer, logged_silence, at(23), o).what, Silence::none);
   EXPECT_EQ(judge_silence(kPeer, logged_silence, at(23.1), o).reason,
-            "node 2 is silent for 13.1 s: waiting for it");
+            "node 2 has been silent for 13.1 s: waiting for it");
 }
 
 TEST(FailureDetector, Reaching_the_silence_limit_is_a_failure_only_if_the_options_say_so) {
@@ -32,7 +32,7 @@ TEST(FailureDetector, Reaching_the_silence_limit_is_a_failure_only_if_the_option
   o.on_silence = OnSilence::end;
   const SilenceVerdict verdict = judge_silence(kPeer, {at(0), seconds(3)}, at(5), o);
   EXPECT_EQ(verdict.what, Silence::failed);
-  EXPECT_EQ(verdict.reason, "node 2 is silent for 5 s");
+  EXPECT_EQ(verdict.reason, "node 2 has been silent for 5 s");
 }
 
 TEST(FailureDetector, A_node_that_is_busy_with_a_large_model_is_not_removed) {
@@ -78,7 +78,7 @@ TEST(FailureDetector, The_return_of_a_silent_peer_is_logged_once) {
   detector.watch(kPeer, at(0));
   EXPECT_FALSE(detector.heard(kPeer, at(1)));
   ASSERT_TRUE(watch(detector, 1, 5));
-  EXPECT_EQ(detector.heard(kPeer, at(13.3)), "node 2 answers again after 12.3 s");
+  EXPECT_EQ(detector.heard(kPeer, at(13.3)), "node 2 is responding again after 12.3 s");
   EXPECT_FALSE(detector.heard(kPeer, at(13.4)));
 }
 
@@ -97,11 +97,11 @@ TEST(FailureDetector, A_pause_of_this_node_does_not_count_as_silence_of_its_peer
   detector.watch(kPeer, at(0));
   EXPECT_FALSE(watch(detector, 0, 1));
   const auto findings = detector.judge(at(61));
-  EXPECT_EQ(findings.stall_warning, "this node was held up for 60 s");
+  EXPECT_EQ(findings.stall_warning, "this node was stalled for 60 s");
   EXPECT_TRUE(findings.peers.empty());
   const auto found = watch(detector, 61.25, 70);
   ASSERT_TRUE(found);
-  EXPECT_EQ(found->verdict.reason, "node 2 is silent for 3 s: waiting for it");
+  EXPECT_EQ(found->verdict.reason, "node 2 has been silent for 3 s: waiting for it");
 }
 
 }  // namespace

@@ -55,7 +55,7 @@ std::string describe(Kind kind, const Bytes& body) {
     }
     case Kind::failed: {
       const auto m = Failed::decode(body).value();
-      constexpr const char* kWhat[] = {"worker", "lost", "silent", "unreachable", "nonsense"};
+      constexpr const char* kWhat[] = {"worker", "lost", "silent", "unreachable", "invalid"};
       return std::string("failed ") + kWhat[static_cast<size_t>(m.what)] + " " +
              (m.subject == kNoWorker.value ? "none" : number(m.subject)) + ": " + m.text;
     }
@@ -78,13 +78,13 @@ std::string describe(Kind kind, const Bytes& body) {
       const auto m = GiveBlock::decode(body).value();
       return "give_block worker " + number(m.worker.value) + " pass " + number(m.pass) + ": " +
              (!m.blocks.empty()   ? "block " + number(m.blocks[0])
-              : m.blocks_withheld ? "none: the job is to end"
+              : m.blocks_withheld ? "none: the job is shutting down"
                                   : "none");
     }
     case Kind::reduce_part: {
       const auto m = ReducePart::decode(body).value();
       return "reduce_part " + number(m.round) + " worker " + number(m.worker.value) + ":" +
-             text(m.values) + (m.blocks_withheld ? " cut" : "");
+             text(m.values) + (m.blocks_withheld ? " blocks withheld" : "");
     }
     case Kind::ask_leave:
       return AskLeave::decode(body)->whole_job ? "ask_leave whole job" : "ask_leave";
@@ -98,7 +98,7 @@ std::string describe(Kind kind, const Bytes& body) {
       const auto m = ReduceSum::decode(body).value();
       return "reduce_sum " + number(m.round) + ":" + text(m.totals.reduced) +
              (m.closes ? " closes pass " + number(*m.closes) : "") +
-             (m.shutting_down ? " winds up" : "");
+             (m.shutting_down ? " shutting down" : "");
     }
     default:
       return "kind " + number(static_cast<uint32_t>(kind));
@@ -128,11 +128,11 @@ std::string Invariants::membership_adopted(NodeId node, const Membership& member
 
 std::string Invariants::started(NodeId node, size_t links, bool on_demand) {
   if (memberships_.size() != 1)
-    return "a start with " + std::to_string(memberships_.size()) + " memberships";
+    return "the job started with " + std::to_string(memberships_.size()) + " memberships";
   const size_t nodes = decode_membership(memberships_.begin()->second)->nodes();
-  if (informed_.size() != nodes) return "a start before all have the membership";
+  if (informed_.size() != nodes) return "the job started before all nodes had the membership";
   if (on_demand ? links == 0 : links + 1 != nodes)
-    return name_of(node) + " starts without connections to all";
+    return name_of(node) + " started without connections to all its peers";
   return "";
 }
 
@@ -142,13 +142,13 @@ std::string Invariants::ended(NodeId node, const JobOver&) {
 
 std::string Invariants::block_assigned(WorkerId worker, uint32_t pass, uint32_t block) {
   if (assigned_[pass].insert(block).second) return "";
-  return "block " + number(block) + " of pass " + number(pass) + " was given again, to worker " +
+  return "block " + number(block) + " of pass " + number(pass) + " was assigned again, to worker " +
          number(worker.value);
 }
 
 std::string Invariants::summed(uint32_t round, const std::vector<double>& sum) {
   const auto [at, first] = sums_.emplace(round, sum);
-  return at->second == sum ? "" : "two sums of reduce " + number(round);
+  return at->second == sum ? "" : "two different sums for reduce " + number(round);
 }
 
 Harness::Harness(uint32_t nodes, uint32_t workers_per_node)
@@ -205,7 +205,7 @@ void Harness::run(uint32_t node, Event event) {
 void Harness::carry_out(uint32_t node, Outbox& out) {
   Node& n = nodes_[node];
   for (const auto& line : out.lines) {
-    note(number(node) + " says " + name_of_level(line.level) + ": " + line.text);
+    note(number(node) + " logs " + name_of_level(line.level) + ": " + line.text);
   }
   for (auto& send : out.sends) {
     if (!n.links.contains(send.to.value)) continue;
@@ -247,7 +247,7 @@ void Harness::completed_call(Call& call) {
   std::string line = "worker " + number(call.worker.value) + " ";
   auto& cluster = static_cast<ClusterCall&>(call);
   if (!call.error.empty()) {
-    line += "is told: " + call.error;
+    line += "gets the error: " + call.error;
   } else if (cluster.op == ClusterOp::next_block) {
     const auto& next = static_cast<NextBlock&>(call);
     line += next.blocks.empty() ? "gets no block" : "gets block " + number(next.blocks[0]);
@@ -257,10 +257,10 @@ void Harness::completed_call(Call& call) {
     const auto& reduce = static_cast<Reduce&>(call);
     line += "gets the sum" + text(reduce.values);
     if (reduce.closes) line += " and closes pass " + number(*reduce.closes);
-    if (reduce.shutting_down) line += ", the last but for the end's";
+    if (reduce.shutting_down) line += ", the last before shutdown";
     check(invariants_.summed(reduce.round, reduce.values));
   } else {
-    line += cluster.op == ClusterOp::finish ? "may go" : "has told its failure";
+    line += cluster.op == ClusterOp::finish ? "may exit" : "has reported its failure";
   }
   note(line);
 }

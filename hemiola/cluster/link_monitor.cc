@@ -102,7 +102,7 @@ std::map<NodeId, std::string> LinkMonitor::reasons_for(const Survivors& survivor
       const bool names_the_node = loss->cause == MemberLinks::Cause::silent;
       reasons[node] = names_the_node ? loss->why : was_lost + loss->why;
     } else if (state_in(own, node).outbound == Reception::failed) {
-      reasons[node] = was_lost + "it does not hear " + name_of(options_.self);
+      reasons[node] = was_lost + "it receives no messages from " + name_of(options_.self);
     } else {
       reasons[node] = was_lost + "its link to another node has failed";
     }
@@ -113,7 +113,7 @@ std::map<NodeId, std::string> LinkMonitor::reasons_for(const Survivors& survivor
 std::string LinkMonitor::why_cut_off(Instant now) const {
   if (!why_no_quorum_.empty() || failed_peers_.empty()) return why_no_quorum_;
   if (!is_in_minority(membership_, links_, links_.report(membership_, now))) return "";
-  return name_of(options_.self) + " reaches fewer than half of the members";
+  return name_of(options_.self) + " can reach fewer than half of the members";
 }
 
 }  // namespace hemiola

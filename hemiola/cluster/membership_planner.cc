@@ -35,7 +35,7 @@ void MembershipPlanner::on_membership_changed(Outbox& out) {
     const std::string joined_text =
         names_of(joined) + (joined.size() == 1 ? " has" : " have") + " joined: ";
     out.log(Level::warning,
-            fmt::format("{}going on with {} {}", joined.empty() ? "" : joined_text,
+            fmt::format("{}continuing with {} {}", joined.empty() ? "" : joined_text,
                         membership_.nodes(), membership_.nodes() == 1 ? "node" : "nodes"));
   }
   for (const NodeId node : std::exchange(excluded_, {})) removed_.erase(node);

@@ -26,7 +26,7 @@ TimeLimit parse_time_limit(std::string_view text) {
   number *= unit == "s" ? 1 : unit == "min" || unit == "m" ? 60 : unit == "h" ? 3600 : 0;
   if (number > 0 && number <= 1e9) return {number};
   throw Error("train.time = \"" + std::string(text) +
-              "\" is no time; write \"none\", \"30 s\", \"10 min\" or \"8 h\"");
+              "\" is not a valid duration; use \"none\", \"30 s\", \"10 min\" or \"8 h\"");
 }
 
 void validate(const ClusterOptions& o) {
@@ -37,60 +37,67 @@ void validate(const ClusterOptions& o) {
                        o.self.value, max_nodes(o)));
   }
   if (o.min_nodes > o.nodes || max_nodes(o) < o.nodes) {
-    refuse(fmt::format("a job that starts with {} nodes cannot have at least {} and at most {}",
-                       o.nodes, o.min_nodes, max_nodes(o)));
+    refuse(
+        fmt::format("cluster.nodes is {}, but must be between cluster.min_nodes ({}) and "
+                    "cluster.max_nodes ({})",
+                    o.nodes, o.min_nodes, max_nodes(o)));
   }
   if (o.workers == 0) refuse("cluster.workers is 0: a node has at least one worker");
   if (o.nodes > 1 && o.address.empty()) refuse("this node has no address for its peers");
   if (o.self.value > 0 && o.rendezvous.empty()) {
     refuse("the address of node 0 is missing: give --rendezvous tcp:HOST:PORT");
   }
-  if (o.instance == 0) refuse("instance 0 stands for all nodes: give another number");
+  if (o.instance == 0) refuse("instance 0 is reserved to mean all nodes: use a nonzero number");
   if (o.heartbeat <= Duration{}) refuse("the time between heartbeats must be more than 0");
   if (o.silence_warn < o.heartbeat + o.heartbeat) {
-    refuse("a peer cannot be called silent before two heartbeats have passed");
+    refuse(
+        "the time before a warning about a silent peer must be at least two heartbeat intervals");
   }
   if (o.on_silence == OnSilence::end && o.silence_limit < o.silence_warn) {
-    refuse("the silence that ends a job must not be shorter than the silence that is reported");
+    refuse(
+        "cluster.silence_limit_s must be at least the time before a warning about a silent peer");
   }
 }
 
 void declare(Settings& s, ClusterOptions& o) {
   const char* const if_fault_tolerant = "cluster.on_loss=continue";
   s.add("train.time", o.time_limit, parse_time_limit,
-        "train this long, then shut down; --resume continues: none, N s, N min, N h");
-  s.add("cluster.nodes", o.nodes, "nodes (processes)").from(1, 4096);
+        "time limit for training: none, N s, N min, N h; --resume continues the run afterwards");
+  s.add("cluster.nodes", o.nodes, "number of nodes (processes)").from(1, 4096);
   s.add("cluster.workers", o.workers, "worker threads per node").from(1, 1024);
   s.add("cluster.memory_mb", o.memory_mb,
         "memory that each node may use; 0: its share of the machine or of its control group")
       .from(0, 1e9);
-  s.add("cluster.join_timeout_s", o.join_timeout, "the job ends when a node has not joined by then")
+  s.add("cluster.join_timeout_s", o.join_timeout,
+        "how long to wait for all nodes to join before the job fails")
       .from(0.1, 1e6)
       .unit("s");
-  s.add("cluster.say_wait_s", o.log_wait, "a worker that waits longer logs for whom")
+  s.add("cluster.say_wait_s", o.log_wait,
+        "how long a worker waits before it logs what it is waiting for")
       .from(0.1, 1e6)
       .unit("s");
   s.add("cluster.patience_s", o.patience,
-        "how long a job that cannot go on waits for the membership store, for half of its nodes, "
-        "or for room on a disk")
+        "how long a blocked job waits for the membership store, for half of its nodes, or for free "
+        "disk space")
       .from(0, 1e6)
       .unit("s");
   s.add("cluster.on_silence", o.on_silence, {{"wait", OnSilence::wait}, {"end", OnSilence::end}},
-        "a node is connected but silent: keep waiting, or end the job");
-  s.add("cluster.silence_limit_s", o.silence_limit, "silence after which the job ends")
+        "what to do when a node is connected but silent: keep waiting, or end the job");
+  s.add("cluster.silence_limit_s", o.silence_limit,
+        "how long a node may be silent before the job ends")
       .from(0.5, 1e6)
       .unit("s")
       .only("cluster.on_silence=end");
   s.add("cluster.on_loss", o.survives_failures, {{"continue", true}, {"end", false}},
-        "a node is lost: go on without it, or end the job");
-  s.add("cluster.min_nodes", o.min_nodes, "the job ends with fewer nodes")
+        "what to do when a node is lost: continue without it, or end the job");
+  s.add("cluster.min_nodes", o.min_nodes, "minimum number of nodes; the job ends if fewer remain")
       .from(1, 4096)
       .only(if_fault_tolerant);
   s.add("cluster.allow_row_reset", o.allow_row_reset,
-        "go on even if rows were lost with all their copies and got their initial values again")
+        "continue even if all copies of some rows are lost, and reset them to their initial values")
       .only(if_fault_tolerant);
   s.add("cluster.max_nodes", o.max_nodes,
-        "most nodes at a time, including those that join later; 0: cluster.nodes")
+        "maximum number of nodes at a time, including those that join later; 0: cluster.nodes")
       .from(0, 4096)
       .only(if_fault_tolerant);
 }

@@ -27,7 +27,7 @@ Duration duration(const std::string& text) {
   const std::string unit = text.substr(used);
   if (unit == "ms") return seconds(number / 1000);
   if (unit == "s") return seconds(number);
-  throw std::runtime_error("a time is written 500ms or 2s, not " + text);
+  throw std::runtime_error("expected a duration such as 500ms or 2s, but got " + text);
 }
 
 std::string rest_of_line(Words& words) {
@@ -39,7 +39,7 @@ std::string rest_of_line(Words& words) {
 template <class T>
 T read_word(Words& words) {
   T value{};
-  if (!(words >> value)) throw std::runtime_error("a command lacks a word");
+  if (!(words >> value)) throw std::runtime_error("a command is missing an argument");
   return value;
 }
 

@@ -309,7 +309,7 @@ void ClusterStateMachine::on_call(ClusterCall& call, Instant now, Outbox& out) {
     report_failure({what, call.worker.value, fail.text, fail.code}, now, out);
     if (phase_ != Phase::over) out.complete(call);
   } else if (phase_ != Phase::running) {
-    out.complete(call, "the job has not started: workers call after JobStarted");
+    out.complete(call, "the job has not started: workers must not make calls before JobStarted");
   } else if (call.op == ClusterOp::begin) {
     auto& begin = static_cast<Begin&>(call);
     begin.log = calls_.log();
@@ -412,9 +412,8 @@ void ClusterStateMachine::on_message(const Envelope& message, Instant now, Outbo
     valid = on_leader_message(message, now, out);
   }
   if (!valid) {
-    report_failure(
-        {Failed::What::invalid_message, message.from.value, "a message that makes no sense"}, now,
-        out);
+    report_failure({Failed::What::invalid_message, message.from.value, "an invalid message"}, now,
+                   out);
   }
 }
 

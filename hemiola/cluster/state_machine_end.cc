@@ -84,7 +84,7 @@ void ClusterStateMachine::send_leave_request(Outbox& out) {
 
 // REQUIRES: the other nodes need nothing more from this one.
 void ClusterStateMachine::end_after_leaving(Outbox& out) {
-  JobOver outcome{true, name_of(options_.self) + " has left, as it was asked to"};
+  JobOver outcome{true, name_of(options_.self) + " has left on request"};
   outcome.left = true;
   outcome.early = true;
   end_with(std::move(outcome), out);

@@ -75,7 +75,7 @@ void ClusterStateMachine::review_links(Instant now, Outbox& out) {
     if (!review.changed.empty()) announce_links(review.changed, now, out);
     if (can_lead || state_in(review.own, leader()).inbound != Reception::failed) return;
     const std::string why = link_monitor_.links().loss_of(leader())->why +
-                            "; it kept the membership (set cluster.membership_dir or "
+                            "; it stored the membership (set cluster.membership_dir or "
                             "cluster.etcd to survive this)";
     return report_failure({Failed::What::lost, leader().value, why}, now, out);
   }
@@ -170,7 +170,7 @@ void ClusterStateMachine::wait_while_blocked(Instant now, Outbox& out) {
   }
   if (auto log = std::exchange(blocked_->log, std::nullopt)) {
     out.log(coordinates() || link_monitor_.holds_roll_call() ? Level::warning : Level::info,
-            why + ": the job pauses, and waits up to " + text_of(options_.patience) +
+            why + ": the job is paused and waits up to " + text_of(options_.patience) +
                 " (cluster.patience_s)");
     if (phase_ != Phase::running) return;
     blocked_job_ = {membership_, {}, std::move(*log)};

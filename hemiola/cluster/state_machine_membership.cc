@@ -69,9 +69,10 @@ void ClusterStateMachine::log_wait_to_join(Instant now, Outbox& out) {
                                                "store to drop the earlier process of {}",
                                                text_of(waited), name_of(options_.self)));
   }
-  out.log(Level::warning, fmt::format("waiting {} for {} {}", text_of(waited), name_of(leader()),
-                                      phase_ == Phase::joining ? "to let this node in"
-                                                               : "to say that all are ready"));
+  out.log(Level::warning,
+          fmt::format("waiting {} for {} {}", text_of(waited), name_of(leader()),
+                      phase_ == Phase::joining ? "to admit this node"
+                                               : "to confirm that all nodes are ready"));
 }
 
 void ClusterStateMachine::on_prepared(const Prepared& prepared, Instant now, Outbox& out) {
@@ -99,11 +100,12 @@ void ClusterStateMachine::on_membership(Membership membership, Instant now, Outb
     const bool leaves_before_training = leave_request_ && !membership_.begun && !workers_run_;
     if (leaves_before_training || membership_.leaves(options_.self)) return end_after_leaving(out);
     if (reported_failure_) return end_with(outcome_of(reported_failure_->failed, true), out);
-    return end_with({.reason = fmt::format("{} was dropped from the job while it did not answer "
-                                           "(generation {}): its work since then does not count",
-                                           name_of(options_.self), membership.generation.value),
-                     .fenced = true},
-                    out);
+    return end_with(
+        {.reason = fmt::format("{} was removed from the job while it was not responding "
+                               "(generation {}): its work since then is discarded",
+                               name_of(options_.self), membership.generation.value),
+         .fenced = true},
+        out);
   }
   if (!workers_run_) return adopt(std::move(membership), now, out);
   next_membership_ = std::move(membership);
@@ -239,10 +241,9 @@ void ClusterStateMachine::rebalance_if_due(Instant now, Outbox& out) {
 void ClusterStateMachine::on_stored(const Membership& membership, Instant now, Outbox& out) {
   store_.on_answer(out);
   if (membership.over() && (phase_ != Phase::joining || store_.has_seen_membership())) {
-    const std::string what =
-        membership.finished ? "the job has ended" : "the job was stopped early";
+    const std::string what = membership.finished ? "the job ended" : "the job was stopped early";
     return end_with({.ok = true,
-                     .reason = what + " while " + name_of(options_.self) + " was away",
+                     .reason = what + " while " + name_of(options_.self) + " was absent",
                      .early = !membership.finished,
                      .left = true},
                     out);

@@ -362,7 +362,7 @@ TEST_F(ClusterMembership,
   }
   wait(seconds(1), {2, 3});
   EXPECT_EQ(proposed_members(), "1.11 2.12 3.13");
-  EXPECT_TRUE(logged("node 2 wants to leave"));
+  EXPECT_TRUE(logged("node 2 has asked to leave"));
 }
 
 TEST_F(ClusterMembership, A_deferred_join_request_is_dropped_when_its_sender_disconnects) {
@@ -560,7 +560,7 @@ TEST_F(ClusterMembership, A_running_job_refuses_a_node_with_different_data) {
   for (uint32_t n = 0; n < 3; ++n) receive(n, Kind::ready, ready.encode());
   request_join(3, 13, false, {8, 890});
   EXPECT_EQ(proposed_members(), "");
-  EXPECT_TRUE(logged("node 3 has read other data than node 0"));
+  EXPECT_TRUE(logged("node 3 has loaded different data from node 0"));
   request_join(3, 13, false, {7, 900});
   EXPECT_EQ(proposed_members(), "0.10 1.11 2.12 3.13");
 }

@@ -49,7 +49,7 @@ TEST(ClusterStateMachine, A_call_before_the_start_is_answered_with_an_error) {
   h.post(std::make_unique<Finish>(), WorkerId{0});
   ASSERT_TRUE(h.completed(WorkerId{0}));
   EXPECT_EQ(h.completed(WorkerId{0})->error,
-            "the job has not started: workers call after JobStarted");
+            "the job has not started: workers must not make calls before JobStarted");
 }
 
 TEST(ClusterStateMachine, A_message_of_a_past_generation_is_dropped_and_logged) {

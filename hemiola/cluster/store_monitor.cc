@@ -17,13 +17,13 @@ constexpr Duration kWaitForRestore = seconds(3);
 void StoreMonitor::on_unreachable(const std::string& why, Instant now, Outbox& out) {
   if (unreachable_since_) return;
   unreachable_since_ = now;
-  out.log(Level::warning, "the membership store does not answer (" + why +
+  out.log(Level::warning, "the membership store is not responding (" + why +
                               "): training continues, but no node can join or leave");
 }
 
 void StoreMonitor::on_answer(Outbox& out) {
   if (std::exchange(unreachable_since_, std::nullopt)) {
-    out.log(Level::info, "the membership store answers again");
+    out.log(Level::info, "the membership store is responding again");
   }
 }
 

@@ -48,27 +48,31 @@ std::string judge_data(NodeId node, const DataFingerprint& there, NodeId self,
   // A program that does not describe its data has only its declarations in the digest.
   if (there.examples == 0 && here.examples == 0) {
     return fmt::format(
-        "{} has another model or other data than {}; all nodes must run the same "
+        "{} has a different model or different data from {}; all nodes must run the same "
         "program with the same arguments",
         name_of(node), name_of(self));
   }
-  const std::string text = name_of(node) + " has read other data than " + name_of(self) + ": ";
+  const std::string text =
+      name_of(node) + " has loaded different data from " + name_of(self) + ": ";
   if (there.examples == here.examples) {
-    return text + "as many examples, but not the same; are the data files the same?";
+    return text +
+           "the number of examples matches, but their content differs; are the data files the "
+           "same?";
   }
   return fmt::format("{}{} examples, not {}; are the data files the same?", text, there.examples,
                      here.examples);
 }
 
 Verdict judge_absence(std::span<const NodeId> missing, const ClusterOptions& o) {
-  return {fmt::format("{} never arrived: waited {}{}; {} of {} nodes are here", names_of(missing),
-                      text_of(o.join_timeout), o.address.empty() ? "" : " at " + o.address,
-                      o.nodes - missing.size(), o.nodes)};
+  return {fmt::format("{} did not join: waited {}{}; {} of {} nodes have connected",
+                      names_of(missing), text_of(o.join_timeout),
+                      o.address.empty() ? "" : " at " + o.address, o.nodes - missing.size(),
+                      o.nodes)};
 }
 
 Verdict judge_unready(std::span<const NodeId> missing, const ClusterOptions& o) {
-  return {names_of(missing) + (missing.size() == 1 ? " has" : " have") +
-          " no connection to all other nodes: waited " + text_of(o.join_timeout)};
+  return {names_of(missing) + (missing.size() == 1 ? " is" : " are") +
+          " not connected to all other nodes: waited " + text_of(o.join_timeout)};
 }
 
 }  // namespace hemiola

@@ -19,7 +19,7 @@ namespace hemiola {
 inline constexpr const char* kModelIsLost = "all nodes that had the trained model are lost";
 // The beginning of the reason when some nodes (one *side* of a network partition) have lost contact
 // with the rest, and cannot know whether the rest continue without them.
-inline constexpr const char* kCutOff = "this side is cut off: ";
+inline constexpr const char* kCutOff = "this part of the cluster is cut off: ";
 
 // The decision about a failure. If `removable_node` is not set, the failure ends the job. Otherwise
 // a job that is configured to survive failures may continue without the node `removable_node`. In

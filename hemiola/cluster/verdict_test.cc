@@ -20,11 +20,12 @@ TEST(Verdict, Each_kind_of_failure_is_described_in_the_reason) {
   EXPECT_EQ(reason({What::worker, kNoWorker.value, "interrupted"}, 2), "node 2: interrupted");
   EXPECT_EQ(reason({What::lost, 2, "reset"}, 0), "node 2 was lost: reset");
   EXPECT_EQ(reason({What::lost, 2, "reset"}, 1), "node 2 was lost: reset (seen by node 1)");
-  EXPECT_EQ(reason({What::silent, 2, "node 2 is silent for 30 s"}, 0), "node 2 is silent for 30 s");
+  EXPECT_EQ(reason({What::silent, 2, "node 2 has been silent for 30 s"}, 0),
+            "node 2 has been silent for 30 s");
   EXPECT_EQ(reason({What::unreachable, 1, "at tcp:b:1: refused"}, 2),
             "node 2 cannot reach node 1 at tcp:b:1: refused");
-  EXPECT_EQ(reason({What::invalid_message, 1, "a message that makes no sense"}, 0),
-            "node 1 sent a message that makes no sense");
+  EXPECT_EQ(reason({What::invalid_message, 1, "an invalid message"}, 0),
+            "node 1 sent an invalid message");
 }
 
 TEST(Verdict, Different_data_are_detected_by_their_fingerprint) {
@@ -35,11 +36,11 @@ TEST(Verdict, Different_data_are_detected_by_their_fingerprint) {
   EXPECT_EQ(difference(here), "");
   EXPECT_EQ(difference(none), "");
   EXPECT_EQ(difference({8, 890}),
-            "node 2 has read other data than node 0: 890 examples, not 900; are "
+            "node 2 has loaded different data from node 0: 890 examples, not 900; are "
             "the data files the same?");
   EXPECT_EQ(difference({8, 900}),
-            "node 2 has read other data than node 0: as many examples, but not the "
-            "same; are the data files the same?");
+            "node 2 has loaded different data from node 0: the number of examples matches, but "
+            "their content differs; are the data files the same?");
 }
 
 TEST(Verdict, Missing_nodes_are_named_and_present_nodes_are_counted) {
@@ -48,9 +49,9 @@ TEST(Verdict, Missing_nodes_are_named_and_present_nodes_are_counted) {
   o.address = "tcp:a:1";
   const std::vector<NodeId> missing = {NodeId{1}, NodeId{3}};
   EXPECT_EQ(judge_absence(missing, o).reason,
-            "nodes 1 and 3 never arrived: waited 60 s at tcp:a:1; 2 of 4 nodes are here");
+            "nodes 1 and 3 did not join: waited 60 s at tcp:a:1; 2 of 4 nodes have connected");
   EXPECT_EQ(judge_unready(std::span(missing).first(1), o).reason,
-            "node 1 has no connection to all other nodes: waited 60 s");
+            "node 1 is not connected to all other nodes: waited 60 s");
 }
 
 }  // namespace

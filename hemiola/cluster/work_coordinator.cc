@@ -108,9 +108,9 @@ std::string WorkCoordinator::on_want_block(const WantBlock& want, Outbox& out) {
   if (want.pass == *planned_pass_ &&
       (want.blocks != blocks || want.plan_hash != scheduler().plan_hash())) {
     return fmt::format(
-        "{} cuts the training data into {} blocks and {} into {}{}: are the data files the same?",
+        "{} splits the training data into {} blocks and {} into {}{}: are the data files the same?",
         name_of(node), want.blocks, name_of(options_.self), blocks,
-        want.blocks == blocks ? " others" : "");
+        want.blocks == blocks ? " different blocks" : "");
   }
   const auto given = scheduler().assign_blocks(want.worker, want.pass, want.seed, want.unfinished,
                                                want.max_blocks);
@@ -185,7 +185,7 @@ bool WorkCoordinator::on_finished(WorkerId worker, Instant now) {
 void WorkCoordinator::describe_waits(Heartbeat& heartbeat, Instant now) const {
   if (!waiting_for_plan_.empty()) {
     heartbeat.blocks_wait_for =
-        name_of(options_.self) + ", which has not yet cut the training data into blocks";
+        name_of(options_.self) + ", which has not yet split the training data into blocks";
   }
   const auto reduce = reducer_.waiting();
   if (reduce && now - reduce->since >= kShortestReportedWait) {

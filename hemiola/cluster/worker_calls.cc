@@ -187,7 +187,7 @@ std::string WorkerCalls::describe_wait(const ClusterCall& call,
       break;
     case ClusterOp::finish:
       awaited = leader_status.finish_waits_for;
-      subject = "the others to finish";
+      subject = "permission to exit";
       break;
     case ClusterOp::begin:
     case ClusterOp::defer_rebalancing:
@@ -195,7 +195,7 @@ std::string WorkerCalls::describe_wait(const ClusterCall& call,
     case ClusterOp::fail:
       break;
   }
-  return awaited.empty() ? name_of(leader()) + " to answer about " + subject : awaited;
+  return awaited.empty() ? name_of(leader()) + " to answer the request for " + subject : awaited;
 }
 
 }  // namespace hemiola

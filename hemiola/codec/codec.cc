@@ -81,7 +81,7 @@ CodecRule::CodecRule(std::string_view text) {
     share = parse_argument<double>(arguments).value_or(0);
     if (!(share > 0) || share > 1) {
       refuse(text,
-             "the share of the values to send must be above 0 and at most 1, as in `topk(0.01)`");
+             "the fraction of values to send must be above 0 and at most 1, as in `topk(0.01)`");
     }
   }
   if (kind == Kind::lowrank) {

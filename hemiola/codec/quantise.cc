@@ -27,7 +27,7 @@ class BitsCodec final : public Codec {
   DecodeError decode_into(std::span<const std::byte> message, size_t n,
                           const DecodeInto& into) const override {
     if (message.size() != bytes_for(n)) {
-      return "a message must have a float for each bucket and the bits of each value";
+      return "a quantise message has the wrong size for its number of values";
     }
     const auto* steps = reinterpret_cast<const unsigned char*>(message.data());
     read(steps, steps + step_bytes(n), n, into);

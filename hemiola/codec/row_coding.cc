@@ -89,8 +89,8 @@ RowCoding parse_row_coding(std::string_view text) {
     if (text == fmt::format("quantise({})", bits)) return {Kind::quantise, bits};
   }
   throw Error(
-      "rows of tables are sent one by one, as none, bf16, quantise(2), quantise(4) or "
-      "quantise(8), not as \"" +
+      "the codec for table rows must be none, bf16, quantise(2), quantise(4) or "
+      "quantise(8), not \"" +
       std::string(text) + "\"");
 }
 

@@ -154,11 +154,11 @@ class TopkCodec final : public Codec {
     GapReader gaps(message.subspan(k * sizeof(float)));
     uint64_t next = 0, gap = 0;
     for (size_t i = 0; i < k; ++i) {
-      if (!gaps.next(gap)) return "a topk message ends within its places";
+      if (!gaps.next(gap)) return "a topk message has truncated indices";
       next += gap + 1;
-      if (next > n) return "a topk message has a place behind the end of the vector";
+      if (next > n) return "a topk message has an index beyond the end of the vector";
     }
-    return gaps.finished() ? DecodeError() : "a topk message goes on behind its last place";
+    return gaps.finished() ? DecodeError() : "a topk message has extra data after its last index";
   }
 
   template <class Take>

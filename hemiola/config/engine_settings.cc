@@ -116,10 +116,10 @@ EngineSettings EngineSettings::parse(const std::vector<NamedSetting>& written) {
   std::vector<WrittenSetting> entries;
   for (const NamedSetting& setting : written) {
     if (!is_engine_key(setting.key)) {
-      throw Error(fmt::format(
-          "`{}` in {} is not for a program of your own, which takes job.*, sync.*, cluster.* and "
-          "checkpoint.*",
-          setting.key, setting.where));
+      throw Error(
+          fmt::format("`{}` in {} does not apply to a user program, which accepts only job.*, "
+                      "sync.*, cluster.* and checkpoint.*",
+                      setting.key, setting.where));
     }
     entries.push_back({.key = setting.key, .value = setting.text, .where = setting.where});
   }
@@ -143,7 +143,7 @@ EngineSettings EngineSettings::parse(const std::vector<NamedSetting>& written) {
 
 void EngineSettings::declare(Settings& all) {
   EngineConfig& c = *config_;
-  all.add("job.name", c.name, "name of the job; by default that of the job file");
+  all.add("job.name", c.name, "name of the job; by default the name of the job file");
   all.add("job.seed", c.seed, "seed for initial values, the order of examples and generated data")
       .from(0, 9e18);
   hemiola::declare(all, c.sync);

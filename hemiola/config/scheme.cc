@@ -16,7 +16,7 @@ Scheme parse_scheme(std::string_view text) {
     return {text == "shared", parse_staleness(text), {}};
   } catch (const Error& e) {
     throw Error(std::string(e.what()) +
-                "; rotate; or, for averages of whole models, merge, allreduce, local(H), outer(H), "
+                "; rotate; or, for model averaging, merge, allreduce, local(H), outer(H), "
                 "diloco, groups(M, S), gossip, pushsum, consensus or backup_workers");
   }
 }

@@ -25,7 +25,7 @@ void refuse_strict(const StalenessRule& staleness, const Placement& placement,
   if (!staleness.strict || !placement.adapts()) return;
   throw Error("`bsp strict`" + where + " needs placement \"static\", but it is \"" +
               placement.name() +
-              "\": if rows move or are copied on demand, runs are not equal bit by bit");
+              "\": if rows move or are copied on demand, runs are not bit-identical");
 }
 
 void complete_placement(SyncOptions& o) {
@@ -43,8 +43,8 @@ void complete_placement(SyncOptions& o) {
   if (o.strict &&
       (o.sampling->kind == SamplingKind::postponed || o.sampling->kind == SamplingKind::local)) {
     throw Error("sync.sampling = \"" + o.sampling->name() +
-                "\" prefers local rows, so runs under `bsp strict` would not be equal bit by "
-                "bit; use independent or pool");
+                "\" prefers local rows, so runs under `bsp strict` would not be bit-identical; use "
+                "independent or pool");
   }
 }
 
@@ -66,19 +66,20 @@ void complete_compression(SyncOptions& o) {
   if (any_strict(o)) {
     throw Error("sync.compress = \"" + compress +
                 "\" sends a part of each update later, so the result would depend on the "
-                "number of nodes, which `bsp strict` excludes; leave it out, or use bsp");
+                "number of nodes, which `bsp strict` does not allow; leave it out, or use bsp");
   }
 }
 
 void complete_average(SyncOptions& o, const SyncContext& context) {
   if (!context.workload.can_average) {
     throw Error(context.workload.name + " cannot be averaged, but sync.scheme = \"" +
-                o.scheme->name() + "\" averages; choose bsp, bsp strict, ssp(S), essp(S) or async");
+                o.scheme->name() +
+                "\" is an averaging scheme; choose bsp, bsp strict, ssp(S), essp(S) or async");
   }
   if (o.strict && o.scheme->average->merges()) {
     throw Error(
-        "`sync.strict` needs a number of steps between two means, since under \"merge\" the "
-        "fastest node decides; write sync.scheme = \"local(64)\"");
+        "`sync.strict` needs a fixed number of steps between averages, but under \"merge\" that "
+        "number depends on the fastest node; use sync.scheme = \"local(64)\"");
   }
   o.average.rule = *o.scheme->average;
   if (o.average.rule.kind == AverageRule::Kind::diloco) {
@@ -106,7 +107,7 @@ void check_rotation(const SyncOptions& o, const SyncContext& context) {
                 context.workload.name + " does not have");
   }
   if (o.average.codec == CodecRule::Kind::none) return;
-  throw Error("under \"rotate\" partitions are sent uncompressed; leave sync.compress out");
+  throw Error("\"rotate\" sends partitions uncompressed; remove sync.compress");
 }
 
 void complete_tables(SyncOptions& o, const SyncContext& context) {
@@ -114,10 +115,10 @@ void complete_tables(SyncOptions& o, const SyncContext& context) {
   if (scheme.staleness.name() == "bsp") scheme.staleness.strict = o.strict;
   o.strict = o.strict || scheme.staleness.strict;
   if (scheme.shared && context.nodes > 1) {
-    throw Error(
-        fmt::format("sync.scheme = \"shared\" is for one node; with {} nodes choose bsp, bsp "
-                    "strict, ssp(S), essp(S) or async",
-                    context.nodes));
+    throw Error(fmt::format(
+        "sync.scheme = \"shared\" supports only one node; with {} nodes choose bsp, bsp "
+        "strict, ssp(S), essp(S) or async",
+        context.nodes));
   }
   const bool lockfree = (scheme.shared || scheme.rotate) && context.workload.can_average;
   if (o.updates == Updates::chosen) o.updates = lockfree ? Updates::lockfree : Updates::exact;
@@ -159,21 +160,21 @@ void declare(Settings& s, SyncOptions& o) {
         "essp(S), async. Averaged replicas: merge, allreduce, local(H), outer(H), diloco, "
         "groups(M, S), gossip, pushsum, consensus, backup_workers. Partitions that move between "
         "nodes: rotate. Exact steps, the default for PyTorch, need no scheme");
-  s.add("sync.strict", o.strict, "deterministic mode: two runs give the same result bit by bit")
+  s.add("sync.strict", o.strict, "deterministic mode: two runs give bit-identical results")
       .only("sync.scheme=bsp|allreduce|local|outer");
   s.add("sync.updates", o.updates, {{"exact", Updates::exact}, {"lockfree", Updates::lockfree}},
         "whether every update is kept, or threads of a node may overwrite each other's as in "
         "Hogwild")
       .only(table_schemes);
   s.add("sync.tables", o.tables, parse_staleness,
-        "overrides the scheme for single tables: { items = \"ssp(2)\" }")
+        "overrides the scheme for individual tables: { items = \"ssp(2)\" }")
       .only(table_schemes);
   s.add("sync.placement", o.placement, parse_placement,
         "which node owns or copies a row: rotate, static, relocate, replicate, replicate(N), nups, "
         "nups(N), intent")
       .only(table_schemes);
   s.add("sync.placements", o.placements, parse_placement,
-        "overrides the placement for single tables: { relations = \"replicate\" }")
+        "overrides the placement for individual tables: { relations = \"replicate\" }")
       .only(table_schemes);
   s.add("sync.sampling", o.sampling, parse_sampling,
         "how negative samples are drawn: independent, pool, pool(U, G), postponed, local")

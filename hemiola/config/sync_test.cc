@@ -30,7 +30,7 @@ TEST(Sync, Averaging_schemes_are_recognised_and_reject_the_settings_of_tables) {
             std::string::npos);
   for (const char* setting : {"sync.placement=intent", "sync.placements.factors=nups",
                               "sync.tables.factors=bsp", "sync.sampling=local"}) {
-    EXPECT_NE(parse_error({"sync.scheme=allreduce", setting}).find("only for sync.scheme = "),
+    EXPECT_NE(parse_error({"sync.scheme=allreduce", setting}).find("only to sync.scheme = "),
               std::string::npos)
         << setting;
   }
@@ -42,9 +42,9 @@ TEST(Sync, Strict_is_also_accepted_for_schemes_that_compute_exact_means) {
     EXPECT_EQ(job.scheme(), scheme);
     EXPECT_TRUE(job.strict());
   }
-  EXPECT_NE(parse_error({"sync.scheme=gossip", "sync.strict=true"})
-                .find("only for sync.scheme = \"bsp\""),
-            std::string::npos);
+  EXPECT_NE(
+      parse_error({"sync.scheme=gossip", "sync.strict=true"}).find("only to sync.scheme = \"bsp\""),
+      std::string::npos);
 }
 
 TEST(Sync, A_codec_is_accepted_only_by_schemes_that_support_it) {
@@ -101,7 +101,7 @@ TEST(Sync, Strict_runs_need_static_placement) {
   const std::string error = parse_error({"sync.scheme=bsp strict", "sync.placement=intent"});
   EXPECT_EQ(error,
             "`bsp strict` needs placement \"static\", but it is \"intent\": if rows move or are "
-            "copied on demand, runs are not equal bit by bit");
+            "copied on demand, runs are not bit-identical");
   EXPECT_EQ(parse_error({"sync.tables.a=bsp strict", "sync.placements.b=relocate"}), "");
   EXPECT_NE(parse_error({"sync.tables.a=bsp strict", "sync.placements.a=relocate"})
                 .find("`bsp strict` of table `a`"),

@@ -97,7 +97,7 @@ void refuse_unknown_key(const WrittenSetting& entry, std::span<const std::string
 
 void refuse_without_effect(const WrittenSetting& entry, const std::string& condition) {
   throw Error(
-      fmt::format("`{}` in {} is only for {}; leave it out", entry.key, entry.where, condition));
+      fmt::format("`{}` in {} applies only to {}; remove it", entry.key, entry.where, condition));
 }
 
 }  // namespace hemiola

@@ -70,7 +70,7 @@ BigBytes BigBytes::mapped(const std::string& path, uint64_t size) {
   const int map_error = errno;
   ::close(fd);
   if (!size_matches)
-    throw DiskError(path + " is damaged: it has another size than it was written with");
+    throw DiskError(path + " is damaged: its size has changed since it was written");
   if (size == 0) return file;
   if (data == MAP_FAILED) file.fail("map", map_error);
   file.data_ = static_cast<std::byte*>(data);
@@ -163,7 +163,7 @@ void BigBytes::fetch(size_t begin, size_t end) const {
 void BigBytes::check(size_t begin, size_t end) const {
   if (verify(begin, end)) return;
   ::unlink(path_.c_str());
-  throw DiskError(damaged_text() + "; start again, and the data cache is rebuilt");
+  throw DiskError(damaged_text() + "; run the command again to rebuild the data cache");
 }
 
 void BigBytes::fail(const char* what, int error) const {

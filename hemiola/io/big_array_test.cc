@@ -86,9 +86,10 @@ TEST(BigArray, Only_checking_the_damaged_range_fails_and_removes_the_file) {
   array.fetch(0, 100'000);
   array.check(0, 49'000);
   array.check(52'000, 100'000);
-  EXPECT_EQ(test::error_of([&] { array.check(49'000, 52'000); }),
-            folder.path("a") +
-                " is damaged: its checksum is wrong; start again, and the data cache is rebuilt");
+  EXPECT_EQ(
+      test::error_of([&] { array.check(49'000, 52'000); }),
+      folder.path("a") +
+          " is damaged: its checksum is wrong; run the command again to rebuild the data cache");
   EXPECT_FALSE(is_there(folder.path("a")));
 }
 

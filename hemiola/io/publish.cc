@@ -37,7 +37,7 @@ Publisher::Publisher(std::string path, const FileStore& store)
   std::error_code ignored;
   const fs::file_status existing = fs::status(path_, ignored);
   if (!store.is_remote() && fs::exists(existing) && !fs::is_regular_file(existing)) {
-    throw Error("cannot write " + path_ + ": it is no regular file");
+    throw Error("cannot write " + path_ + ": it is not a regular file");
   }
   // The temporary name may be taken by a process on another machine, or left over from a crash.
   for (int attempt = 0; !file_; ++attempt) {

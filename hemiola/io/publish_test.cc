@@ -74,7 +74,7 @@ TEST(PublishTest, A_pipe_or_device_is_refused) {
   ASSERT_EQ(mkfifo(path.c_str(), 0600), 0);
   fs::create_symlink("pipe", folder.path("link"));
   EXPECT_EQ(test::error_of([&] { Publisher file(path); }),
-            "cannot write " + path + ": it is no regular file");
+            "cannot write " + path + ": it is not a regular file");
   EXPECT_NE(test::error_of([&] { Publisher file(folder.path("link")); }), "");
 }
 

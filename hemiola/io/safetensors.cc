@@ -20,7 +20,8 @@
 namespace hemiola {
 namespace {
 
-static_assert(std::endian::native == std::endian::little, "tensors are written as they stand");
+static_assert(std::endian::native == std::endian::little,
+              "tensors are written without byte swapping");
 
 constexpr std::string_view kMetadata = "__metadata__";
 constexpr uint64_t kMaxSafetensorsHeaderBytes = 100'000'000;  // as in the format's own reader
@@ -79,7 +80,7 @@ std::string read_shape(const Json* json, const NamedType& type, Entry& entry) {
     entry.shape.push_back(count);
   }
   if (bytes != entry.end - entry.begin) {
-    return fmt::format("has {} bytes, but its shape asks for {}", entry.end - entry.begin, bytes);
+    return fmt::format("has {} bytes, but its shape requires {}", entry.end - entry.begin, bytes);
   }
   return {};
 }
@@ -191,7 +192,7 @@ SafetensorsFile::SafetensorsFile(std::string path) : path_(std::move(path)) {
 SafetensorsFile::~SafetensorsFile() { ::munmap(const_cast<std::byte*>(map_), size_); }
 
 void SafetensorsFile::fail(const std::string& what) const {
-  throw Error(path_ + " is no safetensors file that can be read: " + what);
+  throw Error(path_ + " is not a readable safetensors file: " + what);
 }
 
 void SafetensorsFile::map() {
@@ -203,7 +204,7 @@ void SafetensorsFile::map() {
   if (fd < 0) refuse(errno_text(errno));
   struct stat info {};
   if (::fstat(fd, &info) != 0) refuse(errno_text(errno));
-  if (!S_ISREG(info.st_mode)) refuse("it is no regular file");
+  if (!S_ISREG(info.st_mode)) refuse("it is not a regular file");
   size_ = static_cast<uint64_t>(info.st_size);
   if (size_ < 8) refuse(fmt::format("it has only {} bytes", size_));
   void* map = ::mmap(nullptr, size_, PROT_READ, MAP_PRIVATE, fd, 0);
@@ -216,23 +217,23 @@ void SafetensorsFile::read_header() {
   uint64_t length = 0;
   std::memcpy(&length, map_, sizeof length);
   if (length > kMaxSafetensorsHeaderBytes) {
-    fail(fmt::format("its header would have {} bytes, more than {}", length,
+    fail(fmt::format("its header claims to have {} bytes, but the limit is {}", length,
                      kMaxSafetensorsHeaderBytes));
   }
   if (length > size_ - 8) {
-    fail(fmt::format("its header would have {} bytes, the file has {}", length, size_));
+    fail(fmt::format("its header claims to have {} bytes, but the file has {}", length, size_));
   }
   data_begin_ = 8 + length;
   const std::string_view text(reinterpret_cast<const char*>(map_) + 8, length);
   if (!text.starts_with('{')) fail("its header does not begin with `{`");
-  const Json header = parse_json(text, path_ + " is no safetensors file that can be read");
+  const Json header = parse_json(text, path_ + " is not a readable safetensors file");
   const uint64_t data_bytes = size_ - data_begin_;
   std::vector<Entry> entries;
   for (const auto& [name, json] : *header.object()) {
     if (name == kMetadata) {
-      if (!json.object()) fail("its `__metadata__` is no object");
+      if (!json.object()) fail("its `__metadata__` is not an object");
       for (const auto& [key, value] : *json.object()) {
-        if (!value.text()) fail("its `__metadata__` holds something that is no text");
+        if (!value.text()) fail("its `__metadata__` has a value that is not a string");
         metadata_[key] = *value.text();
       }
       continue;
@@ -280,7 +281,7 @@ const TensorInfo& SafetensorsFile::tensor(std::string_view name, DType dtype,
                                           size_t dimensions) const {
   const TensorInfo* found = find(name);
   const std::string quoted = "tensor `" + std::string(name) + "`";
-  if (!found) fail(quoted + " is missing, or of a type that is not read here");
+  if (!found) fail(quoted + " is missing or has an unsupported dtype");
   if (found->dtype != dtype) {
     fail(quoted + " holds " + std::string(kTypes[static_cast<size_t>(found->dtype)].name) +
          " where " + std::string(kTypes[static_cast<size_t>(dtype)].name) + " is expected");

@@ -34,7 +34,7 @@ std::string read_error_of(const std::string& bytes) {
   const TempFolder folder;
   const std::string path = folder.write("a.safetensors", bytes);
   const std::string message = error_of([&] { SafetensorsFile file(path); });
-  const std::string prefix = path + " is no safetensors file that can be read: ";
+  const std::string prefix = path + " is not a readable safetensors file: ";
   return message.starts_with(prefix) ? message.substr(prefix.size()) : message;
 }
 
@@ -130,7 +130,7 @@ TEST(Safetensors, A_path_that_cannot_be_read_or_written_is_an_error) {
   EXPECT_EQ(open_error(folder.path("none")),
             "cannot read " + folder.path("none") + ": No such file or directory");
   EXPECT_EQ(open_error(folder.path("")),
-            "cannot read " + folder.path("") + ": it is no regular file");
+            "cannot read " + folder.path("") + ": it is not a regular file");
   EXPECT_EQ(open_error(folder.write("short", "1234567")),
             "cannot read " + folder.path("short") + ": it has only 7 bytes");
   EXPECT_NE(error_of([&] { SafetensorsWriter(folder.path("no/where"), {}); }), "no error");
@@ -140,15 +140,15 @@ TEST(Safetensors, Each_kind_of_invalid_header_has_a_specific_error_message) {
   std::string huge = file_with("{}", 0);
   huge[7] = '\x7F';
   EXPECT_EQ(read_error_of(huge),
-            "its header would have 9151314442816847874 bytes, more than 100000000");
+            "its header claims to have 9151314442816847874 bytes, but the limit is 100000000");
   EXPECT_EQ(read_error_of(file_with("{}", 0).substr(0, 9)),
-            "its header would have 2 bytes, the file has 9");
+            "its header claims to have 2 bytes, but the file has 9");
   EXPECT_EQ(read_error_of(file_with(" {}", 0)), "its header does not begin with `{`");
   EXPECT_EQ(read_error_of(file_with("{\"a\": ", 0)), "expected a value, at byte 6");
   EXPECT_EQ(read_error_of(file_with("{\"__metadata__\": 3}", 0)),
-            "its `__metadata__` is no object");
+            "its `__metadata__` is not an object");
   EXPECT_EQ(read_error_of(file_with("{\"__metadata__\": {\"a\": 3}}", 0)),
-            "its `__metadata__` holds something that is no text");
+            "its `__metadata__` has a value that is not a string");
   EXPECT_EQ(read_error_of(file_with("{\"x\": 1}", 0)), "tensor `x` has no `dtype`");
   EXPECT_EQ(read_error_of(file_with("{\"x\": {\"dtype\": 4}}", 0)), "tensor `x` has no `dtype`");
   const auto entry_error = [](const std::string& dtype, const std::string& shape,
@@ -168,7 +168,7 @@ TEST(Safetensors, Each_kind_of_invalid_header_has_a_specific_error_message) {
   EXPECT_EQ(entry_error("F32", "[-2]", "[0, 8]"),
             "tensor `x` has a `shape` that is not made of whole numbers");
   EXPECT_EQ(entry_error("F32", "[3]", "[0, 8]"),
-            "tensor `x` has 8 bytes, but its shape asks for 12");
+            "tensor `x` has 8 bytes, but its shape requires 12");
   EXPECT_EQ(entry_error("F32", "[4294967296, 4294967296]", "[0, 8]"),
             "tensor `x` has a `shape` that is too large");
   EXPECT_EQ(entry_error("F32", "[1]", "[0, 4]"),
@@ -190,9 +190,9 @@ TEST(Safetensors, A_missing_tensor_or_a_wrong_dtype_or_rank_is_reported_by_name)
   const auto tensor_error = [&](const char* name, DType dtype, size_t dimensions) {
     return error_of([&] { file.tensor(name, dtype, dimensions); });
   };
-  const std::string prefix = path + " is no safetensors file that can be read: ";
+  const std::string prefix = path + " is not a readable safetensors file: ";
   EXPECT_EQ(tensor_error("y", DType::f32, 2),
-            prefix + "tensor `y` is missing, or of a type that is not read here");
+            prefix + "tensor `y` is missing or has an unsupported dtype");
   EXPECT_EQ(tensor_error("x", DType::u32, 2),
             prefix + "tensor `x` holds F32 where U32 is expected");
   EXPECT_EQ(tensor_error("x", DType::f32, 1), prefix + "tensor `x` has 2 dimensions, not 1");

@@ -45,8 +45,8 @@ void check_connection_options(const EngineConfig& config, bool launched) {
   }
   if (!launched) {
     throw Error(
-        "`cluster.rendezvous` is for nodes that are started one by one, and nothing says which "
-        "one this is: set RANK and WORLD_SIZE, or leave it out to run all nodes on this machine");
+        "`cluster.rendezvous` is for nodes that are started one by one, but this process has no "
+        "rank: set RANK and WORLD_SIZE, or remove the setting to run all nodes on this machine");
   }
 }
 

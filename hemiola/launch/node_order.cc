@@ -12,14 +12,14 @@ namespace hemiola {
 namespace {
 
 constexpr uint32_t kMaxOrderBytes = 1 << 24;
-constexpr const char* kMalformedOrder = "the launcher's order cannot be read";
+constexpr const char* kMalformedOrder = "the launcher's start-up message is malformed";
 
 void read_exactly(int fd, void* into, size_t size) {
   char* at = static_cast<char*>(into);
   while (size > 0) {
     const ssize_t n = ::read(fd, at, size);
     if (n < 0 && errno == EINTR) continue;
-    if (n <= 0) throw Error("the launcher has sent no order");
+    if (n <= 0) throw Error("the launcher did not send its start-up message");
     at += n;
     size -= static_cast<size_t>(n);
   }

@@ -297,7 +297,7 @@ std::string NodeProcess::end_message() const {
 }
 
 std::string NodeProcess::end_summary() const {
-  if (running_) return "runs";
+  if (running_) return "running";
   if (killed_by_supervisor_) return "ended by the launcher";
   if (WIFSIGNALED(wait_status_) && (killed() || exit_status_decides())) {
     const int signal = WTERMSIG(wait_status_);

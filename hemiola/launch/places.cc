@@ -23,7 +23,7 @@ template <class T>
 T random_value() {
   T value{};
   if (::getrandom(&value, sizeof value, 0) == static_cast<ssize_t>(sizeof value)) return value;
-  throw Error("cannot draw a random number: " + errno_text(errno));
+  throw Error("cannot generate a random number: " + errno_text(errno));
 }
 
 // For a listener on another machine, where we cannot ask for a free port. The range is below the

@@ -123,7 +123,7 @@ class RemoteWrapper {
     if (link_.silent()) {
       if (server_) {
         std::fprintf(stderr,
-                     "hemiola: node %u does not hear from the launcher, which holds the "
+                     "hemiola: node %u has lost contact with the launcher, which holds the "
                      "membership\n",
                      process_->node());
       }

@@ -35,7 +35,7 @@ class VariableReader {
     const std::string value = text(name);
     uint32_t number = 0;
     if (!parse_all(value, number)) {
-      fail(std::string(name) + " is \"" + value + "\" and not a number");
+      fail(std::string(name) + " is \"" + value + "\", which is not a number");
     }
     return number;
   }
@@ -108,7 +108,7 @@ std::string mpi_rendezvous(const VariableReader& in, uint32_t on_this_host, uint
                            uint64_t port) {
   if (in.has("SLURM_JOB_NODELIST")) return slurm_rendezvous(in);
   if (on_this_host == size) return tcp("127.0.0.1", port);
-  in.fail("nothing says where rank 0 is: add --rendezvous tcp:HOST:PORT");
+  in.fail("the address of rank 0 is unknown: add --rendezvous tcp:HOST:PORT");
 }
 
 std::string open_mpi_rendezvous(const VariableReader& in, const LaunchPlace& place,
@@ -152,7 +152,8 @@ std::string skypilot_rendezvous(const VariableReader& in, const LaunchPlace&,
 
 std::string kubernetes_rendezvous(const VariableReader& in, const LaunchPlace&,
                                   const LaunchHints&) {
-  in.fail("Kubernetes does not say where index 0 is: add --rendezvous tcp:JOB-0.SERVICE:PORT");
+  in.fail(
+      "the address of the pod with index 0 is unknown: add --rendezvous tcp:JOB-0.SERVICE:PORT");
 }
 
 std::string slurm_only_rendezvous(const VariableReader& in, const LaunchPlace&,
@@ -211,7 +212,7 @@ LaunchPlace read_ranks_and_size(const Launcher& launcher, const VariableReader& 
   } else if (hints.size) {
     place.size = *hints.size;
   } else {
-    in.fail("nothing says how many nodes there are: add --nodes N");
+    in.fail("the number of nodes is unknown: add --nodes N");
   }
   for (const char* name : launcher.local_ranks) {
     if (!in.has(name)) continue;
@@ -220,8 +221,8 @@ LaunchPlace read_ranks_and_size(const Launcher& launcher, const VariableReader& 
   }
   place.later = place.rank >= place.size && place.rank < hints.max_nodes;
   if (place.rank >= place.size && !place.later) {
-    in.fail(
-        fmt::format("rank {} does not exist among {}: ranks count from 0", place.rank, place.size));
+    in.fail(fmt::format("rank {} is out of range for {} nodes; ranks start at 0", place.rank,
+                        place.size));
   }
   return place;
 }
@@ -267,8 +268,8 @@ std::optional<LaunchPlace> find_place(const Environment& environment, const Laun
   if (!chosen) return std::nullopt;
   const VariableReader in(environment, chosen->name);
   if (hints.size && *hints.size != place.size) {
-    in.fail(fmt::format("it started {} and cluster.nodes is {}: make them the same", place.size,
-                        *hints.size));
+    in.fail(fmt::format("it started {} processes while cluster.nodes is {}; the two must be equal",
+                        place.size, *hints.size));
   }
   if (place.size == 1 && !place.later) return place;
   if (chosen->present == started_by_slurm && batch_script_without_srun(environment)) {
@@ -306,7 +307,7 @@ std::string first_host(const std::string& node_list) {
     }
   }
   if (host.empty() || bracket) {
-    throw Error("\"" + node_list + "\" is not a list of hosts as Slurm writes it");
+    throw Error("\"" + node_list + "\" is not a valid Slurm host list");
   }
   return host;
 }

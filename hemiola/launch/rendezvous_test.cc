@@ -130,7 +130,7 @@ TEST(Rendezvous, Errors_name_the_missing_or_malformed_variable_or_flag) {
       {"not a number",
        with(kSlurm, {{"SLURM_PROCID", "x3"}}),
        {},
-       "started by Slurm, but SLURM_PROCID is \"x3\" and not a number"},
+       "started by Slurm, but SLURM_PROCID is \"x3\", which is not a number"},
       {"empty",
        with(kSlurm, {{"SLURM_PROCID", ""}}),
        {},
@@ -138,7 +138,7 @@ TEST(Rendezvous, Errors_name_the_missing_or_malformed_variable_or_flag) {
       {"too large",
        with(kSlurm, {{"SLURM_PROCID", "4"}}),
        {},
-       "started by Slurm, but rank 4 does not exist among 4: ranks count from 0"},
+       "started by Slurm, but rank 4 is out of range for 4 nodes; ranks start at 0"},
       {"batch script",
        with(kSlurm, {{"ENVIRONMENT", "BATCH"}}),
        {},
@@ -151,7 +151,7 @@ TEST(Rendezvous, Errors_name_the_missing_or_malformed_variable_or_flag) {
       {"several hosts",
        with(kOpenMpi, {{"OMPI_COMM_WORLD_LOCAL_SIZE", "1"}}),
        {},
-       "started by Open MPI, but nothing says where rank 0 is: add --rendezvous tcp:HOST:PORT"},
+       "started by Open MPI, but the address of rank 0 is unknown: add --rendezvous tcp:HOST:PORT"},
       {"no port",
        without(kTorch, "MASTER_PORT"),
        {},
@@ -167,12 +167,12 @@ TEST(Rendezvous, Errors_name_the_missing_or_malformed_variable_or_flag) {
       {"kubernetes size",
        {{"JOB_COMPLETION_INDEX", "2"}},
        {},
-       "started by Kubernetes, but nothing says how many nodes there are: add --nodes N"},
+       "started by Kubernetes, but the number of nodes is unknown: add --nodes N"},
       {"kubernetes address",
        {{"JOB_COMPLETION_INDEX", "2"}},
        {.size = 3},
-       "started by Kubernetes, but Kubernetes does not say where index 0 is: add --rendezvous "
-       "tcp:JOB-0.SERVICE:PORT"},
+       "started by Kubernetes, but the address of the pod with index 0 is unknown: add "
+       "--rendezvous tcp:JOB-0.SERVICE:PORT"},
   });
 }
 
@@ -181,7 +181,8 @@ TEST(Rendezvous, Contradictions_are_refused) {
       {"size by hand",
        kSlurm,
        {.size = 8},
-       "started by Slurm, but it started 4 and cluster.nodes is 8: make them the same"},
+       "started by Slurm, but it started 4 processes while cluster.nodes is 8; the two must be "
+       "equal"},
       {"mpirun of torchrun",
        with(kTorch, with(kOpenMpi, {{"OMPI_COMM_WORLD_RANK", "0"}})),
        {},

@@ -31,7 +31,7 @@ net::Fd private_folder(const std::string& path) {
   struct stat info {};
   const bool is_private = folder && ::fstat(folder.get(), &info) == 0 &&
                           info.st_uid == ::geteuid() && (info.st_mode & (S_IRWXG | S_IRWXO)) == 0;
-  if (!is_private) refuse(path + ", where the job's secret would be, is not this user's alone");
+  if (!is_private) refuse(path + ", the folder for the job's secret, is not private to this user");
   return folder;
 }
 
@@ -40,7 +40,7 @@ net::Fd private_folder(const std::string& path) {
 std::string random_secret() {
   std::string secret(kSecretBytes, '\0');
   if (::getrandom(secret.data(), kSecretBytes, 0) == ssize_t{kSecretBytes}) return secret;
-  throw Error("cannot draw a secret for the job: " + errno_text(errno));
+  throw Error("cannot generate a secret for the job: " + errno_text(errno));
 }
 
 std::string read_secret_file(const std::string& file) {
@@ -49,7 +49,8 @@ std::string read_secret_file(const std::string& file) {
     throw Error("cannot open the `cluster.secret_file` " + file + ": " + errno_text(errno));
   }
   if ((info.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
-    throw Error("others may read the `cluster.secret_file` " + file + "; run chmod 600 on it");
+    throw Error("other users can access the `cluster.secret_file` " + file +
+                "; run chmod 600 on it");
   }
   std::string secret = text_in(file);
   while (!secret.empty() && (secret.back() == '\n' || secret.back() == '\r')) secret.pop_back();

@@ -65,15 +65,15 @@ TEST(Secret, A_folder_that_others_may_have_prepared_is_refused) {
   const std::string path = folder.path("own");
   secret_of_user(path);
   std::filesystem::create_symlink(path, folder.path("link"));
-  expect_error_containing("not this user's alone", [&] { secret_of_user(folder.path("link")); });
+  expect_error_containing("not private to this user", [&] { secret_of_user(folder.path("link")); });
   ::chmod(path.c_str(), 0750);
   expect_error_containing("`cluster.secret_file`", [&] { secret_of_user(path); });
-  expect_error_containing("not this user's alone",
+  expect_error_containing("not private to this user",
                           [&] { secret_of_user(folder.write("file", "")); });
   if (::geteuid() != 0) return;
   ::chmod(path.c_str(), 0700);
   ASSERT_EQ(::chown(path.c_str(), 65534, 65534), 0);
-  expect_error_containing("not this user's alone", [&] { secret_of_user(path); });
+  expect_error_containing("not private to this user", [&] { secret_of_user(path); });
 }
 
 TEST(Secret, A_user_supplied_secret_file_must_be_long_enough_and_private) {

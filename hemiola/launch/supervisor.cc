@@ -165,7 +165,7 @@ class Supervisor {
       if (processes_[i]->reap()) on_end(*processes_[i]);
     }
     if (store_ && store_->restart_if_ended()) {
-      print_notice("the membership store has ended and is started again");
+      print_notice("the membership store exited and was restarted");
     }
     if (deadline_ && Clock::now() >= *deadline_) on_deadline();
     if (!deadline_ && config_.survives() && any_running()) check_periodically();
@@ -204,7 +204,7 @@ class Supervisor {
       int& checks = stopped_checks_[p.get()];
       checks = p->joined() && p->stopped() ? checks + 1 : 0;
       if (checks != kMaxStoppedChecks || places_.job_has_begun()) continue;
-      print_notice(fmt::format("node {} is stopped, and the others cannot begin", p->node()));
+      print_notice(fmt::format("node {} is stopped, so the others cannot begin", p->node()));
       p->send_signal(SIGKILL);  // not kill(): it is to be replaced like any lost node
     }
     if (store_unanswered_ && !is_ending() && no_member_runs()) abandon_attempt();
@@ -221,8 +221,8 @@ class Supervisor {
       if (signal_kind != net::SignalTimes::Occurrence::first) continue;
       result_.interrupt_signal = static_cast<int>(info.ssi_signo);
       std::fputs(
-          "\nhemiola: shutting down gracefully and keeping what is done; a second signal ends it "
-          "now\n",
+          "\nhemiola: shutting down gracefully and saving progress; send a second signal to stop "
+          "immediately\n",
           stderr);
       for (const auto& p : processes_) p->interrupt(result_.interrupt_signal);
       listener_(StopRequested{});
@@ -252,13 +252,15 @@ class Supervisor {
     for (uint32_t i = 0; i < count; ++i) {
       asked_to_leave_.erase(free[i]);
       const NodeProcess& p = start_node(free[i], true);
-      response.text += fmt::format("node {} (process {}) is started\n", p.node(), p.pid());
+      response.text += fmt::format("started node {} (process {})\n", p.node(), p.pid());
     }
     return response;
   }
 
   ControlResponse remove_nodes(const ControlRequest& request) {
-    if (is_gathering()) return {false, "the nodes have not met yet; ask again when the job runs\n"};
+    if (is_gathering()) {
+      return {false, "the nodes are still connecting; try again once the job is running\n"};
+    }
     std::vector<uint32_t> staying;
     for (uint32_t n = 0; n < config_.max_nodes(); ++n) {
       if (running(n) && !asked_to_leave_.contains(n)) staying.push_back(n);
@@ -266,7 +268,7 @@ class Supervisor {
     std::vector<uint32_t> leaving = request.nodes;
     for (const uint32_t n : leaving) {
       if (std::erase(staying, n) == 0) {
-        return {false, fmt::format("node {} does not run, or is leaving already\n", n)};
+        return {false, fmt::format("node {} is not running, or is already leaving\n", n)};
       }
     }
     // If no nodes are named, those with the highest numbers leave.
@@ -284,7 +286,7 @@ class Supervisor {
     for (const uint32_t n : leaving) {
       asked_to_leave_.insert(n);
       running(n)->request(NodeProcess::Request::leave);
-      response.text += fmt::format("node {} is asked to leave\n", n);
+      response.text += fmt::format("asked node {} to leave\n", n);
     }
     return response;
   }
@@ -299,7 +301,7 @@ class Supervisor {
     if (p.ended_gracefully()) return on_job_done(p.ended_as(kStoppedEarlyStatus));
     if (result_.done && (failed_transiently(p) || p.joined_later())) {
       p.ignore_failure();
-      return print_notice(p.end_message() + "; the job was over by then");
+      return print_notice(p.end_message() + "; the job had already finished");
     }
     const bool lost = p.killed() || p.ended_as(kFencedStatus);
     // If the last member ends with an error of its own, the job has failed and is not tried again.

@@ -31,7 +31,7 @@ std::unique_ptr<SupervisorLink> open_link() {
   // The order's size is sent before the process starts. If it is missing, it will never come.
   uint32_t size = 0;
   const ssize_t waiting = ::recv(fd, &size, sizeof size, MSG_PEEK | MSG_DONTWAIT);
-  if (waiting == 0) throw Error("the launcher has sent no order");
+  if (waiting == 0) throw Error("the launcher did not send its start-up message");
   if (waiting != static_cast<ssize_t>(sizeof size)) {
     throw Error(
         "another program has already taken this node's place in the job; start each job with a "

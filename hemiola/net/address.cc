@@ -20,7 +20,7 @@ constexpr std::string_view kTcp = "tcp:";
 
 [[noreturn]] void refuse(std::string_view text) {
   throw Error("address \"" + std::string(text) +
-              "\" is not understood: write unix:/path or tcp:host:port");
+              "\" is not valid: write unix:/path or tcp:host:port");
 }
 
 std::string tcp_text(const std::string& host, const std::string& port) {
@@ -38,9 +38,10 @@ SocketAddress unix_address(const std::string& path) {
   sockaddr_un un{};
   un.sun_family = AF_UNIX;
   if (path.size() >= sizeof(un.sun_path)) {
-    throw Error(fmt::format(
-        "the socket path {} has {} characters, the system allows {}: choose a shorter directory",
-        path, path.size(), sizeof(un.sun_path) - 1));
+    throw Error(
+        fmt::format("the socket path {} has {} characters, but the system allows {}: choose a "
+                    "shorter directory",
+                    path, path.size(), sizeof(un.sun_path) - 1));
   }
   std::memcpy(un.sun_path, path.data(), path.size());
   SocketAddress address;

@@ -102,11 +102,11 @@ bool FrameParser::parse_header(const std::byte* at, FrameHeader& header) {
   const std::span<const std::byte, kFrameHeaderBytes> whole(at, kFrameHeaderBytes);
   if (get<uint16_t>(at) != kMagic ||
       get<uint16_t>(at + kHeaderCheckOffset) != header_check(whole)) {
-    fail("it sent bytes that are no frame");
+    fail("it sent bytes that are not a valid frame");
     return false;
   }
   if (get<uint16_t>(at + 2) != kWireVersion) {
-    fail(fmt::format("it sent a frame of wire version {}, this node speaks {}",
+    fail(fmt::format("it sent a frame of wire version {}, but this node speaks {}",
                      get<uint16_t>(at + 2), kWireVersion));
     return false;
   }
@@ -118,11 +118,11 @@ bool FrameParser::parse_header(const std::byte* at, FrameHeader& header) {
   header.stream = get<StreamHead>(at + 24);
   header.trace = get<MessageTrace>(at + 32);
   if (header.from != peer_) {
-    fail(fmt::format("it sent a frame in the name of node {}", header.from.value));
+    fail(fmt::format("it sent a frame that claims to come from node {}", header.from.value));
     return false;
   }
   if (header.length > max_frame_bytes_) {
-    fail(fmt::format("it sent a frame of {} bytes, allowed are {}", header.length,
+    fail(fmt::format("it sent a frame of {} bytes, but the limit is {}", header.length,
                      max_frame_bytes_));
     return false;
   }

@@ -110,10 +110,11 @@ TEST(Framing, Each_kind_of_invalid_frame_has_a_specific_error_message) {
     return parser.error();
   };
   EXPECT_EQ(error("GET / HTTP/1.1\r\nHost: example\r\nAccept: */*\r\n\r\n"),
-            "it sent bytes that are no frame");
-  EXPECT_EQ(error(frame("x", kToyRequest, NodeId{5})), "it sent a frame in the name of node 5");
+            "it sent bytes that are not a valid frame");
+  EXPECT_EQ(error(frame("x", kToyRequest, NodeId{5})),
+            "it sent a frame that claims to come from node 5");
   EXPECT_EQ(error(frame(std::string(101, 'x')), 100),
-            "it sent a frame of 101 bytes, allowed are 100");
+            "it sent a frame of 101 bytes, but the limit is 100");
   std::string damaged = frame("body");
   damaged.back() = 'x';
   EXPECT_EQ(error(damaged), "a frame arrived damaged (its checksum is wrong)");

@@ -101,23 +101,25 @@ std::string Handshake::refusal_text(Refusal refusal, const Block& theirs, bool b
       by_them ? peer_name + " refused this node: " : "refused " + peer_name + ": ";
   switch (refusal) {
     case Refusal::version:
-      return prefix + fmt::format(
-                          "it speaks wire version {}, this node speaks {}; run the same version of "
-                          "hemiola on every node",
-                          theirs.version, mine_.version);
+      return prefix +
+             fmt::format(
+                 "it speaks wire version {}, but this node speaks {}; run the same version of "
+                 "hemiola on every node",
+                 theirs.version, mine_.version);
     case Refusal::job:
       return prefix + "it runs another job; give every job its own address";
     case Refusal::nodes:
-      return prefix +
-             fmt::format("it counts {} nodes in the job, this node {}", theirs.nodes, mine_.nodes);
+      return prefix + fmt::format("it expects {} nodes in the job, but this node expects {}",
+                                  theirs.nodes, mine_.nodes);
     case Refusal::secret:
       return prefix +
-             "the two have different secrets; run all nodes as one user who sees one /tmp, or give "
-             "every node the same `cluster.secret_file`";
+             "the two have different secrets; run all nodes as the same user with the same /tmp, "
+             "or give every node the same `cluster.secret_file`";
     case Refusal::rank:
-      return prefix +
-             fmt::format("the node numbers do not fit (it is {} and calls {}, this node is {})",
-                         theirs.from, theirs.to, mine_.from);
+      return prefix + fmt::format(
+                          "the node numbers do not match (it is node {} and expects node {}, but "
+                          "this is node {})",
+                          theirs.from, theirs.to, mine_.from);
     case Refusal::encryption:
       return prefix + "only one of the two uses encryption; use the same setting on every node";
     case Refusal::busy:
@@ -144,7 +146,7 @@ Handshake::Outcome Handshake::on(const Block& block, bool taken) {
   Outcome outcome;
   if (block.magic != Block{}.magic) {
     outcome.failed = true;
-    outcome.why = "the other side is not a node of hemiola";
+    outcome.why = "the other side is not a Hemiola node";
     return outcome;
   }
   if (block.step == Block::Step::refuse) {

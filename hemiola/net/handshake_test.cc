@@ -67,16 +67,16 @@ TEST(Handshake, A_mismatch_fails_on_both_sides_with_a_reason_and_without_a_retry
     };
     const std::string own_version = std::to_string(kWireVersion);
     expect_failure([](HandshakePair& p) { p.high.version = 99; },
-                   "speaks wire version 99, this node speaks " + own_version,
-                   "speaks wire version " + own_version + ", this node speaks 99");
+                   "speaks wire version 99, but this node speaks " + own_version,
+                   "speaks wire version " + own_version + ", but this node speaks 99");
     expect_failure([](HandshakePair& p) { p.high.job = "other"; }, "another job", "another job");
     expect_failure([](HandshakePair& p) { p.high.secret = "guess"; }, "different secrets",
                    "different secrets");
     expect_failure([](HandshakePair& p) { p.high.secret = ""; }, "different secrets",
                    "different secrets");
     expect_failure([](HandshakePair& p) { p.high.nodes = 3; },
-                   "counts 3 nodes in the job, this node 2",
-                   "counts 2 nodes in the job, this node 3");
+                   "expects 3 nodes in the job, but this node expects 2",
+                   "expects 2 nodes in the job, but this node expects 3");
     expect_failure([](HandshakePair& p) { p.high.self = NodeId{7}; }, "", "");
     expect_failure([](HandshakePair& p) { p.high_encrypts = true; }, "encryption", "encryption");
   }
@@ -119,7 +119,7 @@ TEST(Handshake, Garbage_and_out_of_order_blocks_are_refused) {
   auto outcome = accept.on(garbage, false);
   EXPECT_TRUE(outcome.failed);
   EXPECT_FALSE(outcome.reply);
-  EXPECT_EQ(outcome.why, "the other side is not a node of hemiola");
+  EXPECT_EQ(outcome.why, "the other side is not a Hemiola node");
   for (const auto step : {Block::Step::proof, Block::Step::commit, static_cast<Block::Step>(77)}) {
     Block early;
     early.step = step;

@@ -98,8 +98,8 @@ bool LeaveRequests::request_leave(bool whole_job, bool may_wait) {
   }
   if (started_by_ == StartedBy::user) {
     print(
-        "\nhemiola: shutting down gracefully and keeping what is done; a second signal ends it "
-        "now\n");
+        "\nhemiola: shutting down gracefully and saving progress; send a second signal to stop "
+        "immediately\n");
   }
   listener_({whole_job, may_wait});
   return true;

@@ -41,7 +41,7 @@ class LeaveRequestsTest : public testing::Test {
 TEST_F(LeaveRequestsTest, The_first_signal_of_a_user_asks_this_node_to_leave) {
   for (const int signal : {SIGINT, SIGTERM, SIGHUP}) {
     EXPECT_EXIT(::_exit(request_after_signal(StartedBy::user, signal)), testing::ExitedWithCode(1),
-                "a second signal ends it now");
+                "send a second signal to stop immediately");
   }
 }
 

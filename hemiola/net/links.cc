@@ -279,7 +279,9 @@ void Links::on_handshake_block(Connection& connection, Instant now) {
     const ssize_t sent = ::send(connection.fd.get(), &*outcome.reply, sizeof(Block), MSG_NOSIGNAL);
     if (sent != sizeof(Block) && !outcome.failed) {
       connection.closed_before_reply = sent < 0 && errno == EPIPE;
-      return fail(connection, connection.closed_before_reply ? "it has gone" : "it does not read",
+      return fail(connection,
+                  connection.closed_before_reply ? "it closed the connection during the handshake"
+                                                 : "the handshake reply could not be sent",
                   true);
     }
   }
@@ -583,7 +585,7 @@ void Links::leave(const std::string& reason) {
                             Bytes::copy_of(reason.substr(0, kMaxReasonBytes)));
       flush(*connection);
     } else {
-      fail(*connection, "this node leaves", false);
+      fail(*connection, "this node is shutting down", false);
     }
   }
 }

@@ -217,10 +217,10 @@ TEST(Links, An_invalid_frame_from_an_authenticated_peer_closes_the_link_with_a_r
   std::string damaged = frame_from("body");
   damaged.back() = 'x';
   const std::pair<std::string, const char*> cases[] = {
-      {std::string(1000, 'G'), "no frame"},
-      {frame_from("x", NodeId{0}), "in the name of node 0"},
+      {std::string(1000, 'G'), "not a valid frame"},
+      {frame_from("x", NodeId{0}), "claims to come from node 0"},
       {frame_from(std::string((1 << 20) + 1, 'x')).substr(0, kFrameHeaderBytes),
-       "a frame of 1048577 bytes, allowed are 1048576"},
+       "a frame of 1048577 bytes, but the limit is 1048576"},
       {damaged, "checksum"}};
   for (const auto& [bytes, expected_reason] : cases) {
     SingleNode single;
@@ -246,7 +246,7 @@ TEST(Links, A_wrong_version_job_or_secret_is_refused_with_a_reason_on_both_sides
   };
   Identity other = node_1();
   other.version = 99;
-  expect_refused(other, "speaks wire version 99, this node speaks " + own_version,
+  expect_refused(other, "speaks wire version 99, but this node speaks " + own_version,
                  "speaks wire version " + own_version);
   other = node_1();
   other.job = "another";
@@ -320,7 +320,7 @@ TEST(Links, A_dialler_with_a_wrong_version_or_secret_fails_at_once_without_retry
       const std::string why = single.node_log.await("lost");
       const std::string part =
           wrong_version
-              ? "speaks wire version " + std::to_string(kWireVersion) + ", this node speaks 77"
+              ? "speaks wire version " + std::to_string(kWireVersion) + ", but this node speaks 77"
               : "different secrets";
       EXPECT_NE(why.find(part), std::string::npos) << why;
       EXPECT_LT(std::chrono::steady_clock::now() - start, test::timed() ? 5s : 30s);

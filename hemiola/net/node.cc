@@ -352,7 +352,7 @@ void Node::start_workers() {
       live_workers_ -= workers_ - i;
       worker_threads_.resize(i);
       throw Error(
-          fmt::format("cannot start worker {} of {} ({}); take fewer workers, or raise `ulimit -u` "
+          fmt::format("cannot start worker {} of {} ({}); use fewer workers, or raise `ulimit -u` "
                       "and `ulimit -v`",
                       i + 1, workers_, error.what()));
     }

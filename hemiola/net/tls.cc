@@ -106,7 +106,7 @@ void load_certificates(SSL_CTX* context, const TlsSettings& settings) {
   require_loaded(SSL_CTX_check_private_key(context),
                  "the key " + settings.key + " with its certificate");
   require_loaded(SSL_CTX_load_verify_locations(context, settings.ca.c_str(), nullptr),
-                 "the authority " + settings.ca);
+                 "the CA certificate " + settings.ca);
   SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
 }
 

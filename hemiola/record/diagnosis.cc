@@ -288,11 +288,11 @@ void Examination::examine_stalls() {
                                    all ? "The workers" : capitalised(nodes_text(stalling)), share);
   }
   const double count = std::max(sum.step_times.stalls, 1.0);
-  finding.evidence.push_back(fmt::format(
-      "A stall is a step that takes far longer than usual, or a time in which the process does not "
-      "run. There {} {}, and the longest took {}.",
-      count == 1 ? "was" : "were", human_count(count),
-      human_seconds(sum.step_times.longest_stall)));
+  finding.evidence.push_back(
+      fmt::format("A stall is a step that takes far longer than usual, or a period in which the "
+                  "process does not run. There {} {}, and the longest took {}.",
+                  count == 1 ? "was" : "were", human_count(count),
+                  human_seconds(sum.step_times.longest_stall)));
   finding.advice =
       "Look for slow loading of data, garbage collection, swapping, or a limit on the CPU time.";
   if (share_of_job(waiting) >= 0.05) finding.advice += " " + advice_against_waiting();
@@ -373,8 +373,8 @@ std::optional<Finding> Examination::low_bandwidth(double blocked) const {
       fmt::format("{} too slow for the traffic, so the workers were blocked for {} of their time.",
                   subject, percent(blocked));
   finding.evidence = {
-      fmt::format("Data from node {} to node {} were under way for {} of the time, and arrived at "
-                  "{}. Of the {} directions between nodes that carried data, {} {} like that.",
+      fmt::format("Data from node {} to node {} were in transit for {} of the time, and arrived at "
+                  "{}. Of the {} link directions that carried data, {} {} too slow.",
                   worst.from, worst.to, percent(worst.busy_share),
                   rate_text(worst.bytes_per_second), links.size(), slow.size(),
                   slow.size() == 1 ? "was" : "were"),
@@ -401,7 +401,7 @@ std::optional<Finding> Examination::long_latency(double blocked) const {
   if (latency < kShortLatency || 20 * latency < per_step) return std::nullopt;
   return Finding{
       .cause = Bottleneck::slow_link,
-      .sentence = fmt::format("The latency of the links was too long, so the workers were blocked "
+      .sentence = fmt::format("The latency of the links was too high, so the workers were blocked "
                               "for {} of their time.",
                               percent(blocked)),
       .evidence = {fmt::format("Even the fastest message from node {} to node {} took {}.", from,
@@ -445,8 +445,8 @@ std::optional<Finding> Examination::busy_between_steps() const {
         .sentence = fmt::format(
             "Node {}{} had more to do than the others, which waited {} of their time for it.", id,
             on_host(id), percent(job_.waiting_caused_by(id))),
-        .evidence = {fmt::format("Its steps were not slow, but it computed for {} of its time, and "
-                                 "all nodes together for {}.",
+        .evidence = {fmt::format("Its steps were not slow, but it computed for {} of its time, "
+                                 "compared with {} for all nodes together.",
                                  percent(node.share(Activity::computing)),
                                  percent(all_.share(Activity::computing)))},
         .advice =
@@ -528,7 +528,7 @@ Finding Examination::healthy() const {
 std::string Examination::step_evidence() const {
   const double steps = all_.whole_steps();
   return fmt::format(
-      "In an average step a worker computed {} examples in {}, and {} were sent for it.",
+      "In an average step a worker processed {} examples in {}, and {} were sent for it.",
       human_count(quotient(all_.usage.examples, steps)),
       human_seconds(quotient(all_.usage[Activity::computing], steps)),
       bytes_text(quotient(all_.process.bytes_sent, steps)));
@@ -581,8 +581,7 @@ std::string Examination::advice_against_traffic() const {
     return "Try longer rounds, as in the scheme diloco(120).";
   if (facts_.dense_values > 0 && facts_.tables.empty()) {
     return "Try a larger batch, or the scheme diloco, which sends far fewer bytes and does not "
-           "wait "
-           "for them.";
+           "wait for them.";
   }
   if (facts_.scheme.starts_with("async"))
     return "Try more examples in each step, or prefetch the rows of the next step.";
@@ -594,9 +593,10 @@ std::string Examination::advice_against_hot_row() const {
   std::string advice =
       "If the row stands for a missing value or for padding, leave it out of the data.";
   if (facts_.scheme.starts_with("bsp")) {
-    advice += " Under the scheme ssp(3), a cached copy of it would be good for several steps.";
+    advice += " Under the scheme ssp(3), a cached copy of it would stay valid for several steps.";
   } else if (facts_.scheme.starts_with("ssp")) {
-    advice += " Under a larger staleness bound, a cached copy of it would be good for more steps.";
+    advice +=
+        " Under a larger staleness bound, a cached copy of it would stay valid for more steps.";
   }
   if (facts_.scheme.find("placement=relocate") != std::string::npos) {
     advice +=

@@ -191,7 +191,9 @@ std::string replace_control_characters(std::string text) {
 class Fields {
  public:
   Fields(const Json& json, const std::string& place) : json_(json), place_(place) {
-    if (!json.object() && !json.is_null()) fail("a part of it", "an object");
+    if (!json.object() && !json.is_null()) {
+      throw Error(place + " is not a valid record of a run: expected a JSON object");
+    }
   }
 
   [[noreturn]] void fail(std::string_view name, std::string_view expected) const {
@@ -224,7 +226,7 @@ class Fields {
   }
   bool flag(std::string_view name) const { return (*this)[name] == Json(true); }
   std::string text_in(const Json& json, std::string_view name) const {
-    if (!json.text() && !json.is_null()) fail(name, "a text");
+    if (!json.text() && !json.is_null()) fail(name, "a string");
     return json.text() ? replace_control_characters(*json.text()) : "";
   }
   std::string text(std::string_view name) const { return text_in((*this)[name], name); }
@@ -487,9 +489,10 @@ RunRecord read_record(const std::string& run_folder) {
   const std::string path = record_path(run_folder);
   refuse_special_file(path);
   if (!has_record(run_folder)) {
-    throw Error(fmt::format(
-        "there is no {}; name a run that has begun to train, and that Hemiola 0.2 or later made",
-        path));
+    throw Error(
+        fmt::format("{} does not exist; a run has a record only if it started training under "
+                    "Hemiola 0.2 or later",
+                    path));
   }
   return parse_record(read_regular_file(path), path);
 }

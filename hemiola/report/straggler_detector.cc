@@ -49,8 +49,9 @@ std::optional<std::string> StragglerDetector::find_straggler(Duration span, doub
   if (last_reported_.contains(slow) && last.at - last_reported_[slow] < seconds(60))
     return std::nullopt;
   last_reported_[slow] = last.at;
-  return fmt::format("{} holds the job up: {} waited {} % of the last {} s for it", name_of(slow),
-                     names_of(waiting), std::lround(100 * mean), std::lround(span.seconds()));
+  return fmt::format("{} is slowing the job down: {} waited {} % of the last {} s for it",
+                     name_of(slow), names_of(waiting), std::lround(100 * mean),
+                     std::lround(span.seconds()));
 }
 
 }  // namespace hemiola

@@ -25,12 +25,12 @@ std::string straggler_messages(const std::vector<double>& shares) {
 
 TEST(StragglerDetector, A_severe_straggler_is_reported_soon_and_only_once) {
   EXPECT_EQ(straggler_messages({0.9, 0.9, 0.1}),
-            "2: node 2 holds the job up: nodes 0 and 1 waited 80 % of the last 2 s for it");
+            "2: node 2 is slowing the job down: nodes 0 and 1 waited 80 % of the last 2 s for it");
 }
 
 TEST(StragglerDetector, A_mild_straggler_is_reported_later) {
   EXPECT_EQ(straggler_messages({0, 0.3}),
-            "9: node 0 holds the job up: node 1 waited 27 % of the last 10 s for it");
+            "9: node 0 is slowing the job down: node 1 waited 27 % of the last 10 s for it");
 }
 
 TEST(StragglerDetector, Nobody_is_blamed_if_all_wait_alike_or_only_one_of_many_waits) {

@@ -69,7 +69,7 @@ std::string survived_line(const Summary& s) {
   add(h.left, "left");
   add(h.joined, "joined");
   text += " paused for " + human_seconds(h.paused) + ", " + human_seconds(h.longest_pause) +
-          " at most; " + counted(h.blocks_reassigned, "block") + " done again";
+          " at most; " + counted(h.blocks_reassigned, "block") + " redone";
   if (s.replicas_lost() > 0) {
     text += "; updates that the lost nodes had not averaged are lost (" +
             counted(s.replicas_lost(), "replica") + ")";
@@ -92,14 +92,15 @@ std::string early_lines(const Summary& s) {
   std::string text = "\nended early";
   // The epochs are left out if the program has barely begun, or does not count its work in epochs.
   if (!s.epochs.empty() || partial_epoch.share > 0)
-    text += fmt::format(", with {} whole epochs", s.epochs.size());
+    text += fmt::format(", with {} complete epochs", s.epochs.size());
   if (partial_epoch.share > 0)
     text += fmt::format(" and {:.0f} % of the next", 100 * partial_epoch.share);
   if (partial_epoch.saved && partial_epoch.metrics.empty())
-    text += "; the saved model is not measured";
-  if (!s.checkpoints || !s.checkpoints->has_last) return text + "; no checkpoint has this state";
-  if (!partial_epoch.is_repeated_on_resume) return text + "; --resume goes on from there";
-  return text + "; to stay equal bit by bit --resume does that part again, which took " +
+    text += "; the saved model was not evaluated";
+  if (!s.checkpoints || !s.checkpoints->has_last)
+    return text + "; this state is not in any checkpoint";
+  if (!partial_epoch.is_repeated_on_resume) return text + "; --resume continues from there";
+  return text + "; to stay bit-identical, --resume repeats that part, which took " +
          human_seconds(partial_epoch.seconds);
 }
 
@@ -163,7 +164,8 @@ std::string report_lines(const ReportWritten& report) {
 
 std::string result_lines(const Summary& s, const std::string& folder) {
   std::string text = "result:  " + (s.model.empty() ? s.job : s.model);
-  if (!s.sync.empty()) text += (s.model.empty() && s.job.empty() ? "under " : " under ") + s.sync;
+  if (!s.sync.empty())
+    text += (s.model.empty() && s.job.empty() ? "scheme: " : ", scheme: ") + s.sync;
   if (s.final_loss() != 0) text += fmt::format("  loss {:.5g}", s.final_loss());
   const std::vector<Metric> metrics = s.final_metrics();
   text += metrics_text(metrics);

@@ -25,8 +25,8 @@ void require_equal_replicas(WorkerGeneration& generation, uint32_t epoch) {
   const auto other = first_unequal_worker(generation.sum(std::move(all)));
   if (!other) return;
   throw Error(
-      fmt::format("after epoch {} the replicas of workers 0 and {} differ, although this "
-                  "scheme keeps them equal: this is a defect of the program or of a machine",
+      fmt::format("after epoch {} the replicas of workers 0 and {} differ, although this scheme "
+                  "keeps them equal; this indicates a bug in the program or faulty hardware",
                   epoch + 1, other->value));
 }
 
@@ -172,8 +172,8 @@ void BlockLoops::discard_blocks_of_other_plan(WorkerGeneration& generation) {
   operations_.discard_pass(generation);
   if (RunReport* report = generation.report()) {
     report->events().text(
-        "the data are cut into other blocks now, so the unfinished epoch begins again, with what "
-        "it has learnt\n");
+        "the data are now split into different blocks, so the unfinished epoch restarts, keeping "
+        "its updates so far\n");
   }
 }
 
@@ -305,10 +305,9 @@ void BlockLoops::end_loop(WorkerGeneration& generation, const PassTotals& totals
 void BlockLoops::open_examples(size_t count, size_t size, Purpose purpose) {
   const std::string arguments = fmt::format(" of {} examples in blocks of {}", count, size);
   if (size == 0 || size > UINT32_MAX || count / size >= kMaxBlocks) {
-    throw Error(
-        fmt::format("blocks(){}: a block has 1 to {} examples, and a loop fewer than {} "
-                    "blocks",
-                    arguments, UINT32_MAX, kMaxBlocks));
+    throw Error(fmt::format(
+        "blocks(){}: a block must have 1 to {} examples, and a loop must have fewer than {} blocks",
+        arguments, UINT32_MAX, kMaxBlocks));
   }
   operations_.run({"blocks()", arguments});
   example_count_ = count;
@@ -364,7 +363,7 @@ PartitionRows BlockLoops::partition(const Block& block, TableId table) {
   };
   if (ranges.size() != 1 || first_ranges.size() != 1 ||
       partition_of(block.index()).value >= ranges[0].count) {
-    throw Error(fmt::format("partition() of `{}` needs a plan that grid() has made for that table",
+    throw Error(fmt::format("partition() of `{}` needs a plan that grid() created for that table",
                             declared.spec.name));
   }
   const Key partition = partition_of(block.index());
@@ -424,9 +423,12 @@ std::vector<Metric> BlockLoops::evaluate(const Evaluation& evaluation) {
 }
 
 void BlockLoops::add(double value, size_t which) {
-  if (!current_block_) throw Error("add() is for a loop over blocks; outside of one use sum()");
+  if (!current_block_)
+    throw Error("add() can only be called in a loop over blocks; use sum() elsewhere");
   if (which >= kMaxSums) {
-    throw Error(fmt::format("add() has {} sums, and no number {}; use a table", kMaxSums, which));
+    throw Error(
+        fmt::format("add() supports {} sums, so index {} is out of range; use a table for more",
+                    kMaxSums, which));
   }
   if (which >= added_.size()) added_.resize(which + 1);
   added_[which] += value;

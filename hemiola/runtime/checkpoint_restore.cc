@@ -47,8 +47,8 @@ void require_same_kind_of_state(const CheckpointReader& checkpoint, const Declar
       decode_state_note(stored->note).model_digest == declared.digest_of_exact_model()) {
     return;
   }
-  throw Error(fmt::format("{} was written for another model, optimizer or seed than this program "
-                          "has; resume with the program that wrote it, or start a new run",
+  throw Error(fmt::format("{} was written for another model, optimizer or seed; resume with the "
+                          "program that wrote it, or start a new run",
                           path),
               ErrorCode::incompatible);
 }
@@ -96,15 +96,15 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
   require_same_kind_of_state(checkpoint, declared, path);
   if (checkpoint.matches_few_rows()) {
     throw Error(
-        fmt::format("these data lack most of what the model has learnt ({}); train on the old and "
-                    "the new data together",
+        fmt::format("most of the saved rows of a table do not occur in the new data ({}); train on "
+                    "the old and the new data together",
                     checkpoint.changes()));
   }
   if (!checkpoint.same_rows() && plan.scope == RestoreScope::all)
     plan.scope = RestoreScope::replicas;
   std::string text = checkpoint.changes();
-  if (text.empty() && other_data && is_checkpoint) text = "other data, but no new rows";
-  if (!text.empty()) text = "resumes with " + text + (choice.note.empty() ? "" : "; ");
+  if (text.empty() && other_data && is_checkpoint) text = "different data, but no new rows";
+  if (!text.empty()) text = "resuming with " + text + (choice.note.empty() ? "" : "; ");
   return std::make_unique<const Resumed>(std::move(checkpoint), plan, text + choice.note);
 }
 
@@ -127,20 +127,21 @@ ResumePlan resume_plan(const Manifest& manifest, const EngineConfig& config,
   const uint32_t stored_workers = manifest.nodes * manifest.workers,
                  current_workers = nodes * workers;
   if (stored_workers != current_workers) {
-    return {RestoreScope::model, "it has the replicas of " + counted(stored_workers, "worker") +
-                                     ", now there " + (current_workers == 1 ? "is " : "are ") +
-                                     std::to_string(current_workers) +
-                                     ": every replica starts from their mean"};
+    return {RestoreScope::model,
+            "the checkpoint has the replicas of " + counted(stored_workers, "worker") +
+                ", but now there " + (current_workers == 1 ? "is " : "are ") +
+                std::to_string(current_workers) + ": every replica starts from their mean"};
   }
   for (const char* key : {"sync.scheme", "sync.compress", "sync.topology", "sync.outer_rate",
                           "sync.outer_momentum"}) {
     if (same_setting(manifest, config, key)) continue;
     return {RestoreScope::model,
-            std::string(key) + " has changed: every replica starts from the mean of all"};
+            std::string(key) +
+                " has changed: every replica starts from the mean of the saved replicas"};
   }
   if (manifest.nodes != nodes) {
     return {RestoreScope::replicas,
-            note + ": replicas are restored, but not what codecs had left for later rounds"};
+            note + ": replicas are restored, but not the compression residuals"};
   }
   return {RestoreScope::all, ""};
 }

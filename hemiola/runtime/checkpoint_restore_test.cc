@@ -154,10 +154,11 @@ TEST(CheckpointRestore, A_different_optimizer_is_named_in_the_error) {
   Manifest m;
   m.sequence = 1;
   m.tables = {{"items", 0, 2, 2, {}, {}, {}, "adam"}};
-  EXPECT_EQ(error_message_of([&] { require_fits(m, test_data({example_sparse_table(1)})); }),
-            "table `items` has the optimizer `adam` in the checkpoint, but the optimizer `adagrad` "
-            "here; declare the same, or start from the values of a saved model with --resume "
-            "RUN/model");
+  EXPECT_EQ(
+      error_message_of([&] { require_fits(m, test_data({example_sparse_table(1)})); }),
+      "table `items` has the optimizer `adam` in the checkpoint, but the optimizer `adagrad` "
+      "here; declare the same optimizer, or start from the values of a saved model with --resume "
+      "RUN/model");
 }
 
 TEST(CheckpointRestore, A_checkpoint_with_a_duplicate_row_is_rejected) {
@@ -187,8 +188,8 @@ TEST(CheckpointRestore, Table_shapes_must_match_except_for_data_dependent_rows_a
   };
   EXPECT_EQ(error_for_shape(5, 8), "no error");
   EXPECT_EQ(error_for_shape(6, 8),
-            "the checkpoint belongs to another model or other data: there "
-            "table `users` has 5 rows of 4 + 4 floats, here "
+            "the checkpoint belongs to another model or other data: in the checkpoint "
+            "table `users` has 5 rows of 4 + 4 floats, but in this job "
             "table `users` has 6 rows of 4 + 4 floats");
   m.tables[0].kinds = {{"user", 5}};  // these rows depend on the data, so there may be more
   const JobTable more{{"users", 6, 8, 4, {}}, {{"user", 6}}, {}},
@@ -215,16 +216,17 @@ TEST(CheckpointRestore, The_resume_plan_says_how_much_is_restored_and_why) {
             RestoreScope::all);
   const ResumePlan fewer = plan({allreduce, "cluster.nodes=4"}, {allreduce, "cluster.nodes=3"});
   EXPECT_EQ(fewer.scope, RestoreScope::model);
-  EXPECT_EQ(
-      fewer.text,
-      "it has the replicas of 4 workers, now there are 3: every replica starts from their mean");
+  EXPECT_EQ(fewer.text,
+            "the checkpoint has the replicas of 4 workers, but now there are 3: every replica "
+            "starts from their mean");
   const ResumePlan same_workers =
       plan({allreduce, "cluster.nodes=2", "cluster.workers=2"}, {allreduce, "cluster.nodes=4"});
   EXPECT_EQ(same_workers.scope, RestoreScope::replicas);
   const ResumePlan other =
       plan({allreduce, "cluster.nodes=2"}, {"sync.scheme=gossip", "cluster.nodes=2"});
   EXPECT_EQ(other.scope, RestoreScope::model);
-  EXPECT_EQ(other.text, "sync.scheme has changed: every replica starts from the mean of all");
+  EXPECT_EQ(other.text,
+            "sync.scheme has changed: every replica starts from the mean of the saved replicas");
   EXPECT_EQ(plan({"cluster.nodes=2"}, {allreduce, "cluster.nodes=2"}).scope, RestoreScope::model);
   EXPECT_EQ(plan({allreduce}, {}).scope, RestoreScope::all);
 }

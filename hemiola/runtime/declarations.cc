@@ -61,17 +61,17 @@ std::vector<Edge> edges_of_topology(const std::string& topology) {
   const std::string path = topology.empty() ? "" : parse_topology(topology).path;
   if (path.empty()) return {};
   std::ifstream file(path);
-  if (!file) throw Error(fmt::format("cannot read {}, which sync.topology names", path));
+  if (!file) throw Error(fmt::format("cannot read {}, the file named in sync.topology", path));
   const std::string text{std::istreambuf_iterator<char>(file), {}};
   return parse_edges(text, path);
 }
 
 void require_exact_scheme(const std::string& name, const SyncOptions& sync) {
   if (sync.averages() || sync.coding.lossy() || sync.updates != SyncOptions::Updates::exact) {
-    throw Error(fmt::format(
-        "`{}` is exact, so it needs a scheme that adds (shared, bsp, ssp, essp, async), and "
-        "neither sync.compress nor sync.updates=lockfree",
-        name));
+    throw Error(
+        fmt::format("`{}` is exact, so it needs a scheme that adds updates (shared, bsp, ssp, "
+                    "essp, async) and cannot be used with sync.compress or sync.updates=lockfree",
+                    name));
   }
   if (!sync.placement_of(name).adapts()) return;
   throw Error(fmt::format(
@@ -108,10 +108,10 @@ void require_valid_optimizer(const DeclaredTable& table) {
   if (!is_below(optimizer.learning_rate, INFINITY) || !is_below(optimizer.weight_decay, INFINITY) ||
       !is_below(optimizer.epsilon, INFINITY) || optimizer.epsilon == 0 ||
       !is_below(optimizer.beta1, 1) || !is_below(optimizer.beta2, 1)) {
-    throw Error(fmt::format(
-        "`{}` has the optimizer {}, but these numbers must be finite and not negative, epsilon "
-        "above 0, and the betas below 1",
-        spec.name, optimizer_text(optimizer)));
+    throw Error(
+        fmt::format("`{}` has the optimizer {}, but its parameters must be finite and not "
+                    "negative, with epsilon above 0 and the betas below 1",
+                    spec.name, optimizer_text(optimizer)));
   }
   const uint64_t length =
       spec.values() + optimizer.state_length(spec.values()) + table.growth.columns();
@@ -143,10 +143,12 @@ void require_parameter_server(const DeclaredTable& table, const SyncOptions& syn
   if (!table.details.partitions.empty()) throw Error(subject + ", so it cannot have partitions");
   if (!spec.sparse()) return;
   if (spec.init.kind == Initialiser::Kind::given) {
-    throw Error(subject + ", so it cannot start from given values; push them, or give it `rows`");
+    throw Error(subject +
+                ", so it cannot have explicit initial values; push them, or give it `rows`");
   }
   if (!table.details.kinds.empty() || table.details.names) {
-    throw Error(subject + ", so its rows are known by their keys and cannot have names or kinds");
+    throw Error(subject +
+                ", so its rows are identified by their keys and cannot have names or kinds");
   }
 }
 
@@ -154,15 +156,16 @@ void require_parameter_server(const DeclaredTable& table, const SyncOptions& syn
 
 void Declarations::require_open(const std::string& what) const {
   if (!closed_) return;
-  throw Error(what + " is declared too late: make all declarations before any other call of Run");
+  throw Error(
+      what + " is declared too late: make all declarations before calling any other method of Run");
 }
 
 TableId Declarations::add_table(const std::string& name, const TableShape& shape) {
   const uint64_t length = shape.dim + shape.state_dim;
   if (shape.rows > kMaxRows || shape.dim == 0 || length > kMaxRowLength || shape.dim > length) {
     throw Error(
-        fmt::format("`{}` has {} rows of {} floats, but may have up to {} rows of 1 to {}; leave "
-                    "`rows` out for a table with any 64-bit keys",
+        fmt::format("`{}` has {} rows of {} floats, but the limit is {} rows of 1 to {} floats; "
+                    "omit `rows` for a table with arbitrary 64-bit keys",
                     name, shape.rows, length, kMaxRows, kMaxRowLength));
   }
   const auto& given = shape.init.values;
@@ -171,9 +174,9 @@ TableId Declarations::add_table(const std::string& name, const TableShape& shape
                             shape.rows, shape.dim, given->size()));
   }
   if (!shape.optimizer.adds() && (shape.exact || shape.state_dim > 0)) {
-    throw Error(
-        fmt::format("`{}` has an optimizer, so leave out `{}`, which is for tables that add", name,
-                    shape.exact ? "exact" : "state_dim"));
+    throw Error(fmt::format(
+        "`{}` has an optimizer, so leave out `{}`, which is only for tables without one", name,
+        shape.exact ? "exact" : "state_dim"));
   }
   if (shape.exact) require_exact_scheme(name, config_.sync);
   const uint32_t stamps =
@@ -204,10 +207,9 @@ TableId Declarations::add(DeclaredTable table) {
   require_open("`" + spec.name + "`");
   // The name becomes a part of file names.
   if (spec.name.empty() || spec.name[0] == '.' || spec.name.find('/') != std::string::npos) {
-    throw Error(
-        fmt::format("`{}` cannot name a table: it must be a file name without a slash or a "
-                    "leading dot",
-                    spec.name));
+    throw Error(fmt::format(
+        "`{}` is not a valid table name: it must be a file name without a slash or a leading dot",
+        spec.name));
   }
   for (const DeclaredTable& other : tables_) {
     if (other.spec.name == spec.name) throw Error(fmt::format("`{}` is declared twice", spec.name));
@@ -237,7 +239,7 @@ TableId Declarations::add(DeclaredTable table) {
 std::optional<TableId> Declarations::add_replica(const std::string& name, std::span<float> values,
                                                  size_t statistics) {
   if (values.empty()) {
-    throw Error(fmt::format("replica `{}` has no values; give it its size first", name));
+    throw Error(fmt::format("replica `{}` has no values; allocate them before declaring it", name));
   }
   if (statistics > values.size()) {
     throw Error(fmt::format("replica `{}` has {} values, so it cannot have {} statistics", name,
@@ -262,8 +264,8 @@ void Declarations::claim_replica_memory(std::set<const float*>& claimed) const {
   for (const DeclaredReplica& replica : replicas_) {
     if (!replica.table || claimed.insert(replica.memory.values.data()).second) continue;
     throw Error(
-        fmt::format("replica `{}` is in memory that another has too; each worker needs its own, so "
-                    "make it inside the work",
+        fmt::format("replica `{}` shares its memory with another replica; each worker needs its "
+                    "own, so allocate it inside the worker function",
                     table(*replica.table).spec.name));
   }
 }

@@ -63,7 +63,8 @@ void await_files(const std::vector<std::string>& files) {
   const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(60);
   for (const std::string& file : files) {
     for (; !is_there(file); std::this_thread::sleep_for(std::chrono::milliseconds(20))) {
-      if (std::chrono::steady_clock::now() > until) throw Error("no node has written " + file);
+      if (std::chrono::steady_clock::now() > until)
+        throw Error("timed out waiting for a node to write " + file);
     }
   }
 }
@@ -112,7 +113,8 @@ void EmergencyCheckpoints::write(BlockedJob blocked, const NodeGeneration& gener
                                      std::to_string(manifest.epoch()) + " is in " +
                                      merge_survivor_rows(folder, files, manifest, data));
     } catch (const std::exception& error) {
-      events.log(Level::warning, std::string("no emergency checkpoint: ") + error.what());
+      events.log(Level::warning,
+                 std::string("cannot write an emergency checkpoint: ") + error.what());
     }
     for (const std::string& file : files) std::remove(file.c_str());
   });

@@ -53,11 +53,11 @@ void WorkerGeneration::begin() {
 // ones.
 void WorkerGeneration::require_same_start() const {
   if (!node.first_pass || *node.first_pass == log().pass()) return;
-  throw Error(fmt::format(
-      "not all nodes resume from the same checkpoint: this one is at the end of epoch {}, another "
-      "at that of epoch {}; start all with --resume or all without, and let all see the same "
-      "folder",
-      node.first_epoch, records_in(log()).size()));
+  throw Error(
+      fmt::format("not all nodes resume from the same checkpoint: this one is at the end of epoch "
+                  "{}, another at the end of epoch {}; start all nodes with --resume or all "
+                  "without, and make sure that they see the same folder",
+                  node.first_epoch, records_in(log()).size()));
 }
 
 bool WorkerGeneration::learn_whether_concluded() {

@@ -138,7 +138,7 @@ void check_memory(const EngineConfig& config, std::span<const TableSpec> tables,
   if (model_bytes * model_copies <= memory) return;
   throw Error("under sync.scheme=" + rule.name() + " each node needs " +
                   human_bytes(model_bytes * model_copies) + " for a model of " +
-                  human_bytes(model_bytes) + ", and may use " + human_bytes(memory) +
+                  human_bytes(model_bytes) + ", but may use only " + human_bytes(memory) +
                   "; sync.scheme=essp(3) spreads the model over the nodes",
               ErrorCode::out_of_memory);
 }

@@ -25,8 +25,8 @@ TEST(MemoryLimit, A_model_too_large_to_replicate_is_rejected_and_a_sharded_schem
   EXPECT_EQ(error_with("essp(3)", kMb), "");
   const std::string error = error_with("merge", 5 * kMb);
   EXPECT_TRUE(error.starts_with("under sync.scheme=merge each node needs ")) << error;
-  EXPECT_TRUE(
-      error.ends_with("and may use 5 MB; sync.scheme=essp(3) spreads the model over the nodes"))
+  EXPECT_TRUE(error.ends_with(
+      "but may use only 5 MB; sync.scheme=essp(3) spreads the model over the nodes"))
       << error;
 }
 

@@ -41,7 +41,7 @@ Checkpoints::Log log_to(EventStream& events) {
 std::string first_different_line(const std::string& text, const std::string& other) {
   const auto equal = static_cast<size_t>(std::ranges::mismatch(text, other).in1 - text.begin());
   const size_t from = text.substr(0, equal).rfind('\n') + 1;
-  return from < text.size() ? text.substr(from, text.find('\n', from) - from) : "no more";
+  return from < text.size() ? text.substr(from, text.find('\n', from) - from) : "nothing further";
 }
 
 }  // namespace
@@ -101,8 +101,8 @@ void Node::require_equal_declarations() const {
     const std::string &first = declared().text(), &own = worker->declared.text();
     if (first != own) {
       throw Error(
-          fmt::format("one worker declares {}, another {}; all must declare the same, with "
-                      "equal initial values",
+          fmt::format("one worker declares {}, another {}; all workers must make the same "
+                      "declarations, with equal initial values",
                       first_different_line(first, own), first_different_line(own, first)));
     }
     worker->declared.claim_replica_memory(replicas);
@@ -155,7 +155,7 @@ void Node::enter_folder() {
   if (folder_->path() != flags.run_folder && attachment_.sees_run_folder) {
     setup_.events->log(
         Level::warning,
-        fmt::format("another run on this machine is in {}, so this node writes into {}",
+        fmt::format("another run on this machine is using {}, so this node writes to {}",
                     flags.run_folder, folder_->path()));
   }
   flags.run_folder = folder_->path();

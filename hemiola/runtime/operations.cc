@@ -60,9 +60,9 @@ std::optional<PassTotals> Operations::recorded(WorkerGeneration& generation,
       return replayed;
     }
     if (!generation.node.first_pass) throw mismatch(name);
-    throw Error(fmt::format("collective operation {} is {}, but the checkpoint has recorded "
-                            "another one there; resume with the program that wrote it, or "
-                            "start from its saved model with --resume RUN/model",
+    throw Error(fmt::format("collective operation {} is {}, but the checkpoint recorded a "
+                            "different operation at that point; resume with the program that wrote "
+                            "it, or start from its saved model with --resume RUN/model",
                             position_.pass + 1, name),
                 ErrorCode::incompatible);
   }
@@ -163,10 +163,10 @@ void Operations::conclude(WorkerGeneration& generation, Concluded how) {
 
 void Operations::require_outside_blocks(std::string_view name) const {
   if (!inside_blocks) return;
-  throw Error(fmt::format(
-      "worker {} came to {} before its loop over blocks had ended; use add() in a block, and no "
-      "`break`",
-      worker_, name));
+  throw Error(
+      fmt::format("worker {} reached {} before its loop over blocks had ended; inside a block, use "
+                  "add() for sums and do not `break`",
+                  worker_, name));
 }
 
 void Operations::ensure_updates_applied(const std::string& name) {
@@ -176,7 +176,7 @@ void Operations::ensure_updates_applied(const std::string& name) {
   } else if (position_.changed || position_.stepped) {
     throw Error(
         fmt::format("worker {} has pushed or stepped between for_each_block() and {}; call "
-                    "barrier() after that",
+                    "barrier() after the last push or step",
                     worker_, name));
   }
 }

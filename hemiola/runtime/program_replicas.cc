@@ -122,8 +122,8 @@ bool ProgramReplicas::average(WorkerGeneration& generation) {
   sums = generation.sum(std::move(sums));
   if (sums[0] == 0) {
     throw Error(
-        "all nodes that had the model have failed before a new node had received it; continue from "
-        "the last checkpoint with --resume",
+        "all nodes that had the model failed before a new node received it; continue from the last "
+        "checkpoint with --resume",
         ErrorCode::state_lost);
   }
   WorkerGeneration::Averaging& averaging = generation.averaging;

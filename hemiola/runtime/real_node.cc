@@ -376,8 +376,8 @@ void RealNode::refuse(const std::exception& error) {
 Worker& RealNode::only_worker() {
   if (node_->workers().size() == 1) return *node_->workers()[0];
   const Error error(
-      "join() gives one Run, but cluster.workers is above 1; use hemiola::run(), "
-      "which calls a function in each worker");
+      "join() returns a single Run, but cluster.workers is above 1; use hemiola::run(), which "
+      "calls a function in each worker");
   refuse(error);
   wait_until_over();
   throw error;
@@ -422,7 +422,7 @@ Result RealNode::run(const Program& program) {
       workers[0]->run_program(program.work);
     } catch (const std::system_error& no_thread) {
       workers[0]->fail(
-          Error(fmt::format("cannot start worker {} of {} ({}); take fewer workers, or raise "
+          Error(fmt::format("cannot start worker {} of {} ({}); use fewer workers, or raise "
                             "`ulimit -u` and `ulimit -v`",
                             threads.size() + 2, workers.size(), no_thread.what())));
     }

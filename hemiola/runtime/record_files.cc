@@ -149,7 +149,7 @@ void RecordFiles::write_last(const std::function<void(record::RunFacts&)>& descr
     // If the run has failed, this is not a warning, so that the user sees only the run's own error.
     const bool has_failed = facts_.state == record::RunFacts::State::failed;
     events_.log(has_failed ? Level::info : Level::warning,
-                fmt::format("the run has no report: {}", error.what()));
+                fmt::format("cannot write the run's report: {}", error.what()));
   }
 }
 

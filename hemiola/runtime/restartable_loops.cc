@@ -166,7 +166,8 @@ void RestartableLoops::leave_epochs() {
 
 void RestartableLoops::commit() {
   operations_.require_outside_blocks("commit()");
-  if (position_.epoch) throw Error("commit() is for a loop without epochs(), which commits itself");
+  if (position_.epoch)
+    throw Error("commit() cannot be called inside epochs(), which commits automatically");
   if (!std::exchange(in_commit_loop_, true)) {
     slot_.until_done([&](WorkerGeneration& generation) { enter_loop(generation); });
     position_.after_replay();

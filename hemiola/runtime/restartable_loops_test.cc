@@ -167,7 +167,7 @@ TEST(RestartableLoops, Misuse_of_state_commit_and_epochs_is_rejected_with_an_exp
   expect_rejected("nested", [](hemiola::Run& run) {
     for (const int epoch : run.epochs(2)) run.epochs(epoch).begin();
   });
-  expect_rejected("commits itself", [](hemiola::Run& run) {
+  expect_rejected("commits automatically", [](hemiola::Run& run) {
     for ([[maybe_unused]] const int epoch : run.epochs(2)) run.commit();
   });
 }

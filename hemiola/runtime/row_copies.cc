@@ -75,8 +75,8 @@ void RowCopies::locate_in_partitions(Parameters& from, TableId table, std::span<
   if (!std::ranges::all_of(declared_.tables(),
                            [](auto& t) { return t.details.partitions.size() == 1; })) {
     throw Error(
-        fmt::format("`{}` cannot be pulled or pushed, because the tables do not have one range of "
-                    "partitions each; use for_each_block()",
+        fmt::format("`{}` cannot be pulled or pushed, because not every table has exactly one "
+                    "range of partitions; use for_each_block()",
                     declared.spec.name));
   }
   const uint32_t count = declared.details.partitions[0].count;
@@ -182,8 +182,8 @@ void RowCopies::check_parts(std::span<const Part> parts) const {
   for (const Part& part : parts) {
     const TableSpec& spec = declared_.table(part.table).spec;
     if (is_named[part.table.value]) {
-      throw Error(
-          fmt::format("table `{}` occurs twice in one call; join its lists of keys", spec.name));
+      throw Error(fmt::format("table `{}` occurs twice in one call; concatenate its lists of keys",
+                              spec.name));
     }
     is_named[part.table.value] = true;
     check_keys(spec, part.keys);
@@ -215,7 +215,7 @@ void RowCopies::pull_into(TableId table, std::span<const Key> keys, std::span<fl
   const size_t length = declared.length;
   check_keys(declared.spec, keys);
   if (rows.size() != keys.size() * length) {
-    throw Error(fmt::format("a pull of {} rows of table `{}` into {} floats: each row needs {}",
+    throw Error(fmt::format("cannot pull {} rows of table `{}` into {} floats: each row needs {}",
                             keys.size(), declared.spec.name, rows.size(), length));
   }
   slot_.until_done([&](WorkerGeneration& generation) {
@@ -357,8 +357,9 @@ void RowCopies::add(WorkerGeneration& generation, TableId table, std::span<const
   const TableSpec& spec = declared_.table(table).spec;
   const size_t length = declared_.table(table).length, stamps = spec.row_length - length;
   if (stamps > 0 && (pushed_in_block_ + keys.size() > kStampLimit || *block_ >= kStampLimit)) {
-    throw Error("`" + spec.name + "` is exact, so the job may have " + std::to_string(kStampLimit) +
-                " blocks, each of which pushes so many rows; choose another size of blocks");
+    throw Error(
+        "`" + spec.name + "` is exact, so the job may have at most " + std::to_string(kStampLimit) +
+        " blocks, and a block may push at most that many rows; choose a different block size");
   }
   Parameters& to = generation.state->training();
   locate(to, table, keys, Access::write);
@@ -437,7 +438,7 @@ void RowCopies::check_push(const Part& part) const {
   const auto& [table, keys, updates] = part;
   const DeclaredTable& declared = declared_.table(table);
   if (updates.size() != keys.size() * declared.length) {
-    throw Error(fmt::format("a push of {} floats to {} rows of table `{}`: each row needs {}",
+    throw Error(fmt::format("cannot push {} floats to {} rows of table `{}`: each row needs {}",
                             updates.size(), keys.size(), declared.spec.name, declared.length));
   }
   if (declared.exact && !block_) {

@@ -189,12 +189,14 @@ BlockPlan Run::grid(const Table& rows, const Table& columns,
   const auto& column_partitions = worker_.declared.table(columns.id()).details.partitions;
   if (rows.id().value != 0 || columns.id().value != 1 || row_partitions.size() != 1 ||
       column_partitions.size() != 1) {
-    throw Error("grid() takes the first and the second table, and both need `partitions`");
+    throw Error(
+        "grid() must be given the first two declared tables, in order, and both need `partitions`");
   }
   const uint32_t height = row_partitions[0].count, width = column_partitions[0].count;
   if (examples.size() != size_t{height} * width) {
-    throw Error(fmt::format("a grid of {} by {} partitions needs {} numbers of examples, not {}",
-                            height, width, size_t{height} * width, examples.size()));
+    throw Error(
+        fmt::format("a grid of {} by {} partitions needs {} example counts, one per block, not {}",
+                    height, width, size_t{height} * width, examples.size()));
   }
   BlockPlan plan;
   for (uint32_t b = 0; b < examples.size(); ++b) {

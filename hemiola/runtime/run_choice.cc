@@ -25,8 +25,8 @@ std::string source_of_resume(const NodeSetup& setup, const std::string& requeste
                                : run_folder;
   if (!checkpoints_in(from + "/checkpoints").empty()) return from;
   throw Error(
-      fmt::format("there is no checkpoint in {} to resume from; start without --resume, or "
-                  "name another run behind it",
+      fmt::format("there is no checkpoint in {} to resume from; start without --resume, or pass "
+                  "the folder of another run to --resume",
                   from));
 }
 
@@ -38,7 +38,7 @@ RunFolder begin_run(NodeSetup& setup, const std::optional<std::string>& resume,
     const std::string run = has_folder ? flags.run_folder : resolve_run(runs, has_checkpoint);
     // If the run is still in progress, this node will join it, so it need not wait for the folder.
     if (setup.settings.has_external_store() && is_alive(run))
-      throw Error("the run in " + run + " is alive");
+      throw Error("the run in " + run + " is still running");
     if (has_checkpoint(run)) return begin_run(setup, "", runs);
     const bool has_failed = has_folder && has_run(run) && !is_there(run + "/summary.json");
     if (!has_failed) return begin_run(setup, std::nullopt, runs);
@@ -70,7 +70,7 @@ ResumeFlags start_from_model(const NodeSetup& setup, const std::string& folder,
   const Manifest manifest = read_manifest(folder);
   run_frontend_resume_check(setup, manifest);
   verify(folder, manifest);
-  events.text(fmt::format("starts from the model in {}\n", folder));
+  events.text(fmt::format("starting from the model in {}\n", folder));
   return {.path = folder, .planned_workers = setup.settings.nodes() * setup.settings.workers()};
 }
 
@@ -83,7 +83,7 @@ std::optional<RunFolder> choose_run(NodeSetup& setup, bool simulated) {
     return begin_run(setup, config.resume, runs);
   }
   if (!config.folder.empty() || config.resume) {
-    throw Error("a run without files (writes_files = false) can have no folder and cannot resume");
+    throw Error("a run without files (writes_files = false) cannot have a folder or resume");
   }
   return std::nullopt;
 }
@@ -117,13 +117,13 @@ ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from
   auto candidates = from.empty() ? checkpoints_in(own_folder) : resolve_checkpoints(from);
   if (from.empty() && candidates.empty()) candidates = resolve_checkpoints(setup.flags.run_folder);
   const auto checkpoint = newest_good(candidates, [&](const std::string& why) {
-    events.log(Level::warning, "a checkpoint is not used: " + why);
+    events.log(Level::warning, "skipping a checkpoint: " + why);
   });
-  if (!checkpoint) throw Error("no checkpoint is whole, so the run cannot resume");
+  if (!checkpoint) throw Error("there is no intact checkpoint, so the run cannot resume");
   const Manifest& manifest = checkpoint->manifest;
   run_frontend_resume_check(setup, manifest);
 
-  std::string text = "resumes from " + checkpoint->path;
+  std::string text = "resuming from " + checkpoint->path;
   const auto& frontend = setup.config.frontend;
   // A user's program need not have epochs.
   if (frontend || manifest.epoch() > 0) text += fmt::format(", epoch {}", manifest.epoch());
@@ -159,7 +159,7 @@ void link_checkpoints(const EngineConfig& config, const Flags& flags) {
 bool join_run(const EngineConfig& config, const std::string& text, Flags& flags) {
   Flags received = flags;
   if (!decode_run_identity(text, received))
-    throw Error("what the first node tells about the run cannot be read");
+    throw Error("cannot decode the description of the run that the first node sent");
   if (!received.refusal.empty()) throw Error(received.refusal);
   // A launcher gives all nodes the same run id, but it does not know about a checkpoint that node 0
   // has fetched.

@@ -63,7 +63,7 @@ bool make_room_on_disk(WorkerGeneration& generation) {
   const std::string removed =
       generation.is_leader() ? remove_spare_checkpoint(checkpoints->folder()) : "";
   if (!removed.empty())
-    warn(generation, "the disk is full, so " + removed + " is deleted to make room");
+    warn(generation, "the disk is full, so " + removed + " was deleted to free space");
   return generation.any(!removed.empty());
 }
 
@@ -196,7 +196,7 @@ void RunFiles::take_snapshot(WorkerGeneration& generation) {
     if (std::exchange(warned_of_snapshot_, true)) return;
     return warn(generation,
                 "the tables are too large to be copied at the start of each epoch, so a run that "
-                "resumes in the middle of an epoch will not repeat this one bit by bit");
+                "resumes in the middle of an epoch will not be bit-identical to this run");
   }
   generation.snapshot = checkpoints->make_snapshot(checkpoint_point(generation, false),
                                                    generation.port, generation.sum_function());
@@ -317,7 +317,7 @@ bool RunFiles::retry_on_all_workers(WorkerGeneration& generation,
       return false;
     }
     if (!std::exchange(is_waiting, true)) {
-      warn(generation, fmt::format("{}; waiting up to {} for room (cluster.patience_s)",
+      warn(generation, fmt::format("{}; waiting up to {} for disk space (cluster.patience_s)",
                                    error ? error->what() : "the disk of another node is full",
                                    text_of(patience)));
       if (RunReport* report = generation.report()) {
@@ -366,7 +366,7 @@ void RunFiles::fail_if_short_of_memory(WorkerGeneration& generation) {
   const bool saved =
       generation.any(generation.is_leader() && checkpoints && checkpoints->totals().has_last);
   throw Error(fmt::format("the tables have outgrown the memory: {}; {}", load->advice(),
-                          saved ? "a checkpoint is written, so continue there with --resume"
+                          saved ? "a checkpoint was written, so continue from it with --resume"
                                 : "no checkpoint was written"),
               ErrorCode::out_of_memory);
 }
@@ -426,7 +426,7 @@ void RunFiles::publish_summary(WorkerGeneration& generation, Concluded how) cons
     // If this node was delayed, a new leader may have reported the result already. The error forces
     // a second try, which this node reaches only if it has not been replaced.
     if (first_try && generation.port.now() - confirmed_at > kLeadershipValidFor) {
-      return Error("this node was held up");
+      return Error("this node was delayed and may no longer be the leader");
     }
     if (commit) report->announce_result();
     generation.node.concluded = how;

@@ -84,7 +84,8 @@ void RunReport::add_records(std::span<const EpochRecord> records, bool announce_
   summary_.epochs.insert(summary_.epochs.end(), new_records.begin(), new_records.end());
   const std::string error = metrics_ ? metrics_->add(new_records) : "";
   if (!error.empty() && !std::exchange(warned_of_metrics_, true)) {
-    events().log(Level::warning, error + "; training goes on, and what is missing there follows");
+    events().log(Level::warning,
+                 error + "; training continues, and the missing lines will be written later");
   }
   if (announce_last) {
     emit_and_record(

@@ -377,7 +377,7 @@ TEST(UserProgram, Misuse_of_the_api_is_reported_with_an_explanation_and_no_worke
       {"operation 1 is ", [](hemiola::Run& run) { run.id() ? run.barrier() : void(run.sum(1)); }},
       {"operation 1 is ", [&](hemiola::Run& run) { run.id() ? run_blocks(run, 9) : void(); }},
       {"operation 1 is blocks(", [&](hemiola::Run& run) { run_blocks(run, 9 + run.id()); }},
-      {"no `break`", [](hemiola::Run& run) { run.blocks(9, 1).begin(); }},
+      {"do not `break`", [](hemiola::Run& run) { run.blocks(9, 1).begin(); }},
       {"too late", [](hemiola::Run& run) { run.barrier(), run.table("t", {1}); }},
       {"has no row -1", [](hemiola::Run& run) { run.table("t", {4}).pull({-1}); }},
       {"each row needs 2",

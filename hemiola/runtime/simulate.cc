@@ -51,8 +51,9 @@ std::vector<NodeFault> node_faults(const NodeSetup& setup) {
       throw Error(fmt::format("{}, but the nodes are 0 to {}", prefix, nodes - 1));
     }
     if (alive[fault.node] != fault.kills) {
-      throw Error(fmt::format("{}, which is {} then; add {} with an earlier time", prefix,
-                              fault.kills ? "dead" : "alive", name_of_fault(setup, !fault.kills)));
+      throw Error(fmt::format("{}, which is {} at that time; add {} with an earlier time", prefix,
+                              fault.kills ? "not running" : "already running",
+                              name_of_fault(setup, !fault.kills)));
     }
     alive[fault.node] = !fault.kills;
   }
@@ -118,7 +119,7 @@ bool has_valid_numbers(const Simulation& simulation) {
 sim::WorldOptions world_options(const NodeSetup& setup) {
   const Simulation& simulation = setup.config.simulation;
   if (!has_valid_numbers(simulation)) {
-    throw Error("a simulation needs times of 0 or more, and speeds above 0");
+    throw Error("the times of a simulation must not be negative, and its speeds must be above 0");
   }
   if (simulation.speeds.size() > setup.settings.nodes()) {
     throw Error(fmt::format("{} names node {}, but the nodes are 0 to {}",
@@ -168,7 +169,7 @@ std::string utilisation_text(const sim::World& world, Duration span) {
   };
   return fmt::format(
       "{}; {}; {}\n",
-      describe("loops were busy", [&](NodeId n) { return world.counters(n).loop_busy; }),
+      describe("event loops were busy", [&](NodeId n) { return world.counters(n).loop_busy; }),
       describe("network cards sent", [&](NodeId n) { return world.network().sending(n); }),
       describe("received", [&](NodeId n) { return world.network().receiving(n); }));
 }
@@ -257,22 +258,23 @@ class Simulator {
     }
   }
 
-  // Warns of faults that did not take effect as requested, because the user would otherwise assume
+  // Warns of faults that did not have the intended effect, because the user would otherwise assume
   // that the result reflects them.
   void warn_of_ineffective_faults(const sim::Outcome& outcome) const {
     EventStream& events = *setup_.events;
     for (const uint32_t node : restarted_) {
-      events.log(Level::warning,
-                 fmt::format("{} hit node {} before all nodes had met, so it was started again "
-                             "at once, as the launcher would do; choose a later time to lose it "
-                             "during training",
-                             name_of_fault(setup_, true), node));
+      events.log(
+          Level::warning,
+          fmt::format(
+              "{} hit node {} before all nodes had connected, so it was restarted immediately, as "
+              "the launcher would do; choose a later time to make it fail during training",
+              name_of_fault(setup_, true), node));
     }
     for (const NodeFault& fault : faults_) {
       if (fault.at <= outcome.end) continue;
       events.log(
           Level::warning,
-          fmt::format("{} of node {} had no effect, because the job ended before, after {}us",
+          fmt::format("{} of node {} had no effect, because the job had already ended at {}us",
                       name_of_fault(setup_, fault.kills), fault.node, outcome.end.ns / 1000));
     }
     const bool throwing_node_is_member =
@@ -285,9 +287,9 @@ class Simulator {
     JobOver over = outcome.over;
     const double power_cut = setup_.config.simulation.power_cut_at;
     if (!outcome.finished && power_cut > 0) {
-      over = {.reason = "all nodes have lost their power", .code = ErrorCode::unavailable};
+      over = {.reason = "all nodes lost power", .code = ErrorCode::unavailable};
     } else if (!outcome.finished) {
-      over = {.reason = "the simulation came to a halt: " + outcome.stuck_reason};
+      over = {.reason = "the simulation is stuck: " + outcome.stuck_reason};
     } else if (!over.ok && over.reason.empty()) {
       over = {.reason = "all nodes were killed", .code = ErrorCode::state_lost};
     }

@@ -9,7 +9,7 @@ namespace hemiola::runtime {
 void StepCostInjector::step(size_t examples) {
   after_step_(examples);
   if (++steps_ == cost_.throws_at) {
-    throw std::runtime_error("step " + std::to_string(steps_) + " throws, as --throw asks");
+    throw std::runtime_error("step " + std::to_string(steps_) + " throws because of --throw");
   }
   if (cost_.ns_per_example > 0) {
     port_.spend(nanoseconds(std::llround(cost_.ns_per_example * static_cast<double>(examples))));

@@ -130,18 +130,19 @@ void StepLoops::load_pending_state(WorkerGeneration& generation) {
                               (pending_->is_checkpoint || (position_.pass == note.pass &&
                                                            micro_batches_ == note.micro_batches));
   if (!is_at_position && pending_->is_checkpoint) {
-    const Error error(fmt::format("the checkpoint was written after {} steps, but this program "
-                                  "comes to that point after {}; resume with the same data and "
-                                  "batch size, and with at least as many epochs",
-                                  note.open.step, steps_done()),
-                      ErrorCode::incompatible);
+    const Error error(
+        fmt::format(
+            "the checkpoint was written after {} steps, but this program reaches that point after "
+            "{}; resume with the same data and batch size, and with at least as many epochs",
+            note.open.step, steps_done()),
+        ErrorCode::incompatible);
     fail_with(generation, error, false);
   }
   if (!is_at_position) {
     const Error error(fmt::format(
-        "this new process does not come to the point where the job is (after {} steps and {} "
+        "this new process did not reach the job's current position (after {} steps and {} "
         "collective operations, not {} and {}); run the same program with the same batch sizes, "
-        "and register the variables that decide its course as state",
+        "and register the variables that determine its control flow as state",
         note.open.step, note.pass, steps_done(), position_.pass));
     fail_with(generation, error, true);
   }
@@ -210,10 +211,10 @@ bool StepLoops::meet(WorkerGeneration& generation) {
 
 void StepLoops::require_outside_step(std::string_view name) const {
   if (micro_batches_ == 0) return;
-  throw Error(fmt::format(
-      "the program came to {} before its loop over the micro-batches of step {} had ended; use no "
-      "`break` and no collective operation in that loop",
-      name, steps_done() + 1));
+  throw Error(
+      fmt::format("the program reached {} before its loop over the micro-batches of step {} had "
+                  "ended; do not use `break` or a collective operation in that loop",
+                  name, steps_done() + 1));
 }
 
 std::optional<uint64_t> StepLoops::first_step(Cursor& loop, uint64_t count) {
@@ -258,8 +259,8 @@ void StepLoops::extend_resumed_run(WorkerGeneration& generation) {
   if (!pending_ || !pending_->is_checkpoint) return;
   if (skipped_a_break_) {
     throw Error(
-        "the checkpoint is from after the program had left its last loop of steps early, so there "
-        "is nothing to resume; to train for longer, write the outer loop with epochs()",
+        "the checkpoint was written after the program had left its last loop of steps early, so "
+        "there is nothing to resume; to train for longer, write the outer loop with epochs()",
         ErrorCode::incompatible);
   }
   position_.pass = generation.log().pass();
@@ -269,8 +270,8 @@ std::optional<uint64_t> StepLoops::next_step(Cursor& loop) {
   // A new process could not restore its position in two loops that are open at once.
   if (current_.number > loop.number && current_.is_open) {
     throw Error(
-        "two loops of steps take turns, as with zip(); use one loop, over a data set that combines "
-        "both");
+        "two loops of steps are interleaved, as with zip(); use one loop, over a data set that "
+        "combines both");
   }
   operations_.require_outside_blocks("the next step");
   require_outside_step("the next step");
@@ -356,7 +357,8 @@ std::optional<uint32_t> StepLoops::first_micro_batch(uint32_t count) {
   operations_.require_outside_blocks("micro_batches()");
   require_outside_step("micro_batches()");
   if (count == 0 || count > kMaxMicroBatches) {
-    throw Error(fmt::format("a step has 1 to {} micro-batches, not {}", kMaxMicroBatches, count));
+    throw Error(
+        fmt::format("a step must have 1 to {} micro-batches, not {}", kMaxMicroBatches, count));
   }
   if (!current_.is_open) throw Error("call micro_batches() in the body of a loop of steps()");
   if (pending_ && steps_done() < pending_->note.open.step) {

@@ -57,9 +57,9 @@ Fault half_open(Instant at, NodeId a, NodeId b, Duration span) {
 }
 
 std::string to_string(const Fault& fault) {
-  static constexpr const char* kNames[] = {"drop link",  "cut",       "clog",  "freeze",
-                                           "thaw",       "slow",      "kill",  "restart",
-                                           "store away", "half open", "leave", "store forgets"};
+  static constexpr const char* kNames[] = {"drop link",    "cut",       "clog",  "freeze",
+                                           "thaw",         "slow",      "kill",  "restart",
+                                           "store outage", "half open", "leave", "store data loss"};
   const auto kind = static_cast<size_t>(fault.kind);
   const bool is_link_fault = involves_two_nodes(fault.kind);
   const bool is_store_fault =
@@ -78,7 +78,7 @@ std::string to_string(const Fault& fault) {
     return text;
   }
   if (fault.span == kWithoutEnd) {
-    text += " for ever";
+    text += " forever";
   } else {
     text += fmt::format(" for {:.6f} s", fault.span.seconds());
   }

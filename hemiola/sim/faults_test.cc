@@ -17,13 +17,13 @@ TEST(Faults, A_fault_is_printed_with_its_kind_nodes_and_times) {
   EXPECT_EQ(to_string(freeze(Instant{1'500'000'000}, NodeId{2}, milliseconds(250))),
             "freeze node 2 at 1.500000 s for 0.250000 s");
   EXPECT_EQ(to_string(drop_link(Instant{0}, NodeId{0}, NodeId{1}, kWithoutEnd)),
-            "drop link 0 - 1 at 0.000000 s for ever");
+            "drop link 0 - 1 at 0.000000 s forever");
   EXPECT_EQ(to_string(clog(Instant{0}, NodeId{0}, NodeId{1}, seconds(1), milliseconds(2))),
             "clog 0 to 1 at 0.000000 s for 1.000000 s by 0.002000 s");
   EXPECT_EQ(to_string(kill(Instant{1000}, NodeId{3})), "kill node 3 at 0.000001 s");
   EXPECT_EQ(to_string(store_outage(Instant{0}, seconds(1))),
-            "store away at 0.000000 s for 1.000000 s");
-  EXPECT_EQ(to_string(store_data_loss(Instant{0})), "store forgets at 0.000000 s");
+            "store outage at 0.000000 s for 1.000000 s");
+  EXPECT_EQ(to_string(store_data_loss(Instant{0})), "store data loss at 0.000000 s");
 }
 
 TEST(Faults, A_schedule_is_a_function_of_its_seed) {

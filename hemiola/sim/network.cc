@@ -24,7 +24,7 @@ void NetworkModel::validate() const {
           "latency, jitter, tail and detection_delay must not be negative");
   require(tail_chance >= 0 && tail_chance <= 1, "tail_chance must be between 0 and 1");
   require(link_bytes_per_second >= 0 && nic_bytes_per_second >= 0,
-          "a bandwidth must not be negative (0 means without limit)");
+          "a bandwidth must not be negative (0 means unlimited)");
 }
 
 Network::Network(NetworkModel model, size_t nodes, uint64_t seed)

@@ -95,16 +95,16 @@ Outcome World::run() {
   std::string stuck;
   while (!done()) {
     if (queue_.empty()) {
-      stuck = "nothing more can happen";
+      stuck = "no events are pending";
       break;
     }
     if (queue_.top().when > options_.deadline.ns) {
       now_ = options_.deadline;
-      stuck = "the deadline has come";
+      stuck = "the deadline was reached";
       break;
     }
     if (++popped_ > options_.max_events) {
-      stuck = "the limit of events is reached";
+      stuck = "the limit of events was reached";
       break;
     }
     const QueueEntry due = queue_.pop();
@@ -180,7 +180,7 @@ std::string World::describe_remaining() const {
     const Node& each = *nodes_[id];
     const std::string name = fmt::format("; node {}", id);
     if (each.killed) {
-      text += name + (each.core ? " was killed" : " never came");
+      text += name + (each.core ? " was killed" : " was never started");
       continue;
     }
     if (each.frozen) text += name + " is frozen";

@@ -85,7 +85,7 @@ Event World::event_of(Record& record) {
     case EventType::stored:
       return MembershipStored{stored_};
     case EventType::store_lost:
-      return StoreLost{"it is away"};
+      return StoreLost{"simulated outage"};
     case EventType::leave_asked:
       return LeaveAsked{};
     default:
@@ -147,7 +147,7 @@ void World::carry_out(NodeId id, int64_t cost_ns) {
     for (const Outbox::Line& line : out_.lines) options_.log(now_, id, line.level, line.text);
   }
   for (Notice& notice : out_.notices) act_on(id, notice);
-  for (const NodeId peer : out_.hangups) close(id, peer, {}, "it hung up");
+  for (const NodeId peer : out_.hangups) close(id, peer, {}, "the peer closed the connection");
   for (const Outbox::Dial& request : out_.dials) dial(id, request.peer, at, request.has_listened);
   for (Outbox::Proposal& proposal : out_.proposals) {
     push(at + network_->up_to(options_.network.detection_delay),

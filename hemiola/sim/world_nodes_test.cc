@@ -151,7 +151,7 @@ TEST(WorldNodes, Dialling_a_killed_node_fails) {
   EXPECT_FALSE(outcome.finished);
   EXPECT_EQ(job.clusters[1]->history, (Texts{"lost 0: nobody answers at this address"}));
   EXPECT_EQ(outcome.stuck_reason,
-            "nothing more can happen; node 0 was killed; node 1 has not started");
+            "no events are pending; node 0 was killed; node 1 has not started");
 }
 
 // Node 1 dials node 0, which hangs up at once. Node 1 then dials again, up to `times` times.
@@ -195,7 +195,9 @@ TEST(WorldNodes, When_a_node_hangs_up_the_other_end_is_notified_and_may_dial_aga
     EXPECT_EQ(redialers[0]->history, (Texts{"up", "up", "up"}));
     // The node that is hung up on may never learn that the link was up.
     std::erase(redialers[1]->history, "up");
-    EXPECT_EQ(redialers[1]->history, (Texts{"it hung up", "it hung up", "it hung up"}));
+    EXPECT_EQ(redialers[1]->history,
+              (Texts{"the peer closed the connection", "the peer closed the connection",
+                     "the peer closed the connection"}));
   }
 }
 

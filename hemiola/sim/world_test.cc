@@ -191,7 +191,7 @@ TEST(World, A_deadlock_report_says_which_worker_waits_for_which_state_machine) {
   EXPECT_FALSE(outcome.finished);
   EXPECT_EQ(unwound, 1);
   EXPECT_TRUE(outcome.stuck_reason.starts_with(
-      "nothing more can happen; worker 0 on node 0 waits for the table since 0.00"))
+      "no events are pending; worker 0 on node 0 waits for the table since 0.00"))
       << outcome.stuck_reason;
 }
 
@@ -205,7 +205,8 @@ TEST(World, The_deadline_and_the_limit_of_events_end_a_run) {
   Outcome outcome = late.world.run();
   EXPECT_FALSE(outcome.finished);
   EXPECT_EQ(outcome.end.ns, 5'000'000);
-  EXPECT_TRUE(outcome.stuck_reason.starts_with("the deadline has come; worker 0 on node 0 sleeps"));
+  EXPECT_TRUE(
+      outcome.stuck_reason.starts_with("the deadline was reached; worker 0 on node 0 sleeps"));
 
   options = {};
   options.max_events = 1000;

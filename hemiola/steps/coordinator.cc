@@ -197,8 +197,9 @@ void Coordinator::begin_sum_or_repeat(Outbox& out) {
     outcome_ = std::move(outcome);
     return;
   }
-  out.log(Level::info, fmt::format("step {} is repeated, because `{}` needs another range",
-                                   open_.step + 1, options_.tensors[*out_of_range].name));
+  out.log(Level::info,
+          fmt::format("step {} is repeated, because `{}` needs a different fixed-point range",
+                      open_.step + 1, options_.tensors[*out_of_range].name));
   for (size_t tensor = 0; tensor < open_.ranges.size(); ++tensor) {
     const Exponent largest = outcome.largest[tensor];
     if (has_sum(largest) && largest != kAllZero) open_.ranges[tensor] = Range::around(largest);

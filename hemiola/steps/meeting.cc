@@ -30,9 +30,9 @@ std::string Meeting::on_arrival(NodeId node, const Arrival& arrival) {
       arrival.steps_done != position_->steps_done ||
       arrival.micro_batches != position_->micro_batches) {
     return fmt::format(
-        "node {} has come to {}, but node {} to {}; all nodes must run the same program with the "
-        "same data and batch sizes, and must not count steps themselves, as enumerate() does, "
-        "because a node that joins skips some",
+        "node {} has reached {}, but node {} has reached {}; all nodes must run the same program "
+        "with the same data and batch sizes, and must not count steps themselves, as enumerate() "
+        "does, because a node that joins skips some",
         names_[node.value].value, position_text(arrival), names_[first_to_arrive_.value].value,
         position_text(*position_));
   }
@@ -72,7 +72,7 @@ void Meeting::compare_models(Outbox& out) {
     out.log(Level::warning,
             fmt::format("after {} steps the model of node {} differs from that of node {} and is "
                         "replaced by it; machines with different processors or libraries round "
-                        "differently, so this run is not reproducible bit by bit",
+                        "differently, so this run is not bitwise reproducible",
                         position_->steps_done, names_[need_state_.begin()->value].value,
                         names_[donor.value].value));
   }

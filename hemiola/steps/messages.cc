@@ -6,7 +6,7 @@ namespace hemiola::steps {
 
 void require_well_formed(bool is_valid) {
   if (is_valid) return;
-  throw Error("another node has sent a malformed message of exact steps", ErrorCode::job_failed);
+  throw Error("another node sent a malformed message during exact steps", ErrorCode::job_failed);
 }
 
 void OpenStep::write(Writer& out) const { out.put(step).put(repeats).put_all<Range>(ranges); }

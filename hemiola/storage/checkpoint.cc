@@ -130,9 +130,9 @@ Checkpoints::Next Checkpoints::agree(const Point& point, bool acts_for_node, con
   if (sums[1] == 0) return next;
   if (is_leader) {
     if (next.has_folder) remove_checkpoint(path_of(next.sequence), store_);
-    log_(
-        totals_.skipped == 0 ? Level::warning : Level::info,
-        fmt::format("no checkpoint of epoch {}: the last one is still being written", point.epoch));
+    log_(totals_.skipped == 0 ? Level::warning : Level::info,
+         fmt::format("skipping the checkpoint of epoch {}: the previous one is still being written",
+                     point.epoch));
   }
   return {};
 }
@@ -174,7 +174,7 @@ Checkpoints::Visibility Checkpoints::check_visibility(const Point& point, uint32
   remove_checkpoint(path_of(sequence), store_);
   if (!std::exchange(warned_of_unshared_folder_, true)) {
     log_(Level::warning, fmt::format("no checkpoints are written: the node of rank {} does not see "
-                                     "{}, which the first node has made; set `checkpoint.dir` to a "
+                                     "{}, which the first node created; set `checkpoint.dir` to a "
                                      "folder that all nodes see, or `checkpoint.every` to none",
                                      first - cannot_see.begin(), options_.folder));
   }
@@ -200,7 +200,8 @@ std::optional<Checkpoints::Contents> Checkpoints::content(const Point& point, Wo
     auto contents = tables_at_rest(point.tables, port, sum);
     if (!contents && port.worker().value == 0) {
       log_(Level::warning,
-           fmt::format("no checkpoint of epoch {}: rows keep moving between nodes", point.epoch));
+           fmt::format("skipping the checkpoint of epoch {}: rows keep moving between nodes",
+                       point.epoch));
     }
     return contents;
   }
@@ -276,7 +277,7 @@ void Checkpoints::end_of_writing(const std::shared_ptr<Writing>& writing) {
     part_failed_ = true;
     was_full_ = code_of(error) == ErrorCode::disk_full;
     log_(Level::warning, name_of(writing->manifest) + " was not written" +
-                             (writing->last ? ": " : ", training goes on: ") + error.what());
+                             (writing->last ? ": " : ", but training continues: ") + error.what());
     if (writing->node == 0) remove_checkpoint(writing->path, store_);
   }
 }

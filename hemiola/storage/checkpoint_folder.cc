@@ -95,7 +95,7 @@ std::string checkpoints_of_run(const std::string& run) {
                                  run_id.find_first_not_of("0123456789abcdef") == run_id.npos;
   if (looks_like_run_id && target.filename().string().ends_with("-" + run_id)) return path;
   throw Error(path + " is a symbolic link to " + (error ? "a folder" : target.string()) +
-              ", which this run has not made; remove the link, and use checkpoint.dir to "
+              ", which this run did not create; remove the link, and use checkpoint.dir to "
               "keep checkpoints in another folder");
 }
 
@@ -168,7 +168,7 @@ std::vector<CheckpointPlace> resolve_checkpoints(const std::string& path) {
   if (auto places = checkpoints_in(folder); !places.empty()) return places;
   if (auto places = checkpoints_in(checkpoints_of_run(folder)); !places.empty()) return places;
   throw Error("there is no checkpoint in " + folder +
-              ": neither it nor its folder `checkpoints` has anything called ckpt-N");
+              ": neither it nor its folder `checkpoints` contains a folder named ckpt-N");
 }
 
 void make_folders(const std::string& folder, const FileStore& store) {

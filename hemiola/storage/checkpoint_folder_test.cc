@@ -38,7 +38,7 @@ TEST(CheckpointFolder, A_path_may_name_a_run_its_checkpoint_folder_or_one_checkp
   std::filesystem::create_directory(folder.path("other"));
   EXPECT_EQ(error_message_of([&] { resolve_checkpoints(folder.path("other")); }),
             "there is no checkpoint in " + folder.path("other") +
-                ": neither it nor its folder `checkpoints` has anything called ckpt-N");
+                ": neither it nor its folder `checkpoints` contains a folder named ckpt-N");
   EXPECT_EQ(error_message_of([&] { resolve_checkpoints(folder.path("none")); }),
             "there is no folder " + folder.path("none"));
 }

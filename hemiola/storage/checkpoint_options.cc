@@ -25,8 +25,8 @@ CheckpointEvery parse_every(std::string_view text) {
   const auto [at, error] = std::from_chars(text.data(), end, number);
   const auto refuse = [&] {
     throw Error("checkpoint.every = \"" + std::string(text) +
-                "\" is no span; write \"none\", \"1 epoch\", \"3 epochs\", \"30 s\", \"10 "
-                "min\" or \"2 h\"");
+                "\" is not a valid interval; write \"none\", \"1 epoch\", \"3 epochs\", "
+                "\"30 s\", \"10 min\" or \"2 h\"");
   };
   if (error != std::errc() || !(number >= 0) || number > 1e9) refuse();
   std::string_view unit(at, static_cast<size_t>(end - at));
@@ -41,11 +41,12 @@ CheckpointEvery parse_every(std::string_view text) {
 }
 
 void declare(Settings& s, CheckpointOptions& o) {
-  s.add("checkpoint.every", o.every, parse_every, "how often: none, N epochs, N s, N min, N h");
-  s.add("checkpoint.keep", o.keep, "checkpoints that are kept").from(1, 1e6);
+  s.add("checkpoint.every", o.every, parse_every, "interval: none, N epochs, N s, N min, N h");
+  s.add("checkpoint.keep", o.keep, "number of checkpoints to keep").from(1, 1e6);
   s.add("checkpoint.dir", o.folder,
         "folder for the checkpoints; by default checkpoints/ in the run's folder");
-  s.add("checkpoint.memory_mb", o.buffers, "memory of a node for writing while training goes on")
+  s.add("checkpoint.memory_mb", o.buffers,
+        "memory per node for buffering a checkpoint while training continues")
       .from(2, 1e6)
       .unit("MB");
 }

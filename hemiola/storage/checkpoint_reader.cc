@@ -36,8 +36,8 @@ class SavedStrategyState final : public StateFields {
  private:
   [[noreturn]] void throw_missing_field(std::string_view name) const {
     throw Error(path_ + " has no `average." + std::string(name) +
-                "` that fits, so another version has probably written it; resume under another "
-                "sync.scheme, which starts from its mean");
+                "` of the expected type and size, so another version probably wrote it; resume "
+                "with a different sync.scheme, which starts from the mean of the replicas");
   }
 
   std::span<const std::byte> data(std::string_view name) const {
@@ -99,24 +99,26 @@ uint32_t restored_length(const StoredTable& saved, const StoredTable& now, bool 
   const auto text_of = [](const StoredTable& table) {
     return table.optimizer.empty() ? "no optimizer" : "the optimizer " + shown(table.optimizer);
   };
-  throw Error(fmt::format("table `{}` has {} in the checkpoint, but {} here; declare the same, or "
-                          "start from the values of a saved model with --resume RUN/model",
-                          saved.name, text_of(saved), text_of(now)),
-              ErrorCode::incompatible);
+  throw Error(
+      fmt::format(
+          "table `{}` has {} in the checkpoint, but {} here; declare the same optimizer, or "
+          "start from the values of a saved model with --resume RUN/model",
+          saved.name, text_of(saved), text_of(now)),
+      ErrorCode::incompatible);
 }
 
 }  // namespace
 
 void require_fits(const Manifest& manifest, const JobData& now) {
   const auto refuse = [](const std::string& saved, const std::string& current) {
-    throw Error("the checkpoint belongs to another model or other data: there " + saved +
-                    ", here " + current,
+    throw Error("the checkpoint belongs to another model or other data: in the checkpoint " +
+                    saved + ", but in this job " + current,
                 ErrorCode::incompatible);
   };
   const auto tables = stored_tables(now);
   if (manifest.tables.size() != tables.size()) {
     refuse(fmt::format("the model has {} tables", manifest.tables.size()),
-           std::to_string(tables.size()));
+           fmt::format("it has {}", tables.size()));
   }
   for (size_t t = 0; t < tables.size(); ++t) {
     const StoredTable& saved = manifest.tables[t];
@@ -212,7 +214,7 @@ CheckpointReader::RowsIn CheckpointReader::rows_in(const SafetensorsFile& file,
                                                    uint64_t length) const {
   const TensorInfo& info = file.tensor(name, DType::f32, 2);
   if (info.shape != std::vector<uint64_t>{rows, length}) {
-    throw Error(good_.path + " does not fit its manifest: `" + name + "` has another shape");
+    throw Error(good_.path + " does not match its manifest: `" + name + "` has a different shape");
   }
   return {file.data(info), length};
 }

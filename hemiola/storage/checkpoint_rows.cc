@@ -114,7 +114,7 @@ std::string CheckpointRows::open(uint32_t number) {
 }
 
 void CheckpointRows::warn_of(const Error& error) const {
-  log_(Level::warning, std::string("a checkpoint is not used: ") + error.what());
+  log_(Level::warning, std::string("skipping a checkpoint: ") + error.what());
 }
 
 bool CheckpointRows::fill(TableId table, Key key, std::span<float> row) {

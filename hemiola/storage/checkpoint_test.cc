@@ -125,7 +125,8 @@ TEST(Checkpoint, Training_continues_while_a_slow_disk_writes) {
     EXPECT_LT(blocked, written / 2);
   }
   ASSERT_EQ(job.logged.size(), 1U);
-  EXPECT_NE(job.logged[0].find("no checkpoint of epoch 3"), std::string::npos) << job.logged[0];
+  EXPECT_NE(job.logged[0].find("skipping the checkpoint of epoch 3"), std::string::npos)
+      << job.logged[0];
   const auto good = newest(folder.path("c"));
   ASSERT_TRUE(good);
   EXPECT_EQ(good->manifest.epoch(), 2U);
@@ -214,7 +215,7 @@ TEST_P(Crash, A_full_disk_at_any_call_causes_only_a_warning_and_leaves_a_good_ch
       EXPECT_TRUE(totals.failed == 0 || !faulty_job.logged.empty()) << at;
       for (const std::string& line : faulty_job.logged) {
         EXPECT_TRUE(
-            line.starts_with("the checkpoint of epoch 2 was not written, training goes on: "))
+            line.starts_with("the checkpoint of epoch 2 was not written, but training continues: "))
             << line;
       }
     }

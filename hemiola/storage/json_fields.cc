@@ -9,7 +9,7 @@ namespace hemiola {
 void JsonReader::fail(const std::string& what) const { throw Error(error_prefix_ + ": " + what); }
 
 void JsonReader::read_value(const Json& json, const std::string& name, std::string& value) const {
-  if (!json.text()) fail("`" + name + "` is no text");
+  if (!json.text()) fail("`" + name + "` is not a string");
   value = *json.text();
 }
 
@@ -19,7 +19,7 @@ void JsonReader::read_value(const Json& json, const std::string& name, bool& val
 }
 
 void JsonReader::read_value(const Json& json, const std::string& name, uint64_t& value) const {
-  if (!json.whole(value)) fail("`" + name + "` is no whole number");
+  if (!json.whole(value)) fail("`" + name + "` is not a non-negative integer");
 }
 
 void JsonReader::read_value(const Json& json, const std::string& name, uint32_t& value) const {
@@ -30,7 +30,7 @@ void JsonReader::read_value(const Json& json, const std::string& name, uint32_t&
 }
 
 void JsonReader::read_value(const Json& json, const std::string& name, double& value) const {
-  if (!json.is_null() && !json.number()) fail("`" + name + "` is no number");
+  if (!json.is_null() && !json.number()) fail("`" + name + "` is not a number");
   value = json.number().value_or(std::numeric_limits<double>::quiet_NaN());
 }
 

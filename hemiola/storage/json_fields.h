@@ -96,19 +96,19 @@ class JsonReader {
   void read_value(const Json& json, const std::string& name, double& value) const;
   template <class T>
   void read_value(const Json& json, const std::string& name, std::vector<T>& values) const {
-    if (!json.array()) fail("`" + name + "` is no list");
+    if (!json.array()) fail("`" + name + "` is not a list");
     for (const Json& entry : *json.array()) read_value(entry, name, values.emplace_back());
   }
   template <class T>
   void read_value(const Json& json, const std::string& name,
                   std::map<std::string, T>& values) const {
-    if (!json.object()) fail("`" + name + "` is no object");
+    if (!json.object()) fail("`" + name + "` is not an object");
     for (const auto& [key, entry] : *json.object())
       read_value(entry, name + "." + key, values[key]);
   }
   template <class T>
   void read_value(const Json& json, const std::string& name, T& value) const {
-    if (!json.object()) fail("`" + name + "` is no object");
+    if (!json.object()) fail("`" + name + "` is not an object");
     const JsonReader f(error_prefix_, json);
     fields(f, value);
   }

@@ -61,15 +61,16 @@ TEST(JsonFields, A_missing_or_invalid_field_is_reported_by_name) {
   };
   const std::string prefix = "it is wrong: ";
   EXPECT_EQ(error_with("\"text\"", "\"z\""), prefix + "`text` is missing");
-  EXPECT_EQ(error_with("\"x\"", "3"), prefix + "`text` is no text");
-  EXPECT_EQ(error_with("\"big\": 1", "\"big\": -1"), prefix + "`big` is no whole number");
+  EXPECT_EQ(error_with("\"x\"", "3"), prefix + "`text` is not a string");
+  EXPECT_EQ(error_with("\"big\": 1", "\"big\": -1"),
+            prefix + "`big` is not a non-negative integer");
   EXPECT_EQ(error_with("\"small\": 1", "\"small\": 5000000000"), prefix + "`small` is too large");
-  EXPECT_EQ(error_with("null", "\"\""), prefix + "`number` is no number");
+  EXPECT_EQ(error_with("null", "\"\""), prefix + "`number` is not a number");
   EXPECT_EQ(error_with("true", "1"), prefix + "`yes` is neither true nor false");
-  EXPECT_EQ(error_with("{\"k\": 1}", "1"), prefix + "`map` is no object");
-  EXPECT_EQ(error_with("{\"k\": 1}", "{\"k\": \"\"}"), prefix + "`map.k` is no number");
-  EXPECT_EQ(error_with("[{\"small\": 1, \"yes\": true}]", "1"), prefix + "`parts` is no list");
-  EXPECT_EQ(error_with("{\"small\": 1, \"yes\": true}", "1"), prefix + "`parts` is no object");
+  EXPECT_EQ(error_with("{\"k\": 1}", "1"), prefix + "`map` is not an object");
+  EXPECT_EQ(error_with("{\"k\": 1}", "{\"k\": \"\"}"), prefix + "`map.k` is not a number");
+  EXPECT_EQ(error_with("[{\"small\": 1, \"yes\": true}]", "1"), prefix + "`parts` is not a list");
+  EXPECT_EQ(error_with("{\"small\": 1, \"yes\": true}", "1"), prefix + "`parts` is not an object");
 }
 
 }  // namespace

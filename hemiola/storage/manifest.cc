@@ -19,7 +19,7 @@ namespace {
 void check_file_name(const std::string& name, const JsonReader& f) {
   const bool is_plain_name = !name.empty() && name[0] != '.' &&
                              name.find_first_of(std::string_view("/\0", 2)) == name.npos;
-  if (!is_plain_name) f.fail(shown(name) + " is no name of a file beside it");
+  if (!is_plain_name) f.fail(shown(name) + " is not the name of a file in the manifest's folder");
 }
 
 }  // namespace
@@ -142,7 +142,7 @@ void current_pass_fields(F& f, ProgressLog& v) {
   f.maybe("lost_rows", lost_rows, lost_rows.lost() > 0);
   if constexpr (F::kReads) {
     v.history().resume_with(lost_rows);
-    if (!(elapsed >= 0 && elapsed < 1e9)) f.fail("`elapsed` is no time");
+    if (!(elapsed >= 0 && elapsed < 1e9)) f.fail("`elapsed` is not a valid time");
     v.history().resumed_at = seconds(elapsed);
     for (const BlockDone& block : done) v.add(v.pass(), block);
   }
@@ -158,7 +158,7 @@ void fields(F& f, ProgressLog& v) {
   for (const auto& [loop, point] : v.restart_points()) points.push_back(point);
   f("pass", pass), f("last_pass_ended", ended), f("passes", passes), f("restart_points", points);
   if constexpr (F::kReads) {
-    if (!(ended >= 0 && ended < 1e9)) f.fail("`last_pass_ended` is no time");
+    if (!(ended >= 0 && ended < 1e9)) f.fail("`last_pass_ended` is not a valid time");
     std::map<uint32_t, PassTotals> totals;
     for (NumberedTotals& closed : passes) {
       if (closed.pass >= pass) f.fail("`passes` has a pass that is not finished");
@@ -260,10 +260,10 @@ void check(const Manifest& m, bool part, const JsonReader& f) {
   if (m.tables.empty()) f.fail("it has no tables");
   if (m.nodes == 0 || m.workers == 0 || m.planned_workers == 0 || m.nodes > kMaxNodes ||
       m.workers > kMaxWorkers || m.planned_workers > kMaxNodes * kMaxWorkers) {
-    f.fail("it describes no run");
+    f.fail("its number of nodes or workers is out of range");
   }
   if (m.averages && !part && m.replicas.size() != m.nodes) {
-    f.fail("`replicas` has a wrong size");
+    f.fail("`replicas` must have one entry per node");
   }
   for (const StoredTable& t : m.tables) {
     const std::string quoted = "table `" + t.name + "` ";
@@ -277,7 +277,7 @@ void check(const Manifest& m, bool part, const JsonReader& f) {
     uint64_t rows_in_kinds = 0;
     for (const RowKind& k : t.kinds) rows_in_kinds += k.rows;
     if (!t.kinds.empty() && rows_in_kinds != t.rows) {
-      f.fail(quoted + "has another number of rows than its kinds");
+      f.fail(quoted + "has a number of rows that differs from the sum over its `kinds`");
     }
     if (m.averages || part || t.sparse() || rows == t.rows) continue;
     f.fail(fmt::format("{}has {} rows, but its shards have {}", quoted, t.rows, rows));
@@ -360,7 +360,7 @@ std::string to_json(const Manifest& manifest) {
 }
 
 Manifest parse_manifest(std::string_view text, const std::string& path, bool part) {
-  const std::string about = path + " is no manifest";
+  const std::string about = path + " is not a valid manifest";
   const bool checksum_matches = has_right_checksum(text);
   if (!checksum_matches && text.find(kChecksumPrefix) != text.npos)
     throw Error(about + ": its checksum is wrong");
@@ -370,13 +370,13 @@ Manifest parse_manifest(std::string_view text, const std::string& path, bool par
   f.maybe("format", head.format, true);
   if (head.format == "hemiola checkpoint") {
     throw Error(path +
-                " is of an earlier version: finish the run with the hemiola that began "
-                "it, or start without --resume");
+                " was written by an earlier version: finish the run with the version of Hemiola "
+                "that started it, or start without --resume");
   }
   if (head.format != kFormat) f.fail("its `format` is wrong");
   fields(f, head);
   if (head.version < kVersionWithoutChecksum || head.version > Manifest::kVersion) {
-    throw Error(fmt::format("{} is of version {}; this program reads versions up to {}", path,
+    throw Error(fmt::format("{} has format version {}; this program reads versions up to {}", path,
                             head.version, Manifest::kVersion));
   }
   if (!checksum_matches && head.version != kVersionWithoutChecksum)

@@ -13,7 +13,7 @@
 namespace hemiola {
 namespace {
 
-const std::string kManifestError = "m.json is no manifest: ";
+const std::string kManifestError = "m.json is not a valid manifest: ";
 
 Manifest example() {
   Manifest m;
@@ -116,7 +116,7 @@ TEST(Manifest, A_checkpoint_of_averaged_models_lists_one_replica_per_node_instea
   Manifest m = example_checkpoint();
   m.averages = true;
   for (StoredTable& t : m.tables) t.shards.clear();
-  EXPECT_EQ(refusal(to_json(m)), kManifestError + "`replicas` has a wrong size");
+  EXPECT_EQ(refusal(to_json(m)), kManifestError + "`replicas` must have one entry per node");
   m.replicas = {{"workers.0.safetensors", 3, 1}, {"workers.1.safetensors", 4, 1}};
   EXPECT_EQ(parse_manifest(to_json(m), "m.json").replicas, m.replicas);
 }
@@ -150,24 +150,26 @@ TEST(Manifest, Each_kind_of_invalid_manifest_has_its_own_error_message) {
   EXPECT_EQ(error_after_replacing("\"hemiola model\"", "\"other\""),
             kManifestError + "its `format` is wrong");
   EXPECT_EQ(error_after_replacing("\"hemiola model\"", "\"hemiola checkpoint\""),
-            "m.json is of an earlier version: finish the run with the hemiola that began it, or "
-            "start without --resume");
+            "m.json was written by an earlier version: finish the run with the version of Hemiola "
+            "that started it, or start without --resume");
   EXPECT_EQ(error_after_replacing("\"version\": 1", "\"version\": 4"),
-            "m.json is of version 4; this program reads versions up to 3");
+            "m.json has format version 4; this program reads versions up to 3");
   EXPECT_EQ(error_after_replacing("\"version\": 1", "\"version\": 2"),
             kManifestError + "its checksum is missing");
   EXPECT_EQ(error_after_replacing("\"job\"", "\"jobs\""), kManifestError + "`job` is missing");
   EXPECT_EQ(error_after_replacing("\"model\": \"kge\"", "\"model\": 3"),
-            kManifestError + "`model` is no text");
+            kManifestError + "`model` is not a string");
   EXPECT_EQ(error_after_replacing("\"8\"", "8"),
-            kManifestError + "`settings.model.dim` is no text");
-  EXPECT_EQ(error_after_replacing("3.25", "\"3\""), kManifestError + "`facts.mean` is no number");
+            kManifestError + "`settings.model.dim` is not a string");
+  EXPECT_EQ(error_after_replacing("3.25", "\"3\""),
+            kManifestError + "`facts.mean` is not a number");
   EXPECT_EQ(error_after_replacing("\"rows\": 5", "\"rows\": 5.5"),
-            kManifestError + "`rows` is no whole number");
+            kManifestError + "`rows` is not a non-negative integer");
   EXPECT_EQ(error_after_replacing("4000000000", "5000000000"),
             kManifestError + "`crc32` is too large");
   EXPECT_EQ(error_after_replacing("\"rows\": 5", "\"rows\": 6"),
-            kManifestError + "table `entities` has another number of rows than its kinds");
+            kManifestError +
+                "table `entities` has a number of rows that differs from the sum over its `kinds`");
   EXPECT_EQ(error_after_replacing("\"relations\",\n      \"rows\": 1",
                                   "\"relations\",\n      \"rows\": 6"),
             kManifestError + "table `relations` has 6 rows, but its shards have 1");
@@ -177,7 +179,7 @@ TEST(Manifest, Each_kind_of_invalid_manifest_has_its_own_error_message) {
             kManifestError + "it has table `entities` twice");
   for (const char* name : {"../x", "/x", ".x", "a/b", "", "a\\u0000b"}) {
     EXPECT_NE(error_after_replacing("\"names.entities.txt\"", "\"" + std::string(name) + "\"")
-                  .find("is no name of a file beside it"),
+                  .find("is not the name of a file in the manifest's folder"),
               std::string::npos)
         << name;
   }

@@ -64,8 +64,8 @@ const StoredTable& ModelReader::table(std::string_view name) const {
 Matrix ModelReader::values(const StoredTable& table) const {
   if (table.sparse()) {
     throw Error("table `" + table.name +
-                "` is sparse, so its rows form no matrix; read the tensors `keys` and `values` of "
-                "its safetensors files in " +
+                "` is sparse, so its rows do not form a matrix; read the tensors `keys` and "
+                "`values` of its safetensors files in " +
                 folder_ + ", or call ModelReader::each_row()");
   }
   // Verify the files before allocating, because a forged manifest could ask for a matrix of any

@@ -114,10 +114,10 @@ TEST_F(Damaged, Duplicate_and_out_of_range_rows_are_rejected) {
 TEST_F(Damaged, A_shard_whose_shape_differs_from_the_manifest_is_rejected) {
   replace_shard({0, 2, 4, 6}, 2);
   EXPECT_EQ(read_error(),
-            folder.path(shard) + " does not fit the manifest: `values` has another shape");
+            folder.path(shard) + " does not match the manifest: `values` has a different shape");
   replace_shard({0, 2, 4});
   EXPECT_EQ(read_error(),
-            folder.path(shard) + " does not fit the manifest: `keys` has another shape");
+            folder.path(shard) + " does not match the manifest: `keys` has a different shape");
 }
 
 TEST_F(Damaged, A_changed_invalid_or_missing_names_file_is_detected) {

@@ -104,7 +104,7 @@ std::string run_id_in(const std::string& lock_text, const std::string& path) {
   const bool fits =
       run_id.size() == 8 && run_id.find_first_not_of("0123456789abcdef") == run_id.npos;
   if (fits || lock_text.empty()) return run_id;
-  throw Error(path + " is not from a run: name another folder with --out");
+  throw Error(path + " was not written by a Hemiola run: choose another folder with --out");
 }
 
 bool write_job_of_run(const std::string& folder, const std::string& text) {
@@ -127,7 +127,7 @@ void remove_job_of_run(const std::string& folder) {
 void write_file_of_run(const std::string& folder, std::string_view name, const std::string& text) {
   const std::string path = folder + "/" + std::string(name);
   if ((is_there(path) || is_link(path)) && !is_written_by_run(folder, name)) {
-    throw Error(path + " is not from Hemiola, and is kept; rename it to make room");
+    throw Error(path + " was not written by Hemiola and will not be overwritten; rename it");
   }
   Publisher file(path);
   file.write(text.data(), text.size());

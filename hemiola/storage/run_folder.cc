@@ -62,7 +62,7 @@ std::string numbered(const std::string& runs, uint32_t number) {
 std::string new_run_id() {
   uint32_t number = 0;
   if (::getrandom(&number, sizeof number, 0) != sizeof number) {
-    throw Error("cannot draw an id for the run: " + error_text(errno));
+    throw Error("cannot generate an id for the run: " + error_text(errno));
   }
   // It begins with a letter, so that checkpoints_of_run() can tell it from a date.
   return fmt::format("{}{:07x}", static_cast<char>('a' + number % 6), number >> 4);
@@ -107,12 +107,12 @@ bool lock_exclusively(int file) { return lock(file, F_OFD_SETLK, F_WRLCK); }
 bool is_run(const std::string& folder) { return was_run_in(folder) || has_run(folder); }
 
 std::string still_running_text(const std::string& folder) {
-  return "the run in " + folder + " is alive: wait until it has ended, or stop it";
+  return "the run in " + folder + " is still running: wait until it has ended, or stop it";
 }
 
 std::string occupied_text(const std::string& folder) {
   return "there is a run in " + folder +
-         " already: continue it with `train --resume`, or name another folder with --out";
+         " already: continue it with `train --resume`, or choose another folder with --out";
 }
 
 }  // namespace

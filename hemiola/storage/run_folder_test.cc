@@ -93,8 +93,9 @@ TEST(RunFolder, A_lock_file_that_no_run_has_written_is_left_alone) {
   folder.write("summary.json", "{}");
   EXPECT_NE(error_message_of([&] { RunFolder::remove(folder.path("")); }), "");
   fs::remove(folder.path("summary.json"));
-  EXPECT_EQ(error_message_of([&] { RunFolder::begin(folder.path("")); }),
-            folder.path("") + "/lock is not from a run: name another folder with --out");
+  EXPECT_EQ(
+      error_message_of([&] { RunFolder::begin(folder.path("")); }),
+      folder.path("") + "/lock was not written by a Hemiola run: choose another folder with --out");
   EXPECT_EQ(folder.read("lock"), "12 packages\n");
 }
 
@@ -115,16 +116,16 @@ TEST(RunFolder, An_existing_run_cannot_be_begun_again_nor_resumed_or_removed_whi
   {
     const RunFolder run = RunFolder::begin(mine);
     EXPECT_EQ(error_message_of([&] { RunFolder::begin(mine); }),
-              "the run in " + mine + " is alive: wait until it has ended, or stop it");
+              "the run in " + mine + " is still running: wait until it has ended, or stop it");
     finish(run);
-    EXPECT_NE(error_message_of([&] { RunFolder::resume(mine); }).find("is alive"),
+    EXPECT_NE(error_message_of([&] { RunFolder::resume(mine); }).find("is still running"),
               std::string::npos);
-    EXPECT_NE(error_message_of([&] { RunFolder::remove(mine); }).find("is alive"),
+    EXPECT_NE(error_message_of([&] { RunFolder::remove(mine); }).find("is still running"),
               std::string::npos);
   }
   EXPECT_EQ(error_message_of([&] { RunFolder::begin(mine); }),
             "there is a run in " + mine +
-                " already: continue it with `train --resume`, or name another folder with --out");
+                " already: continue it with `train --resume`, or choose another folder with --out");
   const std::string run_id = RunFolder::resume(mine).run_id();
   EXPECT_EQ(run_id.size(), 8U);
   EXPECT_EQ(RunFolder::resume(mine).run_id(), run_id);

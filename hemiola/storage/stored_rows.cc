@@ -33,7 +33,7 @@ StoredRows::OpenShard StoredRows::open(const std::string& path, const Shard& sha
   const auto tensor = [&](const char* name, DType type, const std::vector<uint64_t>& shape) {
     const TensorInfo& info = open.file->tensor(name, type, shape.size());
     if (info.shape != shape) {
-      throw Error(path + " does not fit the manifest: `" + name + "` has another shape");
+      throw Error(path + " does not match the manifest: `" + name + "` has a different shape");
     }
     return open.file->data(info);
   };

@@ -55,7 +55,8 @@ std::vector<TableSet::PartitionCopy> copies_in(const SafetensorsFile& file, size
                        .first_key = record.first_key,
                        .key_step = record.key_step};
     const size_t bytes = view.rows * packed_length(view) * sizeof(float);
-    if (bytes > rows.size()) throw Error("a survivor has rows of another shape");
+    if (bytes > rows.size())
+      throw Error("the rows saved by a surviving node have an unexpected shape");
     point_to(reinterpret_cast<const float*>(rows.data()), view);
     rows = rows.subspan(bytes);
     copies.push_back({static_cast<uint32_t>(record.id), record.version, std::move(view)});
@@ -155,7 +156,8 @@ std::string merge_survivor_rows(const std::string& folder, const std::vector<std
   const auto newest = newest_good(folder, [](const std::string&) {});
   if (newest && newest->manifest.data == manifest.data &&
       newest->manifest.progress_log->pass() > manifest.progress_log->pass()) {
-    throw Error("other nodes have gone on, and have written " + newest->path);
+    throw Error("other nodes have continued training and written the newer checkpoint " +
+                newest->path);
   }
   manifest.averages = false;
   manifest.sequence = next_sequence(folder);

@@ -71,9 +71,9 @@ void Client::pull(std::span<const Read> reads, table::ReadKind kind) {
     if (keys.empty() && out.empty()) continue;
     if (keys.empty() || out.empty() || out.size() % keys.size() != 0 ||
         out.size() / keys.size() > spec.row_length) {
-      throw Error(
-          fmt::format("a pull of {} floats for {} rows of table `{}`: its rows have {} floats each",
-                      out.size(), keys.size(), spec.name, spec.row_length));
+      throw Error(fmt::format(
+          "cannot pull {} floats for {} rows of table `{}`, whose rows have {} floats each",
+          out.size(), keys.size(), spec.name, spec.row_length));
     }
     table::FetchCall* const fetch =
         rows.begin_pull(read_time(table), kind, keys, {out.data(), out.size() / keys.size()});
@@ -110,9 +110,9 @@ void Client::push(std::span<const Update> pushes) {
     table::TableAccess& rows = access(table, keys);
     const uint32_t length = tables_[table].format.pushed_length();
     if (updates.size() != keys.size() * length) {
-      throw Error(
-          fmt::format("a push of {} floats for {} rows of table `{}`: it needs {} floats for each",
-                      updates.size(), keys.size(), tables_.options(table).spec.name, length));
+      throw Error(fmt::format(
+          "cannot push {} floats for {} rows of table `{}`, which needs {} floats per row",
+          updates.size(), keys.size(), tables_.options(table).spec.name, length));
     }
     has_strict_updates_ |= tables_.options(table).staleness.strict;
     if (keys.empty()) continue;
@@ -135,8 +135,8 @@ void Client::rows(TableId table, std::span<const Key> keys, Access how, std::spa
   table::TableAccess& rows = access(table, keys);
   if (tables_.options(table).growth.any()) {
     throw Error(
-        fmt::format("table `{}` has limits on its growth, so there are no pointers to its rows; "
-                    "copy them, and push updates",
+        fmt::format("table `{}` uses admit_after or expire_after, so its rows cannot be accessed "
+                    "in place; pull them and push updates instead",
                     tables_.options(table).spec.name));
   }
   if (how == Access::write && !tables_[table].format.adds()) {
@@ -242,7 +242,7 @@ void Client::tick() {
   has_strict_updates_ = false;
   if (clock_.value >= kLastClock && !tables_.ticks_are_local()) {
     throw Error(
-        fmt::format("a worker has taken {} steps, which is the most that it can count; resume the "
+        fmt::format("a worker has taken {} steps, which is the limit of its clock; resume the "
                     "job from its last checkpoint",
                     kLastClock));
   }

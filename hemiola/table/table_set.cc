@@ -22,7 +22,9 @@ void validate(const TableOptions& options) {
   };
   if (spec.row_length == 0) reject("needs at least one column");
   if (options.placement.adapts() && options.staleness.strict) {
-    reject("is strict, which needs the placement static; use that, or the scheme bsp");
+    reject(
+        "uses strict synchronisation, which requires static placement; use static placement or the "
+        "scheme bsp");
   }
   if (options.placement.rotates() && (spec.sparse() || !spec.optimizer.adds())) {
     reject("cannot rotate, because it is sparse or has an optimizer; choose another placement");
@@ -32,7 +34,9 @@ void validate(const TableOptions& options) {
   }
   const bool is_limited = options.growth.any();
   if (is_limited && (!spec.sparse() || options.staleness.strict || options.placement.adapts())) {
-    reject("has limits on its growth, so it must be sparse, static and not strict");
+    reject(
+        "uses admit_after or expire_after, which requires a sparse table, static placement and "
+        "non-strict synchronisation");
   }
   const uint64_t required_row_length =
       spec.values() + spec.optimizer.state_length(spec.values()) + (is_limited ? 1 : 0);
@@ -126,7 +130,8 @@ TableSet::TableSet(TableSetup setup, const Place& place, Roster roster, Start st
       identity_((recovers_ ? uint64_t{roster_.generation} << 32 : 0) +
                 identity_of_initial_node(place.self)) {
   if (setup_.copies != 1 && setup_.copies != 2) {
-    throw Error(fmt::format("tables can be kept in 1 copy or in 2, not in {}", setup_.copies));
+    throw Error(
+        fmt::format("the number of copies of a table must be 1 or 2, not {}", setup_.copies));
   }
   if (setup_.tables.size() > UINT16_MAX) throw Error("a job can have at most 65535 tables");
   std::ranges::for_each(setup_.tables, table::validate);
@@ -209,7 +214,7 @@ void TableSet::check(const Sampling::Source& source) const {
       rule.kind == SamplingRule::Kind::postponed || rule.kind == SamplingRule::Kind::local;
   if (depends_on_timing && table.staleness.strict && !tables_[source.table.value]->is_local) {
     throw Error(
-        fmt::format("table `{}` is strict, so its results must be the same each time, but "
+        fmt::format("table `{}` uses strict synchronisation, which must be deterministic, but "
                     "sampling `{}` depends on which rows have arrived; use independent or pool",
                     table.spec.name, rule.name()));
   }

@@ -134,7 +134,7 @@ std::string WorkerCalls::reason_for_waiting(const TableCall& call) const {
   if (call.operation == Operation::fetch) return fmt::format("for rows (the slowest: {})", slowest);
   if (call.operation == Operation::reserve) return "for partitions that other workers are using";
   if (call.operation == Operation::barrier) return "at a barrier: " + slowest;
-  if (call.operation == Operation::safe_point) return "for its changes to be on two nodes";
+  if (call.operation == Operation::safe_point) return "for its updates to be backed up";
   if (const auto node = backlog())
     return fmt::format("for node {} to process updates", node->value);
   return fmt::format("to start clock {}: {}", call.clock.value, slowest);

@@ -50,7 +50,7 @@ PathResolver files_in(std::string folder) {
     const bool has_parent_part =
         std::any_of(path.begin(), path.end(), [](const auto& p) { return p == ".."; });
     if (name.empty() || path.is_absolute() || has_parent_part) {
-      throw Error("`" + name + "` is no name of a file in " + folder);
+      throw Error("`" + name + "` is not a relative path inside " + folder);
     }
     return folder + "/" + name;
   };
@@ -130,7 +130,7 @@ FileAnswer FileServer::answer(NodeId from, const FileRequest& request) {
         return read_part(path, request.offset, request.size);
       }
       case RequestKind::create:
-        if (!sent_) throw Error("this node takes no files");
+        if (!sent_) throw Error("this node does not accept uploads");
         committed_.erase(key);
         uploads_.erase(key);
         uploads_[key].file = std::make_unique<Publisher>(sent_(request.name), store_);
@@ -157,7 +157,7 @@ void FileServer::write(const Key& key, const FileRequest& request) {
   const auto at = uploads_.find(key);
   const uint64_t end = request.offset + request.bytes.size();
   if (at == uploads_.end() || request.offset > at->second.size) {
-    throw Error(request.name + " was not sent from its beginning");
+    throw Error("the upload of " + request.name + " is missing earlier chunks");
   }
   if (end <= at->second.size) return;  // a repeated request
   at->second.file->write(request.bytes.data(), request.bytes.size());
@@ -167,7 +167,8 @@ void FileServer::write(const Key& key, const FileRequest& request) {
 void FileServer::commit(const Key& key) {
   if (committed_.contains(key)) return;
   const auto at = uploads_.find(key);
-  if (at == uploads_.end()) throw Error(key.second + " was not sent from its beginning");
+  if (at == uploads_.end())
+    throw Error("the upload of " + key.second + " is missing earlier chunks");
   at->second.file->commit();
   uploads_.erase(at);
   committed_.insert(key);

@@ -17,7 +17,7 @@ bool delays_membership_change(const AskFile& ask) {
 }
 
 std::string node_left_message(NodeId node) {
-  return fmt::format("node {} has left the job before it had the whole file", node.value);
+  return fmt::format("node {} left the job before the file transfer was complete", node.value);
 }
 
 }  // namespace

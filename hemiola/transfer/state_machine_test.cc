@@ -48,7 +48,7 @@ TEST_F(FileStateMachineTest, A_request_to_a_node_that_leaves_the_job_fails) {
   on(CallPosted{&ask});
   on(Notice{MembershipChanged{{Generation{2}, {{kOther, "", 1, WorkerId{0}}}}}});
   ASSERT_EQ(out_.completions.size(), 1u);
-  EXPECT_NE(ask.error.find("node 0 has left"), std::string::npos);
+  EXPECT_NE(ask.error.find("node 0 left the job"), std::string::npos);
 }
 
 TEST_F(FileStateMachineTest, An_impatient_request_fails_when_the_link_breaks) {

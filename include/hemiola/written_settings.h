@@ -54,7 +54,7 @@ class WrittenSettings {
 [[noreturn]] void refuse_unknown_key(const WrittenSetting& entry,
                                      std::span<const std::string_view> known);
 // Throws Error for an entry that has no effect. `condition` says which value another setting would
-// need for the entry to take effect, such as `train.optimizer = "sgd", but that is "adagrad"`. It
+// need for the entry to take effect, such as `train.optimizer = "sgd", not "adagrad"`. It
 // comes from Settings::unmet().
 [[noreturn]] void refuse_without_effect(const WrittenSetting& entry, const std::string& condition);
 

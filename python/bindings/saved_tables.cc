@@ -71,7 +71,7 @@ class MappedTable {
     const TensorInfo& values = file->tensor("values", DType::f32, 2);
     if (keys.shape[0] != shard.rows || values.shape[0] != shard.rows ||
         values.shape[1] != table_.columns) {
-      throw Error(path + " does not fit the manifest: its tensors have other shapes");
+      throw Error("the tensor shapes in " + path + " do not match the manifest");
     }
     const std::byte *key_data = file->data(keys).data(), *value_data = file->data(values).data();
     shards_.push_back({std::move(file), size_, key_data, value_data});

@@ -16,7 +16,7 @@ ErrorCode error_code_named(std::string_view name) {
 PythonWorker::Call::Call(PythonWorker& worker) : worker_(worker) {
   if (!worker.joined_) throw Error("this run has ended");
   if (worker.depth_ > 0 && worker.caller_ != std::this_thread::get_id()) {
-    throw Error("two threads use one Run at the same time; it belongs to one thread");
+    throw Error("two threads are using the same Run at once; use it from only one thread");
   }
   worker.raise_callback_failure();
   worker.caller_ = std::this_thread::get_id();
@@ -37,7 +37,7 @@ auto PythonWorker::call_back(const Callback& callback) {
     callback_failure_ = std::current_exception();
   }
   if (is_leaving_loop_) return decltype(callback())();
-  throw std::runtime_error("a function of the script has raised an exception");
+  throw std::runtime_error("a Python callback raised an exception");
 }
 
 void PythonWorker::raise_callback_failure() {

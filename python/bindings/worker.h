@@ -64,13 +64,13 @@ class PythonArray : private PythonBuffer {
  public:
   explicit PythonArray(nb::handle object)
       : PythonBuffer(object, std::is_const_v<T> ? 0 : PyBUF_WRITABLE) {
-    if (view_.itemsize != sizeof(T)) throw nb::type_error("the array has another dtype");
+    if (view_.itemsize != sizeof(T)) throw nb::type_error("the array has the wrong dtype");
   }
 
   std::span<T> all() const { return {static_cast<T*>(view_.buf), bytes().size() / sizeof(T)}; }
   // For an array that is to be filled with `count` numbers.
   std::span<T> exactly(size_t count) const {
-    if (all().size() != count) throw nb::value_error("the array has another size");
+    if (all().size() != count) throw nb::value_error("the array has the wrong size");
     return all();
   }
 };

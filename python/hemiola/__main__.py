@@ -40,7 +40,8 @@ def on_ray(words, command):
     try:
         ray.init(os.environ.get("RAY_ADDRESS", "auto"), logging_level="error", log_to_driver=False)
     except ConnectionError:
-        raise Error("no Ray cluster answers; run `ray start --head`, or set RAY_ADDRESS") from None
+        raise Error("cannot connect to a Ray cluster; run `ray start --head`, or set "
+                    "RAY_ADDRESS") from None
     if command:
         words = ["run", f"job.name={job_name_of(command)}", *words[1:], "--"]
     with Broker(UserProgram(command) if command else None) as broker:

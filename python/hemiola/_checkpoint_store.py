@@ -57,7 +57,7 @@ def files_of(manifest: bytes) -> dict[str, tuple[int, int]]:
         for name in files:
             # The store is not trusted, and the name becomes a part of a local path.
             if not re.fullmatch(r"[^./\0][^/\0]*", name):
-                raise ValueError(f"{name!r} is not the name of a file beside it")
+                raise ValueError(f"{name!r} is not a plain file name")
     except (ValueError, KeyError, TypeError, RecursionError) as error:
         raise DamagedCheckpoint(f"{MANIFEST} is damaged: {error}") from None
     return files

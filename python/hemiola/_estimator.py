@@ -167,7 +167,7 @@ class Estimator:
         After a refit, its history and result are still those measured on the held-out data.
         """
         if not self.__sklearn_is_fitted__():
-            raise not_fitted(f"this {type(self).__name__} has learnt nothing yet; call fit() first")
+            raise not_fitted(f"this {type(self).__name__} is not fitted yet; call fit() first")
         return self._run
 
     def _needs_file(self):
@@ -202,7 +202,7 @@ class Estimator:
         (run.path / METADATA_FILE).write_text(self._estimator_json(metadata))
         self._set_run(run)
         if interrupted:
-            warnings.warn("interrupted: the model has what was learnt until now", stacklevel=3)
+            warnings.warn("interrupted: the model is only partly trained", stacklevel=3)
         return self
 
     def _starts_warm(self):
@@ -363,21 +363,22 @@ class Estimator:
     def _quality(self, data, ids):
         _, quality, problem = self._scored(data, ids)
         if problem:
-            raise Error(f"{problem}; put the file back, or fit() a table")
+            raise Error(f"{problem}; restore the file, or call fit() with a table instead of a "
+                        "file")
         if list(quality) == ["unknown"]:
-            raise Error("nothing can be measured: it needs new rows with ids that the model "
-                        "knows, and the columns that it has learnt from")
+            raise Error("nothing can be evaluated: the data must have new rows with ids that the "
+                        "model knows, and the columns that it was trained on")
         return quality
 
     def save(self, path: str | os.PathLike) -> None:
         """Writes a folder that load() and `hemiola predict` open. It replaces an earlier one."""
         path = Path(path).expanduser().resolve()
         if path == Path.cwd():
-            raise Error("save() replaces a folder, so name another than the working directory")
+            raise Error("save() replaces the folder, so the path must not be the working directory")
         if path.exists():
             existing = set(os.listdir(path)) if path.is_dir() else {path.name}
             if existing and (METADATA_FILE not in existing or existing - {"model", *KEPT_FILES}):
-                raise Error(f"{path} holds something else than a saved model; name a new folder")
+                raise Error(f"{path} exists and is not just a saved model; choose a new folder")
         path.parent.mkdir(parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(dir=path.parent, prefix=f".{path.name}") as staging:
             copy_run(self.run_, Path(staging, "new"))
@@ -399,7 +400,7 @@ class Estimator:
             path = Path(path).parent
         saved, run, self = _runs.load(path), temporary_run(), cls()
         if (kind := saved._kind) not in cls._KINDS:
-            raise Error(f"{path} holds a model of kind {kind}, which is no {cls.__name__}; "
+            raise Error(f"{path} holds a model of kind {kind}, which {cls.__name__} cannot load; "
                         "hemiola.load() opens any run")
         copy_run(saved, run.path)
         metadata = json_object(run._text(METADATA_FILE) or "{}", saved.path / METADATA_FILE)
@@ -413,7 +414,7 @@ class Estimator:
             raise Error(f"{saved.path / METADATA_FILE} is damaged: {error}") from None
         if ignored:
             warnings.warn(f"{saved.path / METADATA_FILE} has entries that are ignored, because "
-                          f"they are no valid learning parameters: {ignored}", stacklevel=2)
+                          f"they are not valid learning parameters: {ignored}", stacklevel=2)
         return self
 
     def __getstate__(self):

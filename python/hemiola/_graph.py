@@ -102,9 +102,10 @@ class KnowledgeGraph(Estimator):
             _, quality, missing = self.run_._reader.score(test_file, len(os.sched_getaffinity(0)),
                                                           known_files)
         if missing:
-            raise Error(f"{missing}; put the file back, or fit() a table")
+            raise Error(f"{missing}; restore the file, or call fit() with a table instead of a "
+                        "file")
         if "mrr" not in quality:
-            raise Error("nothing can be measured, because every triple has an entity or a "
+            raise Error("nothing can be evaluated, because every triple has an entity or a "
                         "relation that the model does not know")
         return quality
 

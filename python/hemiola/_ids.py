@@ -34,7 +34,8 @@ def to_builtin(value):
     """Converts to a built-in type. 7.0 becomes 7, because an array of ratings has float ids."""
     if isinstance(value, np.datetime64):
         if not np.isnat(value) and value != value.astype("datetime64[us]"):
-            raise Error(f"the id {value} is finer than a microsecond; make it a number or a text")
+            raise Error(f"the id {value} is finer than a microsecond; convert it to a number or a "
+                        "string")
         value = value.astype("datetime64[us]")
     if isinstance(value, np.generic):
         value = value.item()
@@ -48,8 +49,8 @@ def to_tagged(value):
     for kind, (cls, write, _) in KINDS.items():
         if isinstance(value, cls):
             return f"{kind}:{write(value)}"
-    raise Error(f"a {type(value).__name__} is no id; take text, a number, a date, bytes, a UUID, "
-                "or a tuple of them")
+    raise Error(f"a {type(value).__name__} cannot be an id; use a string, a number, a date, bytes, "
+                "a UUID, or a tuple of them")
 
 
 def from_tagged(text):

@@ -31,7 +31,8 @@ def as_matrix(X):
     if hasattr(X, "tocsr"):
         X = X.tocsr()
         if X.nnz and X.indices[:X.nnz].view(f"u{X.indices.itemsize}").max() >= X.shape[-1]:
-            raise Error(f"X has {X.shape[-1]} columns, but indices beyond them")
+            raise Error(f"X has {X.shape[-1]} columns, but contains column indices that are out of "
+                        "range")
         if not X.has_canonical_format:
             (X := X.copy()).sum_duplicates()
         values = X.data
@@ -43,7 +44,7 @@ def as_matrix(X):
             X = np.asarray(X)
             values = X = X if X.dtype.kind in "biufc" else X.astype(float)
         except (TypeError, ValueError) as error:
-            raise NotNumericError("X must hold numbers only, so encode its words first: "
+            raise NotNumericError("X must contain only numbers, so encode its strings first: "
                                   f"{error}") from None
     if X.ndim != 2:
         raise Error(f"X has the shape {X.shape}. Reshape your data to a row for each example and a "
@@ -52,7 +53,8 @@ def as_matrix(X):
         raise Error(f"X has 0 {'feature' if X.shape[0] else 'example'}(s) (shape={X.shape}) while "
                     "a minimum of 1 is required.")
     if values.dtype.kind == "c":
-        raise Error("Complex data not supported; give X a column for each of the two parts")
+        raise Error("Complex data not supported; use separate columns for the real and imaginary "
+                    "parts")
     if not np.isfinite(values.sum(dtype=float)):
         raise Error("X holds NaN or infinite numbers; replace them first")
     return X
@@ -199,7 +201,7 @@ class LogisticRegression(Estimator):
             self._train(memory, defaults, metadata, on_event)
         is_last_class = labels == classes.searchsorted(self.classes_[-1])
         if features <= 256 and self._newton_gain(X, is_last_class, arrays.get("weight")) > 0.05:
-            warnings.warn("training has ended far from the minimum: take more epochs or a lower "
+            warnings.warn("training has ended far from the minimum: use more epochs or a lower "
                           "learning_rate, clip outliers, centre the columns, or decorrelate them",
                           stacklevel=2)
         return self

@@ -194,7 +194,7 @@ def train(source, settings, run, nodes, verbose, start="", delivery=None):
     """
     for key in settings:
         if not re.fullmatch(r"\w[\w.]*", str(key)):  # it must not look like an option
-            raise Error(f"{key!r} is no name of a setting; `hemiola options` lists them")
+            raise Error(f"{key!r} is not the name of a setting; `hemiola options` lists them")
     arguments = [f"{key}={str(value).lower() if isinstance(value, bool) else value}"
                  for key, value in settings.items()]
     bar = ProgressBar(verbose)
@@ -216,11 +216,11 @@ def train(source, settings, run, nodes, verbose, start="", delivery=None):
     if interrupted and not has_model:
         raise KeyboardInterrupt
     if status < 0:
-        raise error_with_code(f"signal {-status} has ended the training; if it is 9, the memory "
-                              f"may have been full. {printed}".strip(), "job_failed")
+        raise error_with_code(f"training was killed by signal {-status}; signal 9 often means that "
+                              f"the machine ran out of memory. {printed}".strip(), "job_failed")
     if not has_model or (status not in (0, STOPPED_EARLY) and not interrupted):
         if not events.failures:
-            raise error_with_code(printed or "training has left no model", "job_failed")
+            raise error_with_code(printed or "training ended without saving a model", "job_failed")
         texts = events.warnings + [failure["text"] for failure in events.failures]
         raise error_with_code("\n".join(dict.fromkeys(texts)), events.failures[0]["code"])
     if (warning := "\n".join(events.warnings) or printed) and not interrupted:

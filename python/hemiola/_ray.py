@@ -146,8 +146,8 @@ class Node:
                 raise Cancelled
             waited = time.monotonic() - start_time if need else 0
             if waited > PLACEMENT_TIMEOUT_S and not self.order.joins_later:
-                raise Error(f"no room for node {self.order.node}, which needs {need}; ask for "
-                            "fewer nodes or workers")
+                raise Error(f"Ray has no free resources for node {self.order.node}, which needs "
+                            f"{need}; ask for fewer nodes or workers")
             if waited > 15 and not announced:
                 print(f"hemiola: node {self.order.node} waits for {need}", file=sys.stderr)
                 announced = True
@@ -205,8 +205,8 @@ class Node:
     def leave_if_draining(self, draining):
         if self.running and not self.preempted and self.machine in draining:
             self.preempted = True
-            self.write("err", f"hemiola: Ray takes the machine of node {self.order.node} away; the "
-                              "node leaves and starts again elsewhere\n".encode())
+            self.write("err", f"hemiola: Ray is draining the machine of node {self.order.node}; "
+                              "the node leaves and restarts elsewhere\n".encode())
             self.send_control(b"p")  # preemption (hemiola/net/leave_requests.h)
 
 
@@ -258,8 +258,8 @@ class Broker:
             self.listener.close()
             self.folder.cleanup()
         if not failure and self.collector and self.collector.is_model_incomplete:
-            raise Error("a machine went away with its part of the last model; train again, or "
-                        "--resume")
+            raise Error("a machine was lost before its part of the final model was fetched; train "
+                        "again, or use --resume")
 
     def accept(self):
         with contextlib.suppress(OSError):

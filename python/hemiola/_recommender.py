@@ -53,8 +53,8 @@ class ThirdColumn:
 
 def warn_of_ignored_column(name, stacklevel):
     warnings.warn(f"the column {name!r} does not look like ratings, so the rows are learnt as "
-                  "clicks; name three columns by columns=[...] to learn it as ratings, two to "
-                  "leave it out, or give it as `weights`", stacklevel=stacklevel)
+                  "clicks; pass three columns in columns=[...] to use it as ratings, pass two to "
+                  "ignore it, or pass it as `weights`", stacklevel=stacklevel)
 
 
 def reject_all_zero_weights(parts):
@@ -140,7 +140,8 @@ class Recommender(Estimator):
             if weights is not None:
                 names, defaults["model.weighted"] = names[:2], True
             if self.loss and len(names) == 3:
-                raise Error("`loss` is for clicks; leave it out, or the column of ratings")
+                raise Error("`loss` applies only to clicks; remove either `loss` or the column of "
+                            "ratings")
             defaults["model.kind"] = "mf" if len(names) == 3 else "ranking"
             return self._train(source, defaults, {"ids": [vars(i) for i in ids], "columns": names},
                                on_event)
@@ -148,7 +149,7 @@ class Recommender(Estimator):
     def _settings_for_file(self, path, columns, weights):
         """The settings for a file. Those not given are detected as in `hemiola train`."""
         if is_collection(weights):
-            raise Error("the weights of a file's clicks must be in one of its columns; name it")
+            raise Error("for clicks in a file, `weights` must name one of the file's columns")
         given = self._columns_of_file(columns)
         if weights is not None:
             given["data.columns.rating"] = weights + 1 if isinstance(weights, int) else weights
@@ -164,7 +165,7 @@ class Recommender(Estimator):
         if kind:
             return {"model.kind": "mf" if kind == "ratings" else "ranking"}
         warnings.warn(f"{path} does not look like ratings or clicks, so its columns are taken as "
-                      "user, item and rating; name them by columns=[...]", stacklevel=3)
+                      "user, item and rating; name them with columns=[...]", stacklevel=3)
         return {"data.kind": "ratings"}
 
     def _is_deterministic_with_threads(self, settings):

@@ -61,7 +61,7 @@ class RemoteCheckpoints:
             text = f"cannot fetch a checkpoint from {self._shown_url}: {_reason(error)}"
             raise _error(text, "unavailable") from error
         if not folder and self._damaged:
-            text = f"all checkpoints at {self._shown_url} are damaged; remove them to start anew"
+            text = f"all checkpoints at {self._shown_url} are damaged; remove them to start over"
             raise _error(text, "invalid_input")
         return folder
 
@@ -111,7 +111,7 @@ class RemoteCheckpoints:
                     self._store.download(number, manifest, folder)
                 except DamagedCheckpoint as error:
                     self._damaged.add(number)
-                    _warn(f"a checkpoint is not used: {self._shown_url}/{folder.name}: {error}")
+                    _warn(f"skipping a checkpoint: {self._shown_url}/{folder.name}: {error}")
                     continue
                 self._remove_downloads(keep=folder)
                 return str(folder)

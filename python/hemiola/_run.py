@@ -207,7 +207,7 @@ class Run:
         its time as evaluating.
         """
         count = whole_number(count, "the number of examples")
-        size = whole_number(size, "a block's size", 1)
+        size = whole_number(size, "the block size", 1)
         with contextlib.closing(self._engine.loop("blocks", count, size, evaluates)) as starts:
             for start in starts:
                 self._block = slice(start, min(start + size, count))
@@ -241,14 +241,14 @@ class Run:
         slower workers. `examples` is the size of the step, and 0 stands for the whole block. A
         block in which the script does not call it gets one step at its end.
         """
-        self._engine.call("step", whole_number(examples, "the examples of a step"))
+        self._engine.call("step", whole_number(examples, "the number of examples in a step"))
 
     def add(self, value: SupportsFloat, which: int = 0) -> None:
         """Inside a block: adds `value` to the loop's sum number `which`, such as the loss."""
         if self._is_in_mean:
             raise Error("add() cannot be used inside mean(), which needs the loop's sums itself; "
                         "give mean() a dict of all values")
-        self._engine.call("add", [_means.number(value)], whole_number(which, "a sum's number"))
+        self._engine.call("add", [_means.number(value)], whole_number(which, "the sum's index"))
 
     def totals(self) -> Mapping[int, float]:
         """The sums of the last loop over blocks, by number. Each block counts once in them.

@@ -143,8 +143,8 @@ class RunRecord:
         for cls in (Recommender, Word2Vec, KnowledgeGraph, LogisticRegression):
             if kind in cls._KINDS:
                 return cls.load(self.path)
-        raise Error(f"no estimator is made for a model of kind {kind}; take its vectors(), or ask "
-                    "it with `hemiola predict`")
+        raise Error(f"there is no estimator for a model of kind {kind}; use its vectors(), or "
+                    "query it with `hemiola predict`")
 
 
 def runs(name: str = "*", folder: str | os.PathLike = "runs") -> list[RunRecord]:

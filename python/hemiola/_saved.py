@@ -31,8 +31,8 @@ def plain_name(name):
 
 def open_inside(folder, name):
     """Opens the regular file `name`, such as "model/known.txt", for reading bytes."""
-    rejection = Error(f"{Path(folder, name)} is no regular file, or is reached through a symbolic "
-                      "link; a saved model or run must hold its files itself")
+    rejection = Error(f"{Path(folder, name)} is not a regular file, or is reached through a "
+                      "symbolic link; a saved model or run must contain its own files")
     with contextlib.ExitStack() as stack:
         descriptor = os.open(folder, os.O_PATH)
         for part in name.split("/"):

@@ -80,7 +80,7 @@ def open_rows(rows):
     if first is None:
         raise Error("the data have no rows")
     if isinstance(first, (str, bytes)) or not hasattr(first, "__len__"):
-        raise Error(f"a row must be a tuple or the like, not {first!r}")
+        raise Error(f"a row must be a tuple or a similar sequence, not {first!r}")
     names = list(first if isinstance(first, Mapping) else range(len(first)))
 
     def parts(positions):
@@ -88,7 +88,8 @@ def open_rows(rows):
         while part := list(itertools.islice(rest, BATCH_ROWS)):
             for row in part:
                 if len(row) != len(names):
-                    raise Error(f"the row {row!r} must have {len(names)} values, as the first has")
+                    raise Error(f"the row {row!r} must have {len(names)} values, like the first "
+                                "row")
             yield [[row[names[p]] for row in part] for p in positions]
     return names, parts
 
@@ -109,7 +110,8 @@ def open_table(data):
     if isinstance(data, np.ndarray) and data.ndim == 2:
         return open_columns(list(range(data.shape[1])), list(data.T))
     if not isinstance(data, Iterable):
-        raise Error(f"a {type(data).__name__} is no table; take a data frame, an array or a file")
+        raise Error(f"a {type(data).__name__} is not a table; pass a data frame, an array or a "
+                    "file")
     return open_rows(iter(data))
 
 
@@ -156,8 +158,8 @@ def select_columns(data, roles, ids, columns=None, preferred=None, extra=None):
             raise Error(f"there is no column {name!r}; the columns are {names}")
     positions = [names.index(name) for name in columns] if columns else list(range(len(names)))
     if not len(ids) <= len(positions) - (extra is not None) <= len(roles):
-        raise Error(f"the columns are {columns or names}; choose those of "
-                    f"{', '.join(roles)}, in this order, as by columns=[...]")
+        raise Error(f"the columns are {columns or names}; select the columns for "
+                    f"{', '.join(roles)}, in this order, with columns=[...]")
 
     def checked_parts():
         rows = 0

@@ -29,7 +29,7 @@ def sentences_in(data):
 def lines_of(data, ids):
     for row, sentence in enumerate(sentences_in(data)):
         if not hasattr(sentence, "__iter__"):
-            raise Error(f"sentence {row} is {sentence!r}, not a text or list of words")
+            raise Error(f"sentence {row} is {sentence!r}, not a string or a list of words")
         words = sentence.split() if isinstance(sentence, str) else as_list(sentence)
         ids.infer_type(words)
         yield _core.format_sentence(words, ids.encode_name)
@@ -104,7 +104,7 @@ class Word2Vec(Estimator):
                  for part in (parts([0, 1, 2]) if len(names) == 3 else [])
                  for a, b, judgement in zip(*part) if a in self and b in self]
         if len(known) < 2:
-            raise Error("score() needs two rows or more, each of two known words and a number")
+            raise Error("score() needs at least two rows, each with two known words and a number")
         return float(np.corrcoef([ranks(column) for column in zip(*known)])[0, 1])
 
     def to_gensim(self) -> Any:
@@ -120,7 +120,8 @@ class Word2Vec(Estimator):
 
     def _row(self, word):
         if word not in self:
-            raise Error(f"the text does not have {word!r}, or less than min_count times")
+            raise Error(f"{word!r} is not in the vocabulary: it occurs fewer than min_count times "
+                        "in the text, or not at all")
         return self._rows[self._ids[0].name(word)]
 
     @cached_property

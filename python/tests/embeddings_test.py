@@ -401,7 +401,7 @@ def test_nodes_with_different_embeddings_raise_an_error():
             raise
     """), nodes=2)
     assert job.wait() == 1
-    assert any("another model" in path.read_text() for path in Path().glob("error-*"))
+    assert any("a different model" in path.read_text() for path in Path().glob("error-*"))
 
 
 def run_example(name, monkeypatch, *arguments):

@@ -110,7 +110,7 @@ def test_the_table_of_a_run_predicts_as_its_model_does(loss):
 
 
 @pytest.mark.parametrize("arguments, said", [
-    (([[1], [np.nan]], [0, 1]), "NaN"), (([["a"], ["b"]], [0, 1]), "numbers only"),
+    (([[1], [np.nan]], [0, 1]), "NaN"), (([["a"], ["b"]], [0, 1]), "only numbers"),
     (([[1], [2]], [0]), "each of the 2 rows"), (([[1], [2]], [1, 1]), "one class"),
     (([[1], [2]], [0.5, 1]), "continuous"), (([[1], [2]], [0, 1], [1, -1]), "0 or more"),
     (([[1], [2]], [0, 1], [0, 0]), "weight zero")])
@@ -156,7 +156,7 @@ def test_indices_beyond_the_columns_are_refused(index):
     X = scipy.sparse.csr_array(X)
     X.indices, X.indptr = X.indices.astype("i8"), X.indptr.astype("i8")
     X.indices[2] = index
-    with pytest.raises(hm.Error, match="indices beyond"):
+    with pytest.raises(hm.Error, match="indices that are out of range"):
         hm.LogisticRegression().fit(X, y)
 
 

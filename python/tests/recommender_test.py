@@ -191,7 +191,7 @@ def test_old_runs_without_a_loss_setting_can_fold_in_and_resume(loss, other, lac
         text = json.dumps(manifest)[:-1]
         path.write_text(f'{text},\n  "checksum": {zlib.crc32(text.encode())}\n}}\n')
     assert answers() == wanted
-    with pytest.raises(AssertionError, match=f"of a run with model.loss = {loss}"):
+    with pytest.raises(AssertionError, match=f"was written with model.loss = {loss}"):
         command(*train, "train.epochs=6", f"model.loss={other}", "--resume")
     assert "epoch 1/" not in command(*train, "train.epochs=6", f"model.loss={loss}", "--resume")
 
@@ -201,7 +201,7 @@ def test_old_job_files_without_a_loss_setting_get_a_hint_to_add_it():
     Path("tuned.toml").write_text(job + "l2 = 0.04")
     assert "add model.loss=bpr" in command("train", "tuned.toml")
     Path("drawn.toml").write_text(job + "l2 = 0.04\nnegatives = 3")
-    with pytest.raises(AssertionError, match='only for model.loss = "bpr"'):
+    with pytest.raises(AssertionError, match='only to model.loss = "bpr"'):
         command("train", "drawn.toml")
     assert "add model.loss" not in command("train", "drawn.toml", "model.loss=bpr")
 
@@ -221,9 +221,9 @@ def test_a_saved_model_works_on_the_command_line_and_only_overwrites_another_mod
     assert model.recommend("u1") == rated.recommend("u1")
     assert f"item {model.recommend('u1')[0][0]}\n" in command("predict", "shop", "--user", "u1")
     Path("shop/mine.txt").touch()
-    with pytest.raises(hm.Error, match="holds something else"):
+    with pytest.raises(hm.Error, match="is not just a saved model"):
         rated.save("shop")
-    with pytest.raises(hm.Error, match="kind mf, which is no Word2Vec"):
+    with pytest.raises(hm.Error, match="kind mf, which Word2Vec cannot load"):
         hm.Word2Vec.load("shop")
     folder = model.run_.path
     del model
@@ -232,7 +232,7 @@ def test_a_saved_model_works_on_the_command_line_and_only_overwrites_another_mod
 
 
 @pytest.mark.parametrize("wrong, said", [
-    (lambda r: r.fit(RATINGS.assign(day=1)), "choose those of user, item, rating"),
+    (lambda r: r.fit(RATINGS.assign(day=1)), "select the columns for user, item, rating"),
     (lambda r: r.fit(RATINGS, columns=["who", "wat"]), "no column 'wat'"),
     (lambda r: r.fit(RATINGS[:0]), "no rows"),
     (lambda r: r.fit(pa.table({"u": ["a", None], "i": [1, 2]})), "row 1: an id is missing"),
@@ -247,9 +247,9 @@ def test_a_saved_model_works_on_the_command_line_and_only_overwrites_another_mod
     (lambda r: r.fit(CLICKS, weights=np.zeros(len(CLICKS))), "all `weights` are zero"),
     (lambda r: r.fit(CLICKS.assign(times=0), weights="times"), "all `weights` are zero"),
     (lambda r: r.fold_in([("new", 1)]), "need a rating"),
-    (lambda r: r.score([("u1", 1)]), "nothing can be measured"),
+    (lambda r: r.score([("u1", 1)]), "nothing can be evaluated"),
     (lambda r: Recommender(factors=0).fit(CLICKS), "`factors`"),
-    (lambda r: Recommender(loss="bpr").fit(RATINGS), "is for clicks"),
+    (lambda r: Recommender(loss="bpr").fit(RATINGS), "`loss` applies only to clicks"),
     (lambda r: Recommender(loss="warp").fit(CLICKS), '"squared" or "bpr"'),
     (lambda r: Recommender(regularization=-1).fit(CLICKS), "at least 0"),
     (lambda r: Recommender(learning_rate=2).fit(CLICKS), "at most 1.9"),

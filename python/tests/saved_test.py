@@ -66,7 +66,7 @@ def test_a_damaged_estimator_json_is_rejected(saved, text):
 
 
 def test_neither_a_setting_nor_a_path_is_interpreted_as_a_command_line_option():
-    with pytest.raises(hm.Error, match="no name of a setting"):
+    with pytest.raises(hm.Error, match="not the name of a setting"):
         Recommender(nodes=2, settings={"--ssh": "touch ran"}).fit(CLICKS)
     CLICKS.to_csv("--help", index=False)
     assert Recommender(epochs=1).fit("--help").recommend(1)

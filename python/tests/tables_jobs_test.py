@@ -108,7 +108,7 @@ def test_nodes_with_different_tables_raise_an_error():
             raise
     """), nodes=2)
     assert job.wait() == 1
-    assert any("another model" in path.read_text() for path in Path().glob("error-*"))
+    assert any("a different model" in path.read_text() for path in Path().glob("error-*"))
 
 
 def test_each_node_starts_from_its_part_of_pretrained_vectors():

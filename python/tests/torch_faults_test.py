@@ -95,7 +95,7 @@ def test_a_node_that_runs_out_of_memory_reports_it_and_the_other_finishes(alone)
     assert outcome() == (*alone, 1)
 
 
-@pytest.mark.parametrize("plan, cause", [("another_model", "another model"),
+@pytest.mark.parametrize("plan, cause", [("another_model", "a different model"),
                                          ("exception", "a mistake in the program")])
 def test_an_error_in_the_program_fails_the_job_and_its_cause_is_reported(plan, cause):
     code, output = launch(2, plan)

@@ -129,7 +129,7 @@ def test_outputs_that_are_too_large_to_share_give_the_same_metrics(monkeypatch):
     shared = program.without_times(trainer.evaluate())
     monkeypatch.setattr(collectives, "MAX_EXCHANGED_BYTES", 1000)
     assert program.without_times(trainer.evaluate()) == shared
-    with pytest.raises(hemiola.Error, match="one training"):
+    with pytest.raises(hemiola.Error, match="only once in a process"):
         trainer.train()
     trainer.run.finish()
 

@@ -27,7 +27,7 @@ def test_words_of_a_topic_are_near_and_gensim_agrees():
         dict(model.to_gensim().most_similar(*query, topn=9)), abs=1e-5)
     assert model.score([("A1", "A2", 9), ("A1", "b2", 1), ("A1", "?", 5)]) == pytest.approx(1)
     assert model.most_similar(model["A1"])[0] == ("A1", pytest.approx(1))
-    with pytest.raises(hm.Error, match="does not have 'z'"):
+    with pytest.raises(hm.Error, match="'z' is not in the vocabulary"):
         model.most_similar("z")
 
 

@@ -32,7 +32,8 @@ def test_unknown_section(hemiola):
 def test_wrong_type_and_wrong_range(hemiola):
     job = hemiola.write("a.toml", '[train]\nepochs = "many"\n')
     assert hemiola.refused("train", job) == (
-        f'`train.epochs` in {job}:2 is the text "many", but must be a whole number from 0 to 1e+06')
+        f'`train.epochs` in {job}:2 is the string "many", but must be a whole number from 0 '
+        'to 1e+06')
     assert "must be a whole number from 1 to 4096" in hemiola.refused(
         "train", hemiola.job, "--nodes", "5000")
     assert "train.learning_rate" in hemiola.refused("train", hemiola.job, "train.learning_rate=-1")
@@ -53,18 +54,18 @@ def test_invalid_settings_of_an_averaging_scheme_are_explained(hemiola):
     message = hemiola.refused("train", hemiola.job, "sync.scheme=groups(4, 5)")
     assert message.endswith("write groups(M) or groups(M, S) with 1 < S <= M, or groups")
     message = hemiola.refused("train", hemiola.job, "sync.scheme=gossip", "sync.placement=intent")
-    assert message == ('`sync.placement` in the command line is only for sync.scheme = "shared", '
-                    '"bsp", "ssp", "essp" or "async", but that is "gossip"; leave it out')
+    assert message == ('`sync.placement` in the command line applies only to sync.scheme = '
+                       '"shared", "bsp", "ssp", "essp" or "async", not "gossip"; remove it')
     message = hemiola.refused("train", hemiola.job, "sync.scheme=gossip",
                               "sync.topology=file(edges)", "--nodes", "2")
-    assert "cannot read edges, which sync.topology names" in message
+    assert "cannot read edges, the file named in sync.topology" in message
 
 
 def test_an_unsuitable_codec_is_rejected_with_the_reason_or_the_valid_choices(hemiola):
     message = hemiola.refused("train", hemiola.job, "sync.compress=bf16")
     assert 'sync.scheme = "shared" has only one node' in message
     message = hemiola.refused("train", hemiola.job, "sync.compress=topk(0.1)", "--nodes", "2")
-    assert "none, bf16, quantise(2), quantise(4) or quantise(8), not as" in message
+    assert 'none, bf16, quantise(2), quantise(4) or quantise(8), not "' in message
 
 
 def test_an_unknown_placement_or_sampling_is_rejected_with_the_valid_choices(hemiola):
@@ -257,7 +258,7 @@ def test_port_in_use(hemiola):
 def test_node_that_never_arrives(hemiola):
     message = hemiola.refused("train", hemiola.job, "cluster.join_timeout_s=1", "--quiet",
                               env=torchrun_env(0, 2, free_port()), status=75)
-    assert "node 1 never arrived" in message
+    assert "node 1 did not join" in message
 
 
 def test_a_missing_launcher_variable_is_named(hemiola):

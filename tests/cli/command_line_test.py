@@ -29,7 +29,7 @@ def test_a_run_shows_its_settings_its_epochs_its_quality_and_where_the_summary_i
     assert lines[1] == "[data]    examples = 60000  users = 400  items = 300"
     epochs = [line for line in lines if line.startswith("epoch ")]
     assert len(epochs) == 4 and "rmse" in epochs[-1]
-    assert lines[-6].startswith("result:  mf under shared") and "rmse" in lines[-6]
+    assert lines[-6].startswith("result:  mf, scheme: shared") and "rmse" in lines[-6]
     assert lines[-4] == "summary: runs/job/1/summary.json"
     assert lines[-3].startswith("model:   runs/job/1/model  ")
     assert lines[-2].startswith("verdict: ")
@@ -404,8 +404,8 @@ def test_a_simulated_node_can_be_killed_and_restarted(hemiola):
     survived = json.loads(done.stdout)["survived"]
     assert (survived["nodes_lost"], survived["nodes_joined"]) == (1, 1)
     assert "the nodes are 0 to 2" in hemiola.refused(*sim, "--kill=3:1s")
-    assert "alive then" in hemiola.refused(*sim, "--kill=1:2s", "--restart=1:1s")
-    assert "for example 3:2s" in hemiola.run(*sim, "--kill=1").stderr
+    assert "already running at that time" in hemiola.refused(*sim, "--kill=1:2s", "--restart=1:1s")
+    assert "such as 3:2s" in hemiola.run(*sim, "--kill=1").stderr
     assert hemiola.run(*sim, *(f"--kill={node}:1s" for node in range(3))).returncode == 1
 
 

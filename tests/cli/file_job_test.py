@@ -74,8 +74,9 @@ def test_a_csv_table_is_trained_on_without_any_settings(hemiola):
     hemiola.write("houses.csv", "\n".join(lines))
     done = hemiola.run("train", "houses.csv")
     assert done.returncode == 0, done.stderr
-    assert done.stdout.startswith("houses.csv holds a table; learns sold from the other 3 columns "
-                                  "without id; data.columns.label names another column\n")
+    assert done.stdout.startswith(
+        "houses.csv holds a table; predicting sold from the other 3 columns without id; "
+        "set data.columns.label to predict another column\n")
     assert "; the label is sold, yes against no; without id\n" in done.stdout
     assert hemiola.summary("runs/houses")["final"]["metrics"]["auc"] > 0.85
 
@@ -92,10 +93,10 @@ def test_json_lines_and_german_csv_files_are_read_without_conversion(hemiola):
     done = hemiola.run("train", "parts", "data.columns.user=who")
     assert done.returncode == 0, done.stderr
     assert done.stdout.startswith("parts holds ratings: who, asin, overall\n"
-                                  "leaves out parts/README.md\n")
+                                  "ignoring parts/README.md\n")
     assert "; 60 users, 40 items\n" in done.stdout
     hemiola.write("one.json", json.dumps([{"user": "ann"}]))
-    assert "has no object on each line" in hemiola.refused("train", "one.json")
+    assert "does not have one object per line" in hemiola.refused("train", "one.json")
     with (hemiola.folder / "parts/1.jsonl").open("a") as file:
         file.write('{"who": "ann", "asin"}\n')
     message = hemiola.refused("train", "parts", "data.columns.user=who", "--quiet")
@@ -106,7 +107,7 @@ def test_json_lines_and_german_csv_files_are_read_without_conversion(hemiola):
                                                   for x in range(400)))
     done = hemiola.run("train", "preise.csv")
     assert done.returncode == 0, done.stderr
-    assert "learns b from the other column" in done.stdout
+    assert "predicting b from the other column" in done.stdout
     assert hemiola.summary("runs/preise")["final"]["metrics"]["rmse"] < 20
     hemiola.write("kauf.csv", "kunde;artikel\n" + "".join(f"{u};{i}\n" for u, i, _ in rows))
     done = hemiola.run("train", "kauf.csv")
@@ -121,7 +122,8 @@ def test_a_pipe_is_refused_because_data_are_read_more_than_once(hemiola):
 
 def test_an_unrecognised_or_missing_file_is_reported_in_one_sentence(hemiola):
     hemiola.write("sizes", "3430\n6906\n353160\n")
-    assert hemiola.refused("train", "sizes").startswith("sizes holds neither ratings, triples, ")
+    assert hemiola.refused("train", "sizes").startswith(
+        "sizes does not look like ratings, triples, ")
     assert "No such file" in hemiola.refused("train", "none.csv")
 
 

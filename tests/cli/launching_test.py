@@ -337,7 +337,8 @@ def test_a_host_that_ssh_cannot_reach_is_named(hemiola):
     stderr = hemiola.run("train", hemiola.job, "--hosts=localhost", "--nodes=2", "--ssh",
                          false).stderr
     assert "hemiola: node 0 on localhost ended with status 1" in stderr, stderr
-    assert "is no value for --hosts" in hemiola.refused("train", hemiola.job, "--hosts=a,-oX=y")
+    assert "is not a valid value for --hosts" in hemiola.refused(
+        "train", hemiola.job, "--hosts=a,-oX=y")
 
 
 # ---- Kubernetes
@@ -486,7 +487,7 @@ def test_a_leader_that_was_frozen_until_the_job_ended_does_not_continue_alone(he
         assert summary["survived"]["nodes_lost"] == 1, stderr
         nodes[0].send_signal(signal.SIGCONT)
         stderr = nodes[0].communicate(timeout=20)[1]
-        assert "the job has ended while node 0 was away" in stderr, stderr
+        assert "the job ended while node 0 was absent" in stderr, stderr
         assert hemiola.summary() == summary
     finally:
         for node in nodes:

@@ -72,7 +72,7 @@ def test_the_other_nodes_wait_for_a_node_that_loads_its_data_slowly(cluster, slo
     cluster.start()
     # There is one warning a second, so five of them outlast the timeout for joining.
     wait_until(lambda: len(cluster.runners[0].events("log")) >= 5, while_running=cluster.nodes)
-    assert f"for node {slow}, which still reads its data" in cluster.stderr(0)
+    assert f"for node {slow}, which is still loading its data" in cluster.stderr(0)
     file.feed()
     assert cluster.exit_codes() == [0, 0], cluster.stderr(0) + cluster.stderr(1)
 
@@ -94,7 +94,7 @@ def test_nodes_with_different_data_report_the_mismatch_and_fail(cluster):
     cluster.start()
     assert cluster.exit_codes() == [1, 1]
     for rank in range(2):
-        assert "node 1 has read other data than node 0: " in cluster.stderr(rank), \
+        assert "node 1 has loaded different data from node 0: " in cluster.stderr(rank), \
             cluster.stderr(rank)
 
 

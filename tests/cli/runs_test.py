@@ -124,7 +124,7 @@ def test_a_run_with_the_same_number_on_another_machine_is_not_overwritten(hemiol
 def test_a_folder_that_has_a_run_is_refused_unless_that_run_is_resumed(hemiola):
     hemiola.train("--out", "mine", "--quiet")
     before = content(hemiola.folder / "mine")
-    occupied = ("there is a run in mine already: continue it with `train --resume`, or name "
+    occupied = ("there is a run in mine already: continue it with `train --resume`, or choose "
                 "another folder with --out")
     assert hemiola.refused("train", hemiola.job, "--out", "mine") == occupied
     assert hemiola.refused("sim", hemiola.job, "--out", "mine", *SIM) == occupied
@@ -175,8 +175,8 @@ def test_a_live_run_is_not_resumed_or_deleted_and_is_the_one_that_nodes_join(hem
         wait_until(lambda: len(nodes_of(run.pid)) == 3, while_running=[run])
         listed = hemiola.run("runs").stdout.splitlines()
         assert [line.split()[0] for line in listed] == ["job/2", "job/1"]
-        assert "alive, epoch " in listed[0] and "epoch 4: loss " in listed[1]
-        refusal = "the run in runs/job/2 is alive: wait until it has ended, or stop it"
+        assert "running, epoch " in listed[0] and "epoch 4: loss " in listed[1]
+        refusal = "the run in runs/job/2 is still running: wait until it has ended, or stop it"
         assert hemiola.refused("runs", "--delete", "job/2") == refusal
         assert hemiola.refused("train", hemiola.job, "--resume", "job/2") == refusal
         assert "name one, for example job/2" in hemiola.refused("runs", "--delete", "job")
@@ -217,7 +217,7 @@ def test_files_of_the_user_in_a_run_folder_are_kept(hemiola):
         (hemiola.folder / path).parent.mkdir()
         hemiola.write(path, "mine")
     done = hemiola.run("train", ratings, "--out", ".", "-q")
-    assert done.returncode == 0 and "is yours and stays" in done.stderr
+    assert done.returncode == 0 and "was not written by Hemiola and is kept" in done.stderr
     assert hemiola.run("export", ".", "--to", "csv").returncode == 0
     assert hemiola.run("runs", "--delete", ".").returncode == 0
     assert sorted(content(hemiola.folder)) == sorted(["job.toml", "ratings.csv", *user_files])

@@ -52,7 +52,7 @@ def test_the_output_lists_each_improving_trial_and_ends_with_the_next_command(he
         done = hemiola.run("tune", job_file, "--time", "2s")
         assert done.returncode == 0, done.stderr
         lines = done.stdout.splitlines()
-        assert "tries train.learning_rate, model.l2" in lines  # the job file fixes model.dim
+        assert "tuning train.learning_rate, model.l2" in lines  # the job file fixes model.dim
         trials = [float(line.split()[3]) for line in lines if line.startswith("trial ")]
         assert trials == sorted(trials, reverse=True)
         assert lines[-3].startswith("result:  rmse ")
@@ -78,11 +78,11 @@ def test_a_signal_ends_the_search_and_the_best_settings_are_kept(hemiola):
 def test_impossible_searches_are_refused(hemiola):
     write_ratings(hemiola)
     assert hemiola.refused("tune", "books.csv", "--time", "10") == (
-        "`10` is no value for --time; write for example 10m")
+        "`10` is not a valid value for --time; expected a value such as 10m")
     assert hemiola.refused("tune", "books.csv", "train.learning_rate=1", "model.l2=1", "model.dim=2"
                            ) == ("there is nothing to tune, because the job sets "
                                  "train.learning_rate and model.l2 and model.dim; "
-                                 "leave out what to search")
+                                 "remove the settings that should be tuned")
     assert "data.hold_out" in hemiola.refused("tune", "books.csv", "data.hold_out=0")
     assert "--time" in hemiola.refused("tune", "books.csv", "--time", "0s")
     assert "train.rte" in hemiola.refused("tune", "books.csv", "train.rte=1")

@@ -78,7 +78,7 @@ def interrupt_run(hemiola, args, share, signum=signal.SIGINT):
                           (4, signal.SIGTERM, 0), (1, signal.SIGUSR1, 0.06)])
 def test_a_resumed_run_with_tables_does_not_repeat_finished_blocks(hemiola, nodes, signum, share):
     args = [*COUNT, "sync.scheme=ssp(2)", f"--nodes={nodes}"]
-    assert "--resume goes on from there" in interrupt_run(hemiola, args, share, signum)
+    assert "--resume continues from there" in interrupt_run(hemiola, args, share, signum)
     hemiola.train(*args, "--resume")
     assert hemiola.summary()["final"]["metrics"] == {"missing": 0, "repeated": 0}
 
@@ -105,7 +105,7 @@ def test_strict_runs_resume_from_the_last_full_epoch_and_are_bit_identical(hemio
     hemiola.train(*args, "--out", "whole")
     # Stop the run in its first epoch, and then again after an epoch that has no checkpoint yet.
     run = hemiola.start("train", hemiola.job, *args, *SLOW_STEPS, "train.time=0.2 s")
-    assert "--resume does that part again, which took" in wait_for_exit(run, 130)
+    assert "--resume repeats that part, which took" in wait_for_exit(run, 130)
     run = hemiola.start("train", hemiola.job, *args, "--resume", "--stall-chance=1",
                         "--stall=10ms", EVENTS)
     hemiola.wait_for_event(run, "progress", lambda event: event["epoch"] >= 2)
@@ -144,14 +144,15 @@ def test_with_resume_auto_the_same_command_starts_and_continues_a_run(hemiola):
     assert codes[0] == 130 and codes[-1] == 0
     assert hemiola.run_folder().name == "1"
     assert hemiola.summary()["final"]["metrics"] == {"missing": 0, "repeated": 0}
-    assert "is no time; write" in hemiola.refused("train", hemiola.job, "train.time=soon")
+    assert "is not a valid duration; use" in hemiola.refused(
+        "train", hemiola.job, "train.time=soon")
 
 
 def test_an_unfinished_epoch_restarts_if_the_resumed_run_has_different_blocks(hemiola):
     interrupt_run(hemiola, ["train.batch_size=64", "--nodes=4"], 0.12)
     assert newest_checkpoint(hemiola)["progress"]["done"]
     done = hemiola.train("train.batch_size=64", "--nodes=2", "--resume")
-    assert "the unfinished epoch begins again" in done.stdout
+    assert "the unfinished epoch restarts" in done.stdout
     assert hemiola.summary()["samples"] == 4 * 54_000
 
 
@@ -227,7 +228,7 @@ def test_a_full_disk_fails_a_checkpoint_but_not_the_run(hemiola, disk):
 def test_older_checkpoints_are_deleted_to_make_room_for_the_model(hemiola, disk):
     run = start_and_fill_disk(hemiola, disk, "checkpoint.every=1 epoch", "checkpoint.keep=99")
     output = wait_for_exit(run, 0)
-    assert "No space left on device" in output and "is deleted to make room" in output, output
+    assert "No space left on device" in output and "was deleted to free space" in output, output
     assert len(hemiola.summary("disk/run")["epochs"]) == 20 and \
         newest_checkpoint(hemiola, "disk/run")
     assert hemiola.run("inspect", "disk/run/model").returncode == 0
@@ -297,7 +298,8 @@ def test_a_stalling_node_is_reported_with_the_waiting_nodes_and_their_waiting_ti
             time.sleep(0.8)
             os.kill(slow, signal.SIGCONT)
             time.sleep(0.2)
-            return re.search(r"node 2 holds the job up: nodes 0 and 1 waited \d+ % of the last",
+            return re.search(r"node 2 is slowing the job down: "
+                             r"nodes 0 and 1 waited \d+ % of the last",
                              log.read_text())
 
         wait_until(stall_and_see_report, while_running=[run])

@@ -92,7 +92,7 @@ def test_training_continues_while_etcd_members_and_nodes_fail(hemiola, etcd):
         kill_and_await_replacement(run, nodes_of(run.pid)[2])
         stderr = run.communicate(timeout=300)[1]
         assert run.returncode == 0, stderr
-        assert "the membership store does not answer" in stderr, stderr
+        assert "the membership store is not responding" in stderr, stderr
         summary = hemiola.summary("runs/count")
         assert summary["survived"]["nodes_lost"] == 2, stderr
         assert summary["samples"] == 40_000 * epochs

@@ -103,8 +103,8 @@ def test_a_node_cut_off_from_the_leader_exits_and_the_others_continue(hemiola, n
         cluster.await_epochs(5)
         set_link(2, "down")
         stderr, status = cluster.wait_for_exit(2, seconds=15)
-        assert status != 0 and "node 0 was lost: node 0 is silent for" in stderr, stderr
-        assert "it kept the membership" in stderr, stderr
+        assert status != 0 and "node 0 was lost: node 0 has been silent for" in stderr, stderr
+        assert "it stored the membership" in stderr, stderr
         stderr, status = cluster.wait_for_exit(0, seconds=120)
         assert status == 0, stderr
         summary = hemiola.summary("out0")

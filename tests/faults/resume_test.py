@@ -179,7 +179,7 @@ negatives = 20
     hemiola.write("facts.txt", "".join(facts))
     hemiola.write("old.txt", "".join(f for f in facts if "new" not in f))
     done = hemiola.train(*settings, *changes, "train.epochs=31", "--resume")
-    assert "resumes with 20 new entities\n" in done.stdout
+    assert "resuming with 20 new entities\n" in done.stdout
     assert "; 1 entities are not in the training set\n" in done.stdout
     assert hemiola.summary()["final"]["metrics"]["mrr"] > 0.9 * mrr_before > 0.5
 
@@ -207,7 +207,7 @@ dim = 4
     rng.shuffle(old)
     hemiola.write("ratings.txt", "".join(old + new_ratings))
     done = hemiola.train(*settings, *changes, "train.epochs=31", "--resume")
-    assert "resumes with 20 new users\n" in done.stdout
+    assert "resuming with 20 new users\n" in done.stdout
     assert rmse_of(hemiola.summary()) < 1.1 * rmse_before < 0.8
 
 
@@ -232,7 +232,7 @@ def test_a_complete_run_resumes_on_new_ratings_and_keeps_its_earlier_users(hemio
         stdout = train(rated[half:] if nodes == "1" else rated[half:-50], "--resume",
                        "--nodes", nodes)
         assert ("; the run was complete, so its epochs begin again on these data\n" in stdout)
-        assert " users of the earlier model occur in no rating" in stdout
+        assert " users of the earlier model do not occur in any rating" in stdout
         assert len(hemiola.summary("runs/shop")["epochs"]) == 30
         assert rmse_of(hemiola.summary("runs/shop")) < 0.3
         # User u3 has no ratings in the new data, but keeps about the same prediction.
@@ -358,16 +358,16 @@ def test_inspect_describes_a_run_and_names_its_damaged_files(hemiola):
     hemiola.train("--nodes", "2", "checkpoint.every=2 epochs")
     done = hemiola.run("inspect", "runs/job")
     assert done.returncode == 0, done.stderr
-    for part in ["  epoch 4, loss ", "2 nodes x 1 worker, 54000 examples an epoch",
+    for part in ["  epoch 4, loss ", "2 nodes x 1 worker, 54000 examples per epoch",
                  "runs/job/1/model\n  job: mf, written 20", "700 x 5"]:
         assert part in done.stdout, done.stdout
-    assert done.stdout.count("whole: all checksums are right") >= 2
+    assert done.stdout.count("intact: all checksums match") >= 2
     shard = largest_shard(hemiola.folder / "runs/job/1/model")
     damage_values(shard)
     for run in ["job", "job/1", "runs/job", "runs/job/latest", "runs/job/1/model/"]:
         done = hemiola.run("inspect", run)
         assert done.returncode == 1
-        assert (f"NOT GOOD: runs/job/1/model/{shard.name} is damaged: its checksum "
+        assert (f"INVALID: runs/job/1/model/{shard.name} is damaged: its checksum "
                 "differs from the manifest") in done.stdout
     flip_bit(checkpoints_of(hemiola, "runs/job")[-1] / "manifest.json", 200)
     done = hemiola.run("inspect", str(checkpoints_of(hemiola, "runs/job")[-1]))
@@ -390,7 +390,7 @@ def test_damaged_checkpoints_are_named_and_the_one_before_them_is_used(hemiola):
     shard.write_bytes(shard.read_bytes()[:-100])
     (four / "manifest.json").unlink()
     done = hemiola.train(*args, "--resume")
-    for part in ["a checkpoint is not used: runs/job/1/checkpoints/"
+    for part in ["skipping a checkpoint: runs/job/1/checkpoints/"
                  f"{two.name}/factors.0.safetensors is damaged: its checksum",
                  f"{three.name}/factors.1.safetensors is damaged: it has",
                  f"{four.name} is incomplete: it has no manifest.json"]:
@@ -403,7 +403,7 @@ def test_damaged_checkpoints_are_named_and_the_one_before_them_is_used(hemiola):
     assert names[0] == one.name and names[1] == "ckpt-000005" and len(names) <= 4
     for path in checkpoints_of(hemiola, "runs/job"):
         (path / "manifest.json").unlink()
-    assert "no checkpoint is whole" in hemiola.run(
+    assert "there is no intact checkpoint" in hemiola.run(
         "train", hemiola.job, *args, "--resume").stderr
 
 

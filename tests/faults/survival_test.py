@@ -88,8 +88,8 @@ def test_a_frozen_node_is_dropped_and_learns_of_it_when_it_resumes(hemiola):
         assert time.monotonic() - frozen_at < time_limit(8)  # 2 s of silence, then two epochs
         os.kill(frozen, signal.SIGCONT)
         stderr, _ = finish(hemiola, run)
-        assert "node 1 is silent for" in stderr, stderr
-        assert "node 1 was dropped from the job while it did not answer" in stderr, stderr
+        assert "node 1 has been silent for" in stderr, stderr
+        assert "node 1 was removed from the job while it was not responding" in stderr, stderr
     finally:
         if frozen:
             try:
@@ -176,7 +176,7 @@ def test_a_run_continues_while_nodes_leave_and_join(hemiola, scheme):
                                "--out", "calm")
     try:
         wait_until(lambda: hemiola.epochs_done() >= 2)
-        assert "node 1 is asked to leave" in run_on_job(hemiola, "leave", "--node", "1")
+        assert "asked node 1 to leave" in run_on_job(hemiola, "leave", "--node", "1")
         hemiola.wait_for_nodes(run, nodes=3, nodes_left=1)
         wait_until(lambda: len(nodes_of(run.pid)) == 3)
         wait_until(lambda: hemiola.epochs_done() >= 10)
@@ -236,7 +236,7 @@ def test_at_min_nodes_a_leave_is_refused_and_sigterm_ends_the_run_gracefully(hem
         stderr = run.communicate(timeout=30)[1]
         assert run.returncode == 130, stderr
         assert hemiola.summary()["ended_early"]
-        assert "no run of the job `job` is alive" in hemiola.refused("join", "job.toml")
+        assert "no run of the job `job` is in progress" in hemiola.refused("join", "job.toml")
     finally:
         kill_and_wait(run)
 
@@ -301,7 +301,7 @@ def test_a_worker_that_throws_ends_only_its_own_node(hemiola, node):
                         f"--throw={node}:60")
     try:
         stderr, summary = finish(hemiola, run, FEW_EPOCHS)
-        assert (f"node {node}, worker {node}: step 60 throws, as --throw asks; "
+        assert (f"node {node}, worker {node}: step 60 throws because of --throw; "
                 "it is not restarted") in stderr
         assert "failed" in stderr and "Traceback" not in stderr, stderr
         assert summary["survived"]["nodes_lost"] == 1, stderr
@@ -417,7 +417,7 @@ def test_rows_lost_after_the_last_epoch_are_reported_and_worsen_the_final_metric
         if summary["epochs"][-1]["metrics"] == fault_free["epochs"][-1]["metrics"]:
             break
     assert summary["survived"]["rows_lost"] > 0
-    assert "are from older copies, and may lack what lost nodes added" in done.stderr
+    assert "were restored from older copies, and may lack later updates" in done.stderr
     assert summary["final"]["metrics"]["rmse"] > fault_free["final"]["metrics"]["rmse"]
 
 

@@ -202,7 +202,7 @@ def test_the_safetensors_and_gensim_packages_can_read_the_exports(trained):
 def test_export_rejects_invalid_arguments(trained):
     refused = trained.refused
     assert refused("export", "runs/none", "--to", "npy") == "there is no folder runs/none"
-    assert refused("export", "runs/job", "--to", "xml").startswith("--to knows npy, csv, ")
+    assert refused("export", "runs/job", "--to", "xml").startswith("--to must be npy, csv, ")
     assert refused("export", "runs/job", "--to", "npy", "--table", "factor") == (
         "there is no table `factor` in runs/job/1/model: did you mean `factors`?")
     assert refused("export", "runs/job", "--to", "npy", "--out", "/dev/null/x").startswith(
@@ -231,6 +231,6 @@ def test_a_damaged_model_is_refused_in_one_sentence(trained):
     assert "is damaged: it has 100 bytes, but the manifest says" in error_after_damage(
         trained, shard, lambda p: p.write_bytes(b"\xff" * 100))
     assert error_after_damage(trained, "manifest.json", lambda p: p.write_text("{")) == (
-        "damaged/model/manifest.json is no manifest: expected a key in quotes, at byte 1")
+        "damaged/model/manifest.json is not a valid manifest: expected a key in quotes, at byte 1")
     assert "there is no saved model in damaged" in error_after_damage(
         trained, "manifest.json", os.remove)

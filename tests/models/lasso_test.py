@@ -120,7 +120,7 @@ def test_the_columns_of_a_table_are_selected_by_name(hemiola):
 
 def train_file(hemiola, *words):
     done = hemiola.run("train", *words, "model.kind=lasso", "data.hold_out=0")
-    assert done.returncode == 0 and "still move" not in done.stderr, done.stderr
+    assert done.returncode == 0 and "have not converged" not in done.stderr, done.stderr
 
 
 def test_a_numeric_column_has_one_unscaled_weight_and_a_missing_value_is_its_mean(hemiola):

@@ -147,15 +147,16 @@ def test_predict_rejects_invalid_arguments(trained):
     def refused(*words):
         return trained.refused("predict", "runs/job", *words)
 
-    assert refused().startswith("say what to predict: --near NAME")
-    assert refused("--near", "7").startswith("`7` is no row of table `factors`: its rows are `user")
-    assert refused("--near", "item 7", "--user", "3").startswith("ask one question at a time")
+    assert refused().startswith("specify what to predict: --near NAME")
+    assert refused("--near", "7").startswith(
+        "`7` is not a row of table `factors`: its rows are `user")
+    assert refused("--near", "item 7", "--user", "3").startswith("give only one kind of query")
     assert refused("--item", "3") == "--item needs --user too"
     assert refused("--head", "a", "--relation", "b") == (
         "--head, --relation and --tail need a model of kind kge, but runs/job/1/model holds one of "
         "kind mf")
     assert refused("--user", "3", "--table", "factors") == (
-        "--table goes with --near and --analogy only")
+        "--table can only be used with --near or --analogy")
     assert "--top" in trained.refused("predict", "runs/job", "--near", "user 1", "--top", "0",
                                       status=2)
 
@@ -256,7 +257,7 @@ def test_exports_of_named_rows_include_the_names(nations):
 def test_an_unknown_name_is_reported_with_similar_names(nations):
     for typed in ["usb", "USA"]:
         assert nations.refused("predict", "runs/job", "--near", typed) == (
-            f"no row of table `entities` is called `{typed}`; near it are `usa`")
+            f"no row of table `entities` is called `{typed}`; similar names: `usa`")
     near = run_predict(nations, "--near", "-", "--top", "1", lines="usa\nnowhere\nuk\n")
     assert near.returncode == 1 and near.stderr.count("\n") == 1
     assert [line for line in near.stdout.splitlines() if not line.startswith(" ")] == ["usa", "uk"]
@@ -393,7 +394,7 @@ def test_a_file_without_a_rating_column_is_scored_too(hemiola):
     assert done.returncode == 0, done.stderr
     heading, liked, disliked, unknown = done.stdout.splitlines()
     assert heading == "rating" and float(liked) > float(unknown) > float(disliked)
-    assert done.stderr == ("the baseline prediction for 1 line of new.csv; the first: "
+    assert done.stderr == ("used the baseline prediction for 1 line of new.csv; first case: "
                            "no user bob in the training data\n")
     hemiola.write("new.csv", "film,reviewer\nfilm 3\n")
     assert hemiola.refused("predict", "runs/job", "--input", "new.csv") == (
@@ -407,7 +408,7 @@ def test_labels_that_the_model_does_not_have_are_reported(hemiola):
     assert hemiola.run("train", "train.svm", "--quiet").returncode == 0
     done = run_predict(hemiola, "--input", "new.svm", run="runs/train")
     assert done.stderr.splitlines()[1] == (
-        "not measured: 500 lines of new.svm, with labels that are none of the model's: 2")
+        "not evaluated: 500 lines of new.svm, with labels that are unknown to the model: 2")
 
 
 def test_a_table_with_three_classes_is_learnt_and_classes_are_predicted_by_name(hemiola):
@@ -432,12 +433,12 @@ def test_a_table_with_three_classes_is_learnt_and_classes_are_predicted_by_name(
     hemiola.write("new.csv", "\n".join(["length,lake,kind", *new[:9], "", "31,a,eel", *new[9:]]))
     done = run_predict(hemiola, "--input", "new.csv", run="runs/fish")
     assert done.stdout.splitlines()[:11] == [heading, *lines[:9], ""]
-    assert done.stderr == ("not measured: 1 line of new.csv, with labels that are missing or none "
-                           "of the model's\n")
+    assert done.stderr == ("not evaluated: 1 line of new.csv, with labels that are missing or "
+                           "unknown to the model\n")
     hemiola.write("new.csv", "lake,length\nc,31\n")
     done = run_predict(hemiola, "--input", "new.csv", "--json", run="runs/fish")
     assert json.loads(done.stdout)["class"] == "bream"
-    assert done.stderr == ("1 value is not in the training data and counted for nothing; "
+    assert done.stderr == ("1 value is not in the training data and had no effect; "
                            "the first: lake=c\n")
 
 

@@ -83,7 +83,7 @@ def mrr(hemiola, out="runs/job"):
 @pytest.mark.quick
 def test_held_out_triples_are_ranked_highly(circle):
     stdout = circle.train().stdout
-    assert "300 triples to train on, 30 to try settings, 30 to test" in stdout
+    assert "300 triples to train on, 30 to validate, 30 to test" in stdout
     assert "60 entities, 6 relations" in stdout
     assert mrr(circle) > 0.9
 
@@ -156,7 +156,7 @@ def test_a_graph_is_learnt_in_the_simulator_too(circle):
 @pytest.mark.quick
 def test_words_of_the_same_topic_get_similar_vectors(topics, nodes, placement):
     stdout = topics.train("--nodes", nodes, f"sync.placement={placement}").stdout
-    assert "48 k words to train on" in stdout and "80 different ones, 200 pairs of topics" in stdout
+    assert "48 k words to train on" in stdout and "80 distinct words, 200 pairs of topics" in stdout
     assert topics.summary()["final"]["metrics"]["topics"] > 0.5
 
 

@@ -431,7 +431,7 @@ TEST(Swarm, An_exception_may_end_the_job_only_if_no_other_member_is_left) {
     if (is_last_member) membership.members.pop_back();
     watch.handle_notice(watch.latest_process(NodeId{0}), MembershipChanged{membership});
     watch.handle_notice(watch.latest_process(NodeId{0}),
-                        JobOver{false, "step 2 throws, as --throw asks"});
+                        JobOver{false, "step 2 throws because of --throw"});
     EXPECT_EQ(watch.error().empty(), is_last_member) << watch.error();
     EXPECT_EQ(watch.given_up(), is_last_member);
   }

@@ -65,7 +65,8 @@ bool CacheLock::wait(const std::string& holder_action, const OnProgress& on_prog
     previous_cpu_time = activity.cpu_time;
     if (polls == kPollsBeforeReport && on_progress) on_progress("waiting for " + holder_text);
     if (idle >= kMaxIdlePolls) {
-      if (on_progress) on_progress("no longer waiting for " + holder_text + ": it is stopped");
+      if (on_progress)
+        on_progress("no longer waiting for " + holder_text + ": it is making no progress");
       return false;
     }
     ::usleep(kPollUs);

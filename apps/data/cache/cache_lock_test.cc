@@ -29,8 +29,8 @@ TEST(CacheLock, A_process_gives_up_waiting_if_the_holder_is_stopped) {
                }).held());
   const std::string waiting =
       "waiting for process " + std::to_string(holder) + ", which packs a.csv";
-  EXPECT_EQ(messages,
-            (std::vector<std::string>{waiting, "no longer " + waiting + ": it is stopped"}));
+  EXPECT_EQ(messages, (std::vector<std::string>{
+                          waiting, "no longer " + waiting + ": it is making no progress"}));
   ::kill(holder, SIGKILL);
   ::waitpid(holder, nullptr, 0);
   EXPECT_TRUE(CacheLock(path, "packs a.csv", {}).held());

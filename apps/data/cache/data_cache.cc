@@ -179,7 +179,7 @@ class CacheMapper final : public DataFields {
     return *found;
   }
   [[noreturn]] void fail(const std::string& name) const {
-    throw Error(folder_ + "/" + kCacheManifest + " has no proper `" + name + "`");
+    throw Error(folder_ + "/" + kCacheManifest + " has a missing or invalid field `" + name + "`");
   }
 
   const std::string folder_;

@@ -156,7 +156,7 @@ void RemoteCache::download(const std::string& folder, uint64_t digest, const Run
     }
   } catch (const Error& failure) {
     if (failure.code() != ErrorCode::unavailable) throw;
-    throw Error(fmt::format("this node does not see the data, and {}", failure.what()),
+    throw Error(fmt::format("this node cannot access the data files, and {}", failure.what()),
                 failure.code());
   }
   mark_as_made_here(folder);

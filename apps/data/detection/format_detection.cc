@@ -366,11 +366,12 @@ DetectedFormat detect_file_format(const std::string& path) {
   const std::string_view head = file.head();
   if (head.empty()) throw Error(path + " is empty");
   if (head.find('\0') != head.npos) {
-    throw Error(path + " is no text; a file of images needs a job file, as in examples/");
+    throw Error(path + " is not a text file; image data need a job file (see examples/)");
   }
   const size_t first = head.find_first_not_of(" \t\r\n");
   if (first != head.npos && (head[first] == '{' || head[first] == '[')) {
-    throw Error(path + " is JSON, but has no object on each line; `jq -c '.[]'` writes such lines");
+    throw Error(path +
+                " is JSON, but does not have one object per line; convert it with `jq -c '.[]'`");
   }
   DetectedFormat format = detect_text_format(head);
   // Equal ratings in the first lines prove nothing, because the file may be sorted by rating.
@@ -392,8 +393,8 @@ DetectedFormat detect_ratings_format(const std::string& path, const DetectedForm
     const Columns columns = find_columns(head, rating_roles(), asked, path);
     if (asked.empty() && columns.header_line > 0 && columns.count > 3 && !seen.ambiguous) {
       throw Error(
-          fmt::format("{} has {} columns, and their names do not say which are users and items; "
-                      "name them by data.columns.user and data.columns.item",
+          fmt::format("{} has {} columns, and their names do not identify the user and item "
+                      "columns; set data.columns.user and data.columns.item",
                       path, columns.count));
     }
     format = FirstLines(records_of(head, columns.form), columns, columns, false)

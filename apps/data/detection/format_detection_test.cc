@@ -182,7 +182,7 @@ TEST(FormatDetectionTest, Binary_and_empty_files_are_rejected_but_compressed_tex
   const test::TempFolder folder;
   const std::string path = folder.write("images", std::string("\0\0\x08\x03", 4));
   EXPECT_EQ(test::error_of([&] { detect_file_format(path); }),
-            path + " is no text; a file of images needs a job file, as in examples/");
+            path + " is not a text file; image data need a job file (see examples/)");
   const std::string empty = folder.write("empty", "");
   EXPECT_EQ(test::error_of([&] { detect_file_format(empty); }), empty + " is empty");
   EXPECT_EQ(detect_file_format(folder.write("packed", test::gzip("1 2 3\n"))).content,

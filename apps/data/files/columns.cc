@@ -307,8 +307,8 @@ Columns find_columns(std::string_view head, std::span<const ColumnRole> roles,
     std::vector<std::string> names;
     for (const ColumnRole& r : roles) names.emplace_back(r.name);
     if (std::find(names.begin(), names.end(), asked_role) == names.end()) {
-      throw Error("`data.columns." + asked_role + "` is none of " + path + ", which has " +
-                  words_text(names));
+      throw Error("`data.columns." + asked_role + "` does not apply to " + path +
+                  "; the role must be " + words_text(names));
     }
   }
   Columns columns;

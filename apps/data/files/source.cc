@@ -35,7 +35,7 @@ class PlainFile : public Source {
     struct stat info {};
     if (::fstat(fd_, &info) == 0 && S_ISDIR(info.st_mode)) {
       ::close(fd_);
-      throw Error(path + " is a directory; a file is wanted");
+      throw Error(path + " is a directory, not a file");
     }
   }
   ~PlainFile() override { ::close(fd_); }
@@ -230,7 +230,7 @@ void reject_unsupported_compression(const std::string& path, std::string_view he
   if (begins("\x04\x22\x4D\x18")) tool = "lz4 (unpack it with `lz4 -d`)";
   if (tool) {
     throw Error(path + " is compressed with " + tool +
-                "; plain text, .gz, .zst and .bz2 are read as they are");
+                "; only plain text, .gz, .zst and .bz2 can be read directly");
   }
 }
 
@@ -294,7 +294,8 @@ std::vector<std::string> listed_files(const std::string& list, std::vector<std::
     }
     ::globfree(&found);
     if (files.size() > before) continue;
-    throw MissingFile(folder ? "no file is in " + pattern : "no file matches " + pattern);
+    throw MissingFile(folder ? "there are no data files in " + pattern
+                             : "no file matches " + pattern);
   }
   if (files.empty()) throw Error("`" + list + "` names no file");
   const auto data = std::stable_partition(

@@ -112,7 +112,7 @@ TEST(SourceTest, A_missing_file_and_a_directory_are_reported) {
   EXPECT_EQ(error_of([&] { open_source(missing); }),
             "cannot open " + missing + ": No such file or directory");
   EXPECT_EQ(error_of([&] { open_source(folder.path("")); }),
-            folder.path("") + " is a directory; a file is wanted");
+            folder.path("") + " is a directory, not a file");
 }
 
 TEST(SourceTest, A_list_names_files_and_patterns) {
@@ -135,10 +135,9 @@ TEST(SourceTest, An_unsupported_compression_format_is_named_in_the_error) {
   const std::string xz = folder.write("a.xz", std::string("\xFD"
                                                           "7zXZ\0\0",
                                                           7));
-  EXPECT_EQ(
-      error_of([&] { open_source(xz); }),
-      xz + " is compressed with xz (unpack it with `xz -d`); plain text, .gz, .zst and .bz2 are "
-           "read as they are");
+  EXPECT_EQ(error_of([&] { open_source(xz); }),
+            xz + " is compressed with xz (unpack it with `xz -d`); only plain text, .gz, .zst and "
+                 ".bz2 can be read directly");
 }
 
 }  // namespace

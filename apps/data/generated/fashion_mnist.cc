@@ -25,7 +25,7 @@ void require_fashion_mnist(const std::string& images) {
   std::error_code ignored;
   if (std::filesystem::exists(images, ignored)) return;
   throw Error("Fashion-MNIST is not on this machine (" + images +
-              " is missing); `apt-get install dataset-fashion-mnist` brings it");
+              " is missing); install it with `apt-get install dataset-fashion-mnist`");
 }
 
 FashionMnist read_fashion_mnist() {

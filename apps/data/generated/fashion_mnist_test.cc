@@ -11,8 +11,8 @@ namespace {
 
 TEST(FashionMnist, Missing_files_are_reported_with_the_package_to_install) {
   EXPECT_EQ(test::error_of([] { require_fashion_mnist("/no/such/images"); }),
-            "Fashion-MNIST is not on this machine (/no/such/images is missing); `apt-get install "
-            "dataset-fashion-mnist` brings it");
+            "Fashion-MNIST is not on this machine (/no/such/images is missing); install it with "
+            "`apt-get install dataset-fashion-mnist`");
 }
 
 TEST(SlowFashionMnist, The_data_have_the_published_sizes_and_can_be_written_uncompressed) {

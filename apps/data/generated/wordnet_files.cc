@@ -85,7 +85,7 @@ template <class Parse>
 void each_line(const std::string& path, const char* expected, Parse&& parse) {
   if (!std::filesystem::exists(path)) {
     throw Error("WordNet is not on this machine (" + path +
-                " is missing); `apt-get install wordnet-base` brings it");
+                " is missing); install it with `apt-get install wordnet-base`");
   }
   Chunks file(path);
   TextBuffer chunk;
@@ -189,7 +189,7 @@ class Reader {
       if (found == index_by_key_.end()) {
         const WordnetSynset& from = files_.synsets[files_.pointers[p].from];
         throw Error("the synset of " + from.word + " in " + folder_ +
-                    " points to one that is not there; are its files of one version?");
+                    " points to a missing synset; are all files from the same WordNet version?");
       }
       files_.pointers[p].to = found->second;
     }

@@ -49,7 +49,7 @@ TEST(WordnetFiles, A_missing_file_is_reported_with_the_package_to_install) {
   std::filesystem::remove(small.folder() + "/index.verb");
   EXPECT_EQ(error_of([&] { read_wordnet_files(small.folder()); }),
             "WordNet is not on this machine (" + small.folder() +
-                "/index.verb is missing); `apt-get install wordnet-base` brings it");
+                "/index.verb is missing); install it with `apt-get install wordnet-base`");
 }
 
 TEST(WordnetFiles, A_malformed_line_is_reported_with_its_file_and_line_number) {

@@ -27,8 +27,8 @@ void read_batch(const std::string& path, Images& set) {
     }
     if (record[0] >= kClasses) {
       throw Error(
-          fmt::format("{} is no CIFAR-10 batch, or damaged: image {} (from 0) has label {}, and "
-                      "labels are 0 to {}",
+          fmt::format("{} is damaged or is not a CIFAR-10 batch: image {} (from 0) has label {}, "
+                      "but labels must be 0 to {}",
                       path, number, record[0], kClasses - 1));
     }
     set.labels.push_back(record[0]);

@@ -44,8 +44,8 @@ TEST(Cifar, A_truncated_or_damaged_batch_is_reported_with_the_index_of_the_image
   EXPECT_EQ(error(image(1) + image(2).substr(0, 99)),
             " ends in the middle of image 1 (from 0); an image of a CIFAR batch is 3073 bytes");
   EXPECT_EQ(error(image(1) + image(10)),
-            " is no CIFAR-10 batch, or damaged: image 1 (from 0) has label 10, and labels are 0 to "
-            "9");
+            " is damaged or is not a CIFAR-10 batch: image 1 (from 0) has label 10, but labels "
+            "must be 0 to 9");
   EXPECT_EQ(error(""),
             " is neither an IDX file nor a CIFAR batch: it has 0 bytes, less than an image");
 }

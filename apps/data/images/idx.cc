@@ -27,9 +27,9 @@ class IdxFile {
     const uint32_t found = read_number();
     if (found == magic) return;
     const bool is_other_kind = found == kImagesMagic || found == kLabelsMagic;
-    throw Error(path + " is no IDX file of " + what + ": it begins with " + magic_text(found) +
-                ", where " + magic_text(magic) + " is wanted" +
-                (is_other_kind ? std::string(", so it is one of ") +
+    throw Error(path + " is not an IDX file of " + what + ": its magic number is " +
+                magic_text(found) + " instead of " + magic_text(magic) +
+                (is_other_kind ? std::string(", so it contains ") +
                                      (found == kImagesMagic ? "images" : "labels")
                                : ""));
   }
@@ -37,7 +37,7 @@ class IdxFile {
   uint32_t read_number() {
     std::array<uint8_t, 4> b{};
     if (read_up_to(*source_, b.data(), b.size()) < b.size()) {
-      throw Error(path_ + " ends in its header, so it is no IDX file of " + what_);
+      throw Error(path_ + " is too short to be an IDX file of " + what_);
     }
     return uint32_t{b[0]} << 24 | uint32_t{b[1]} << 16 | uint32_t{b[2]} << 8 | b[3];
   }
@@ -58,8 +58,8 @@ class IdxFile {
     }
     uint8_t more = 0;
     if (read_up_to(*source_, &more, 1) > 0) {
-      throw Error(
-          fmt::format("{} goes on after the {} {} that its header speaks of", path_, count, what_));
+      throw Error(fmt::format("{} has extra data after the {} {} that its header declares", path_,
+                              count, what_));
     }
     return bytes;
   }
@@ -90,8 +90,8 @@ Images read_idx(const std::string& images, const std::string& labels) {
   set.channels = 1;
   const uint64_t pixels = uint64_t{set.height} * set.width;
   if (count == 0 || pixels == 0 || pixels > kMaxPixels) {
-    throw Error(fmt::format("{} says that it has {} images of {} x {} pixels, which cannot be",
-                            images, count, set.height, set.width));
+    throw Error(fmt::format("{} has an invalid header: {} images of {} x {} pixels", images, count,
+                            set.height, set.width));
   }
   if (labels.empty()) {
     set.labels.resize(count);

@@ -63,14 +63,17 @@ TEST_F(IdxTest, Written_images_are_read_back_unchanged) {
 }
 
 TEST_F(IdxTest, A_file_with_the_wrong_magic_number_is_rejected) {
-  EXPECT_EQ(error(labels_file(), labels_file()),
-            "images is no IDX file of images: it begins with 00000801, where 00000803 is wanted, "
-            "so it is one of labels");
-  EXPECT_EQ(error(images_file(), images_file()),
-            "labels is no IDX file of labels: it begins with 00000803, where 00000801 is wanted, "
-            "so it is one of images");
-  EXPECT_EQ(error("hello, world", labels_file()),
-            "images is no IDX file of images: it begins with 68656c6c, where 00000803 is wanted");
+  EXPECT_EQ(
+      error(labels_file(), labels_file()),
+      "images is not an IDX file of images: its magic number is 00000801 instead of 00000803, "
+      "so it contains labels");
+  EXPECT_EQ(
+      error(images_file(), images_file()),
+      "labels is not an IDX file of labels: its magic number is 00000803 instead of 00000801, "
+      "so it contains images");
+  EXPECT_EQ(
+      error("hello, world", labels_file()),
+      "images is not an IDX file of images: its magic number is 68656c6c instead of 00000803");
 }
 
 TEST_F(IdxTest, A_truncated_file_is_reported_with_where_it_ends) {
@@ -78,8 +81,8 @@ TEST_F(IdxTest, A_truncated_file_is_reported_with_where_it_ends) {
   EXPECT_EQ(error(images.substr(0, images.size() - 1), labels_file()),
             "images ends after 1 of 2 images");
   EXPECT_EQ(error(images.substr(0, 9), labels_file()),
-            "images ends in its header, so it is no IDX file of images");
-  EXPECT_EQ(error("", labels_file()), "images ends in its header, so it is no IDX file of images");
+            "images is too short to be an IDX file of images");
+  EXPECT_EQ(error("", labels_file()), "images is too short to be an IDX file of images");
   EXPECT_EQ(error(images, labels_file().substr(0, 9)), "labels ends after 1 of 2 labels");
   const std::string compressed = test::gzip(images);
   EXPECT_EQ(error(compressed.substr(0, compressed.size() - 9), labels_file()),
@@ -88,20 +91,20 @@ TEST_F(IdxTest, A_truncated_file_is_reported_with_where_it_ends) {
 
 TEST_F(IdxTest, A_header_with_wrong_sizes_is_rejected_without_allocating_that_much) {
   EXPECT_EQ(error(images_file() + "x", labels_file()),
-            "images goes on after the 2 images that its header speaks of");
+            "images has extra data after the 2 images that its header declares");
   EXPECT_EQ(error(images_file(), labels_file("\x01")),
             "labels has 1 labels, but images has 2 images");
   const std::string huge =
       big_endian(0x803) + big_endian(2) + big_endian(0xFFFFFFFF) + big_endian(0xFFFFFFFF);
   EXPECT_EQ(error(huge, labels_file()),
-            "images says that it has 2 images of 4294967295 x 4294967295 pixels, which cannot be");
+            "images has an invalid header: 2 images of 4294967295 x 4294967295 pixels");
   const std::string many =
       big_endian(0x803) + big_endian(0xFFFFFFFF) + big_endian(28) + big_endian(28);
   const std::string all = big_endian(0x801) + big_endian(0xFFFFFFFF) + "\x01";
   EXPECT_EQ(error(many, all), "labels ends after 1 of 4294967295 labels");
   EXPECT_EQ(
       error(big_endian(0x803) + big_endian(0) + big_endian(28) + big_endian(28), labels_file("")),
-      "images says that it has 0 images of 28 x 28 pixels, which cannot be");
+      "images has an invalid header: 0 images of 28 x 28 pixels");
 }
 
 }  // namespace

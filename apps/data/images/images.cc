@@ -52,20 +52,20 @@ Images read_images(const std::string& images, const std::string& labels) {
   const std::vector<std::string> paths = listed_files(images);
   if (!looks_like_idx(paths[0])) {
     if (!labels.empty()) {
-      throw Error(paths[0] + " is no IDX file, so " + labels +
-                  " is not wanted: CIFAR batches hold their labels");
+      throw Error(paths[0] + " is not an IDX file, so " + labels +
+                  " cannot be used: CIFAR batches contain their own labels");
     }
     return read_cifar10(paths);
   }
   if (paths.size() > 1) {
-    throw Error("several files of images are named, but " + paths[0] +
+    throw Error("several image files were given, but " + paths[0] +
                 " is an IDX file; only CIFAR batches come in several files");
   }
   const std::string labels_path = labels.empty() ? default_labels_path(paths[0]) : labels;
   if (labels_path.empty()) {
-    throw Error("the labels of " + paths[0] +
-                " are not named: its name has no `images-idx3` in it, so the file of labels "
-                "must be given");
+    throw Error(
+        "the label file for " + paths[0] +
+        " must be specified, because the name of the image file does not contain `images-idx3`");
   }
   return read_idx(paths[0], labels_path);
 }

@@ -30,10 +30,10 @@ TEST_F(ImagesTest, Labels_are_found_beside_their_images) {
   EXPECT_EQ(read_images(idx_, "").labels, (std::vector<uint8_t>{1, 2, 0}));
   write_idx(grey(3, {1, 1, 1}), folder_.path("other"), folder_.path("chosen"));
   EXPECT_EQ(read_images(idx_, folder_.path("chosen")).labels, (std::vector<uint8_t>{1, 1, 1}));
-  EXPECT_EQ(test::error_of([&] { read_images(folder_.path("other"), ""); }),
-            "the labels of " + folder_.path("other") +
-                " are not named: its name has no `images-idx3` in it, so the file of labels must "
-                "be given");
+  EXPECT_EQ(
+      test::error_of([&] { read_images(folder_.path("other"), ""); }),
+      "the label file for " + folder_.path("other") +
+          " must be specified, because the name of the image file does not contain `images-idx3`");
 }
 
 TEST_F(ImagesTest, Cifar_batches_are_detected_by_content_and_may_be_a_list_of_files) {
@@ -42,10 +42,11 @@ TEST_F(ImagesTest, Cifar_batches_are_detected_by_content_and_may_be_a_list_of_fi
   const Images set = read_images(one + ", " + two, "");
   EXPECT_EQ(set.labels, (std::vector<uint8_t>{5, 0, 0}));
   EXPECT_EQ(test::error_of([&] { read_images(one, two); }),
-            one + " is no IDX file, so " + two + " is not wanted: CIFAR batches hold their labels");
+            one + " is not an IDX file, so " + two +
+                " cannot be used: CIFAR batches contain their own labels");
   write_idx(grey(3, {1}), idx_, labels_);
   EXPECT_EQ(test::error_of([&] { read_images(idx_ + "," + one, ""); }),
-            "several files of images are named, but " + idx_ +
+            "several image files were given, but " + idx_ +
                 " is an IDX file; only CIFAR batches come in several files");
   EXPECT_EQ(test::error_of([&] { read_images(" , ", ""); }), "` , ` names no file");
 }

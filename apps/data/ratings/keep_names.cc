@@ -24,7 +24,7 @@ uint32_t keep_names(const Dictionary& before, std::string_view kind, Dictionary&
 std::string kept_text(uint32_t kept, const std::string& what, const std::string& example) {
   if (kept == 0) return "";
   return "; " + human_count(kept) + " " + what + " of the earlier model " +
-         (kept == 1 ? "occurs" : "occur") + " in no " + example;
+         (kept == 1 ? "does" : "do") + " not occur in any " + example;
 }
 
 }  // namespace hemiola

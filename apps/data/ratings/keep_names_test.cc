@@ -21,7 +21,8 @@ TEST(KeepNames, Missing_names_of_the_earlier_model_are_appended) {
   EXPECT_EQ(keep_names(before, "user ", names, digest), 0u);
   EXPECT_EQ(digest, previous_digest);
   EXPECT_EQ(kept_text(0, "users", "rating"), "");
-  EXPECT_EQ(kept_text(2, "users", "rating"), "; 2 users of the earlier model occur in no rating");
+  EXPECT_EQ(kept_text(2, "users", "rating"),
+            "; 2 users of the earlier model do not occur in any rating");
 }
 
 }  // namespace

@@ -125,7 +125,7 @@ void read_ratings(const std::string& train, const std::string& test, const Ratin
                   const Runner& run, RatingsSplit& into) {
   if (options.fold_column != 0 && !test.empty()) {
     throw Error(
-        fmt::format("a test file and fold_column = {} exclude each other; leave one of them out",
+        fmt::format("a test file and fold_column = {} cannot be used together; remove one of them",
                     options.fold_column));
   }
   RatingsReader reader(options, run, into);

@@ -43,10 +43,10 @@ void require_plausible(const Ratings& ratings) {
   const float typical = magnitudes[(magnitudes.size() - 1) * 99 / 100];
   for (size_t i = 0; i < ratings.size(); ++i) {
     if (std::abs(ratings.value[i]) / kMaxTimesTypical <= typical) continue;
-    throw Error(
-        fmt::format("rating number {} is {}, but nearly all others are at most {} in size; correct "
-                    "or remove it, or take the logarithm of counts",
-                    i + 1, number_text(ratings.value[i]), number_text(typical)));
+    throw Error(fmt::format(
+        "rating number {} is {}, but nearly all others are at most {} in magnitude; correct "
+        "or remove it, or take the logarithm of counts",
+        i + 1, number_text(ratings.value[i]), number_text(typical)));
   }
 }
 
@@ -69,7 +69,7 @@ void declare(Settings& s, RatingsSource& o, const DataOptions& data) {
 void check(const RatingsSource& o, const DataOptions& data) {
   if (data.kind != DataOptions::Kind::ratings || o.file.fold_column == 0) return;
   if (!data.test.empty()) {
-    throw Error("`data.test` and `data.fold_column` are both set; leave one of them out");
+    throw Error("`data.test` and `data.fold_column` are both set; remove one of them");
   }
   if (o.file.test_fold == 0) {
     throw Error("`data.fold_column` is set, so `data.test_fold` must say which fold to test on");

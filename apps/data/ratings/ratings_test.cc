@@ -291,7 +291,7 @@ TEST_F(RatingsTest, Wrong_folds_are_reported) {
 
 TEST_F(RatingsTest, A_test_file_together_with_a_fold_column_is_rejected) {
   EXPECT_EQ(error_of([] { read_both("a", "b", {.fold_column = 4}); }),
-            "a test file and fold_column = 4 exclude each other; leave one of them out");
+            "a test file and fold_column = 4 cannot be used together; remove one of them");
 }
 
 TEST_F(RatingsTest, A_truncated_gzip_file_is_reported) {

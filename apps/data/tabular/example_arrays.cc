@@ -51,9 +51,10 @@ ExampleRows::ExampleRows(const ExampleArrays& arrays, const std::string& name)
   }
   if (!has_lengths || (!dense && entries_ != indices) || (values > 0 && values != entries_) ||
       (!weights().empty() && weights().size() != rows())) {
-    throw Error(name +
-                " needs a `length` and a `label` for each example and an `index` for each "
-                "entry; `weight` and `value`, if they are there, likewise");
+    throw Error(
+        name +
+        " needs a `length` and a `label` for each example and an `index` for each "
+        "entry; if present, `weight` needs one number per example and `value` one per entry");
   }
   if (dense) count_dense();
   check(name);
@@ -78,7 +79,7 @@ void ExampleRows::check(const std::string& name) {
       ascending &= feature >= next, finite &= std::isfinite(x), next = feature + 1;
     });
     const float weight = weights().empty() ? 1 : weights()[row];
-    const char* error = !ascending         ? "its indices must rise"
+    const char* error = !ascending         ? "its indices must be strictly increasing"
                         : next > INT32_MAX ? "its indices must be below 2^31 - 1"
                         : !finite          ? "its label and values must be finite numbers"
                         : !std::isfinite(weight) || weight < 0 ? "its weight must be 0 or more"

@@ -312,11 +312,11 @@ class LibsvmJoiner {
       text += "the training data have " + number_text(options_.classes->negative) + " and " +
               number_text(options_.classes->positive);
     } else {
-      text += "two classes are wanted, written -1 and 1, 0 and 1, or 1 and 2";
+      text += "expected two classes, written as -1 and 1, 0 and 1, or 1 and 2";
     }
     if (seen_.size() > 1) {
-      text += fmt::format(", and {} stands in line {}", number_text(seen_.front().first),
-                          seen_.front().second);
+      text += fmt::format("; line {} has the label {}", seen_.front().second,
+                          number_text(seen_.front().first));
     }
     return text;
   }

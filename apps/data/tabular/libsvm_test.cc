@@ -86,19 +86,18 @@ TEST_F(LibsvmTest, A_test_file_is_read_with_the_classes_of_its_training_file) {
   EXPECT_EQ(train.classes, (Classes{1, 2}));
   const LibsvmOptions options{.classes = train.classes};
   EXPECT_EQ(read("1\n1\n", options).label, (std::vector<float>{-1, -1}));
-  EXPECT_EQ(error("1\n0\n", options),
-            "FILE:2: the label 0 is not a class: the training data have 1 and 2, and 1 stands in "
-            "line 1");
+  EXPECT_EQ(
+      error("1\n0\n", options),
+      "FILE:2: the label 0 is not a class: the training data have 1 and 2; line 1 has the label 1");
 }
 
 TEST_F(LibsvmTest, Labels_that_do_not_form_two_classes_are_reported) {
   const std::string want =
-      " is not a class: two classes are wanted, written -1 and 1, 0 and 1, "
-      "or 1 and 2";
+      " is not a class: expected two classes, written as -1 and 1, 0 and 1, or 1 and 2";
   EXPECT_EQ(error("3 1:1\n"), "FILE:1: the label 3" + want);
   EXPECT_EQ(error("1\n\n1\n-1\n2.5\n"),
-            "FILE:5: the label 2.5" + want + ", and 1 stands in line 1");
-  EXPECT_EQ(error("1\n2\n0\n"), "FILE:3: the label 0" + want + ", and 1 stands in line 1");
+            "FILE:5: the label 2.5" + want + "; line 1 has the label 1");
+  EXPECT_EQ(error("1\n2\n0\n"), "FILE:3: the label 0" + want + "; line 1 has the label 1");
 }
 
 TEST_F(LibsvmTest, Labels_of_a_regression_are_kept) {

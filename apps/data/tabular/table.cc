@@ -59,7 +59,7 @@ class TableReader {
       all_.description_suffix =
           human_count(static_cast<double>(unknown_)) +
           (unknown_ == 1 ? " value is" : " values are") +
-          " not in the training data and counted for nothing; the first: " + first_unknown_;
+          " not in the training data and had no effect; the first: " + first_unknown_;
     }
     return has_header_;
   }
@@ -151,7 +151,7 @@ class TableReader {
         const bool needed = known[c].kind != Kind::label && known[c].kind != Kind::left_out;
         if (!needed || std::find(places.begin(), places.end(), c) != places.end()) continue;
         throw Error(file.path() + " has no column `" + known[c].name +
-                    "`, which the model learnt from");
+                    "`, which the model was trained on");
       }
       form.file.header_line = reader.line();
       form.columns = places;
@@ -179,8 +179,8 @@ class TableReader {
       if (classes_.size() <= (for_net() ? kMaxClasses : 2)) continue;
       if (for_net()) {
         throw Error(
-            fmt::format("column `{}` of {} has more than {} different values, which are too many "
-                        "classes; model.kind=linear learns numbers",
+            fmt::format("column `{}` of {} has more than {} distinct values, which is too many "
+                        "classes; use model.kind=linear for regression",
                         label_.name, path, kMaxClasses));
       }
       throw_line_error(
@@ -188,7 +188,7 @@ class TableReader {
           LineError{part.class_lines[c], "column `" + label_.name + "` has a third class, " +
                                              shown(name) + ", after " + shown(classes_.name(0)) +
                                              " and " + shown(classes_.name(1)) +
-                                             "; model.loss=squared learns numbers"});
+                                             "; use model.loss=squared for regression"});
     }
   }
 

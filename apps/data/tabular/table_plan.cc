@@ -132,8 +132,8 @@ bool table_has_header(const TableRows& rows) {
 }
 
 std::string label_text(TableUse use) {
-  return std::string("a label is a number or one of ") +
-         (use == TableUse::net ? fmt::format("up to {}", kMaxClasses) : "two") + " words";
+  return std::string("a label column must be numeric or have ") +
+         (use == TableUse::net ? fmt::format("up to {}", kMaxClasses) : "two") + " classes";
 }
 
 size_t find_label(const std::vector<ColumnSample>& samples, const std::vector<std::string>& names,
@@ -336,7 +336,7 @@ TablePlan plan_table(std::string_view head, const ColumnNames& asked, const std:
   const std::vector<bool> ignored = columns_ignored(asked, names, has_header, path);
   const ColumnSample& labels = samples[plan.label];
   if (!labels.can_be_label(use)) {
-    throw Error(fmt::format("column `{}` of {} has {} different words; {}", names[plan.label], path,
+    throw Error(fmt::format("column `{}` of {} has {} distinct values; {}", names[plan.label], path,
                             labels.words.size(), label_text(use)));
   }
   plan.classes = labels.words.size() == 2 || !labels.is_number() ? labels.words.size() : 0;
@@ -378,8 +378,8 @@ TablePlan plan_from_saved_model(const ExamplesForm& form, const Dictionary& feat
     }
     if (!known) {
       throw Error(
-          "the model is of an older version, which read tables in another way; train "
-          "it again");
+          "the model was saved by an older version, which encoded tables differently; train it "
+          "again");
     }
     if (column.kind == TableColumn::Kind::label) plan.label = plan.columns.size() - 1;
     const bool is_date = column.kind == TableColumn::Kind::date;
@@ -400,7 +400,7 @@ TablePlan plan_from_saved_model(const ExamplesForm& form, const Dictionary& feat
   }
   number_features(plan);
   if (plan.columns.empty() || plan.numeric_features > features.size()) {
-    throw Error("the model is damaged: its list of columns does not fit its features");
+    throw Error("the model is damaged: its list of columns does not match its features");
   }
   return plan;
 }

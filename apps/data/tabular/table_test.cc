@@ -73,7 +73,8 @@ TEST(TablePlanTest, The_label_column_is_recognised_by_its_name_or_position) {
   EXPECT_EQ(error_of([] {
               kinds("a,b\n1,x\n2,y\n3,z\n", {{"label", {"b"}}});
             }),
-            "column `b` of FILE has 3 different words; a label is a number or one of two words");
+            "column `b` of FILE has 3 distinct values; a label column must be numeric or have two "
+            "classes");
 }
 
 TEST(TablePlanTest, Name_and_id_columns_are_left_out_and_repeating_integers_are_codes) {
@@ -199,8 +200,9 @@ TEST_F(TableTest, A_model_from_an_older_version_is_rejected) {
   file.names.add("age ..20"), file.names.add("age missing");
   file.form = "rich\nno\nyes\nage\nrich\n";
   const std::string path = folder_.write("score", "age,rich\n20,no\n");
-  EXPECT_EQ(error_of([&] { read_table_to_score(path, run_sequentially, file); }),
-            "the model is of an older version, which read tables in another way; train it again");
+  EXPECT_EQ(
+      error_of([&] { read_table_to_score(path, run_sequentially, file); }),
+      "the model was saved by an older version, which encoded tables differently; train it again");
 }
 
 TEST_F(TableTest, Any_two_words_can_be_the_classes_and_the_expected_one_is_positive) {
@@ -282,7 +284,8 @@ TEST_F(TableTest, A_malformed_line_is_reported_with_its_number_or_skipped_and_co
   EXPECT_EQ(table.skipped.text(), "; skipped 3 lines, first " + folder_.path("table") +
                                       ":4: expected 2 columns, found 1: `3`");
   EXPECT_EQ(error("a,y\n1,no\n2,yes\n3,no\n4,perhaps\n", {.columns = {{"label", {"y"}}}}),
-            "column `y` of FILE has 3 different words; a label is a number or one of two words");
+            "column `y` of FILE has 3 distinct values; a label column must be numeric or have two "
+            "classes");
 }
 
 TEST_F(TableTest, The_number_of_held_out_examples_does_not_depend_on_the_order_of_the_lines) {
@@ -313,7 +316,7 @@ TEST_F(TableTest, Categories_that_are_not_in_the_training_data_are_reported) {
   file.names = table.names, file.form = table.form;
   read_table_to_score(folder_.write("score", "code\n7\n9\n\n10\n"), run_sequentially, file);
   EXPECT_EQ(file.description_suffix,
-            "2 values are not in the training data and counted for nothing; the first: code=9");
+            "2 values are not in the training data and had no effect; the first: code=9");
 }
 
 TEST_F(TableTest, Threads_do_not_change_what_is_read) {
@@ -334,7 +337,7 @@ TEST_F(TableTest, Threads_do_not_change_what_is_read) {
   EXPECT_EQ(error_of([&] { read_table(third, "", {}, test::on_threads, many); }),
             third +
                 ":200002: column `y` has a third class, `2`, after `1` and `0`; "
-                "model.loss=squared learns numbers");
+                "use model.loss=squared for regression");
 }
 
 }  // namespace

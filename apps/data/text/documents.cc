@@ -118,7 +118,7 @@ class BagFiles {
     const BagForm detected = bag_form_of(file.head());
     if (form.value_or(detected) != detected) {
       throw Error(path +
-                  " has another form than the files before it; all must be docword, "
+                  " has a different format from the preceding files; all must be docword, "
                   "libsvm or text");
     }
     form = detected;
@@ -258,8 +258,8 @@ Vocabulary vocabulary_of(const BagFiles& files, const std::string& name, const D
   const bool text = files.form == BagForm::text;
   if (text && o.vocab.empty()) return {words_worth_keeping(files, o)};
   if (o.drop_common > 0 || o.min_count != DocumentOptions().min_count) {
-    throw Error("data.min_count and data.drop_common choose among the words of a text, but " +
-                (text ? o.vocab : name) + " has chosen them; leave both out");
+    throw Error("data.min_count and data.drop_common do not apply, because " +
+                (text ? o.vocab : name) + " fixes the vocabulary; remove both settings");
   }
   Vocabulary vocabulary{o.vocab.empty() ? Dictionary() : listed_words(o.vocab), true};
   if (text) return vocabulary;
@@ -309,7 +309,8 @@ void read_documents(const DataOptions& data, const DocumentOptions& options, con
     }
   }
   if (set.test.size() > 0) return;
-  throw Error("no document of " + data.test + " has two words that " + data.train + " has");
+  throw Error("no document of " + data.test + " has at least two words from the vocabulary of " +
+              data.train);
 }
 
 Documents read_documents(const std::string& path, const Vocabulary& vocabulary, const Runner& run) {
@@ -317,8 +318,8 @@ Documents read_documents(const std::string& path, const Vocabulary& vocabulary, 
   file.read(path, run);
   if (file.form == BagForm::text || vocabulary.numbered) return file.in_vocabulary(vocabulary);
   throw Error(path +
-              " has numbers for words, but the training data are text; give text, a "
-              "document on each line");
+              " identifies words by number, but the training data are text; use a text file with "
+              "one document per line");
 }
 
 }  // namespace hemiola

@@ -65,8 +65,8 @@ TEST_F(DocumentsTest, The_rarest_and_most_frequent_words_of_a_text_are_dropped) 
   EXPECT_EQ(read("the cat the dog\nthe end\ndog cat\n"), "cat dog|dog cat|");
   EXPECT_THROW(read_new("1 1:2\n"), Error);
   EXPECT_EQ(read("1 1:2\n"),
-            "data.min_count and data.drop_common choose among the words of a text, but d has "
-            "chosen them; leave both out");
+            "data.min_count and data.drop_common do not apply, because d fixes the vocabulary; "
+            "remove both settings");
 }
 
 TEST_F(DocumentsTest, A_tenth_of_the_documents_is_held_out_unless_there_is_a_test_file) {

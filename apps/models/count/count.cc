@@ -14,8 +14,8 @@ CountTask::CountTask(const CountOptions& options) : options_(options) {
   const double largest_count = expected(kShared, Key{0});
   if (largest_count >= kMaxExactCount) {
     throw Error(
-        fmt::format("model.kind = \"count\" would count to {} in one row, and counts exactly only "
-                    "to 16777216; lower train.epochs or data.examples",
+        fmt::format("model.kind = \"count\" would count to {} in one row, but counts are exact "
+                    "only up to 16777216; lower train.epochs or data.examples",
                     static_cast<uint64_t>(largest_count)));
   }
 }

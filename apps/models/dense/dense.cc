@@ -66,8 +66,7 @@ void check(const DenseOptions& o) {
     throw Error("dense: model.dropout must be at least 0 and below 1");
   }
   if (o.dropout > 0 && o.hidden.empty()) {
-    throw Error(
-        "dense: model.dropout leaves out outputs of hidden layers, but model.hidden names none");
+    throw Error("dense: model.dropout needs a hidden layer, but model.hidden is empty");
   }
 }
 

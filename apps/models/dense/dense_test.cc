@@ -281,7 +281,8 @@ TEST(Dense, The_merge_scheme_does_not_scale_up_a_learning_rate_that_is_already_h
     options.parallelism = {.workers = 16, .averages = true, .merges = true};
     return DenseTask(data_of(train, train), options).step_scaling_note();
   };
-  EXPECT_EQ(scaling_text(0), "each of 16 workers takes steps of 16 examples at 2 times the rate");
+  EXPECT_EQ(scaling_text(0),
+            "each of 16 workers takes steps of 16 examples at 2 times the learning rate");
   EXPECT_EQ(scaling_text(0.9F), "");
 }
 
@@ -293,7 +294,7 @@ TEST(Dense, Invalid_data_and_settings_are_rejected_with_the_cause) {
   EXPECT_NE(make({.momentum = 1}).find("train.momentum"), std::string::npos);
   EXPECT_NE(make({.rate = -1}).find("train.learning_rate"), std::string::npos);
   EXPECT_NE(make({.nesterov = true}).find("needs train.momentum"), std::string::npos);
-  EXPECT_NE(make({.dropout = 0.5f}).find("model.hidden names none"), std::string::npos);
+  EXPECT_NE(make({.dropout = 0.5f}).find("model.hidden is empty"), std::string::npos);
   EXPECT_NE(make({.batch = 0}).find("train.batch_size"), std::string::npos);
   EXPECT_NE(make({.filters = {1, 1, 1, 1}}).find("model.filters"), std::string::npos);
   train.labels[4] = 3;

@@ -40,10 +40,15 @@ class DenseModel final : public Model {
     if (data.kind == Kind::libsvm) hemiola::declare(s, libsvm_);
     const char* const images = "data.kind=images";
     s.add("data.train_labels", train_labels_,
-          "labels of data.train; else the file beside it, labels-idx1 for images-idx3")
+          "file with the labels of data.train; by default the same path with images-idx3 replaced "
+          "by labels-idx1")
         .only(images)
         .path();
-    s.add("data.test_labels", test_labels_, "labels of data.test, likewise").only(images).path();
+    s.add("data.test_labels", test_labels_,
+          "file with the labels of data.test; by default the same path with images-idx3 replaced "
+          "by labels-idx1")
+        .only(images)
+        .path();
     s.add("data.shift", options_.augmentation.shift,
           "augmentation: move each training image by up to this many pixels")
         .from(0, 1000)
@@ -51,23 +56,23 @@ class DenseModel final : public Model {
     s.add("data.flip", options_.augmentation.flip, "augmentation: mirror training images at random")
         .only(images);
     declare_l2(s, options_.l2,
-               "weight of the L2 penalty; with train.optimizer=adam the decoupled weight decay of "
+               "weight of the L2 penalty; with train.optimizer=adam, the decoupled weight decay of "
                "AdamW");
     s.add("model.filters", options_.filters,
-          "convolution layers (5 x 5, then 2 x 2 pooling): filters of each, such as \"32, 64\"");
-    s.add("model.hidden", options_.hidden, "hidden layers: outputs of each, such as \"256, 128\"");
-    s.add("model.dropout", options_.dropout,
-          "share of the outputs of hidden layers that each training step leaves out")
+          "number of filters in each convolution layer (5 x 5, then 2 x 2 pooling), such as \"32, "
+          "64\"");
+    s.add("model.hidden", options_.hidden,
+          "number of units in each hidden layer, such as \"256, 128\"");
+    s.add("model.dropout", options_.dropout, "dropout probability for the outputs of hidden layers")
         .from(0, 0.99);
     declare_descent(s, options_, {{"adam", Optimizer::adam}});
     declare_batch(s, options_.batch);
     s.add("train.momentum", options_.momentum, "momentum")
         .from(0, 0.9999)
         .only("train.optimizer=sgd");
-    s.add("train.nesterov", options_.nesterov, "Nesterov's kind of momentum")
-        .only("train.optimizer=sgd");
+    s.add("train.nesterov", options_.nesterov, "use Nesterov momentum").only("train.optimizer=sgd");
     s.add("train.clip", options_.clip,
-          "length of the whole model's gradient to which longer ones are shortened; 0: any length")
+          "clip the gradient of the whole model to this L2 norm; 0: no clipping")
         .from(0, 1e6);
   }
 
@@ -79,13 +84,13 @@ class DenseModel final : public Model {
   void check(const Parallelism& parallelism) const override {
     if (parallelism.workers == 1 || parallelism.averages) return;
     const std::string reason =
-        " does not fit to tables that several nodes share: each worker would let the same momentum "
-        "decay; take sync.scheme = \"local(8)\", or ";
+        " cannot be used with tables that several workers share, because each worker would decay "
+        "the same momentum; use sync.scheme = \"local(8)\", or ";
     if (options_.optimizer == Optimizer::adam) {
       throw Error("train.optimizer = \"adam\"" + reason + "train.optimizer = \"adagrad\"");
     }
     if (options_.momentum > 0) {
-      throw Error("train.momentum" + reason + "leave train.momentum out");
+      throw Error("train.momentum" + reason + "leave train.momentum unset");
     }
   }
 
@@ -110,8 +115,8 @@ class DenseModel final : public Model {
   std::unique_ptr<Predictor> predictor(const DataOptions&, const PredictOptions&,
                                        const ModelReader& model) const override {
     throw Error(model.folder() +
-                " holds a model of kind dense, whose rows are weights of its layers: it answers "
-                "no questions, but --input gives the classes of a file of examples");
+                " holds a model of kind dense, whose rows are layer weights and cannot be queried; "
+                "use --input to classify a file of examples");
   }
 
   ScoredFile score(const DataOptions& data, const ModelReader& model,

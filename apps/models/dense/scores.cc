@@ -30,7 +30,7 @@ class SavedNet {
     for (size_t l = 0; l < tables.size(); ++l) {
       if (tables.size() != layers.size() || tables[l].rows != layers[l].rows() ||
           tables[l].columns != layers[l].outputs) {
-        manifest_contradicts(model, "its tables are not of the sizes that its layers ask for");
+        manifest_contradicts(model, "the sizes of its tables do not match its layers");
       }
       values_.push_back(model.values(tables[l]));
       weights.push_back({nullptr, values_[l].data.data(), values_[l].columns});
@@ -108,8 +108,8 @@ ScoredFile dense_scores(const DenseOptions& options, const ModelReader& model,
     const auto text = [](const auto& s) {
       return fmt::format("{} x {} x {}", s.height, s.width, s.channels);
     };
-    throw Error("images of " + wanted.path + " are " + text(set) + ", but the model learnt " +
-                text(shape));
+    throw Error("images of " + wanted.path + " are " + text(set) +
+                ", but the model was trained on " + text(shape));
   }
   DenseScale scale;
   for (uint32_t c = 0; c < shape.channels; ++c) {
@@ -133,8 +133,7 @@ ScoredFile dense_table_scores(const DenseOptions& options, const LibsvmOptions* 
   const DenseColumns columns(model.known());
   if (columns.classes.size() != saved.classes || columns.mean.size() != saved.shape.channels ||
       saved.shape.height != 1 || saved.shape.width != 1) {
-    manifest_contradicts(model,
-                         "it has another number of classes or inputs than the text beside it");
+    manifest_contradicts(model, "its number of classes or inputs does not match known.txt");
   }
   DenseTable file;
   file.skipped.gaps.emplace();

@@ -68,7 +68,7 @@ TEST_F(DenseScores, Images_of_another_size_are_refused) {
   large.pixels.resize(4), large.labels.resize(1);
   write_idx(large, images_, labels_);
   EXPECT_EQ(error_message_of([&] { score_at(images_); }),
-            "images of " + images_ + " are 2 x 2 x 1, but the model learnt 1 x 2 x 1");
+            "images of " + images_ + " are 2 x 2 x 1, but the model was trained on 1 x 2 x 1");
 }
 
 }  // namespace

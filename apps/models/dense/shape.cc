@@ -13,7 +13,7 @@ constexpr uint32_t kWidestLayer = 65'536;
 
 void check_width(const char* setting, uint32_t width) {
   if (width > 0 && width <= kWidestLayer) return;
-  throw Error(fmt::format("dense: each number of {} must be between 1 and {}, not {}", setting,
+  throw Error(fmt::format("dense: each number in {} must be between 1 and {}, not {}", setting,
                           kWidestLayer, width));
 }
 
@@ -29,7 +29,7 @@ std::vector<DenseLayer> dense_layers(const DenseImageShape& image,
     if (in.height < 2 || in.width < 2) {
       throw Error(
           fmt::format("dense: images of {} x {} pixels are too small for the {} layers of "
-                      "model.filters: each halves them",
+                      "model.filters, because each layer halves the height and width",
                       image.height, image.width, filters.size()));
     }
     layers.push_back({DenseLayer::Kind::conv, in, count, true});

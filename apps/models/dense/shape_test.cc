@@ -39,12 +39,12 @@ std::string error_of(const DenseImageShape& image, const std::vector<uint32_t>& 
 
 TEST(DenseShape, Invalid_layers_are_rejected_with_the_name_of_the_setting) {
   EXPECT_EQ(error_of({4, 4, 1}, {2, 2, 2}, {}),
-            "dense: images of 4 x 4 pixels are too small for the 3 layers of model.filters: each "
-            "halves them");
+            "dense: images of 4 x 4 pixels are too small for the 3 layers of model.filters, "
+            "because each layer halves the height and width");
   EXPECT_EQ(error_of({4, 4, 1}, {}, {8, 0}),
-            "dense: each number of model.hidden must be between 1 and 65536, not 0");
+            "dense: each number in model.hidden must be between 1 and 65536, not 0");
   EXPECT_EQ(error_of({4, 4, 1}, {70'000}, {}),
-            "dense: each number of model.filters must be between 1 and 65536, not 70000");
+            "dense: each number in model.filters must be between 1 and 65536, not 70000");
 }
 
 }  // namespace

@@ -26,8 +26,8 @@ void name_classes(const std::string& path, DenseTable& into) {
       labels.insert(label);
       if (labels.size() <= kMaxClasses) continue;
       throw Error(
-          fmt::format("{} has more than {} different labels, which are too many classes; "
-                      "model.kind=linear with model.loss=squared learns numbers",
+          fmt::format("{} has more than {} different labels, which are too many classes; use "
+                      "model.kind=linear with model.loss=squared for regression",
                       path, kMaxClasses));
     }
   }
@@ -60,9 +60,10 @@ void read_dense_table(const DataOptions& data, const LibsvmOptions& libsvm, cons
     name_classes(data.train, into);
   }
   if (into.train.features > kMaxInputs) {
-    throw Error(fmt::format(
-        "{} has {} features, but a net has at most {} inputs; model.kind=linear takes any number",
-        data.train, into.train.features, kMaxInputs));
+    throw Error(
+        fmt::format("{} has {} features, but a dense network has at most {} inputs; use "
+                    "model.kind=linear for more",
+                    data.train, into.train.features, kMaxInputs));
   }
   for (const float c : into.train.label) into.train_class.push_back(static_cast<uint8_t>(c));
   for (const float c : into.test.label) into.test_class.push_back(static_cast<uint8_t>(c));

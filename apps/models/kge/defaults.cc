@@ -76,14 +76,14 @@ Number choose_value(Number by_rule, const KgeDefaults::Values& resumed,
 
 void KgeDefaults::declare(Settings& s) {
   s.add(kNegativesSetting.key, negatives_, parse_explicit<uint32_t, kNegativesSetting>,
-        "negative samples per question; 0: all entities; auto: more for a dense graph")
+        "negative samples per query; 0: all entities; auto: more for a dense graph")
       .or_number();
   s.add(kN3Setting.key, n3_, parse_explicit<float, kN3Setting>,
         "weight of the N3 penalty (cubes of a triple's three vectors); auto: more for a sparse "
         "graph")
       .or_number();
   s.add(kDropoutSetting.key, dropout_, parse_explicit<float, kDropoutSetting>,
-        "dropout on questions; auto: more for a sparse graph")
+        "dropout on the query vectors; auto: more for a sparse graph")
       .or_number();
 }
 

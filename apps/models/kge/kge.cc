@@ -33,7 +33,8 @@ void check_ids(const char* set, const char* what, std::span<const uint32_t> ids,
 
 void check_data(const KgeData& data) {
   if (data.train.size() == 0) throw Error("kge: there are no triples to train on");
-  if (data.train.size() >= UINT32_MAX) throw Error("kge: more than 4 billion triples");
+  if (data.train.size() >= UINT32_MAX)
+    throw Error("kge: the training set has more than 4 billion triples, which is too many");
   const auto check = [&](const char* set, const TripleSpans& spans) {
     check_ids(set, "head", spans.head, spans.size(), data.entities);
     check_ids(set, "relation", spans.relation, spans.size(), data.relations);
@@ -52,9 +53,7 @@ void check_options(const KgeOptions& o) {
   if (o.norm != 1 && o.norm != 2) throw Error("kge: model.norm must be 1 or 2");
   if (o.batch == 0) throw Error("kge: train.batch_size must be at least 1");
   if (o.negatives == 0 && o.sharing == KgeSharing::own) {
-    throw Error(
-        "kge: all entities as negatives are the same for every question, so "
-        "model.sharing must be \"shared\"");
+    throw Error("kge: using all entities as negatives requires model.sharing = \"shared\"");
   }
   if (!(o.dropout >= 0 && o.dropout < 1)) {
     throw Error("kge: model.dropout must be at least 0 and below 1");

@@ -23,7 +23,8 @@ KnownTriples parse(const ModelReader& model, const KgeShape& shape) {
     uint32_t number = 0;
     const auto [after_number, error] = std::from_chars(at, end, number);
     if (error != std::errc() || after_number == end || number >= rows) {
-      manifest_contradicts(model, "a known triple is not made of rows of its tables");
+      manifest_contradicts(model,
+                           "known.txt has a malformed triple or a row number that is out of range");
     }
     at = after_number + 1;
     return number;

@@ -18,7 +18,7 @@ TripleSpans spans(const Triples& t) { return {t.head, t.relation, t.tail}; }
 
 std::string description(const TripleData& data) {
   std::string text = human_count(data.train.size()) + " triples to train on, " +
-                     human_count(data.valid.size()) + " to try settings, " +
+                     human_count(data.valid.size()) + " to validate, " +
                      human_count(data.test.size()) + " to test; " +
                      human_count(data.entities.size()) + " entities, " +
                      human_count(data.relations.size()) + " relations";
@@ -52,24 +52,24 @@ class KgeModel final : public Model {
            {"rotate", KgeScorer::rotate},
            {"rescal", KgeScorer::rescal}},
           "score of a triple");
-    s.add(
-         "model.dim", o.dim,
-         "length of a vector; complex and rotate: in complex numbers; auto: more for many entities")
+    s.add("model.dim", o.dim,
+          "embedding dimension (in complex numbers for complex and rotate); auto: larger for a "
+          "graph with many entities")
         .from(1, 65'536)
         .automatic();
     s.add("model.norm", o.norm, "norm of the distance")
         .from(1, 2)
         .only("model.scorer=transe|rotate");
     s.add("model.reciprocal", o.reciprocal,
-          "learn a second vector per relation, for questions about the head");
+          "learn a second vector per relation, for predicting heads");
     defaults_.declare(s);
     s.add("model.sharing", o.sharing, {{"shared", KgeSharing::shared}, {"own", KgeSharing::own}},
           "negative samples are shared by a batch, or drawn for each triple");
-    s.add("model.margin", o.margin, "distance at which a triple is as likely as not")
+    s.add("model.margin", o.margin, "distance at which a triple has a probability of 0.5")
         .from(0, 1e6)
         .only("model.loss=self_adversarial");
     s.add("model.temperature", o.temperature,
-          "how much more hard negatives weigh; 0: all weigh the same")
+          "how strongly hard negatives are weighted; 0: all negatives have the same weight")
         .from(0, 1e6)
         .only("model.loss=self_adversarial");
     s.add("model.init_scale", o.init_scale, "standard deviation of the initial values")
@@ -143,8 +143,8 @@ class KgeModel final : public Model {
     std::string summary = description(*triples) + choice_text(chosen);
     if (wants(EvaluatedSets::test) && !data.test.empty() && data.valid.empty()) {
       summary +=
-          "\nif there is a validation set, name it with data.valid: ranks count its facts as wrong "
-          "answers otherwise";
+          "\nif there is a validation set, set data.valid; otherwise the filtered ranking counts "
+          "its triples as wrong answers";
     }
     options.evaluate_test = wants(EvaluatedSets::test);
     // Early stopping must not be decided by the test data, so it uses the validation set.

@@ -62,7 +62,7 @@ class LinkPredictor : public Predictor {
     if (relation >= graph_.shape.relations) {
       throw Error("`" + parts[for_tail ? 1 : 0] +
                   "` is the inverse of a relation, which the "
-                  "model uses for questions about heads; name the relation itself");
+                  "model uses to predict heads; give the relation itself");
     }
     std::vector<float> expanded(graph_.shape.expanded_relation_values),
         question(graph_.shape.values), scores(graph_.entities.rows);
@@ -94,7 +94,7 @@ std::unique_ptr<Predictor> link_predictor(const KgeOptions& options, const DataO
   if (!o.relation) throw Error("--head and --tail need --relation too");
   if (!o.head && !o.tail) throw Error("--relation needs --head or --tail too");
   if (o.head && o.tail) {
-    throw Error("leave out one of --head and --tail: it is what is predicted");
+    throw Error("give only one of --head and --tail; the other is predicted");
   }
   return std::make_unique<LinkPredictor>(options, model, o.head ? KgeSide::tail : KgeSide::head, o,
                                          data);

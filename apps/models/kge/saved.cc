@@ -18,8 +18,7 @@ KgeShape shape_of(const KgeOptions& options, const ModelReader& model) {
   const KgeShape shape(options, entities.rows, relations_in_data);
   if (shape.values != entities.columns || shape.relation_values != relations.columns ||
       shape.relation_rows() != relations.rows) {
-    manifest_contradicts(model,
-                         "its tables are not of the sizes that model.scorer and model.dim ask for");
+    manifest_contradicts(model, "the sizes of its tables do not match model.scorer and model.dim");
   }
   return shape;
 }

@@ -74,7 +74,7 @@ ScoredFile link_scores(const KgeOptions& options, const DataOptions& data, const
     const std::string& missing =
         saved.missing_training.empty() ? saved.missing_evaluation : saved.missing_training;
     if (!missing.empty()) {
-      scored.note = missing + " is not there, so its facts are rivals in the ranks";
+      scored.note = missing + " was not found, so its triples are not filtered out of the ranking";
     }
   }
   for (const std::string& path : wanted.known_facts) {

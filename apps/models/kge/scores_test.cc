@@ -45,8 +45,8 @@ TEST_F(KgeScores, Training_triples_are_not_filtered_out_if_their_file_is_missing
   std::filesystem::remove(folder_.path("train.txt"));
   const ScoredFile scored = score("one\tlikes\ttwo\n");
   EXPECT_EQ(written_, "2\t3\t4\n");
-  EXPECT_EQ(scored.note,
-            folder_.path("train.txt") + " is not there, so its facts are rivals in the ranks");
+  EXPECT_EQ(scored.note, folder_.path("train.txt") +
+                             " was not found, so its triples are not filtered out of the ranking");
 }
 
 }  // namespace

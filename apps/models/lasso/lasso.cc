@@ -212,9 +212,8 @@ void LassoTask::evaluate(uint32_t part, Parameters& params, std::span<double> su
     sums[kObjective] += fit.objective(options_.l2).at(l1()) + bias_gain;
     if (!std::isfinite(sums[kObjective])) {
       throw Error(
-          "training diverged: the weights are no longer finite; leave train.learning_rate out, or "
-          "take "
-          "fewer workers",
+          "training diverged: the weights are no longer finite; leave train.learning_rate unset, "
+          "or use fewer workers",
           ErrorCode::diverged);
     }
     if (!is_within_rounding(fit.bias, fit.best_bias())) sums[kGain] += bias_gain;

@@ -21,16 +21,17 @@ class LassoModel final : public Model {
   void declare(Settings& s, const DataOptions& data) override {
     source_.declare(s, data);
     s.add("model.l1", options_.l1,
-          "weight of the L1 penalty; else a hundredth of the one that leaves no weight")
+          "weight of the L1 penalty; auto: 1/100 of the smallest penalty that makes all weights 0")
         .from(1e-30, 1e300)
         .automatic();
     declare_l2(s, options_.l2);
     s.add("train.learning_rate", options_.rate,
-          "share of its best move that a weight takes; else all, but less when the objective rises")
+          "fraction of the optimal coordinate update that is applied; auto: 1, reduced when the "
+          "objective rises")
         .from(1e-6, 1)
         .automatic();
     s.add("train.batch_size", options_.batch,
-          "features in a step of a worker; its clock then ticks")
+          "number of features that a worker updates in one step")
         .from(1, 1e9)
         .automatic();
   }
@@ -53,7 +54,7 @@ class LassoModel final : public Model {
     options.epochs = shape.epochs;
     auto task = std::make_unique<LassoTask>(*examples.set, std::move(columns), options);
     const std::string penalty = fmt::format(
-        "; model.l1 is {:.3g}, and from {:.3g} on no weight is left", task->l1(), task->l1_max());
+        "; model.l1 is {:.3g} (all weights are 0 at {:.3g} or more)", task->l1(), task->l1_max());
     LoadedTask loaded = examples.with_task(std::move(task));
     loaded.description += penalty;
     loaded.facts = std::move(facts);

@@ -69,8 +69,8 @@ LdaLayout::LdaLayout(const Documents& documents, const Dictionary& words, uint32
   for (const uint32_t w : documents.tokens) {
     if (++words_[w].tokens <= kMaxPerWord) continue;
     throw Error(
-        fmt::format("the word {} occurs more than {} times, which lda cannot count exactly; take "
-                    "it out, from text with data.drop_common",
+        fmt::format("the word {} occurs more than {} times, which lda cannot count exactly; remove "
+                    "it (for text input, use data.drop_common)",
                     shown(words.name(w)), kMaxPerWord));
   }
   std::iota(order_.begin(), order_.end(), 0U);

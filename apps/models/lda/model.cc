@@ -30,20 +30,23 @@ class LdaModel final : public Model {
   void declare(Settings& s, const DataOptions&) override {
     const char* const bow = "data.kind=bow";
     s.add("data.vocab", document_options_.vocab,
-          "file with a word on each line: names the numbered words, or chooses those of a text")
+          "vocabulary file with one word per line; it names the word ids of numbered input, or "
+          "selects the words to keep from text")
         .only(bow)
         .path();
-    s.add("data.min_count", document_options_.min_count, "rarer words of a text are dropped")
+    s.add("data.min_count", document_options_.min_count,
+          "words that occur fewer times than this are dropped from text input")
         .from(1)
         .only(bow);
     s.add("data.drop_common", document_options_.drop_common,
-          "so many of the commonest words of a text are dropped")
+          "number of most frequent words to drop from text input")
         .only(bow);
     s.add("model.topics", options_.topics, "number of topics").from(1, LdaLayout::kMaxTopics);
-    s.add("model.alpha", options_.alpha, "prior of a topic in a document; else learnt for each")
+    s.add("model.alpha", options_.alpha,
+          "Dirichlet prior of a document's topics; auto: learnt for each topic")
         .from(1e-6, LdaPriors::kMax)
         .automatic();
-    s.add("model.beta", options_.beta, "prior of a word in a topic; else learnt")
+    s.add("model.beta", options_.beta, "Dirichlet prior of a topic's words; auto: learnt")
         .from(1e-6, LdaPriors::kMax)
         .automatic();
     declare_batch(s, options_.batch);
@@ -66,8 +69,8 @@ class LdaModel final : public Model {
                                         });
     if (set->train.tokens.size() == set->train.size()) {
       throw Error("no document of " + data.train +
-                  " has two words, but topics are words that occur together; write a document "
-                  "on each line");
+                  " has more than one word, but topics are learnt from words that occur together; "
+                  "write one document per line");
     }
     const Vocabulary& vocabulary = set->vocabulary;
     uint64_t hash = vocabulary.words.size();
@@ -75,8 +78,8 @@ class LdaModel final : public Model {
     const auto corpus_hash = static_cast<double>(mix(hash) >> 24);
     const auto saved_hash = shape.inherited.facts.find("corpus");
     if (saved_hash != shape.inherited.facts.end() && saved_hash->second != corpus_hash) {
-      throw Error("the checkpoint has the topics of other tokens than those of " + data.train +
-                  "; resume with the same documents, or start without --resume");
+      throw Error("the checkpoint was trained on documents that differ from those in " +
+                  data.train + "; resume with the same documents, or start without --resume");
     }
     LdaOptions options = options_;
     options.seed = shape.seed;

@@ -106,7 +106,7 @@ ScoredFile score_documents(const ModelReader& model, const ScoreRequest& wanted)
   if (scored.evaluated > 0) scored.quality = TopicShares::quality({sums[kLoss], sums[kTokens]});
   if (sums[kEmpty] > 0) {
     scored.note =
-        fmt::format("no known word in {} of the documents: their shares are those of the prior",
+        fmt::format("no known word in {} of the documents: their topic shares come from the prior",
                     static_cast<uint64_t>(sums[kEmpty]));
   }
   return scored;

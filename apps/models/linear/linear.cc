@@ -40,12 +40,14 @@ void check_row(const char* which, const SparseSpans& data, size_t row, uint32_t 
     if (data.index[i] >= features) {
       fail(fmt::format(" has feature {}, but there are {}", data.index[i], features));
     }
-    if (i > begin && data.index[i] <= data.index[i - 1]) fail(": its features must ascend");
+    if (i > begin && data.index[i] <= data.index[i - 1])
+      fail(": its feature indices must be in strictly ascending order");
   }
   if (is_classification && data.label[row] != 1 && data.label[row] != -1) {
-    fail(fmt::format(
-        " has the label {:f}; the logistic loss needs -1 or 1 (model.loss = \"squared\" takes any)",
-        data.label[row]));
+    fail(
+        fmt::format(" has the label {:f}; the logistic loss needs -1 or 1 (model.loss = "
+                    "\"squared\" accepts any label)",
+                    data.label[row]));
   }
 }
 

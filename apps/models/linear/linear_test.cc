@@ -303,7 +303,7 @@ TEST(Linear, Invalid_data_and_settings_are_rejected_with_an_error_that_names_the
   label.row({{2, 1}}, 0);
   good.row({{2, 1}}, 1);
   EXPECT_NE(make(high, {}).find("example 0 has feature 5"), std::string::npos);
-  EXPECT_NE(make(unsorted, {}).find("must ascend"), std::string::npos);
+  EXPECT_NE(make(unsorted, {}).find("strictly ascending order"), std::string::npos);
   EXPECT_NE(make(label, {}).find("needs -1 or 1"), std::string::npos);
   EXPECT_NE(make(LinearTestData(), {}).find("no examples"), std::string::npos);
   EXPECT_NE(make(good, {.l1 = -1}).find("model.l1"), std::string::npos);

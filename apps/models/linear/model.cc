@@ -41,7 +41,7 @@ class LinearModel final : public Model {
           {{"logistic", LinearLoss::logistic},
            {"squared", LinearLoss::squared},
            {"softmax", LinearLoss::softmax}},
-          "loss; logistic is for two classes, squared for numbers, softmax for any number of "
+          "loss; logistic is for two classes, squared for regression, softmax for any number of "
           "classes");
     s.add("model.l1", options_.l1, "weight of the L1 penalty").from(0, 1e300);
     declare_l2(s, options_.l2);

@@ -75,7 +75,8 @@ std::vector<double> write_classes(const SparseExamples& set, const ModelReader& 
   const Matrix weights = model.values(model.table("weights"));
   const uint32_t features = weights.rows - 1;
   const SoftmaxForm form = SoftmaxForm::parse(model.known(), features);
-  if (form.columns() != weights.columns) manifest_contradicts(model, "it has other classes");
+  if (form.columns() != weights.columns)
+    manifest_contradicts(model, "the classes in known.txt do not match the columns of `weights`");
   const auto add = [&](std::span<float> scores, float x, uint32_t row) {
     vec().axpy(scores.last(weights.columns).data(), x, weights.row(row).data(), weights.columns);
   };

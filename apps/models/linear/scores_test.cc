@@ -92,7 +92,7 @@ TEST_F(LinearScores, A_table_may_have_other_columns_in_another_order_and_no_labe
   EXPECT_EQ(score("7,50,painter\n").evaluated, 0U);
   EXPECT_EQ(written_, "1\n");
   EXPECT_EQ(error_message_of([&] { score("job,id\npainter,1\n"); }),
-            folder_.path("new.txt") + " has no column `age`, which the model learnt from");
+            folder_.path("new.txt") + " has no column `age`, which the model was trained on");
 }
 
 TEST_F(LinearScores, The_error_for_a_malformed_line_names_the_file_and_the_line) {

@@ -108,9 +108,9 @@ void SoftmaxTask::find_classes() {
     if (classes.size() <= kMaxSoftmaxClasses) continue;
     throw Error(
         "linear: there are over 4096 different labels, which are too many classes for the softmax "
-        "loss; model.loss=squared learns numbers");
+        "loss; use model.loss=squared for regression");
   }
-  if (classes.size() < 2) throw Error("linear: the examples must be of two classes or more");
+  if (classes.size() < 2) throw Error("linear: the examples must have at least two classes");
 }
 
 void SoftmaxTask::compute_feature_statistics() {

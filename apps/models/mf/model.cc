@@ -35,7 +35,7 @@ class MfModel final : public Model {
 
   void declare(Settings& s, const DataOptions& data) override {
     hemiola::declare(s, source_, data);
-    s.add("model.dim", options_.factors, "length of the vector of a user or item").from(1, 4096);
+    s.add("model.dim", options_.factors, "dimension of the user and item vectors").from(1, 4096);
     s.add("model.bias", options_.biases, "learn a bias for each user and item");
     declare_l2(s, options_.l2);
     declare_descent(s, options_);

@@ -7,7 +7,7 @@ std::unique_ptr<UserItems> rating_predictor(const ModelReader& model) {
   const auto factors = static_cast<uint32_t>(fact(model, "factors"));
   const bool biases = fact(model, "biases") != 0;
   if (factors + (biases ? 1 : 0) != model.table("factors").columns) {
-    manifest_contradicts(model, "its table is not of the size that its facts ask for");
+    manifest_contradicts(model, "the size of its table does not match the values under `facts`");
   }
   UserItems::RatingScale rating_scale{mean, unit, biases};
   rating_scale.lowest = static_cast<float>(fact_or(model, kLowestRating, rating_scale.lowest));

@@ -43,7 +43,7 @@ Clicks Clicks::with_weights(const Ratings& ratings, float min_rating) {
     const float weight = ratings.value[i];
     if (weight < 0 || !std::isfinite(weight)) {
       throw Error("each click needs a weight of 0 or more, but one has " +
-                  (weight < 0 ? number_text(weight) : "none"));
+                  (weight < 0 ? number_text(weight) : "a missing or infinite weight"));
     }
     if (weight < min_rating) continue;
     clicks.weights_[clicks.place_of(ratings.user[i], ratings.item[i])] += weight;

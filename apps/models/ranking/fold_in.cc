@@ -48,7 +48,7 @@ class ExtendedModel {
       const uint32_t user = users[events.train.user[i]], item = items[events.train.item[i]];
       const float value = events.train.value[i];
       if (!is_ranking_ && !std::isfinite(value)) {
-        throw Error("this model has learnt ratings, so new events need a rating too");
+        throw Error("this model was trained on ratings, so new events need a rating too");
       }
       if (value < min_rating) continue;
       lowest_ = std::min<double>(lowest_, value), highest_ = std::max<double>(highest_, value);

@@ -35,8 +35,7 @@ struct L2Weight {
 std::string low_settings_warning(const RankingOptions& options) {
   if (options.l2 >= 0.1F && options.rate >= 0.5F) return "";
   return "; model.l2 or train.learning_rate is low for least squares: if they are from an earlier "
-         "version, "
-         "add model.loss=bpr";
+         "version, add model.loss=bpr";
 }
 
 // Makes the task, and frees the ratings as early as possible.
@@ -120,16 +119,18 @@ class RankingModel final : public Model {
 
   void declare(Settings& s, const DataOptions& data) override {
     hemiola::declare(s, source_, data);
-    s.add("model.loss", loss_, {{"squared", RankingLoss::squared}, {"bpr", RankingLoss::bpr}},
-          "squared: clicks shall score 1, all else 0; bpr: they shall rank above drawn items");
-    s.add("model.dim", options_.factors, "floats per user and per item").from(1, 4096);
+    s.add(
+        "model.loss", loss_, {{"squared", RankingLoss::squared}, {"bpr", RankingLoss::bpr}},
+        "squared: fit clicks to 1 and all other pairs to 0; bpr: rank clicks above sampled items");
+    s.add("model.dim", options_.factors, "dimension of the user and item vectors").from(1, 4096);
     s.add("model.unclicked", options_.unclicked, "weight of a pair without a click; a click has 1")
         .from(1e-6, 1)
         .only("model.loss=squared");
-    s.add("model.negatives", options_.negatives, "drawn items; the best is set against a click")
+    s.add("model.negatives", options_.negatives,
+          "items sampled for each click; the highest-scoring one is the negative")
         .from(1, 1e6)
         .only("model.loss=bpr");
-    s.add("model.min_rating", options_.min_rating, "a rating below it is no click")
+    s.add("model.min_rating", options_.min_rating, "ratings below this do not count as clicks")
         .from(-1e30, 1e30);
     s.add("model.weighted", options_.weighted, "the column of ratings holds the weights of clicks");
     s.add("model.l2", l2_, L2Weight::parse, "weight of the L2 penalty").or_number();
@@ -176,7 +177,7 @@ class RankingModel final : public Model {
         human_count(task->clicks().items()) + " items" +
         (below_min_rating == 0 ? ""
                                : "; " + human_count(below_min_rating) +
-                                     " ratings are below model.min_rating: no clicks") +
+                                     " ratings are below model.min_rating and are ignored") +
         ratings.skipped.text() + (bpr() ? "" : low_settings_warning(options));
     return {loaded,
             std::move(task),

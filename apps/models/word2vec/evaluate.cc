@@ -83,8 +83,9 @@ WordEvaluation::WordEvaluation(const WordQuestions& questions, TableId table, ui
       kernels_(kernels) {
   const auto check = [&](uint32_t word) {
     if (word < words) return;
-    throw Error(
-        fmt::format("word2vec: a question asks for word {}; there are only {} words", word, words));
+    throw Error(fmt::format(
+        "word2vec: an evaluation question refers to word {}, but there are only {} words", word,
+        words));
   };
   const auto add_analogies = [&](std::span<const Analogy> kind) {
     for (const Analogy& analogy : kind) {

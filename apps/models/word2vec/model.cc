@@ -20,8 +20,8 @@ struct LoadedText {
 
   std::string description() const {
     std::string text = human_count(corpus.words_read) + " words to train on, " +
-                       human_count(corpus.tokens.size()) + " of them common enough; " +
-                       human_count(corpus.words.size()) + " different ones" +
+                       human_count(corpus.tokens.size()) + " of them in the vocabulary; " +
+                       human_count(corpus.words.size()) + " distinct words" +
                        kept_text(kept, "words", "sentence");
     const size_t questions = analogies.semantic.size() + analogies.syntactic.size();
     uint64_t unknown = analogies.unknown;
@@ -72,33 +72,37 @@ class Word2VecModel final : public Model {
     using Sharing = Word2VecOptions::Sharing;
     Word2VecOptions& o = options_;
     const char* const text = "data.kind=text";
-    s.add("data.min_count", text_.min_count, "rarer words are dropped").from(1).only(text);
+    s.add("data.min_count", text_.min_count, "words that occur fewer times than this are dropped")
+        .from(1)
+        .only(text);
     s.add("data.words", text_.spelling, {{"as_is", Spelling::as_is}, {"plain", Spelling::plain}},
-          "plain: in lower case, without punctuation before and behind them")
+          "plain: convert words to lower case and strip surrounding punctuation")
         .only(text);
     s.add("data.analogies", analogies_, "file of analogies `a b c d`: a is to b as c is to d")
         .only(text)
         .path();
     s.add("data.similarity", similarity_,
-          "files of `word word score`: several by commas, or a pattern")
+          "files of `word word score`: a comma-separated list or a glob pattern")
         .only(text)
         .path(true);
-    s.add("model.dim", o.dim, "length of a word vector").from(1, 65'536);
+    s.add("model.dim", o.dim, "dimension of the word vectors").from(1, 65'536);
     s.add("model.negatives", o.negatives, "negative samples per pair of words").from(0, 1e6);
     s.add("model.sharing", o.sharing, {{"own", Sharing::own}, {"window", Sharing::window}},
           "negative samples are drawn for each pair, or shared by a window");
-    s.add("model.window", o.window, "most words on each side that count as context").from(1, 1000);
-    s.add("model.power", o.power, "a word is drawn as a negative by its count to this power")
+    s.add("model.window", o.window, "maximum number of context words on each side").from(1, 1000);
+    s.add("model.power", o.power,
+          "negatives are sampled in proportion to the word count raised to this power")
         .from(0, 4);
     s.add("model.subsample", o.subsample,
           "words with a larger share of the text are subsampled; 0: none")
         .from(0, 1);
     s.add("model.analogy_words", o.analogy_words,
-          "analogies are evaluated among this many of the commonest words")
+          "analogies are evaluated among this many of the most frequent words")
         .from(4);
     declare_batch(s, o.batch);
     declare_rate(s, o.rate);
-    s.add("train.final_rate_share", o.rate_end, "the rate falls linearly to this share of itself")
+    s.add("train.final_rate_share", o.rate_end,
+          "the learning rate decays linearly to this fraction of its initial value")
         .from(0, 1);
     declare_lookahead(s, o.lookahead);
   }

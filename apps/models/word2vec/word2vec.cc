@@ -36,7 +36,7 @@ void check_options(const Word2VecOptions& o) {
   }
   if (!(o.init_scale > 0)) throw Error("word2vec: model.init_scale must be above 0");
   if (!(o.subsample >= 0) || !std::isfinite(o.power)) {
-    throw Error("word2vec: model.subsample must not be negative, and model.power a number");
+    throw Error("word2vec: model.subsample must not be negative, and model.power must be finite");
   }
 }
 

@@ -87,8 +87,8 @@ Graph file_graph(const Topology& topology, uint32_t n) {
     const uint32_t larger_end = std::max(e.a, e.b);
     if (larger_end >= n) {
       throw Error(
-          fmt::format("the graph of {} names worker {}, but this job has workers 0 to {}: take its "
-                      "edges out or start more workers",
+          fmt::format("the graph in {} names worker {}, but this job has workers 0 to {}: remove "
+                      "its edges or start more workers",
                       topology.path, larger_end, n - 1));
     }
   }
@@ -96,10 +96,9 @@ Graph file_graph(const Topology& topology, uint32_t n) {
   const auto hops = hops_from(graph, 0);
   const auto unreachable = std::find(hops.begin(), hops.end(), kUnreachable);
   if (unreachable != hops.end()) {
-    throw Error(
-        fmt::format("in the graph of {} there is no way from worker 0 to worker {}: add an edge "
-                    "between their parts",
-                    topology.path, unreachable - hops.begin()));
+    throw Error(fmt::format(
+        "the graph in {} has no path from worker 0 to worker {}: add an edge that connects them",
+        topology.path, unreachable - hops.begin()));
   }
   return graph;
 }
@@ -128,8 +127,8 @@ uint32_t parse_worker_number(std::string_view word, std::string_view name, size_
   uint32_t number = 0;
   if (!parse_all(word, number)) {
     throw Error(
-        fmt::format("{}:{}: `{}` is not the number of a worker; a line has two, as in `0 1`", name,
-                    line, word));
+        fmt::format("{}:{}: `{}` is not a worker number; each line must have two, as in `0 1`",
+                    name, line, word));
   }
   return number;
 }
@@ -186,15 +185,14 @@ std::vector<Edge> parse_edges(std::string_view text, std::string_view name) {
     const auto words = words_of(line_text.substr(0, line_text.find('#')));
     if (words.empty()) continue;
     if (words.size() != 2) {
-      throw Error(fmt::format(
-          "{}:{}: an edge is two numbers of workers, as in `0 1`, and here are {} words", name,
-          line, words.size()));
+      throw Error(fmt::format("{}:{}: expected two worker numbers, as in `0 1`, but found {} words",
+                              name, line, words.size()));
     }
     edges.push_back(
         {parse_worker_number(words[0], name, line), parse_worker_number(words[1], name, line)});
     if (edges.back().a == edges.back().b) {
-      throw Error(fmt::format("{}:{}: worker {} needs no edge to itself; take the line out", name,
-                              line, edges.back().a));
+      throw Error(fmt::format("{}:{}: worker {} cannot have an edge to itself; remove this line",
+                              name, line, edges.back().a));
     }
   }
   return edges;

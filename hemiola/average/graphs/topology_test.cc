@@ -175,10 +175,11 @@ TEST(Topology, An_invalid_line_is_reported_with_its_number_and_the_reason) {
     return message_thrown_by([&] { parse_edges(text, "net.txt"); });
   };
   EXPECT_EQ(error_for("0 1\n1 x\n"),
-            "net.txt:2: `x` is not the number of a worker; a line has two, as in `0 1`");
+            "net.txt:2: `x` is not a worker number; each line must have two, as in `0 1`");
   EXPECT_EQ(error_for("0 1\n\n1 2 3"),
-            "net.txt:3: an edge is two numbers of workers, as in `0 1`, and here are 3 words");
-  EXPECT_EQ(error_for("4 4"), "net.txt:1: worker 4 needs no edge to itself; take the line out");
+            "net.txt:3: expected two worker numbers, as in `0 1`, but found 3 words");
+  EXPECT_EQ(error_for("4 4"),
+            "net.txt:1: worker 4 cannot have an edge to itself; remove this line");
   EXPECT_NE(error_for("-1 2"), "no complaint");
   EXPECT_NE(error_for("7"), "no complaint");
   EXPECT_NE(error_for("0 99999999999"), "no complaint");
@@ -188,12 +189,11 @@ TEST(Topology, An_edge_file_must_connect_all_workers_of_the_job_and_name_no_othe
   Topology topology = parse_topology("file(net.txt)");
   topology.edges = {{0, 1}, {1, 2}, {3, 4}};
   EXPECT_EQ(message_thrown_by([&] { graph_of(topology, 4, 0, 0); }),
-            "the graph of net.txt names worker 4, but this job has workers 0 to 3: take its edges "
-            "out or start more workers");
+            "the graph in net.txt names worker 4, but this job has workers 0 to 3: remove its "
+            "edges or start more workers");
   EXPECT_EQ(
       message_thrown_by([&] { graph_of(topology, 5, 0, 0); }),
-      "in the graph of net.txt there is no way from worker 0 to worker 3: add an edge between "
-      "their parts");
+      "the graph in net.txt has no path from worker 0 to worker 3: add an edge that connects them");
   topology.edges.push_back({0, 4});
   EXPECT_EQ(edges_of(graph_of(topology, 5, 0, 0)),
             (std::vector<Edge>{{0, 1}, {0, 4}, {1, 2}, {3, 4}}));

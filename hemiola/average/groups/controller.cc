@@ -49,7 +49,7 @@ void GroupController::on_message(const GroupMessage& message, Instant now) {
   } else if (message.kind == Kind::ended) {
     on_ended(*member, head);
   } else {
-    refuse("not a message of a member to its controller");
+    refuse("an unexpected message from a member to its controller");
   }
   announce_drained();
 }
@@ -58,7 +58,7 @@ void GroupController::on_ready(MemberState& member, const GroupMessage& message,
   Reader reader(message.tail);
   const auto tail = reader.get<ReadyTail>();
   if (!reader.finished() || tail.sequence <= member.sequence)
-    refuse("a repeated message of a worker");
+    refuse("a malformed or duplicate ready message");
   member.sequence = tail.sequence;
   member.pass = tail.pass;
   member.idle = tail.idle > 0;
@@ -129,7 +129,7 @@ void GroupController::begin_round() {
 void GroupController::on_done(MemberState& member, const GroupHead& head, Instant now) {
   if (head.work == GroupWork::round) {
     if (!open_round_ || head.id != round_ || member.round != round_ || member.has_deltas) {
-      refuse("deltas of a round that is over");
+      refuse("an unexpected or duplicate done message for a round");
     }
     member.has_deltas = true;
     if (--open_round_->left == 0) end_round(now);
@@ -138,7 +138,7 @@ void GroupController::on_done(MemberState& member, const GroupHead& head, Instan
   const bool is_expected = trade_ && trade_->stage == TradeStage::running &&
                            head.group == trade_->initiator && head.id == trade_->id &&
                            !member.has_trade_deltas;
-  if (!is_expected) refuse("deltas of a trade that is over");
+  if (!is_expected) refuse("an unexpected or duplicate done message for a trade");
   member.has_trade_deltas = true;
   --trade_->left;
   try_close_trade();
@@ -181,14 +181,14 @@ void GroupController::on_ended(MemberState& member, const GroupHead& head) {
   if (head.work == GroupWork::round) {
     // An idle member may be in the next round before this arrives.
     if (head.id > member.round || head.id <= member.last_confirmed_round)
-      refuse("the end of a round that did not happen");
+      refuse("an unexpected confirmation of the end of a round");
     member.last_confirmed_round = head.id;
     return;
   }
   const bool is_expected = trade_ && trade_->stage == TradeStage::closed &&
                            head.group == trade_->initiator && head.id == trade_->id &&
                            !member.confirmed_trade;
-  if (!is_expected) refuse("the end of a trade that did not happen");
+  if (!is_expected) refuse("an unexpected confirmation of the end of a trade");
   member.confirmed_trade = true;
   --trade_->left;
   try_end_trade();

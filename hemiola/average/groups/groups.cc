@@ -93,16 +93,18 @@ void GroupRounds::handle_in_plan(LocalWorker& s, const GroupMessage& message, In
       s.member.on_message(message, out);
       return;
     case Kind::regrouped:
-      if (!is_from_controller) throw std::runtime_error("a plan of a worker that does not decide");
+      if (!is_from_controller)
+        throw std::runtime_error("a group plan from a worker that may not send one");
       adopt_plan(s, read_plan(message), now, out);
       return;
     default:
       break;
   }
-  if (!s.controller) throw std::runtime_error("a message for a controller that is not here");
+  if (!s.controller)
+    throw std::runtime_error("a controller message for a worker that is not a controller");
   if (message.kind == Kind::regroup) {
     if (message.head.from.value != 0)
-      throw std::runtime_error("a plan of a worker that does not decide");
+      throw std::runtime_error("a group plan from a worker that may not send one");
     s.next = read_plan(message);
     s.controller->freeze();
   } else {

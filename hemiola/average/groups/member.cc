@@ -11,7 +11,8 @@ namespace {
 
 uint32_t index_in(const std::vector<WorkerId>& workers, WorkerId worker) {
   const auto at = std::lower_bound(workers.begin(), workers.end(), worker);
-  if (at == workers.end() || *at != worker) refuse("a message of a worker that does not take part");
+  if (at == workers.end() || *at != worker)
+    refuse("a message from a worker that is not a participant");
   return static_cast<uint32_t>(at - workers.begin());
 }
 
@@ -78,7 +79,7 @@ void GroupMember::on_message(const GroupMessage& message, Outbox& out) {
   const bool announces = message.kind == Kind::begin_round || message.kind == Kind::trade;
   const bool closes = message.kind == Kind::close;
   if (closes || announces) {
-    if (head.from != controller()) refuse("a worker that is not the controller of its group");
+    if (head.from != controller()) refuse("the sender is not the controller of its group");
   }
   if (closes) {
     const auto at = works_.find(key);
@@ -128,7 +129,7 @@ void GroupMember::on_delta(Work& work, const GroupMessage& message) {
   const bool is_encoded = is_trade ? codec_.has_value() : encoded(head.from);
   const bool is_valid = head.from == segment.owner && head.chunk == segment.added &&
                         (is_encoded || message.tail.size() == values.size_bytes());
-  if (!is_valid) refuse("a delta of a wrong size, or a repeated one");
+  if (!is_valid) refuse("a delta that has the wrong size or is out of order");
   if (is_encoded) {
     chunk_delta_.resize(values.size());
     codec_->decompress(message.tail.span(), chunk_delta_);
@@ -178,7 +179,7 @@ void GroupMember::begin_round(Work& work, const GroupMessage& message) {
       work.index = static_cast<uint32_t>(work.owners.size()) - 1;
   }
   if (!reader.finished() || work.owners.empty() || !strictly_ascending(work.owners))
-    refuse("a round without members");
+    refuse("a round with an invalid list of members");
   for (uint32_t b = 0; b < work.owners.size(); ++b) {
     add_segment(work, block(b, work.owners), work.owners[b]);
   }
@@ -210,7 +211,7 @@ void GroupMember::on_block(Work& work, const GroupMessage& message) {
   std::deque<Bytes>& parts = work.parts[index_in(work.owners, head.from)];
   const bool is_valid = head.from != self_ && head.chunk == own.added + parts.size() &&
                         (encoded(head.from) || message.tail.size() == range.count * sizeof(float));
-  if (!is_valid) refuse("a block of a wrong size, or a repeated one");
+  if (!is_valid) refuse("a block that has the wrong size or is out of order");
   parts.push_back(encoded(head.from) ? codec_->decode_block(head.from, range, message.tail.span())
                                      : message.tail);
   average_arrived(work);
@@ -287,7 +288,7 @@ void GroupMember::begin_trade(Work& work, const GroupMessage& message) {
   const bool is_valid = reader.finished() && !work.owners.empty() && !other_owners.empty() &&
                         strictly_ascending(work.owners) && strictly_ascending(other_owners) &&
                         tail.own_size > 0 && other_owners.back().value < replica_group_.size();
-  if (!is_valid) refuse("a trade without members");
+  if (!is_valid) refuse("a trade with an invalid list of members");
   work.weight = double(tail.other_size) / (double(tail.other_size) + double(tail.own_size));
   work.is_lower = group_ < plan_->group_of(other_owners[0]);
   if (std::binary_search(work.owners.begin(), work.owners.end(), self_)) {
@@ -328,7 +329,7 @@ void GroupMember::on_block_mean(Work& work, const GroupMessage& message) {
   const Block range = chunk_of(segment, head.chunk);
   const bool is_valid = head.from == segment.other && head.chunk == segment.received &&
                         message.tail.size() == range.count * sizeof(float);
-  if (!is_valid) refuse("a block of a wrong size, or a repeated one");
+  if (!is_valid) refuse("a block that has the wrong size or is out of order");
   ++segment.received;
   const std::span<const float> mine = mean_of(work, range), theirs = floats_of(message.tail);
   chunk_delta_.resize(range.count);

@@ -43,7 +43,7 @@ void GroupController::on_other_controller(const GroupMessage& message, Instant n
   const GroupHead& head = message.head;
   const uint32_t other = plan_.group_of(head.from);
   if (controller_of(other) != head.from || head.work != GroupWork::trade) {
-    refuse("a worker that is not the controller of its group");
+    refuse("the sender is not the controller of its group");
   }
   if (message.kind == Kind::propose) return on_proposal(message, now);
   const bool is_current_trade =
@@ -66,7 +66,7 @@ void GroupController::on_other_controller(const GroupMessage& message, Instant n
     trade_->other_ended = true;
     try_end_trade();
   } else {
-    refuse("a wrong step of a trade");
+    refuse("an unexpected message in a trade between groups");
   }
 }
 
@@ -80,7 +80,7 @@ void GroupController::decline(GroupSender& sender, const GroupHead& proposal) {
 // wins. The other group drops its own, which is not answered.
 void GroupController::on_proposal(const GroupMessage& message, Instant now) {
   const uint32_t other = plan_.group_of(message.head.from);
-  if (message.head.group != other) refuse("a trade that somebody else began");
+  if (message.head.group != other) refuse("a trade proposal on behalf of another group");
   Trade offered{.initiator = other, .id = message.head.id, .other = other};
   read_owners(message, offered);
   if (trade_ && trade_->stage == TradeStage::proposed && trade_->other == other) {

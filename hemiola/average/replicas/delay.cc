@@ -57,8 +57,8 @@ DelayRule parse_delay(std::string_view text) {
     if (parse_all(argument, rule.max_delay) && rule.max_delay > 0) return rule;
   }
   throw Error("train.delay = \"" + std::string(text) +
-              "\" is none of fixed, adaptive and drop(R), where steps with a delay above R " +
-              "(from 1) are thrown away");
+              "\" is invalid; use fixed, adaptive or drop(R), which discards steps with a " +
+              "delay above R (R >= 1)");
 }
 
 void DelayHistogram::add(uint32_t delay) {

@@ -19,10 +19,10 @@ void declare(Settings& s, AverageOptions& o) {
         "weight of a worker's change in a round; equal is for data that differ between nodes")
       .only("sync.scheme=diloco");
   s.add("sync.warm_start", o.warm_start,
-        "share of a PyTorch training that is done in exact steps before the local steps begin")
+        "fraction of a PyTorch run that uses exact steps before local steps begin")
       .from(0, 1)
       .only("sync.scheme=diloco");
-  s.add("sync.warm_start_limit", o.warm_start_limit, "the most steps of the warm start")
+  s.add("sync.warm_start_limit", o.warm_start_limit, "maximum number of steps in the warm start")
       .from(0)
       .only("sync.scheme=diloco");
   s.add("sync.trade_every", o.group_trade_every,
@@ -36,9 +36,8 @@ void declare(Settings& s, AverageOptions& o) {
   s.add("sync.participation", o.correct_participation, {{"plain", false}, {"corrected", true}},
         "corrected: steps of workers that missed rounds weigh more")
       .only("sync.scheme=consensus|backup_workers");
-  s.add(
-       "train.delay", o.delay, parse_delay,
-       "weight of a step computed on old values: fixed, adaptive (1 / delay), drop(R) (0 beyond R)")
+  s.add("train.delay", o.delay, parse_delay,
+        "weight of a step from stale values: fixed, adaptive (1 / delay), drop(R) (0 beyond R)")
       .only("sync.scheme=gossip|pushsum|groups");
 }
 

@@ -138,7 +138,7 @@ bool mixes_during_steps(const AverageOptions& options) {
 
 ReplicaSet::ReplicaSet(std::vector<TableSpec> tables, Place place, AverageOptions options)
     : place_(place), options_(std::move(options)), layout_(tables, shared()) {
-  if (layout_.values() == 0) throw Error("a model without numbers cannot be averaged");
+  if (layout_.values() == 0) throw Error("a model without parameters cannot be averaged");
   if (shared()) check_merge_plan(options_.merge, layout_.tables());
   for (uint32_t w = 0; w < (shared() ? 1 : place_.workers_per_node); ++w) {
     replicas_.push_back(std::make_unique<Replica>(layout_, mixes_during_steps(options_)));

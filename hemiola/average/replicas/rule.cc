@@ -29,7 +29,7 @@ constexpr std::array kSchemeNames = {
     SchemeName{Scheme::diloco, "diloco", "diloco or diloco(H)"},
     SchemeName{Scheme::groups, "groups", "groups(M) or groups(M, S) with 1 < S <= M, or groups"},
     SchemeName{Scheme::gossip, "gossip", "gossip or gossip(H)"},
-    SchemeName{Scheme::pushsum, "pushsum", "pushsum or pushsum(STEPS LATE)"},
+    SchemeName{Scheme::pushsum, "pushsum", "pushsum or pushsum(MAX_LAG)"},
     SchemeName{Scheme::consensus, "consensus", "consensus"},
     SchemeName{Scheme::backup, "backup_workers", "backup_workers"},
 };
@@ -152,14 +152,14 @@ AverageRule parse_average(std::string_view text) {
   }
   if (!scheme_name) {
     throw Error("\"" + std::string(text) +
-                "\" is no scheme of averaging; there are merge, allreduce, local(H), outer(H), "
-                "diloco, groups(M, S), gossip, pushsum, consensus and backup_workers");
+                "\" is not an averaging scheme; use merge, allreduce, local(H), outer(H), "
+                "diloco, groups(M, S), gossip, pushsum, consensus or backup_workers");
   }
   AverageRule rule;
   rule.kind = scheme_name->kind;
   if (scheme_name->word == "merge") rule.every = 0;
   if (!parts.is_well_formed || !read_arguments(parts.arguments, rule)) {
-    throw Error("\"" + std::string(text) + "\" is not how this scheme is written; write " +
+    throw Error("\"" + std::string(text) + "\" has invalid arguments; write " +
                 std::string(scheme_name->usage));
   }
   return rule;

@@ -57,19 +57,20 @@ void require_codec_fits(const AverageRule& rule, const CodecRule& codec) {
   if (codec == CodecRule::Kind::none) return;
   if (rule.merges()) {
     throw Error("compress = \"" + codec.name() +
-                "\" needs a number of steps between two means: sync.scheme = \"local(64)\"");
+                "\" cannot be used with the scheme merge; average at a fixed interval, such as "
+                "sync.scheme = \"local(64)\"");
   }
   if (rule.keeps_replicas_equal()) return;
   const bool has_small_error = codec == CodecRule::Kind::bf16 ||
                                (codec.kind == CodecRule::Kind::quantise && codec.bits >= 4);
   if (rule.kind == Rule::groups && !has_small_error) {
-    throw Error("under \"" + rule.name() + "\" those who sent values get back what is missing " +
-                "to their mean, and nobody remembers what \"" + codec.name() + "\" leaves out of " +
-                "that; choose bf16, quantise(8) or quantise(4)");
+    throw Error("\"" + rule.name() + "\" has no error feedback for its deltas, so \"" +
+                codec.name() +
+                "\" loses too much precision; choose bf16, quantise(8) or quantise(4)");
   }
   if (codec == CodecRule::Kind::sign) {
-    throw Error("under \"" + rule.name() + "\" replicas that differ in some values only come " +
-                "together too slowly with \"sign\"; choose quantise(2) or topk(SHARE)");
+    throw Error("under \"" + rule.name() + "\" the codec \"sign\" converges too slowly when " +
+                "replicas differ in only some values; choose quantise(2) or topk(SHARE)");
   }
 }
 
@@ -98,7 +99,7 @@ std::unique_ptr<Strategy> make_strategy(ReplicaGroup& replica_group) {
       }
       return std::make_unique<NeighbourRounds>(replica_group);
     default:
-      throw Error("\"" + replica_group.options().rule.name() + "\" is not there yet");
+      throw Error("\"" + replica_group.options().rule.name() + "\" is not implemented");
   }
 }
 

@@ -173,7 +173,7 @@ void Diloco::on_message(const Envelope& message, Instant now, Outbox& out) {
   Reader reader(message.body);
   if (message.kind == Kind::begin_round) {
     const auto round = reader.get<uint32_t>();
-    if (!reader.finished() || round > round_ + 1) refuse("the beginning of a wrong round");
+    if (!reader.finished() || round > round_ + 1) refuse("an invalid announcement of a round");
     if (round >= begun_rounds_ && replica_group_.place().self == NodeId{0})
       announce_round(round, out);
     begun_rounds_ = std::max(begun_rounds_, round + 1);
@@ -194,10 +194,10 @@ void Diloco::on_part(const ChunkHead& head, const Envelope& message, Outbox& out
                            head.worker < replica_group_.size() &&
                            replica_group_.node_of(WorkerId{head.worker}) == message.from &&
                            (head.round == round_ || head.round == round_ + 1);
-  if (!is_expected) refuse("a part of a round that nobody waits for");
+  if (!is_expected) refuse("an unexpected contribution to a round");
   Gathered& gathered = gathered_[{head.round, head.chunk}];
   gathered.by_worker.resize(replica_group_.size());
-  if (!gathered.by_worker[head.worker].empty()) refuse("a second part of one worker");
+  if (!gathered.by_worker[head.worker].empty()) refuse("a duplicate contribution from a worker");
   gathered.by_worker[head.worker] = message.body;
   if (++gathered.count < replica_group_.size()) return;
   send_mean(head.chunk, gathered, out);
@@ -227,7 +227,7 @@ void Diloco::on_mean(const ChunkHead& head, const Envelope& message, Outbox& out
   const auto has_contributed = [](const Member& m) { return m.has_contributed; };
   if (!is_open_ || head.round != round_ || message.from != owner_of(head.chunk) ||
       has_mean_[head.chunk] || !std::ranges::all_of(members_, has_contributed)) {
-    refuse("a mean that nobody waits for");
+    refuse("an unexpected mean");
   }
   const std::span<float> momentum = chunk_of(momentum_, head.chunk);
   const auto momentum_factor = static_cast<float>(replica_group_.options().outer_momentum);

@@ -75,7 +75,7 @@ void Gossip::on_message(const Envelope& envelope, Instant, Outbox& out) {
                      m.last_change.size());
   }
   if (kind != Kind::mix || !is_from_partner || is_answer) {
-    refuse("neither a question of gossip nor its answer");
+    refuse("an unexpected gossip message");
   }
   m.exchange->receive(message);
   advance(head.to, out);

@@ -88,9 +88,9 @@ void LinkCopies::encode(uint32_t chunk, std::span<const float> values, Writer& o
 ReceivedChunk LinkCopies::decode(uint32_t chunk, std::span<const std::byte> message) const {
   Reader reader(message);
   const auto head = reader.get<LinkHead>();
-  if (!reader.ok()) refuse("a message of a link without a head");
+  if (!reader.ok()) refuse("a compressed chunk without a header");
   const bool is_valid = std::isfinite(head.scale) && head.share >= 0 && head.share <= 1;
-  if (!is_valid) refuse("a message of a link with an invalid scale or share");
+  if (!is_valid) refuse("a compressed chunk with an invalid scale or share");
   const size_t n = start_of(chunk).size();
   MutableBytes decoded(n * sizeof(float));
   const DecodeError refusal = context_->codec->decode(
@@ -127,7 +127,7 @@ ReceivedChunk ReplicaGroupLinks::read(WorkerId own, WorkerId peer, uint32_t chun
   if (chunk >= replica_group_.chunks()) refuse("a chunk that the model does not have");
   if (const LinkCopies* copies = of(own, peer)) return copies->decode(chunk, tail.span());
   if (tail.size() != replica_group_.values(own, chunk).size_bytes()) {
-    refuse("values of another size");
+    refuse("a chunk of the wrong size");
   }
   return {chunk, tail};
 }

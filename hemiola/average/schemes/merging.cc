@@ -214,7 +214,7 @@ void Merging::on_message(const Envelope& message, Instant, Outbox& out) {
                        open_chunks_ > 0 && head.round == round_;
   if (!reader.ok() || !(is_part || is_mean) || head.chunk >= list(head.round).chunks ||
       message.body.size() != bytes_of(head)) {
-    refuse("changes that belong to no round");
+    refuse("an unexpected or malformed chunk of a merge");
   }
   is_part ? take_part(message.from, head, message.body, out) : take_mean(head, message.body, out);
   try_round(out);

@@ -18,8 +18,8 @@ Graph mixing_graph(const ReplicaGroup& replica_group) {
   topology.edges = replica_group.options().edges;
   if (topology.directed()) {
     throw Error("\"" + replica_group.options().rule.name() +
-                "\" mixes along edges that go both ways, " + "and those of \"" + topology.text() +
-                "\" do not; choose ring, torus, random(4), expander(4) or complete");
+                "\" needs an undirected topology, but \"" + topology.text() +
+                "\" is directed; choose ring, torus, random(4), expander(4) or complete");
   }
   return base_graph(topology, n, replica_group.options().seed);
 }
@@ -73,7 +73,7 @@ float NeighbourRounds::step_weight(WorkerId worker) const {
 void NeighbourRounds::on_message(const Envelope& message, Instant, Outbox& out) {
   const PeerMessage parsed = PeerMessage::of(message, replica_group_.place());
   const PeerHead& head = parsed.head;
-  if (message.kind != Kind::mix && !parsed.tail.empty()) refuse("a note with extra bytes");
+  if (message.kind != Kind::mix && !parsed.tail.empty()) refuse("a control message with a payload");
   Member& m = member(head.to);
   bool is_accepted = false;
   switch (message.kind) {
@@ -93,7 +93,7 @@ void NeighbourRounds::on_message(const Envelope& message, Instant, Outbox& out) 
       if (is_accepted) record_message(m, *from, parsed, out);
     }
   }
-  if (!is_accepted) refuse("a message of a wrong round or edge");
+  if (!is_accepted) refuse("a message for an unexpected round or edge");
   advance(m, out);
 }
 

@@ -197,7 +197,7 @@ void PushSum::on_message(const Envelope& message, Instant, Outbox& out) {
   const auto [kind, head, tail] = WorkerMessage<ShareHead>::of(message, replica_group_.place());
   if (kind == Kind::push) return on_push(head, tail, out);
   const Kind answer = is_last(head.chunk) ? Kind::done : Kind::chunk_taken;
-  if (kind != answer || !tail.empty()) refuse("not a message of push-sum");
+  if (kind != answer || !tail.empty()) refuse("an unexpected push-sum message");
   on_ack(head, out);
 }
 

@@ -187,12 +187,12 @@ bool Reduction::on_message(const Envelope& message, Outbox& out) {
   const bool is_open =
       head.round == round_ ? !(busy_ && ended_[head.chunk]) : head.round == round_ + 1;
   if (!adds_up(chunk) || !is_open) {
-    throw std::runtime_error("a part of a mean that nobody waits for");
+    throw std::runtime_error("an unexpected contribution to a mean");
   }
   Gathered& gathered = rounds_[head.round][head.chunk];
   gathered.parts.resize(place_.nodes);
   Bytes& part = gathered.parts[message.from.value];
-  if (!part.empty()) refuse("a second part of one node");
+  if (!part.empty()) refuse("a duplicate contribution from a node");
   part = message.body;
   return ++gathered.present == place_.nodes && add_up(head.chunk, gathered, out);
 }
@@ -201,7 +201,7 @@ bool Reduction::take_mean(const Envelope& message, const ChunkHead& head, Outbox
   const Chunk& chunk = chunks_[head.chunk];
   const bool is_owner = !is_short_ && chunk.owner == message.from.value;
   if (!is_owner || head.weight == 0 || head.round != round_ || !busy_ || ended_[head.chunk]) {
-    throw std::runtime_error("a mean that nobody waits for");
+    throw std::runtime_error("an unexpected mean");
   }
   copy_or_add(message.body, true, values_.subspan(chunk.from, chunk.count));
   ended_[head.chunk] = true;

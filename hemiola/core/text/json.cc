@@ -56,7 +56,7 @@ class Parser {
   Json parse() {
     Json value = parse_value(0);
     skip_space();
-    if (at_ < text_.size()) fail("something stands behind the end of the JSON");
+    if (at_ < text_.size()) fail("unexpected text after the JSON value");
     return value;
   }
 
@@ -106,7 +106,7 @@ class Parser {
       if (peek() != '"') fail("expected a key in quotes");
       std::string key = parse_string();
       skip_space();
-      expect(':', "expected `:` behind the key");
+      expect(':', "expected `:` after the key");
       keys.push_back(key);
       object.emplace_back(std::move(key), parse_value(depth + 1));
       skip_space();
@@ -140,15 +140,15 @@ class Parser {
     const char* digit = begin != end && *begin == '-' ? begin + 1 : begin;
     const auto is_digit = [&](const char* p) { return p != end && *p >= '0' && *p <= '9'; };
     if (!is_digit(digit)) fail("expected a value");
-    if (*digit == '0' && is_digit(digit + 1)) fail("a number begins with 0");
+    if (*digit == '0' && is_digit(digit + 1)) fail("a number has a leading zero");
     double value = 0;
     const auto [parsed_end, error] = std::from_chars(begin, end, value);
     if (error != std::errc{}) fail("a number is out of range");
-    if (parsed_end[-1] == '.') fail("a number ends with its point");
+    if (parsed_end[-1] == '.') fail("expected a digit after the decimal point");
     const bool whole = std::all_of(begin, parsed_end, [&](const char& c) { return is_digit(&c); });
     uint64_t exact = 0;
     if (whole && std::from_chars(begin, parsed_end, exact).ec != std::errc{}) {
-      fail("a whole number is beyond 2^64");
+      fail("an integer does not fit in 64 bits");
     }
     at_ += static_cast<size_t>(parsed_end - begin);
     return whole ? Json(exact) : Json(value);
@@ -158,16 +158,16 @@ class Parser {
     std::string out;
     ++at_;
     while (peek() != '"') {
-      if (at_ >= text_.size()) fail("a text has no end");
+      if (at_ >= text_.size()) fail("unterminated string");
       const char c = text_[at_];
-      if (static_cast<unsigned char>(c) < 0x20) fail("a control character stands in a text");
+      if (static_cast<unsigned char>(c) < 0x20) fail("unescaped control character in a string");
       if (c == '\\') {
         ++at_;
         parse_escape(out);
         continue;
       }
       const size_t length = utf8_length(text_.substr(at_));
-      if (length == 0) fail("a text is no UTF-8");
+      if (length == 0) fail("a string is not valid UTF-8");
       out.append(text_.substr(at_, length));
       at_ += length;
     }
@@ -186,14 +186,14 @@ class Parser {
       uint32_t code = parse_hex();
       if (code >= 0xD800 && code < 0xDC00 && consume("\\u")) {
         const uint32_t low = parse_hex();
-        if (low < 0xDC00 || low > 0xDFFF) fail("half of a pair of \\u stands alone");
+        if (low < 0xDC00 || low > 0xDFFF) fail("unpaired surrogate in a \\u escape");
         code = 0x10000 + ((code - 0xD800) << 10) + (low - 0xDC00);
       } else if (code >= 0xD800 && code < 0xE000) {
-        fail("half of a pair of \\u stands alone");
+        fail("unpaired surrogate in a \\u escape");
       }
       append_utf8(out, code);
     } else {
-      fail("an unknown character stands behind a backslash");
+      fail("unknown escape sequence");
     }
   }
 

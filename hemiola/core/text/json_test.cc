@@ -95,17 +95,17 @@ TEST(Json, Invalid_UTF8_and_infinity_are_replaced_in_the_output) {
 TEST(Json, A_parse_error_gives_the_reason_and_the_byte_offset) {
   EXPECT_EQ(parse_error_of(""), "file: expected a value, at byte 0");
   EXPECT_EQ(parse_error_of("[1 2]"), "file: expected `,` or `]`, at byte 3");
-  EXPECT_EQ(parse_error_of("[1]]"), "file: something stands behind the end of the JSON, at byte 3");
-  EXPECT_EQ(parse_error_of("{\"a\" 1}"), "file: expected `:` behind the key, at byte 5");
+  EXPECT_EQ(parse_error_of("[1]]"), "file: unexpected text after the JSON value, at byte 3");
+  EXPECT_EQ(parse_error_of("{\"a\" 1}"), "file: expected `:` after the key, at byte 5");
   EXPECT_EQ(parse_error_of("{a: 1}"), "file: expected a key in quotes, at byte 1");
   EXPECT_EQ(parse_error_of(R"({"a": 1, "a": 2})"),
             "file: a key occurs twice in an object, at byte 16");
-  EXPECT_EQ(parse_error_of("\"abc"), "file: a text has no end, at byte 4");
-  EXPECT_EQ(parse_error_of("\"a\nb\""), "file: a control character stands in a text, at byte 2");
+  EXPECT_EQ(parse_error_of("\"abc"), "file: unterminated string, at byte 4");
+  EXPECT_EQ(parse_error_of("\"a\nb\""), "file: unescaped control character in a string, at byte 2");
   EXPECT_EQ(parse_error_of("18446744073709551616"),
-            "file: a whole number is beyond 2^64, at byte 0");
+            "file: an integer does not fit in 64 bits, at byte 0");
   EXPECT_EQ(parse_error_of("1e999"), "file: a number is out of range, at byte 0");
-  EXPECT_EQ(parse_error_of("\"a\xFF\""), "file: a text is no UTF-8, at byte 2");
+  EXPECT_EQ(parse_error_of("\"a\xFF\""), "file: a string is not valid UTF-8, at byte 2");
   for (const char* text :
        {"01", "1.", "-", "+1", "nan", "inf", "0x10", "tru", R"("\x")", R"("\u12)", R"("\ud800")",
         R"("\ud800\u0041")", R"("\udc00")", "[1,]", "{\"a\":}", "{,}", "\"\\"}) {

@@ -30,7 +30,7 @@ std::vector<uint32_t> parse_sizes(const std::string& key, const std::string& lis
     uint32_t size = 0;
     if (!parse_all(item, size) || size == 0 || size > 65'536) {
       throw Error("`" + key + "` is \"" + list +
-                  "\", but must be numbers from 1 to 65536 by commas, such as \"256, 128\"");
+                  "\", but must be comma-separated numbers from 1 to 65536, such as \"256, 128\"");
     }
     sizes.push_back(size);
   }
@@ -64,7 +64,7 @@ std::string text_of(const Written& value) {
 
 std::string shown_as_written(const Written& value) {
   const bool text = std::holds_alternative<std::string>(value);
-  return text ? "the text \"" + text_of(value) + "\"" : text_of(value);
+  return text ? "the string \"" + text_of(value) + "\"" : text_of(value);
 }
 
 std::string Setting::text() const {
@@ -104,8 +104,8 @@ std::string Setting::wanted() const {
     case Kind::table:
       return "a table such as " + (unit_.empty() ? "{ items = \"ssp(2)\" }" : unit_);
     default:
-      if (or_number_) return "a number or a text";
-      return words_.empty() ? "a text" : words_text(words_);
+      if (or_number_) return "a number or a string";
+      return words_.empty() ? "a string" : words_text(words_);
   }
 }
 
@@ -233,7 +233,7 @@ std::string Settings::unmet(const Setting& setting) {
                                           actual[word.size()] == '(' || actual[word.size()] == ' ');
     };
     if (std::any_of(words.begin(), words.end(), matches_actual)) continue;
-    return key + " = " + words_text(words) + ", but that is \"" + actual + "\"";
+    return key + " = " + words_text(words) + ", not \"" + actual + "\"";
   }
   return "";
 }

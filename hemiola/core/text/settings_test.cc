@@ -95,7 +95,7 @@ TEST(Settings, A_conditional_setting_applies_only_while_its_condition_holds) {
   ExampleOptions options;
   Settings settings = options.settings();
   Setting& sizes = *settings.find("a.sizes").setting;
-  EXPECT_EQ(settings.unmet(sizes), "a.colour = \"blue\", but that is \"auto\"");
+  EXPECT_EQ(settings.unmet(sizes), "a.colour = \"blue\", not \"auto\"");
   options.colour = Colour::blue;
   EXPECT_EQ(settings.unmet(sizes), "");
 }

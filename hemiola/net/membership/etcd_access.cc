@@ -37,7 +37,7 @@ void check_files(const EtcdAccess& access) {
   SSL_CTX_set_default_passwd_cb(context, [](char*, int, int, void*) { return 0; });
   if (!access.ca.empty()) {
     require_file(SSL_CTX_load_verify_locations(context, access.ca.c_str(), nullptr) == 1,
-                 "cluster.etcd_ca", access.ca, "the certificate of an authority");
+                 "cluster.etcd_ca", access.ca, "a CA certificate");
   }
   if (access.cert.empty()) return;
   require_file(SSL_CTX_use_certificate_chain_file(context, access.cert.c_str()) == 1,
@@ -57,8 +57,9 @@ std::vector<std::string> etcd_endpoints(const std::string& list) {
     part.erase(part.find_last_not_of("/ ") + 1);
     const size_t scheme = part.starts_with("http://") ? 7 : part.starts_with("https://") ? 8 : 0;
     if (scheme == 0 || part.size() == scheme || part.find('/', scheme) != std::string::npos) {
-      throw Error("`cluster.etcd` is \"" + list +
-                  "\" and should be like http://HOST:2379, or several of these with commas");
+      throw Error(
+          "`cluster.etcd` is \"" + list +
+          "\" but must be a URL such as http://HOST:2379, or a comma-separated list of such URLs");
     }
     endpoints.push_back(part);
   }
@@ -69,7 +70,7 @@ std::vector<std::string> etcd_endpoints(const std::string& list) {
 void check_etcd_access(const EtcdAccess& access) {
   const std::vector<std::string> endpoints = etcd_endpoints(access.endpoints);
   if (access.cert.empty() != access.key.empty()) {
-    throw Error("`cluster.etcd_cert` and `cluster.etcd_key` belong together: set both or none");
+    throw Error("`cluster.etcd_cert` and `cluster.etcd_key` must be set together");
   }
   if (access.ca.empty() && access.cert.empty()) return;
   for (const std::string& endpoint : endpoints) {

@@ -45,7 +45,7 @@ const Json& required_field(const Json& object, const char* name) {
 
 const std::string& text_field(const Json& object, const char* name) {
   const std::string* found = required_field(object, name).text();
-  if (!found) throw std::invalid_argument(std::string("`") + name + "` is no text");
+  if (!found) throw std::invalid_argument(std::string("`") + name + "` is not a string");
   return *found;
 }
 
@@ -71,7 +71,7 @@ Failure failure_of(CURLcode code, const std::string& details) {
                                        "alert unknown ca", "alert unsupported certificate"}) {
     if (details.find(alert) == std::string::npos) continue;
     return {
-        "it demands a client certificate that it trusts; name one with `cluster.etcd_cert` and "
+        "it requires a client certificate that it trusts; name one with `cluster.etcd_cert` and "
         "`cluster.etcd_key`",
         true};
   }
@@ -157,7 +157,7 @@ auto EtcdClient::post(const char* path, const Json& request, Read&& read)
       try {
         return read(parse_json(*answer, "its answer"));
       } catch (const std::exception& e) {
-        failure.why = std::string("its answer is not etcd's: ") + e.what();
+        failure.why = std::string("its answer is not a valid etcd response: ") + e.what();
       }
     }
     reasons += (reasons.empty() ? "" : "; ") + endpoint + ": " + failure.why;

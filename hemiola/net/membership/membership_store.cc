@@ -172,10 +172,11 @@ class Service {
   void discard_file(int error) {
     ::unlink(file_.c_str());
     if (std::exchange(warned_, true)) return;
-    std::fprintf(stderr,
-                 "hemiola: cannot write %s in the folder for temporary files: %s; the job goes on, "
-                 "with its membership in memory only\n",
-                 file_.c_str(), errno_text(error).c_str());
+    std::fprintf(
+        stderr,
+        "hemiola: cannot write %s in the folder for temporary files: %s; the job continues, "
+        "with its membership in memory only\n",
+        file_.c_str(), errno_text(error).c_str());
   }
 
   const std::string file_;

@@ -60,7 +60,7 @@ function draw() {
 
 async function fetchDigest() {
   const response = await fetch(digest.live_data).catch(() => {
-    throw new Error("The server does not answer.");
+    throw new Error("The server is not responding.");
   });
   const text = await response.text();
   if (!response.ok) throw new Error(`The server cannot read the run: ${text.trim()}.`);

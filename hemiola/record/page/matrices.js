@@ -100,7 +100,7 @@ function waitingPanel(run) {
   // The scale has a lower limit, so that a harmless amount of waiting looks pale.
   const top = Math.max(largest(cells.map(({value}) => value)), Math.min(0.2, 1 / ids.length));
   return panel("waiting", title,
-    "Shares of each node's time. A strong column is a node that held the others up.",
+    "Shares of each node's time. A strongly coloured column marks a node that delayed the others.",
     heatMap({ids, cells, top, describe, description: title, colour: "waiting",
              format: formatPercent, rowTitle: "waiting node", columnTitle: "waited for node"}));
 }

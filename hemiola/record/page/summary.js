@@ -10,7 +10,7 @@ const CAUSE_TITLES = {
   uneven_work: "Uneven work",
   evaluation: "Evaluation",
   saving: "Saving",
-  node_changes: "Changes of nodes",
+  node_changes: "Membership changes",
 };
 
 const stateBadge = (run) => element(`span.badge.${run.state}`, run.state);

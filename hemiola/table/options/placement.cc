@@ -17,7 +17,7 @@ std::optional<uint32_t> count_in(std::string_view text, std::string_view name) {
   if (!parse_all(text.substr(1, text.size() - 2), count) || count == 0 ||
       count == Placement::kAll) {
     throw Error("the number of rows in `" + std::string(name) + std::string(text) +
-                "` must be a whole number from 1, as in `" + std::string(name) + "(1000)`");
+                "` must be a positive integer, as in `" + std::string(name) + "(1000)`");
   }
   return count;
 }

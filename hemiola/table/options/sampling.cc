@@ -34,17 +34,17 @@ SamplingRule parse_pool(std::string_view text) {
   bool is_well_formed = take(rest, '(') && (reuse = take_number(rest)) && take(rest, ',');
   is_well_formed = is_well_formed && (group = take_number(rest)) && rest == ")";
   if (!is_well_formed) {
-    throw Error("cannot read the sampling `" + std::string(text) +
-                "`: a pool is written pool(U, G), as in `pool(16, 250)`: groups of G draws, "
-                "each used U times");
+    throw Error("invalid sampling `" + std::string(text) +
+                "`: write pool(U, G) for groups of G draws that are each used U times, as in "
+                "`pool(16, 250)`");
   }
   if (*reuse < 1 || *reuse > kReuseMax) {
     throw Error("`" + std::string(text) + "` would use a draw " + std::to_string(*reuse) +
-                " times; it must be 1 to " + std::to_string(kReuseMax) + " times");
+                " times; the allowed range is 1 to " + std::to_string(kReuseMax) + " times");
   }
   if (*group < 1 || *group > kGroupMax) {
     throw Error("`" + std::string(text) + "` has groups of " + std::to_string(*group) +
-                " draws; they must have 1 to " + std::to_string(kGroupMax));
+                " draws; the allowed range is 1 to " + std::to_string(kGroupMax));
   }
   return {SamplingRule::Kind::pool, *reuse, *group};
 }

@@ -40,9 +40,9 @@ TEST(SamplingTest, An_invalid_rule_is_rejected_with_the_valid_choices) {
     EXPECT_NE(sampling_parse_error(text).find("as in `pool(16, 250)`"), std::string::npos) << text;
   }
   EXPECT_EQ(sampling_parse_error("pool(0, 9)"),
-            "`pool(0, 9)` would use a draw 0 times; it must be 1 to 10000 times");
+            "`pool(0, 9)` would use a draw 0 times; the allowed range is 1 to 10000 times");
   EXPECT_EQ(sampling_parse_error("pool(9, 0)"),
-            "`pool(9, 0)` has groups of 0 draws; they must have 1 to 10000000");
+            "`pool(9, 0)` has groups of 0 draws; the allowed range is 1 to 10000000");
 }
 
 std::vector<TableOptions> one_table(const char* staleness, bool strict = false) {
@@ -79,11 +79,10 @@ TEST(SamplingTest, A_sampler_must_draw_from_an_existing_table_and_from_keys_with
 TEST(SamplingTest, Timing_dependent_sampling_is_rejected_for_a_strict_table_on_several_nodes) {
   const bool strict = true;
   for (const char* rule : {"postponed", "local"}) {
-    EXPECT_EQ(
-        sampler_setup_error(0, 0, 10, parse_sampling(rule), strict),
-        std::string(
-            "table `words` is strict, so its results must be the same each time, but sampling `") +
-            rule + "` depends on which rows have arrived; use independent or pool");
+    EXPECT_EQ(sampler_setup_error(0, 0, 10, parse_sampling(rule), strict),
+              std::string("table `words` uses strict synchronisation, which must be deterministic, "
+                          "but sampling `") +
+                  rule + "` depends on which rows have arrived; use independent or pool");
     EXPECT_EQ(sampler_setup_error(0, 0, 10, parse_sampling(rule), !strict), "");
     EXPECT_EQ(sampler_setup_error(0, 0, 10, parse_sampling(rule), strict, 1), "");
   }

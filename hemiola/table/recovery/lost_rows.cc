@@ -30,7 +30,8 @@ void LostRows::finish() {
     };
     warn(rows.from_checkpoint, "were only on lost nodes: restored from " + name_.value_or(""));
     warn(rows.initial, "were only on lost nodes: reset to their initial values");
-    warn(rows.maybe_stale, "are from older copies, and may lack what lost nodes added since");
+    warn(rows.maybe_stale,
+         "were restored from older copies, and may lack later updates from the lost nodes");
   }
 }
 

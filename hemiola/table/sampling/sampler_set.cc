@@ -15,7 +15,7 @@ static_assert(SamplerSet::kMaxOpen == kSlotMask + 1);
 // Makes the seeds of samplers differ from those of all other random number generators.
 constexpr uint64_t kSamplerSeedSalt = 0x73616d706c657273;
 
-std::string draws_text(size_t n) { return std::to_string(n) + (n == 1 ? " draw" : " draws"); }
+std::string keys_text(size_t n) { return std::to_string(n) + (n == 1 ? " key" : " keys"); }
 
 }  // namespace
 
@@ -55,7 +55,7 @@ uint32_t SamplerSet::prepare(uint32_t sampler, uint32_t n, Clock first, Clock la
   if (free_.empty()) {
     if (slots_.size() == kMaxOpen) {
       throw Error("more than " + std::to_string(kMaxOpen) +
-                  " announcements of samples are open: draw each to its end");
+                  " tickets from prepare_sample() are open: draw all the keys of each ticket");
     }
     free_.push_back(static_cast<uint32_t>(slots_.size()));
     slots_.emplace_back();
@@ -78,9 +78,9 @@ void SamplerSet::draw(uint32_t ticket, std::span<Key> keys) {
   const bool known = index < slots_.size() && slots_[index].generation == ticket >> kSlotBits;
   const uint32_t left = known ? slots_[index].announcement.left : 0;
   if (left < keys.size()) {
-    throw Error("a sample of " + draws_text(keys.size()) + " from an announcement that has " +
-                (left == 0 ? "none" : draws_text(left)) +
-                " left: announce with prepare_sample() as many as will be drawn");
+    throw Error("cannot draw " + keys_text(keys.size()) + ", because the ticket has " +
+                (left == 0 ? "none" : keys_text(left)) +
+                " left: pass the total number of keys to prepare_sample()");
   }
   Slot& slot = slots_[index];
   samplers_[slot.sampler]->draw(slot.announcement, keys);

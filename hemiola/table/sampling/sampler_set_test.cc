@@ -70,12 +70,12 @@ TEST(SamplerSetTest, Drawing_more_keys_than_were_announced_is_an_error) {
     return error_thrown_by([&] { set.draw(t, std::span(keys).first(n)); });
   };
   EXPECT_EQ(draw_error(ticket, 2),
-            "a sample of 2 draws from an announcement that has 1 draw left: announce with "
-            "prepare_sample() as many as will be drawn");
+            "cannot draw 2 keys, because the ticket has 1 key left: pass the total number of keys "
+            "to prepare_sample()");
   EXPECT_EQ(draw_error(ticket, 1), "");
   EXPECT_EQ(draw_error(ticket, 1),
-            "a sample of 1 draw from an announcement that has none left: announce with "
-            "prepare_sample() as many as will be drawn");
+            "cannot draw 1 key, because the ticket has none left: pass the total number of keys to "
+            "prepare_sample()");
   EXPECT_NE(draw_error(12345, 1), "");
   EXPECT_NE(draw_error(0, 1), "");
 }
@@ -122,8 +122,9 @@ TEST(SamplerSetTest, The_number_of_open_announcements_is_limited) {
   const Sampling sampling = two_samplers("local");
   SamplerSet set(sampling, WorkerId{0}, rows);
   for (uint32_t i = 0; i < SamplerSet::kMaxOpen; ++i) set.prepare(0, 1, kFirst, kLast);
-  EXPECT_EQ(error_thrown_by([&] { set.prepare(0, 1, kFirst, kLast); }),
-            "more than 1048576 announcements of samples are open: draw each to its end");
+  EXPECT_EQ(
+      error_thrown_by([&] { set.prepare(0, 1, kFirst, kLast); }),
+      "more than 1048576 tickets from prepare_sample() are open: draw all the keys of each ticket");
 }
 
 TEST(SamplerSetTest, The_same_seed_and_worker_give_the_same_keys) {

@@ -82,7 +82,8 @@ def _parquet_source(name: str, path: str) -> Source:
                 for batch in reader.iter_batches(size, columns=["id", "vector"]):
                     lengths = compute.list_value_length(batch["vector"])
                     if batch["id"].null_count or lengths.null_count or len(lengths.unique()) > 1:
-                        raise Error(f"every row of {file} needs an id and a vector of one length")
+                        raise Error(f"every row of {file} needs an id and a vector, and all "
+                                    "vectors must have the same length")
                     values = batch["vector"].flatten().to_numpy(zero_copy_only=False)
                     yield (batch["id"].to_numpy(zero_copy_only=False),
                            values.reshape(len(batch), lengths[0].as_py()))
@@ -128,7 +129,7 @@ def _write_shard(file: BinaryIO, source: Source) -> int:
         counts += np.bincount(partitions, minlength=len(counts))
     rows = int(counts.sum())
     if rows >= 2**32 - 1:
-        raise Error(f"`{source.name}` has {rows} rows, but a file can hold {2**32 - 2}")
+        raise Error(f"`{source.name}` has {rows} rows, but a file can hold at most {2**32 - 2}")
     tensors = {"keys": ("U64" if source.is_sparse else "U32", [rows]),
                "values": ("F32", [rows, source.dim])}
     if source.is_sparse:
@@ -192,7 +193,7 @@ def write_model(folder: str | os.PathLike, tables: Mapping[str, Any]) -> None:
         raise Error("write_model() takes a dict of tables, such as {'users': (ids, vectors)}")
     target, sources = Path(folder), [_source(name, given) for name, given in tables.items()]
     if os.path.lexists(target):
-        raise Error(f"{target} exists already; remove it, or name another folder")
+        raise Error(f"{target} already exists; remove it, or choose another folder")
     draft = target.with_name(f".{target.name}.{secrets.token_hex(4)}")
     draft.mkdir(parents=True)
     try:

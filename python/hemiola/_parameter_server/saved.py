@@ -84,7 +84,7 @@ class SavedTable:
 
     def batches(self, size: int | None = None) -> Iterator[tuple[np.ndarray, np.ndarray]]:
         """Yields all rows as (ids, vectors) in no particular order, by default 16 MB at a time."""
-        size = rows_per_batch(self.dim) if size is None else whole_number(size, "a batch's size", 1)
+        size = rows_per_batch(self.dim) if size is None else whole_number(size, "the batch size", 1)
         for first in range(0, len(self), size):
             ids = np.empty(min(size, len(self) - first), INT64)
             vectors = np.empty((len(ids), self.dim), FLOAT32)

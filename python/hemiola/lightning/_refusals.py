@@ -26,7 +26,7 @@ def check_trainer(trainer: pl.Trainer, devices: int) -> None:
         "a step that takes dataloader_iter": (
             any(is_param_in_hook_signature(step, "dataloader_iter", explicit=True)
                 for step in (module.training_step, module.validation_step)),
-            "Hemiola assigns the batches; take a batch"),
+            "Hemiola assigns the batches; declare a `batch` argument instead"),
         "sync_batchnorm": (trainer._accelerator_connector._layer_sync, "nodes compute their "
                            "micro-batches independently of each other; remove it"),
         "reload_dataloaders_every_n_epochs": (
@@ -38,8 +38,9 @@ def check_trainer(trainer: pl.Trainer, devices: int) -> None:
                                           _FIXED_STEPS),
         "BatchSizeFinder": (has(callbacks.BatchSizeFinder), "a micro-batch must be the same on "
                             "all nodes; run it without this strategy"),
-        "LearningRateFinder": (has(callbacks.LearningRateFinder), "a process takes part in one "
-                               "training; run it without this strategy"),
+        "LearningRateFinder": (
+            has(callbacks.LearningRateFinder), "a process can take part in only one training run; "
+            "run the finder without this strategy"),
         "StochasticWeightAveraging": (has(callbacks.StochasticWeightAveraging), "it replaces the "
                                       "scheduler during training; use WeightAveraging"),
         "a checkpoint on exceptions": (
@@ -68,6 +69,6 @@ def check_loops(trainer: pl.Trainer) -> None:
             not hasattr(trainer.train_dataloader, "loader"), "a micro-batch comes from one data "
             "set; combine them with StackDataset or ConcatDataset"),
         f"a validation after every {interval} of an epoch's {batches} batches": (
-            trainer.enable_validation and not is_between_steps, "it would fall into a step; make "
-            f"val_check_interval a multiple of accumulate_grad_batches ({accumulation}), and "
-            "count it within epochs")})
+            trainer.enable_validation and not is_between_steps, "it would run between two "
+            "micro-batches of a step; make val_check_interval a multiple of "
+            f"accumulate_grad_batches ({accumulation}), and count it within epochs")})

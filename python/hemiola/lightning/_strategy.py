@@ -135,8 +135,8 @@ class Strategy(SingleDeviceStrategy):
         if trainer.state.fn != TrainerFn.FITTING:
             return
         if self.run:
-            raise Error("a process takes part in one training, but fit() is called again; start a "
-                        "job for each training")
+            raise Error("fit() can be called only once in a process; start a new job for each "
+                        "training run")
         check_trainer(trainer, devices=len(self.parallel_devices) * self.num_nodes)
         trainer.callbacks.insert(0, _BeforeCallbacks())
         _loggers.set_writer(trainer, False)

@@ -206,7 +206,8 @@ class Step(abc.ABC):
 
     def _require_micro_batch(self, method: str) -> None:
         if self.micro_batch is None:
-            raise Error(f"step.{method}() is about one micro-batch; call it in `for ... in step`")
+            raise Error(f"step.{method}() applies to the current micro-batch; call it inside "
+                        "`for ... in step`")
 
 
 def _as_float(value: SupportsFloat) -> float:

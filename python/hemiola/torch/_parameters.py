@@ -63,9 +63,9 @@ class Parameters:
                             "requires a gradient now; give it to the optimizer before join()")
             self.never_trained.remove(name)
         if self._count_optimized() != self._optimized_count:
-            raise Error("the optimizer has other parameters than at join(), which a node that "
-                        "joins later would not know; give it all of them before join(), and "
-                        "freeze those that start later")
+            raise Error("the optimizer does not have the same parameters as at join(), and a node "
+                        "that joins later would miss the change; give it all of them before "
+                        "join(), and freeze those that are trained only later")
 
     def _count_optimized(self) -> int:
         return sum(len(group["params"]) for optimizer in self._optimizers

@@ -145,14 +145,14 @@ def load_tensors(model: torch.nn.Module, values: np.ndarray, facts: Mapping[str,
              if key.startswith(_OFFSET)}
     for name, tensor in tensors.items():
         if tensor.requires_grad and tensor.numel() and name not in saved:
-            raise Error(f"the saved model has no parameter '{name}'; make the model as it was "
-                        "trained, with the same frozen parameters")
+            raise Error(f"the saved model has no parameter '{name}'; build the same model as in "
+                        "training, with the same frozen parameters")
     for name, offset in saved.items():
         size = int(facts.get(_SIZE + name, -1))
         if name not in tensors or tensors[name].numel() != size \
                 or not 0 <= offset <= len(values) - size:
             raise Error(f"the saved model has a tensor '{name}' of {size} values, but this model "
-                        "does not; make it as it was trained")
+                        "does not; build the same model as in training")
     for name, offset in saved.items():
         tensor = tensors[name]
         tensor.copy_(torch.from_numpy(values[offset:offset + tensor.numel()]).view(tensor.shape))

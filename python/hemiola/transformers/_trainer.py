@@ -95,8 +95,8 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
               **options: Any) -> Any:
         """Joins the job and trains. It can be called once in a process."""
         if self.run or trial is not None:
-            raise Error("a process takes part in one training, but train() is called again or by "
-                        "hyperparameter_search(); start a job for each training")
+            raise Error("train() can be called only once in a process, and not by "
+                        "hyperparameter_search(); start a new job for each training run")
         try:
             return super().train(resume_from_checkpoint, **options)
         finally:
@@ -141,8 +141,9 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         self._position = max(self._position, (epoch, 0))
         is_over = self._loop.begin() is None
         if is_over and self._planned_steps != self.state.max_steps:
-            raise Error(f"the job has finished a training of {self._planned_steps} steps; to train "
-                        f"for {self.state.max_steps}, start a new job with resume_from_checkpoint")
+            raise Error(f"the job has already finished a training run of {self._planned_steps} "
+                        f"steps; to train for {self.state.max_steps}, start a new job with "
+                        "resume_from_checkpoint")
         if is_over or self.state.global_step >= self.state.max_steps:
             self.control.should_training_stop = True
             return

@@ -188,7 +188,7 @@ class Settings {
   Found find(std::string_view key);
 
   // Describes the first condition of Setting::only() that does not hold, giving the required and
-  // the actual value: `train.optimizer = "sgd", but that is "adagrad"`. Returns an empty text if
+  // the actual value: `train.optimizer = "sgd", not "adagrad"`. Returns an empty text if
   // all hold, so that the setting has an effect. In a condition, a word also matches that word with
   // arguments, so `outer` matches the value outer(8).
   std::string unmet(const Setting& setting);

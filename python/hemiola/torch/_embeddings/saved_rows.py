@@ -32,9 +32,9 @@ class SavedRows:
                             f"tables {record.tables}")
             table = self._tables[name] = record.table(name)
             if (table.dim, table.rows) != (declared["dim"], declared.get("rows")):
-                raise Error(f"the embedding `{name}` has dim={declared['dim']} and rows="
-                            f"{declared.get('rows')}, but was saved with {table.dim} and "
-                            f"{table.rows}; make the model as it was trained")
+                raise Error(f"the embedding `{name}` has dim={declared['dim']} and "
+                            f"rows={declared.get('rows')}, but was saved with {table.dim} and "
+                            f"{table.rows}; build the same model as in training")
 
     def table(self, name: str) -> Table:
         raise Error(f"`{name}` belongs to a saved model and not to a job; open it with "
