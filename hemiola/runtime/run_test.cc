@@ -351,6 +351,22 @@ TEST(UserProgram, A_value_that_is_not_finite_reaches_no_other_node_and_the_error
   }
 }
 
+// A large model is merged in chunks, and a node sends its last chunks only when it receives the
+// results of the first ones.
+TEST(UserProgram, A_value_that_is_not_finite_in_the_last_chunk_of_a_merge_ends_the_job) {
+  constexpr int64_t kRows = 1 << 18;
+  expect_error(ErrorCode::diverged, [] {
+    simulate(silent({.nodes = 2, .scheme = "merge"}), [](hemiola::Run& run) {
+      run.describe({.examples = 80});
+      const Table table = run.table("t", {.rows = kRows, .dim = 4});
+      for (int step = 0; step < 40; ++step) {
+        table.push({kRows - 1}, {1, 1, 1, run.id() == 1 ? NAN : 1.0f});
+        run.step();
+      }
+    });
+  });
+}
+
 TEST(UserProgram, A_job_on_one_node_fails_too_if_its_model_is_not_finite) {
   for (const int workers : {1, 2}) {
     expect_error(ErrorCode::diverged, [&] {
