@@ -108,13 +108,14 @@ MetricsFile::MetricsFile(const std::string& folder, bool keep_lines)
     std::ifstream old(path_);
     unwritten_.assign(std::istreambuf_iterator<char>(old), {});
     write();
-    unwritten_.clear();
-    has_copied_lines_ = true;
   }
   if (fd_ < 0 || (file_exists && ::rename(name.c_str(), path_.c_str()) != 0)) {
     const int cause = errno;
     throw DiskError("cannot write " + path_ + ": " + errno_text(cause), cause);
   }
+  // If the disk was too full for the copy, removing the old file may have made room for it.
+  if (!unwritten_.empty()) write();
+  has_copied_lines_ = file_exists && keep_lines;
 }
 
 MetricsFile::~MetricsFile() {
@@ -124,6 +125,10 @@ MetricsFile::~MetricsFile() {
 
 std::string MetricsFile::add(std::span<const EpochRecord> epochs) {
   if (epochs.empty()) return "";
+  if (std::exchange(has_copied_lines_, false)) {
+    unwritten_.clear();
+    must_truncate_ = true;
+  }
   for (const EpochRecord& epoch : epochs) unwritten_ += to_json_line(epoch);
   return write();
 }
@@ -137,10 +142,10 @@ bool MetricsFile::replaced() const {
 // Writes whole lines in one call, so that a killed process leaves no partial line. If the write
 // fails halfway, for example on a full disk, the file is truncated to its previous size.
 std::string MetricsFile::write() {
-  if (has_copied_lines_ && ::ftruncate(fd_, 0) != 0) {
+  if (must_truncate_ && ::ftruncate(fd_, 0) != 0) {
     return "cannot write " + path_ + ": " + errno_text(errno);
   }
-  has_copied_lines_ = false;
+  must_truncate_ = false;
   const off_t old_size = ::lseek(fd_, 0, SEEK_END);
   size_t done = 0;
   ssize_t written = 0;

@@ -164,7 +164,8 @@ std::string to_json_line(const EpochRecord& epoch);  // one line with its line b
 // Each leader of a job starts a new file, because a former leader that was considered failed may
 // wake up and append to the file that it has open. The new file begins as a copy of the old one, so
 // that no line is lost if the job ends before the new leader adds anything. The first add()
-// replaces the copied lines, so it must be given all epochs that have finished until then.
+// replaces the copied lines, so it must be given all epochs that have finished until then. If
+// the disk is too full for the copy, it is tried again on destruction.
 class MetricsFile {
  public:
   // A new run passes `keep_lines` = false, since lines in the folder are from another run. Throws
@@ -186,7 +187,8 @@ class MetricsFile {
 
   std::string path_;
   std::string unwritten_;          // whole lines
-  bool has_copied_lines_ = false;  // the file still holds the lines of the previous leader
+  bool has_copied_lines_ = false;  // the file or `unwritten_` has the previous leader's lines
+  bool must_truncate_ = false;     // the next write replaces the contents of the file
   int fd_ = -1;
 };
 

@@ -22,6 +22,24 @@ std::string read(const std::string& path) {
   return text.str();
 }
 
+// Imitates a full disk: while this exists, no file can grow beyond `bytes`.
+class FileSizeLimit {
+ public:
+  explicit FileSizeLimit(size_t bytes) : previous_handler_(std::signal(SIGXFSZ, SIG_IGN)) {
+    EXPECT_EQ(::getrlimit(RLIMIT_FSIZE, &previous_limit_), 0);
+    const rlimit limit{bytes, previous_limit_.rlim_max};
+    EXPECT_EQ(::setrlimit(RLIMIT_FSIZE, &limit), 0);
+  }
+  ~FileSizeLimit() {
+    ::setrlimit(RLIMIT_FSIZE, &previous_limit_);
+    std::signal(SIGXFSZ, previous_handler_);
+  }
+
+ private:
+  const sighandler_t previous_handler_;
+  rlimit previous_limit_{};
+};
+
 TEST(Summary, The_folder_is_created_and_gets_the_summary_and_the_metrics) {
   const test::TempFolder place;
   const std::string folder = place.path("run");
@@ -38,19 +56,13 @@ TEST(Summary, A_full_disk_leaves_no_partial_line_and_the_line_is_written_later) 
   const test::TempFolder folder;
   const std::vector<EpochRecord> epochs = summary_for_test().epochs;
   const std::string first_line = to_json_line(epochs[0]), path = folder.path("metrics.jsonl");
-  rlimit before{};
-  ASSERT_EQ(::getrlimit(RLIMIT_FSIZE, &before), 0);
-  const auto handler = std::signal(SIGXFSZ, SIG_IGN);
-  rlimit small = before;
-  small.rlim_cur = first_line.size() + 9;
-  ASSERT_EQ(::setrlimit(RLIMIT_FSIZE, &small), 0);
+  std::optional<FileSizeLimit> full_disk(first_line.size() + 9);
   MetricsFile metrics(folder.path(""));
   EXPECT_EQ(metrics.add(epochs[0]), "");
   EXPECT_EQ(metrics.add(epochs[1]),
             "cannot write " + folder.path("") + "/metrics.jsonl: File too large");
   EXPECT_EQ(read(path), first_line);
-  ::setrlimit(RLIMIT_FSIZE, &before);
-  std::signal(SIGXFSZ, handler);
+  full_disk.reset();
   EXPECT_EQ(metrics.add(epochs[0]), "");
   EXPECT_EQ(read(path), first_line + to_json_line(epochs[1]) + first_line);
 }
@@ -70,6 +82,23 @@ TEST(Summary, A_new_leader_keeps_the_old_lines_until_it_writes_its_own) {
   EXPECT_EQ(read(path), first_line + to_json_line(epochs[1]));
   const MetricsFile new_run(folder.path(""), false);
   EXPECT_EQ(read(path), "");
+}
+
+TEST(Summary, A_new_leader_that_cannot_copy_the_old_lines_writes_them_later) {
+  const std::vector<EpochRecord> epochs = summary_for_test().epochs;
+  for (const bool adds_epochs : {false, true}) {
+    const test::TempFolder folder;
+    MetricsFile(folder.path("")).add(epochs[0]);
+    std::optional<MetricsFile> new_leader;
+    {
+      const FileSizeLimit full_disk(9);
+      new_leader.emplace(folder.path(""));
+    }
+    if (adds_epochs) new_leader->add(epochs);
+    new_leader.reset();
+    EXPECT_EQ(read(folder.path("metrics.jsonl")),
+              to_json_line(epochs[0]) + (adds_epochs ? to_json_line(epochs[1]) : ""));
+  }
 }
 
 TEST(Summary, A_folder_that_cannot_be_made_is_an_error_that_names_it) {
