@@ -144,7 +144,10 @@ class Parser {
     double value = 0;
     const auto [parsed_end, error] = std::from_chars(begin, end, value);
     if (error != std::errc{}) fail("a number is out of range");
-    if (parsed_end[-1] == '.') fail("expected a digit after the decimal point");
+    const char* point = std::find(begin, parsed_end, '.');
+    if (point != parsed_end && !is_digit(point + 1)) {
+      fail("expected a digit after the decimal point");
+    }
     const bool whole = std::all_of(begin, parsed_end, [&](const char& c) { return is_digit(&c); });
     uint64_t exact = 0;
     if (whole && std::from_chars(begin, parsed_end, exact).ec != std::errc{}) {

@@ -107,8 +107,8 @@ TEST(Json, A_parse_error_gives_the_reason_and_the_byte_offset) {
   EXPECT_EQ(parse_error_of("1e999"), "file: a number is out of range, at byte 0");
   EXPECT_EQ(parse_error_of("\"a\xFF\""), "file: a string is not valid UTF-8, at byte 2");
   for (const char* text :
-       {"01", "1.", "-", "+1", "nan", "inf", "0x10", "tru", R"("\x")", R"("\u12)", R"("\ud800")",
-        R"("\ud800\u0041")", R"("\udc00")", "[1,]", "{\"a\":}", "{,}", "\"\\"}) {
+       {"01", "1.", "1.e5", "-", "+1", "nan", "inf", "0x10", "tru", R"("\x")", R"("\u12)",
+        R"("\ud800")", R"("\ud800\u0041")", R"("\udc00")", "[1,]", "{\"a\":}", "{,}", "\"\\"}) {
     EXPECT_NE(parse_error_of(text), "no error") << text;
   }
 }
