@@ -7,8 +7,10 @@
 namespace hemiola {
 
 std::string human_count(double count) {
-  if (count >= 1e9) return fmt::format("{:.3g} G", count / 1e9);
-  if (count >= 1e6) return fmt::format("{:.3g} M", count / 1e6);
+  // Three digits are shown, so a count of 999.5 or more of one unit is rounded to 1 of the next.
+  if (count >= 999.5e9) return fmt::format("{:.3g} T", count / 1e12);
+  if (count >= 999.5e6) return fmt::format("{:.3g} G", count / 1e9);
+  if (count >= 999.5e3) return fmt::format("{:.3g} M", count / 1e6);
   if (count >= 1e4) return fmt::format("{:.3g} k", count / 1e3);
   return fmt::format("{:.0f}", count);
 }

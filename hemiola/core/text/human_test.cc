@@ -17,5 +17,12 @@ TEST(Human, Counts_sizes_and_durations_are_abbreviated) {
   EXPECT_EQ(human_seconds(9000), "2 h 30 min");
 }
 
+TEST(Human, A_count_that_rounds_up_to_a_thousand_takes_the_next_unit) {
+  EXPECT_EQ(human_count(999'400), "999 k");
+  EXPECT_EQ(human_count(999'500), "1 M");
+  EXPECT_EQ(human_bytes(999'600'000), "1 GB");
+  EXPECT_EQ(human_bytes(2'500'000'000'000), "2.5 TB");
+}
+
 }  // namespace
 }  // namespace hemiola
