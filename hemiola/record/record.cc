@@ -79,7 +79,11 @@ void MetricPoint::add(const MetricPoint& other) {
 }
 
 void Peer::add(const Peer& other) {
-  latency = messages_received > 0 ? std::min(latency, other.latency) : other.latency;
+  if (messages_received == 0) {
+    latency = other.latency;
+  } else if (other.messages_received > 0) {
+    latency = std::min(latency, other.latency);
+  }
   waited_seconds += other.waited_seconds;
   bytes_received += other.bytes_received;
   messages_received += other.messages_received;

@@ -39,5 +39,13 @@ TEST(Record, A_node_that_fails_repeatedly_has_a_bounded_record_with_correct_tota
   EXPECT_EQ(processes, 500);
 }
 
+TEST(Record, A_process_that_received_nothing_from_a_peer_does_not_change_its_latency) {
+  Peer peer{.messages_received = 3, .latency = 0.05};
+  peer.add({.waited_seconds = 1});
+  EXPECT_EQ(peer.latency, 0.05);
+  peer.add({.messages_received = 1, .latency = 0.04});
+  EXPECT_EQ(peer.latency, 0.04);
+}
+
 }  // namespace
 }  // namespace hemiola::record
