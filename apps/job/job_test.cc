@@ -70,6 +70,7 @@ TEST(Job, A_setting_that_the_model_optimizer_or_scheme_does_not_support_is_rejec
   EXPECT_EQ(error_of({"cluster.nodes=2", "sync.scheme=gossip", "sync.outer_rate=1"}),
             "`sync.outer_rate` in the command line applies only to sync.scheme = \"outer\" or "
             "\"diloco\", not \"gossip\"; remove it");
+  EXPECT_NE(error_of({"cluster.nodes=4", "sync.scheme=groups(2, 2)", "sync.topology=ring"}), "");
   // Default values are accepted, also where they have no effect.
   EXPECT_EQ(error_of({"model.kind=dense", "model.margin=9", "train.learning_rate=auto"}), "");
 }

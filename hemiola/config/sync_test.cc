@@ -21,9 +21,10 @@ TEST(Sync, An_unknown_scheme_is_rejected_with_the_valid_choices) {
 }
 
 TEST(Sync, Averaging_schemes_are_recognised_and_reject_the_settings_of_tables) {
-  const EngineSettings job = parsed({"sync.scheme=groups(4,3)", "sync.topology=random(3)"});
+  const EngineSettings job = parsed({"sync.scheme=groups(4,3)"});
   EXPECT_TRUE(job.averages());
   EXPECT_EQ(job.text("sync.scheme"), "groups(4, 3)");
+  EXPECT_TRUE(parsed({"sync.scheme=gossip", "sync.topology=random(3)"}).averages());
   EXPECT_FALSE(parsed({}).averages());
   EXPECT_NE(parse_error({"sync.scheme=groups(4,5)"}).find("write groups(M)"), std::string::npos);
   EXPECT_NE(parse_error({"sync.scheme=gossip", "sync.topology=rong"}).find("ring"),

@@ -215,10 +215,12 @@ TEST(Replicas, Schemes_on_a_graph_keep_the_sum_on_any_graph_and_with_any_codec) 
   const char* const codecs[] = {"bf16", "quantise(4)", "topk(0.25)", "quantise(2)"};
   for (Job job :
        jobs_of({"groups(2, 2)", "gossip", "pushsum", "consensus", "backup_workers"}, seeds(2, 8))) {
-    const bool needs_precise_codec = job.scheme.starts_with("groups");
-    job =
-        job.with(fmt::format("sync.compress={}", codecs[job.seed % (needs_precise_codec ? 2 : 4)]))
-            .with(fmt::format("sync.topology={}", topologies[(job.seed + job.seed / 4) % 4]));
+    // This scheme needs a precise codec, and forms its own graph.
+    const bool is_groups = job.scheme.starts_with("groups");
+    job = job.with(fmt::format("sync.compress={}", codecs[job.seed % (is_groups ? 2 : 4)]));
+    if (!is_groups) {
+      job = job.with(fmt::format("sync.topology={}", topologies[(job.seed + job.seed / 4) % 4]));
+    }
     SCOPED_TRACE(job.text());
     const Observations seen = observe(job);
     expect_mean_after_each_epoch(seen);

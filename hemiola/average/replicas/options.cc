@@ -7,7 +7,7 @@ void declare(Settings& s, AverageOptions& o) {
         "which workers average with each other: ring, torus, exponential, one-peer, random(D), "
         "complete, star, tree, expander(D), file(PATH)")
       .automatic()
-      .only("sync.scheme=gossip|pushsum|consensus|backup_workers|groups");
+      .only("sync.scheme=gossip|pushsum|consensus|backup_workers");
   s.add("sync.outer_rate", o.outer_rate, "learning rate of the outer optimiser; 1 under diloco")
       .from(0, 10)
       .only("sync.scheme=outer|diloco");
