@@ -164,7 +164,9 @@ std::vector<Fault> random_faults(uint64_t seed, const RandomFaultOptions& option
     faults.push_back(restart(at + options.restart_delay + draw.span(options.longest), victim));
   }
   for (uint32_t i = 0; i < options.store_outages; ++i) {
-    faults.push_back(store_outage(draw.moment(), draw.span(options.longest)));
+    // Compilers differ in the order in which they evaluate arguments.
+    const Duration span = draw.span(options.longest);
+    faults.push_back(store_outage(draw.moment(), span));
   }
   std::stable_sort(faults.begin(), faults.end(),
                    [](const Fault& x, const Fault& y) { return x.at < y.at; });
