@@ -115,7 +115,7 @@ std::shared_ptr<const BlockPlan> BlockLoops::plan_for(WorkerGeneration& generati
   // The stamps (row_copies.h) of a failed node's block are valid only until another process uses
   // that node's number (see ask_for_block()). If all nodes take blocks from one queue, such a block
   // is repeated soon.
-  if (kind_ == Kind::copying && declared_.has_stamps()) plan.stays = false;
+  if (uses_stamps()) plan.stays = false;
   const TableSet& tables = generation.node.tables;
   // A worker must not hold a column while it waits for others in a round of averaging.
   plan.workers_reserve_columns = !generation.node.borrowed_replicas && !config_.sync.strict &&
@@ -133,7 +133,6 @@ std::shared_ptr<const BlockPlan> BlockLoops::plan_for(WorkerGeneration& generati
 
 void BlockLoops::open_pass(WorkerGeneration& generation) {
   const bool evaluates = kind_ == Kind::evaluation;
-  const bool uses_stamps = kind_ == Kind::copying && declared_.has_stamps();
   const bool rotates = generation.node.tables.rotated() && generation.place().nodes > 1;
   // An evaluation belongs to the loop before it. The order of blocks does not depend on the number
   // of the pass, so a run that is resumed with more epochs equals one that was never interrupted.
@@ -146,14 +145,14 @@ void BlockLoops::open_pass(WorkerGeneration& generation) {
   generation.blocks.open({.number = position_.pass,
                           .plan = plan_for(generation),
                           .seed = mix(mix(config_.seed, loop), 2 * loop + (evaluates ? 1 : 0)),
-                          .fixed = config_.sync.strict && (!uses_stamps || membership_unchanged),
+                          .fixed = config_.sync.strict && (!uses_stamps() || membership_unchanged),
                           .look_ahead = evaluates           ? 0U
                                         : rotates           ? 2U
                                         : plan_.looks_ahead ? 1U
                                                             : 0U,
                           .always_requests_ahead = evaluates || rotates,
-                          .batches = !evaluates && !uses_stamps,
-                          .one_at_a_time = uses_stamps},
+                          .batches = !evaluates && !uses_stamps(),
+                          .one_at_a_time = uses_stamps()},
                          finished_);
   pass_opened_ = generation.port.now();
   if (evaluates || continues) return;
@@ -182,7 +181,7 @@ void BlockLoops::discard_blocks_of_other_plan(WorkerGeneration& generation) {
 // whose worker number it has taken over.
 std::optional<Work> BlockLoops::ask_for_block(WorkerGeneration& generation) {
   if (plan_.blocks.empty()) return std::nullopt;
-  if (kind_ != Kind::copying || !declared_.has_stamps()) return generation.blocks.next();
+  if (!uses_stamps()) return generation.blocks.next();
   const bool on_leader = generation.place().self == NodeId{0};
   if (joined_in_pass_ == position_.pass && !on_leader) return std::nullopt;
   if (!finished_.empty()) generation.state->request_safe_point(true);

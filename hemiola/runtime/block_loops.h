@@ -115,6 +115,9 @@ class BlockLoops {
   void report_progress(WorkerGeneration& generation, size_t examples);
   void evaluate_parts(WorkerGeneration& generation, const Evaluation& evaluation);
   const char* loop_name() const;
+  // Whether pushes in the current loop may leave *stamps* in rows, which keep the pushes of a
+  // repeated block from being applied twice (row_copies.h).
+  bool uses_stamps() const { return kind_ == Kind::copying && declared_.has_stamps(); }
 
   const EngineConfig& config_;
   const Declarations& declared_;
