@@ -68,7 +68,8 @@ class Links {
   // peer_lost() follows, unless the link exists already.
   void dial(const Outbox::Dial& request, Instant now);
 
-  // Stops any attempt to connect to the peer, and closes the link once all queued bytes are sent.
+  // Stops any attempt to connect to the peer, and closes the link. Queued bytes are sent first as
+  // far as the socket takes them without blocking.
   // peer_lost may follow.
   void hang_up(NodeId peer);
 
