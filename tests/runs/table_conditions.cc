@@ -104,6 +104,7 @@ std::vector<float> TableConditions::values(const Table& table, uint32_t rows) co
 void TableConditions::simulate(Config config, const std::function<void(Run&)>& work) const {
   if (tiny_cache) config.settings.push_back("sync.cache_mb=0");
   if (faults) return simulate_with_faults(config, *this, work);
+  HEMIOLA_CHECK(leaves.empty());  // they require `faults`
   hemiola::simulate(config, work);
 }
 
