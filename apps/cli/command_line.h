@@ -69,9 +69,9 @@ struct Command {
   whatif::Question question;
   std::vector<std::string> job_only_flags;
   Duration tuning_time = seconds(600);  // how long `tune` searches for good settings
-  // How to start the nodes. Its `command`, which every node runs, is set for Verb::run and
-  // Verb::remote_wrapper. Its `program`, the path of `hemiola`, is empty unless the user has given
-  // one.
+  // How to start the nodes. The field `command`, which every node runs, is set for Verb::run and
+  // Verb::remote_wrapper. The field `program`, the path of `hemiola`, is empty unless the user has
+  // given one.
   LaunchOptions launching;
   NodesOptions nodes;
   DataSetOptions data;  // for Verb::data

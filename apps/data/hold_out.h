@@ -36,7 +36,7 @@ inline std::vector<uint64_t> hashes_of(const Dictionary& names) {
 inline constexpr const char* kTrainingDataText = "the training data";
 
 // Describes the data on which a model is evaluated, such as "9.9 k held-out ratings". `held_out` is
-// the number of examples, and `what` is the word for them.
+// the number of examples, and `what` is the plural noun for them, such as "ratings".
 inline std::string evaluated_on_text(uint64_t held_out, const std::string& what) {
   return held_out > 0 ? human_count(static_cast<double>(held_out)) + " held-out " + what
                       : kTrainingDataText;

@@ -48,9 +48,9 @@ const char* name_of(DataForm form);
 bool has_form(const DataOptions& o, DataForm form);
 // Whether there is a generator for this type of data.
 bool can_be_generated(DataForm form);
-// Sets the defaults for data.kind and data.generator: data are read if the user has given a file,
-// and otherwise generated if possible. The last two arguments say which of these settings the user
-// has set.
+// Sets the defaults for `o.kind` and `o.generator`: data are read if the user has given a training
+// file, and otherwise generated if possible. The last two arguments say which of these two fields
+// the user has set. Such a field is left unchanged.
 void choose_source(DataOptions& o, DataForm form, bool kind_is_named, bool generator_is_named);
 
 }  // namespace hemiola

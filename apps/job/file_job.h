@@ -37,7 +37,7 @@ std::string preset_for_files(const std::string& model, const std::string& key);
 // again could give other values, because the data file may have grown.
 void keep_inferred_settings(const std::string& job_file, JobText& text);
 
-// The text of a job file that reproduces this job.
+// The text of a job file that reproduces `job`, the parsed and validated settings.
 std::string job_file_text(const Job& job);
 // Writes that text, and creates the folder if it is missing.
 void write_job_file(const std::string& path, const Job& job);

@@ -33,7 +33,8 @@ struct TrainOptions {
 };
 
 struct Job {
-  // How the nodes cooperate. It also holds, as text, the settings for the fields below.
+  // How the nodes cooperate. It also holds the text of the settings from which the fields below
+  // were parsed.
   EngineSettings engine;
   DataOptions data;
   std::string model_name = "mf";       // the setting model.kind; "mf" is matrix factorisation
@@ -51,7 +52,7 @@ struct Job {
 // `replicas_fit` says whether a node has the memory for complete copies (replicas) of the model.
 Job make_job(const JobText& text, bool replicas_fit = true);
 // The same job for a model whose replicas do not fit into a node. Unless the user has named a
-// synchronisation scheme, the result has one under which each node stores only a part of the
+// synchronisation scheme, the result has a scheme under which each node stores only a part of the
 // model's parameters.
 Job without_replicas(const Job& job);
 
@@ -59,10 +60,10 @@ Job without_replicas(const Job& job);
 std::string data_settings(const Job& job);
 
 // Reads or generates the data and sets up the task, which is the model's training code for these
-// data. `run` is a parallel for loop for that work. Parsed data are cached on disk, and `cache`
-// supplies the cache's options, except those that the job's settings determine. `inherited` is what
-// a resumed run inherits from the earlier one, such as the names of the users or words that its
-// model knows. Throws Error.
+// data. `run` executes the parts of the loading, possibly in parallel. Parsed data are cached on
+// disk, and `cache` supplies the cache's options, except those that the job's settings determine.
+// `inherited` is what a resumed run inherits from the earlier one, such as the names of the users
+// or words that its model knows. Throws Error.
 LoadedTask load_task(const Job& job, const Runner& run, CacheOptions cache = {},
                      InheritedState inherited = {});
 

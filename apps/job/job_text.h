@@ -17,6 +17,7 @@ class JobText {
   using Entry = WrittenSetting;  // a key, its value, and where the user wrote it
 
   JobText() = default;
+  // These two call set() for each "key=value" in `assignments`.
   JobText(std::initializer_list<std::string> assignments);
   explicit JobText(const std::vector<std::string>& assignments);
 
@@ -27,7 +28,7 @@ class JobText {
   // Hemiola, it is stored under the current name.
   void add(Entry entry);
 
-  // The value of the last setting with this key as a string, which is empty if there is none.
+  // Finds the last setting with this key, and returns its value as text, or "" if there is none.
   std::string last(std::string_view key) const;
 
   const std::vector<Entry>& entries() const { return entries_; }

@@ -12,7 +12,6 @@
 
 namespace hemiola {
 
-// A worker's clock is its count of finished steps, so it "ticks" (grows by 1) after each batch.
 inline Setting& declare_batch(Settings& s, uint32_t& batch) {
   return s.add("train.batch_size", batch, "number of examples that a worker processes in one step")
       .from(1, 1e9);
@@ -40,8 +39,8 @@ void declare_l2(Settings& s, Number& l2, std::string_view effect = "weight of th
 }
 
 // Declares the optimiser, the learning rate and its schedule, and binds them to the members
-// `optimizer`, `rate` and `schedule` of `o`. `more` lists, with their names, the optimisers that
-// only the calling model has.
+// `optimizer`, `rate` and `schedule` of `o`. `more` lists the optimisers that only the calling
+// model has, as pairs of a name and a value.
 template <class Options>
 void declare_descent(Settings& s, Options& o, const Words<Optimizer>& more = {}) {
   Words<Optimizer> optimizers = {{"adagrad", Optimizer::adagrad}, {"sgd", Optimizer::sgd}};

@@ -1,6 +1,6 @@
 // Converts a table (a matrix of parameters) of a saved model into the values that are exported for
-// use outside Hemiola. The model's manifest says which kind of model it is and with which settings
-// it was trained.
+// use outside Hemiola. The model's manifest (its metadata file) says which kind of model it is and
+// with which settings it was trained.
 #pragma once
 
 #include "models/linear/softmax.h"

@@ -1,6 +1,7 @@
-// Estimates how likely a user is to choose each item. A model of ratings predicts only how much a
-// user would like an item after choosing it, so recommendations by that alone favour obscure items.
-// Recommendations (user_items.h) therefore combine the predicted rating with this estimate.
+// Estimates how likely a user is to choose each item, that is, to rate or click it. A model of
+// ratings predicts only how much a user would like an item after choosing it, so recommendations by
+// that alone favour obscure items. Recommendations (user_items.h) therefore combine the predicted
+// rating with this estimate.
 #pragma once
 
 #include <cstdint>
@@ -11,10 +12,11 @@
 
 namespace hemiola {
 
-// A user-based nearest-neighbour estimate: each other user votes for their own items, and the
-// weight of the vote is the cube of the cosine similarity between the two users' sets of items. A
-// small term proportional to the item's popularity is added to its share of the votes. On large
-// data it uses an evenly spaced sample of the users, so that a query takes about a millisecond.
+// A user-based nearest-neighbour estimate: each other user votes for the items that they have
+// chosen, and the weight of the vote is the cube of the cosine similarity between the two users'
+// sets of items. A small term proportional to the item's popularity is added to its share of the
+// votes. On large data it uses an evenly spaced sample of the users, so that a query takes about a
+// millisecond.
 class ItemChoice {
  public:
   // `known` lists the items that each user has chosen. Items are numbered from 0 to `items` - 1.

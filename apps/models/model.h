@@ -49,7 +49,7 @@ struct InheritedState {
   }
 };
 
-// What a model needs to know about the run in order to load its task.
+// What a model needs to know about the run in order to load its data and create its Task.
 struct RunShape {
   uint64_t seed = 1;
   uint32_t workers = 1;     // on all nodes
@@ -66,7 +66,7 @@ struct LoadedTask {
   std::string description;  // "900 k ratings to train on, 100 k to test; 6000 users, 4000 items"
   std::vector<RowNames> names;  // by table; empty where rows have only numbers
   std::string evaluated_on;     // the data behind the metrics: "9.9 k held-out ratings"
-  uint64_t digest = 0;          // a hash of all examples, to compare the data of nodes
+  uint64_t digest = 0;          // a hash of all examples, to check that nodes have the same data
   // Called after each block (unit of work) of examples, so that the pages of memory-mapped data
   // files can be released. May be empty.
   std::function<void(uint64_t examples)> on_examples_read;
@@ -138,9 +138,9 @@ class Model {
                           const Runner& run) const = 0;
 
   // Makes a predictor, which answers the kind of query that `question` describes, for a saved
-  // model. `this` and `data` hold the settings that it was trained with. The default implementation
-  // answers the queries that all models support: nearest neighbours and analogies. Throws Error for
-  // a query that this model does not support.
+  // model. `this` and `data` hold the settings that the saved model was trained with. The default
+  // implementation answers the queries that all models support: nearest neighbours and analogies.
+  // Throws Error for a query that this model does not support.
   virtual std::unique_ptr<Predictor> predictor(const DataOptions& data,
                                                const PredictOptions& question,
                                                const ModelReader& model) const;

@@ -7,7 +7,7 @@
 namespace hemiola {
 
 enum class Optimizer : uint8_t {
-  // Each row, or each value in a row, has a learning rate of its own, which is
+  // Each parameter (in some models, each row) has a learning rate of its own, which is
   // rate / sqrt(1 + sum of its squared gradients).
   adagrad,
   sgd,  // all parameters use `rate` itself

@@ -37,8 +37,8 @@ struct PredictOptions {
   // each of them is called *scoring* them.
   std::string input;
 
-  // For knowledge graphs: leaves out the triples that are already known. They are read from the
-  // file `facts`, or from the training data if `facts` is empty.
+  // For knowledge graphs: leaves out the answers that form an already known triple. Known triples
+  // are read from the file `facts`, or from the training data if `facts` is empty.
   bool only_new = false;
   std::string facts;
 

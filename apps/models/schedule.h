@@ -11,7 +11,7 @@ namespace hemiola {
 struct Decay {
   float factor = 1;     // the rate is multiplied by this
   uint32_t every = 1;   // the number of epochs between two such multiplications
-  bool cosine = false;  // instead: half a cosine wave, which reaches 0 after the last epoch
+  bool cosine = false;  // instead, the rate follows half a cosine wave from its full value to 0
 
   std::string name() const;  // in the form that parse_decay() accepts
 };

@@ -13,7 +13,8 @@ class ScoreHistogram {
  public:
   static constexpr size_t kBins = 4096;       // in each histogram
   static constexpr size_t kSums = 2 * kBins;  // the counters of both histograms
-  // Bins are narrow near 0 and wider outwards. Scores beyond +-kReach go to the outermost bins.
+  // Bins are narrow near the score 0 and wider further away. Scores beyond +-kReach go to the
+  // outermost bins.
   static constexpr double kReach = 16;
 
   // Counts an example's score in `sums`, which holds the histograms of both classes. `positive` is

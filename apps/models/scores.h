@@ -27,8 +27,8 @@ struct ScoreRequest {
   Runner run = run_sequentially;
   // Receives the output in whole lines, one for each example, in order.
   std::function<void(std::string_view)> write;
-  // For knowledge graphs: files of further true triples, which are left out when the true answer is
-  // ranked ("filtered" ranks).
+  // For knowledge graphs: files of further true triples, which do not count as competitors when an
+  // example's true head or tail is ranked among all entities ("filtered" ranks).
   std::vector<std::string> known_facts = {};
 };
 
@@ -79,8 +79,8 @@ class ScoreLines {
 };
 
 // Appends the lines for examples begin .. end - 1. The quality is computed from sums over all
-// examples, such as that of the squared errors. This function adds the terms of its examples to
-// these sums in `part_sums`. Must not throw.
+// examples, such as that of the squared errors. This function adds the contributions of its
+// examples to `part_sums`, which has one entry for each sum. Must not throw.
 using ScorePart =
     std::function<void(size_t begin, size_t end, std::string& lines, std::span<double> part_sums)>;
 

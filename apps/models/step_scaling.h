@@ -16,16 +16,17 @@ namespace hemiola {
 
 // How the workers of a job share what they learn.
 struct Parallelism {
-  // The number of workers on all nodes. Threads that update one copy of the model count as one.
-  // The number is 1 under `rotate` (see below), where no two workers change the same rows at once.
+  // The number of workers on all nodes. Under `merge` (see below), the workers of a node count as
+  // one. The number is 1 if all workers update one model in shared memory, and also under `rotate`,
+  // where no two workers change the same rows at once.
   uint32_t workers = 1;
   bool averages = false;  // each worker has a replica, and their mean is the model
   // A *scheme* is the way in which workers synchronise. `merge` and outer(H) are variants of local
   // SGD. Under `merge`, nodes combine their changes of often used rows more often than those of
   // rare ones, and outer(H) averages every H steps. Under `rotate`, groups of rows move from node
   // to node, as in DSGD (distributed SGD for matrix factorisation).
-  bool merges = false;  // `merge`, under which AdaGrad's updates are as large as in one process
-  bool outer = false;   // outer(H), under which a second optimiser applies the mean change
+  bool merges = false;  // the scheme is `merge`; AdaGrad's updates are as large as in one process
+  bool outer = false;   // the scheme is outer(H); a second optimiser applies the mean change
   uint32_t rotating_nodes = 1;  // under the scheme `rotate`: the number of nodes; otherwise 1
   bool scales = true;           // the setting train.scaling; if false, nothing is adapted
   // The user's learning rate, which apply_step_scaling() keeps here for error messages.
@@ -38,9 +39,10 @@ struct StepScaling {
   float rate = 1;      // factor on the learning rate
 };
 
-// The factor on AdaGrad's initial sum of squared gradients. Each of n replicas adds only its share
-// of the examples to its sums, so the factor is 1 / n up to n = 4. For more replicas it is n / 16,
-// but at most 1, so that the first update is never more than 4 times as large as in one process.
+// The factor on AdaGrad's initial sum of squared gradients. Each of n replicas sums the squared
+// gradients of only its share of the examples, so the factor is 1 / n up to n = 4. For more
+// replicas it is n / 16, but at most 1, so that the first update is never more than 4 times as
+// large as in one process.
 float adagrad_initial_sum_factor(const Parallelism& parallelism);
 
 // For dense models, which change all parameters by the mean gradient of a batch. `batch` is the
@@ -48,8 +50,8 @@ float adagrad_initial_sum_factor(const Parallelism& parallelism);
 // gradient's norm, as with AdaGrad and Adam.
 StepScaling step_scaling_for_means(const Parallelism& parallelism, uint32_t batch, bool adaptive);
 
-// For sparse models, in which each example changes a few rows. `examples` is the size of the whole
-// training set.
+// For sparse models, in which each example changes a few rows. `adagrad` says whether the optimiser
+// is AdaGrad, and `examples` is the size of the whole training set.
 StepScaling step_scaling_for_rows(const Parallelism& parallelism, uint32_t batch, bool adagrad,
                                   uint64_t examples);
 

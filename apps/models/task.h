@@ -54,10 +54,10 @@ class Task {
   // A *scheme* is the way in which workers synchronise the model. Under the scheme `rotate`,
   // partitions (groups of rows) move to the node that needs them next. The task must then have a
   // single table, whose rows are of several kinds, such as users and items. This method returns for
-  // each kind how its rows are divided into partitions, and a block needs one partition of each
-  // kind. train() and evaluate() then do not see the declared table. They see one table for each
-  // kind, and each row of such a table holds a whole partition. Partitions of the first kind seldom
-  // move between nodes. The result is empty under other schemes.
+  // each kind how its rows are divided into partitions. A block needs one partition of each kind.
+  // train() and evaluate() then do not see the declared table. They see one table for each kind,
+  // and each row of such a table holds a whole partition. Partitions of the first kind seldom move
+  // between nodes. The result is empty under other schemes.
   virtual std::vector<RowPartitions> partitions() const { return {}; }
 
   // For each table, what its rows stand for, such as users followed by items. Training that resumes
@@ -99,8 +99,8 @@ class Task {
   virtual uint32_t hook_rounds(Hook::When) const { return 0; }
   virtual void run_hook(const Hook&, Parameters&) const {}
 
-  // The mean loss of a trivial model, such as one that always predicts the mean label. A run that
-  // ends no better has learnt nothing. 0 if it is unknown.
+  // The mean loss of a trivial model, such as one that always predicts the mean label. A run whose
+  // final loss is no lower has learnt nothing. 0 if it is unknown.
   virtual double baseline_loss() const { return 0; }
 
   // How nodes combine their updates under the scheme `merge`, a variant of local SGD.

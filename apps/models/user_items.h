@@ -109,18 +109,19 @@ class UserItems : public Predictor {
   // These two return the id for a name, or Dictionary::kNone if nothing was learnt about it.
   uint32_t user(const std::string& name) const;
   uint32_t item(const std::string& name) const;
-  // Suggests a similar name, for the error message about an unknown one. `kind` is the prefix of
-  // the row's name, "user " or "item ".
+  // Suggests a similar name, for the error message about an unknown one. `kind` is the prefix that
+  // the name has in labels_, either "user " or "item ".
   std::string suggestions_for(const std::string& kind, const std::string& name) const;
   uint32_t known_user(const std::string& name) const;  // like user(), but throws Error if unknown
   // Computes the dot products of each user's row with the rows of all items.
   void products(std::span<float* const> users, std::span<float> out) const;
-  // The `top` best items for the user `name`, given its dot products in `scores`, without the items
-  // in `left_out`.
+  // The `top` best items for the user `name`, without the items in `left_out`. `scores` has the dot
+  // product of the user's row with each item's, and is overwritten.
   std::vector<Answer> best(const std::string& name, std::span<float> scores, uint32_t top,
                            std::span<const uint32_t> left_out);
   std::vector<uint32_t> items_left_out(const ItemFilter& filter) const;
-  // Whether the user and the item with this name are taken to be the same person.
+  // Whether the user and the item with this name are taken to be the same person. That is assumed
+  // for every name that is not a number.
   bool is_same_person(const std::string& name);
   // Guesses whether a numeric name, such as "7", means the same person as a user and as an item.
   bool users_are_items() const;
@@ -131,7 +132,7 @@ class UserItems : public Predictor {
   float rating_of(uint32_t user, uint32_t item, float product) const;
 
   const std::optional<RatingScale> rating_scale_;
-  const RowLabels labels_;  // the names of the rows
+  const RowLabels labels_;  // for each row, "user NAME" or "item NAME"
   const Matrix rows_;
   const KnownItems known_;
   const uint32_t users_;

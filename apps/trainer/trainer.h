@@ -17,7 +17,7 @@ namespace hemiola {
 
 // How long a job trains, and when it evaluates.
 struct TrainingPlan {
-  uint32_t epochs = 1;          // at most, if it stops early
+  uint32_t epochs = 1;          // only an upper limit if `stops_early` is set
   bool stops_early = false;     // it ends when the model gets no better, and keeps the best one
   uint32_t evaluate_every = 1;  // in epochs; 0: only after the last epoch
 
@@ -58,9 +58,9 @@ void train(Run& run, const Job& job, const LoadedTask& loaded, const TrainerNote
 Program training_program(const Job& job);
 
 // Returns a text for the user that names the data on which the metrics were computed. Use it
-// instead of the usual text, LoadedTask::evaluated_on, when the metrics were also used to choose
-// something. `chosen` says what, for example "the best epoch". The user's test data are then no
-// longer held out, and the text says so.
+// instead of the usual text, LoadedTask::evaluated_on, when the metrics were also used for model
+// selection. `chosen` says what was selected, for example "the best epoch". The user's test data
+// are then no longer held out, and the text says so.
 std::string evaluated_and_chosen_on(const Job& job, const LoadedTask& loaded,
                                     const std::string& chosen);
 

@@ -19,13 +19,15 @@ namespace hemiola {
 // The result of a search.
 struct TuningResult {
   struct Trial {
-    std::vector<std::string> settings;  // in addition to the job's: "train.learning_rate=0.12"
+    // The settings that the trial adds to those of the job, such as "train.learning_rate=0.12".
+    std::vector<std::string> settings;
     // The metric on held-out data. Its name is empty if training failed.
     Metric quality;
   };
   Trial first, best;  // the first one has the job's own settings
   uint32_t trials = 0;
-  uint32_t epochs = 0;  // the limit per trial, set to fit the time budget; 0: no limit
+  // The limit on the epochs of each trial, which is set to fit the time budget. 0 means no limit.
+  uint32_t epochs = 0;
   // Describes the held-out data, for example "9966 held-out ratings".
   std::string evaluated_on;
 };
@@ -34,10 +36,10 @@ struct TuningResult {
 using BudgetFractionUsed = std::function<double()>;
 
 // `text` describes the training job as the user wrote it, as a list of settings. This searches the
-// settings that the user has not set. Trials run in this process, whatever the job says about
-// nodes. They write no files. Each emits a TrialFinished event to `events`, and each new best
-// result prints a line. Throws Error if there is nothing to search, no held-out data, or no trial
-// that succeeded.
+// settings that the user has not set. Trials run in this process, even if the job is configured for
+// several nodes. They write no files. Each emits a TrialFinished event to `events`, and each new
+// best result prints a line. Throws Error if there is nothing to search, no held-out data, or no
+// trial that succeeded.
 TuningResult tune(const JobText& text, const BudgetFractionUsed& budget_used, EventStream& events);
 
 // The job that `text` describes, with the settings of the best trial added.

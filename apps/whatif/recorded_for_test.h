@@ -25,9 +25,9 @@ namespace hemiola::whatif {
 // and a mini-batch in the other programs. Each example takes 1 ms, so this takes 10 ms.
 inline constexpr size_t kExamplesPerStep = 10;
 inline constexpr uint32_t kMicroBatchesPerBatch = 6;
-// The size of the dense model. For a model of this size, a prediction simulates a smaller model
-// whose floats each cost the time of several (Simulation::Miniature), so the tests cover that
-// mechanism too.
+// The size of the dense model. For a model of this size, a prediction simulates a smaller model and
+// charges for each of its floats the time of several floats (Simulation::Miniature), so the tests
+// cover that mechanism too.
 inline constexpr size_t kParameters = 70'000;
 inline constexpr double kOptimizerSeconds = 3e-3;  // for one update of the dense model
 

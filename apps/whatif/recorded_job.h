@@ -2,13 +2,13 @@
 // another *scheme* (method of synchronising the model), by simulating the job itself. The input is
 // the job's *record*, the file of settings and measurements that it has written.
 //
-// Usually such predictions simulate a stand-in program that needs no data (replay.h). That fails
-// for two schemes whose messages depend on the data: "rotate", which moves groups of parameter rows
-// to the node that needs them, and "merge", a local SGD that synchronises frequently used rows more
-// often. But if the job has trained one of Hemiola's built-in models, its record has all its
-// settings, including the paths of its data. So the simulator trains the real model on the real
-// data, with the recorded computing time per example, until the throughput is known. It does not
-// evaluate or save anything.
+// Usually such predictions simulate a synthetic workload that imitates the job and needs no data
+// (replay.h). That does not work for two schemes whose messages depend on the data: "rotate", which
+// moves groups of parameter rows to the node that needs them, and "merge", a local SGD that
+// synchronises frequently used rows more often. But if the job has trained one of Hemiola's
+// built-in models, its record has all its settings, including the paths of its data. So the
+// simulator trains the real model on the real data, with the recorded computing time per example,
+// for just long enough to measure the throughput. It does not evaluate or save anything.
 //
 // The record may come from an untrusted source (SECURITY.md). Only settings that describe the
 // model, its training and the reading of its data are taken from it, so a simulation writes no file
@@ -45,10 +45,12 @@ class RecordedJob {
   Throughput simulate(const Scheme& scheme, const Machines& machines) const;
 
  private:
+  // Adds the files that one setting names to data_ and data_bytes_.
   void add_data(const std::string& paths);
 
   // The settings that all simulations share. job_for() adds the scheme and the number of nodes.
   JobText settings_;
+  // The number of examples in one step of a worker in the recorded job.
   double examples_per_step_;
   std::vector<std::string> data_;
   uint64_t data_bytes_ = 0;

@@ -6,14 +6,14 @@
 // as the real training. In its place the simulator runs a program that makes the same calls to
 // Hemiola's library, and advances the simulated time by the recorded amount wherever the original
 // computed. The protocols are the real ones. The model is small, but the simulated network and
-// processors count each float of it as several floats (Simulation::Miniature), so the real model's
-// size costs neither memory nor time. The simulation ends as soon as it has measured a few *cycles*
-// of the steady state, in each of which the workers exchange their models once.
+// processors charge for each of its floats as if it were several (Simulation::Miniature), so the
+// real model's size costs neither memory nor time. The simulation ends as soon as it has measured a
+// few *cycles* of the steady state, in each of which the workers synchronise once.
 //
 // At the end of an epoch all workers wait for each other, and average their models if they differ.
-// So the program has epochs of the recorded length, if that is known. A long epoch would take too
-// long to simulate. Its duration is therefore estimated as that of a short epoch plus that of the
-// remaining steps, which are taken to run as fast as in a replay without epochs.
+// So the simulated program has epochs of the recorded length, if that is known. A long epoch would
+// take too long to simulate. Its duration is therefore estimated as that of a short epoch plus that
+// of the remaining steps, which are taken to run as fast as in a replay without epochs.
 #pragma once
 
 #include <vector>
@@ -44,9 +44,10 @@ struct Machines {
   Link link;
 };
 
-// Predicts the examples per second of the whole job, among other figures. Equal arguments give
-// equal results. Throws Error if the job cannot use the scheme, or if its cycles are so long that
-// the simulation would take too many steps.
+// Predicts the examples per second of the whole job, the fraction of the time in which workers
+// compute, and the bytes sent per example. Equal arguments give equal results. Throws Error if the
+// job cannot use the scheme, or if its cycles are so long that the simulation would take too many
+// steps.
 Throughput replay(const RunProfile& job, const Scheme& scheme, const Machines& machines,
                   const Costs& costs);
 

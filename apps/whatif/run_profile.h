@@ -28,7 +28,8 @@ namespace hemiola::whatif {
 // steps, unless its scheme averages copies of the model.
 inline constexpr std::string_view kExact = "exact";
 
-// A replay simulates every micro-batch of many batches, so larger batches would take too long.
+// A replay simulates every micro-batch of many batches, so simulating batches with more
+// micro-batches than this would take too long.
 inline constexpr uint32_t kMaxMicroBatches = 4096;
 
 // A synchronisation scheme, and its further settings (the section [sync] of the configuration) as
@@ -39,7 +40,7 @@ struct Scheme {
 
   bool operator==(const Scheme&) const = default;
   // The number of a worker's steps between two exchanges with other workers, such as 8 for
-  // "local(8)", which is local SGD that averages every 8 steps.
+  // "local(8)", which is local SGD that averages every 8 steps. It is 1 if the name gives none.
   uint32_t period() const;
 };
 
@@ -67,7 +68,7 @@ struct Throughput {
 struct TableTraffic {
   double rows = 0;
   double dim = 0;            // the mean number of floats in a row
-  double rows_per_step = 0;  // that a worker reads; 0 if the job has no such tables
+  double rows_per_step = 0;  // rows that a worker reads in a step; 0 if the job has no such tables
 };
 
 struct RunProfile {
@@ -92,7 +93,8 @@ struct RunProfile {
   uint32_t epochs = 0;  // that the run has completed
   // The mean number of steps that all workers together made in an epoch; 0 if none was completed.
   double steps_per_epoch = 0;
-  // The number of floats that are averaged or summed as a whole, instead of being read row by row.
+  // The number of the model's parameters that nodes average, or whose gradients they sum, as one
+  // vector, instead of reading them row by row from the parameter server.
   uint64_t dense_values = 0;
   // Whether exact steps sum their gradients as 64-bit fixed-point numbers or as 32-bit floats.
   SumPrecision precision = SumPrecision::fixed64;

@@ -6,7 +6,7 @@
 // costs. So the run is first *replayed* as it was, that is, simulated with a stand-in program whose
 // steps last as long as the recorded ones (replay.h). The cost of a message is chosen such that the
 // replay has the measured throughput. Then every scheme that the job can use is replayed on the
-// machines in question:
+// machines that the caller asks about:
 //
 //   const Answer answer = what_if(record::read_record("runs/train/3"), {.nodes = 16});
 //   print(answer.ranking[0].scheme.name, answer.ranking[0].throughput.examples_per_second);
@@ -35,7 +35,8 @@ inline constexpr uint32_t kMaxNodes = 256;
 // What is to differ from the recorded run.
 struct Question {
   std::optional<uint32_t> nodes = {};
-  // The nominal rate of each node's link, a part of which goes to the headers of TCP and Ethernet.
+  // The nominal bandwidth of each node's link, a part of which goes to the headers of TCP and
+  // Ethernet.
   std::optional<double> bytes_per_second = {};
   std::optional<double> latency = {};  // one way, in seconds
   // Maps a node's number to its slowdown: its time for a step, divided by that of the recorded node

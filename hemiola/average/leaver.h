@@ -30,7 +30,7 @@ class AverageLeaver : public StateMachine {
  private:
   const NodeId self_;
   // Delivers messages reliably and in order, between all remaining and leaving nodes, whose number
-  // is participants(). The argument 0 is the number of messages exchanged so far, and
+  // is participants(). In its initialiser above, 0 is the number of messages exchanged so far, and
   // Kind::average_acked is the message type of its acknowledgements.
   Streams streams_;
   MeanAtStart mean_;  // this node's part in computing the mean of all replicas

@@ -45,8 +45,9 @@ namespace hemiola {
 
 class AverageStateMachine : public StateMachine {
  public:
-  // `replicas` is shared with the workers of this node and must outlive this object. Throws Error
-  // if its options are inconsistent.
+  // `replicas` is shared with the workers of this node and must outlive this object.
+  // `membership_changed` says that this state machine follows a membership change. Throws Error if
+  // the options in `replicas` are inconsistent.
   explicit AverageStateMachine(ReplicaSet& replicas, bool membership_changed = false);
 
   // Folds the state that only the strategy knows into the replicas, so that the next state machine
@@ -60,9 +61,10 @@ class AverageStateMachine : public StateMachine {
   void on(Event& event, Instant now, Outbox& out) override;
 
   // Resumes from a checkpoint, before any event: the workers start from the parameters that were
-  // loaded into their Replica::rows(). `fields` is the state that the strategy saved with the same
-  // settings and number of nodes, or nullptr to start the strategy afresh.
-  // REQUIRES: ReplicaSet::mean() is bitwise equal on all nodes.
+  // loaded into the memory in which they train (Replica::rows()). `fields` is the state that the
+  // strategy saved with the same settings and number of nodes, or nullptr to start the strategy
+  // afresh.
+  // REQUIRES: the stored mean of the replicas, ReplicaSet::mean(), is bitwise equal on all nodes.
   void resume(StateFields* fields);
 
   const Strategy& strategy() const { return *strategy_; }
@@ -74,10 +76,12 @@ class AverageStateMachine : public StateMachine {
   static constexpr uint64_t kWarningTag = 0;
 
   void prepare_borrowed_handover();  // prepare_handover() for borrowed replicas
+  // Dispatches an event for on(), which adds the reliable delivery.
   void handle(Event& event, Instant now, Outbox& out);
   void on_call(AverageCall& call, Instant now, Outbox& out);
   void on_step(StepCall& call, Instant now, Outbox& out);
   void on_message(const Envelope& message, Instant now, Outbox& out);
+  // Handles another node's announcement of idle workers.
   void on_idle(const Envelope& message);
   // Tells other nodes which of this node's workers are idle, and ends the pass once all are.
   void announce_idle(Outbox& out);
@@ -91,7 +95,8 @@ class AverageStateMachine : public StateMachine {
   void try_mean(Outbox& out);
   // These complete the workers' MeanCalls: end_mean() after the all-reduce mean_, and end_merge()
   // after Strategy::merge_all(), which combines the changes that the nodes have made to their
-  // replicas. It replaces the all-reduce under the scheme `merge`, a variant of local SGD.
+  // replicas. That exchange replaces the all-reduce under the scheme `merge`, a variant of local
+  // SGD.
   void end_mean(Outbox& out);
   void end_merge(Outbox& out);
   // These begin and complete the exact mean of borrowed replicas, which overwrites them.

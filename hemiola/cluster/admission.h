@@ -18,9 +18,10 @@ namespace hemiola {
 std::optional<std::string> refusal(const ClusterOptions& here, NodeId from, const Join& join,
                                    const std::map<NodeId, Join>& joined);
 
-// Compares the settings of two nodes, given as lines "key = value", and describes the first
-// difference: "dim = 16 there and dim = 32 here". `there` has the settings of the joining node, and
-// `here` those of the leader. The result is empty if there is no difference.
+// Compares the settings of two nodes, given as lines "key = value", describes the first difference,
+// and counts any others: "dim = 16 there and dim = 32 here, and 2 more". `there` has the settings
+// of the joining node, and `here` those of the leader. The result is empty if there is no
+// difference.
 std::string difference(const std::string& there, const std::string& here);
 
 }  // namespace hemiola

@@ -68,7 +68,8 @@ class BlockScheduler {
   // (grid.h). A stripe may be longer than `max_blocks`.
   std::vector<uint32_t> assign_blocks(WorkerId worker, uint32_t pass, uint64_t seed,
                                       uint32_t unfinished, uint32_t max_blocks);
-  // Whether blocks are left. REQUIRES: not all workers have moved on to later passes.
+  // Whether the pass has unassigned blocks. REQUIRES: not all workers have moved on to later
+  // passes.
   bool any_left(uint32_t pass) const;
 
  private:
@@ -76,14 +77,14 @@ class BlockScheduler {
     std::deque<uint32_t> blocks;   // assigned to the worker and not yet finished
     std::optional<uint32_t> last;  // the block assigned to it most recently
     uint32_t pass = 0;             // the latest pass for which it has asked
-    bool over = false;             // it was told that this pass is over
+    bool over = false;             // the grid had no block for its last request in `pass`
   };
   // The state of one pass.
   struct UnassignedBlocks {
     // Without a grid: a queue for each node if blocks belong to nodes, and otherwise one for all.
     std::vector<std::deque<uint32_t>> by_node;
     std::optional<Grid::UnassignedBlocks> in_grid;  // used instead if there is a grid
-    size_t blocks = 0;
+    size_t blocks = 0;                              // how many blocks are unassigned
 
     // Removes and returns the first block of the node's queue, or else the last of the longest one.
     uint32_t take(NodeId node);
@@ -96,6 +97,7 @@ class BlockScheduler {
   std::vector<uint32_t> next_stripe(WorkerId worker, UnassignedBlocks& left, uint32_t blocks);
   // The nodes none of whose workers will take another block in this pass.
   NumberSet finished_nodes(uint32_t pass, uint32_t workers_per_node) const;
+  // Returns the unassigned blocks of the pass, and creates that state at its first request.
   UnassignedBlocks& left_of(uint32_t pass, uint64_t seed);
   void forget_old_passes();
 

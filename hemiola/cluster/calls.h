@@ -39,20 +39,21 @@ struct Begin : ClusterCall {
   Duration elapsed;  // out, on the leader: how long the job has run
 };
 
-// Asks for the next blocks of a pass; the answer is empty if all are assigned. Passes count from 0
-// and run in order. Each block goes to exactly one worker, but blocks that are unfinished when the
-// membership changes are assigned again.
+// Asks for the next blocks of a pass; `blocks` is empty if none is left to assign. Passes count
+// from 0 and run in order. Each block goes to exactly one worker, but blocks that are unfinished
+// when the membership changes are assigned again.
 struct NextBlock : ClusterCall {
   NextBlock() : ClusterCall(ClusterOp::next_block) {}
   uint32_t pass = 0;
   uint64_t seed = 0;   // determines the order in which blocks are assigned
   bool fixed = false;  // for reproducible runs: block b goes to worker b mod (number of workers)
   // How the data are divided into blocks. It must be the same on every node. The leader learns it
-  // from its own workers.
+  // from the calls of its own workers.
   std::shared_ptr<const BlockPlan> plan;
   uint32_t unfinished = 0;  // how many blocks of the pass the worker has but has not finished
-  uint32_t max_blocks = 1;  // the largest number of blocks that it takes at once
-  // The blocks that it has finished since its last call, each with results such as its loss.
+  uint32_t max_blocks = 1;  // the largest number of blocks that the worker takes at once
+  // The blocks that the worker has finished since its last call, each with its results, such as the
+  // training loss on that block.
   std::vector<BlockDone> done;
   // If this is set on the leader, no worker gets another block until all have called Reduce. The
   // pass then stays open and the workers may continue it, for example after a checkpoint.
@@ -81,8 +82,8 @@ struct Reduce : ClusterCall {
   std::vector<double> values;      // in: this worker's values; out: the sum
   // The restart points made since the previous pass. A restart point holds the variables of a loop
   // in the user's training program, from which a process that replaces a failed one can continue
-  // that loop (progress_log.h). The points are kept only if the call closes a pass, and only
-  // worker 0's are sent, because all workers make the same ones.
+  // that loop (progress_log.h). The points are recorded only if the call closes a pass, and only
+  // those of worker 0 are sent to other nodes, because all workers make the same ones.
   std::vector<RestartPoint> restart_points;
 
   PassTotals totals;  // out, if a pass is closed
@@ -92,8 +93,8 @@ struct Reduce : ClusterCall {
 
 // On the leader: begins or ends a period in which the job does not redistribute the model's
 // parameters among the nodes. Such a rebalancing needs a change of the membership, which would
-// interrupt the saving of results. Periods may be nested, and all of them end when the membership
-// changes.
+// interrupt the saving of a checkpoint or of the model. Periods may be nested, and all of them end
+// when the membership changes.
 struct DeferRebalancing : ClusterCall {
   explicit DeferRebalancing(bool begins_period)
       : ClusterCall(ClusterOp::defer_rebalancing), begins(begins_period) {}

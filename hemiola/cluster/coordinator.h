@@ -1,13 +1,13 @@
-// The coordinator makes the decisions that need a single authority: who is a member, when work
+// The coordinator makes the decisions that need a single authority: who is a member, when training
 // starts, and why the job ends. The *membership* is the ordered list of the job's nodes, and each
 // new one has a higher number, its *generation*. The coordinator runs in the process of the
 // *leader*, which is the first member. Before there is a membership, it runs on node 0.
 //
 // It talks to all nodes by messages, including its own node. It leaves the choice of the next
-// membership to MembershipPlanner, and the assignment of work to WorkCoordinator. Its methods
-// append the messages that they send to `out`. A new membership takes effect when it has been
-// *stored* by the service that keeps the job's current membership, or by the leader itself if the
-// job has no such service. The coordinator goes through these phases:
+// membership to MembershipPlanner, and the distribution of training data among the workers to
+// WorkCoordinator. Its methods append the messages that they send to `out`. A new membership takes
+// effect when it has been *stored* by the service that keeps the job's current membership, or by
+// the leader itself if the job has no such service. The coordinator goes through these phases:
 //
 //   gathering   waits until all of the job's initial nodes have asked to join
 //   connecting  a membership is in force; waits until every node has reported that it is *ready*:
@@ -21,7 +21,7 @@
 // end early shuts down gracefully: its workers get no more blocks (parts of the training data), but
 // finish the ones they have.
 //
-// Invariants: there is one membership per generation. Work does not start before all nodes are
+// Invariants: there is one membership per generation. Training does not start before all nodes are
 // ready. The job ends once, for one reason.
 #pragma once
 
@@ -50,7 +50,8 @@ class Coordinator {
 
   // Begins to gather the nodes of a job that has no membership yet.
   void begin(Instant now) { phase_since_ = now; }
-  // The membership is in force, and this node is its first member. The job has run for `elapsed`.
+  // Call this when a membership whose first member is this node takes effect. The job has run for
+  // `elapsed`.
   void lead(const Membership& membership, Duration elapsed, Instant now, Outbox& out);
   // All members before this node have failed, so it takes their place. exclude() must follow.
   void take_over(const Membership& membership, Duration elapsed, Instant now);
@@ -73,7 +74,8 @@ class Coordinator {
   void give_up(const std::string& reason, Instant now, Outbox& out,
                ErrorCode code = ErrorCode::job_failed);
   // Notes that training has begun, because this node's workers have started. The command to start
-  // may have come from an earlier leader that this node considered failed.
+  // may have come from an earlier leader that this node considered failed, so the coordinator may
+  // not know of it.
   void work_has_begun() { membership_.begun = true; }
 
   // Takes a message that a node has sent to the leader (messages.h).
@@ -114,7 +116,8 @@ class Coordinator {
   bool is_ending() const { return phase_ == Phase::ending || phase_ == Phase::over; }
   // The lowest id among the members that are to be removed in the next membership.
   std::optional<NodeId> first_removed() const;
-  // True if the node is not a member, or is left out of the next membership.
+  // True if the node is not a member, or is left out of the next membership. Always false while
+  // gathering, and in a job that does not continue after failures.
   bool has_removed(NodeId node) const;
   // True if the node has asked to join, and is not a member yet.
   bool wants_to_join(NodeId node) const { return planner_.joining().contains(node); }
@@ -125,7 +128,8 @@ class Coordinator {
 
  private:
   enum class Phase : uint8_t { gathering, connecting, running, ending, over };
-  // A `retryable` end is a failure of machines or links, so a restarted job may succeed.
+  // How the job ends. `retryable` is a failure of machines or links, so a restarted job may
+  // succeed.
   enum class Result : uint8_t { succeeded, failed, retryable };
 
   // A node has failed while others have not yet asked to join. The job waits briefly, so that it
@@ -138,6 +142,7 @@ class Coordinator {
   };
 
   // Messages, and the start and end of work: coordinator.cc.
+  // on_member_message() returns false if the message is invalid.
   bool on_member_message(const Envelope& message, Instant now, Outbox& out);
   void on_ready(NodeId from, const Ready& ready, Instant now, Outbox& out);
   void send_start(Instant now, Outbox& out);
@@ -162,6 +167,7 @@ class Coordinator {
   // so that no state is handed to a node that has failed. `all_heard` is as in on_tick().
   void let_nodes_leave(Instant all_heard, Instant now, Outbox& out);
   void end_after_early_failure(Instant now, Outbox& out);
+  // These two periodically log the nodes for which the job waits; see absent() and unready().
   void log_absent(Instant now, Outbox& out);
   void log_unready(const std::set<NodeId>& loading, Instant now, Outbox& out);
   // The initial nodes that have not asked to join yet.
@@ -182,7 +188,7 @@ class Coordinator {
   std::optional<EarlyFailure> early_failure_;
 
   std::map<NodeId, DataFingerprint> ready_;  // the nodes that are ready, and their data's hashes
-  std::set<NodeId> need_leavers_;            // those that still fetch state from the leaving nodes
+  std::set<NodeId> need_leavers_;            // nodes that still fetch state from the leaving nodes
 
   bool defers_departures_ = false;
   std::string shutdown_reason_;  // why the job ends early; empty if it does not

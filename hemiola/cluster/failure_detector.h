@@ -19,8 +19,8 @@ namespace hemiola {
 // What a node expects to receive from a peer. In a large job, not all pairs of nodes exchange
 // heartbeats; heartbeat_plan.h decides which do.
 enum class Expectation : uint8_t {
-  heartbeats,  // regularly; a long silence is a failure
-  answer,      // to a probe (a single ping); its absence counts only for is_overdue()
+  heartbeats,  // they should come regularly, so a long silence is a failure
+  answer,      // the reply to a probe (a single ping); only is_overdue() notices its absence
   nothing
 };
 
@@ -78,7 +78,7 @@ class FailureDetector {
   };
   struct Findings {
     std::optional<std::string> stall_warning;  // for the log: this node was suspended or busy
-    Duration absence{};                        // for how long that was
+    Duration absence{};                        // for how long it was suspended or busy
     std::vector<Finding> peers;                // peers that are silent for too long
   };
   // REQUIRES: called about once per heartbeat period; a longer gap means that this node was

@@ -77,7 +77,7 @@ class Grid {
  public:
   // REQUIRES: each block has a row group and a column group, and no two blocks have the same ones.
   // For stripes, `workers_per_node` may be above 1. Each node's rows are then divided among its
-  // workers, and all methods take the number of a worker in place of a node.
+  // workers, and all methods take the job-wide index of a worker in place of a node's id.
   Grid(const BlockPlan& plan, uint32_t nodes, uint32_t workers_per_node = 1);
   size_t rows() const { return sides_[kRows].node.size(); }
   size_t columns() const { return sides_[kColumns].node.size(); }
@@ -87,7 +87,7 @@ class Grid {
     friend class Grid;
     // For each row, the columns in which it has a block left, and for each column, those rows.
     BySide<std::vector<NumberSet>> across_;
-    BySide<std::vector<double>> examples_;    // by group
+    BySide<std::vector<double>> examples_;    // by group: the training examples that are left
     double all_ = 0;                          // examples in all these blocks
     BySide<std::vector<uint32_t>> priority_;  // by group: breaks ties
   };
@@ -100,7 +100,7 @@ class Grid {
   std::optional<uint32_t> take(UnassignedBlocks& left, NodeId node, std::optional<uint32_t> last,
                                const NumberSet& away);
   // The same for a stripe, whose columns other workers may be using. It has about `blocks` blocks,
-  // within limits on its number of columns. The blocks of a column are consecutive.
+  // within limits on its number of columns. The result lists them column by column.
   std::vector<uint32_t> take_stripe(UnassignedBlocks& left, NodeId node, uint32_t blocks,
                                     const NumberSet& away);
 
@@ -160,7 +160,7 @@ class Grid {
   // From one block to the next, a worker keeps its group on one side (rows or columns), and changes
   // its group on the other.
   const uint32_t kept_side_, changing_side_;
-  // The cost of moving a row to another node, expressed in examples.
+  // The cost of moving a row to another node, expressed as a number of training examples.
   const uint32_t min_examples_to_move_;
   std::vector<Cell> cells_;         // by block
   std::vector<double> examples_;    // by block
@@ -170,9 +170,9 @@ class Grid {
   // blocks. This is the measure of its speed.
   std::vector<double> taken_by_node_;
   bool some_node_ran_out_ = false;
-  // False for the rest of a pass that was interrupted, for example by a failure. A node may have so
-  // little left in it that it runs out before the others have begun, so the speeds that are
-  // measured in such a pass are not used for the next.
+  // False if begin() got only some of the blocks, as when a pass continues after a failure. A node
+  // may then have so few blocks that it runs out before the others have begun, so the speeds that
+  // are measured in such a pass are not used for the next.
   bool is_whole_pass_ = false;
   struct Backoff {
     // The passes without work that remain, and the length of the last such pause.

@@ -21,16 +21,19 @@ namespace hemiola {
 // 5 of the data to worker 3 in the first pass over the data.
 std::string describe(Kind kind, const Bytes& body);
 
-// Checks that nodes agree on memberships and sums, start only when connected, and learn of the end
-// at most once, and that no block is assigned twice in a pass. The harness calls these functions to
-// report what has happened. Those that return a string describe the first violation, or return "".
+// Checks that nodes agree on memberships and sums, start only when connected, and learn of the
+// job's end at most once, and that no block is assigned twice in a pass. The harness calls these
+// functions to report what has happened. Those that return a string describe the first violation,
+// or return "".
 class Invariants {
  public:
+  // The node has been started or restarted, so it may learn of the job's end again.
   void process_started(NodeId node) { ended_.erase(node); }
   // The node has adopted a membership (the list of the job's nodes).
   std::string membership_adopted(NodeId node, const Membership& membership);
-  // The node's workers have started, after it has connected to `links` peers. These must be all
-  // other nodes. With `on_demand` one is enough, because further connections are opened as needed.
+  // The node's workers have started, after it has connected to `links` peers. It must have
+  // connected to all other nodes, but with `on_demand` one peer is enough, because further
+  // connections are opened as needed.
   std::string started(NodeId node, size_t links, bool on_demand);
   // The node has learnt that the job is over.
   std::string ended(NodeId node, const JobOver& over);
@@ -39,6 +42,7 @@ class Invariants {
   // A worker has got the result of the all-reduce with the number `round`.
   std::string summed(uint32_t round, const std::vector<double>& sum);
 
+  // The blocks that have been assigned in each pass.
   const std::map<uint32_t, std::set<uint32_t>>& assigned() const { return assigned_; }
 
  private:
@@ -74,7 +78,7 @@ class Harness {
   void cut(uint32_t a, uint32_t b, const std::string& why);
   // From now on, attempts to connect the two nodes get no answer.
   void block(uint32_t a, uint32_t b) { blocked_.insert(std::minmax(a, b)); }
-  // Loses the messages that are on their way between two nodes.
+  // Discards the messages that are on their way between two nodes.
   void drop_messages(uint32_t a, uint32_t b);
   // Suspends the node until thaw().
   void freeze(uint32_t node) { nodes_[node].frozen = true; }
@@ -100,6 +104,7 @@ class Harness {
 
   uint32_t nodes() const { return static_cast<uint32_t>(nodes_.size()); }
   uint32_t node_of_worker(WorkerId worker) const;
+  // Whether the node's workers have started, which happens some time after start().
   bool started(uint32_t node) const { return nodes_[node].started; }
   // How the job has ended, once the node has learnt of that.
   const std::optional<JobOver>& over(uint32_t node) const { return nodes_[node].over; }
@@ -108,6 +113,7 @@ class Harness {
   Instant now() const { return now_; }
   uint32_t workers() const;
   const Invariants& invariants() const { return invariants_; }
+  // The first violation of an invariant, or "".
   const std::string& violation() const { return violation_; }
   std::string take_log() { return std::exchange(log_, {}); }
   // Whether delivered messages, and heartbeats, appear in the log.
@@ -129,7 +135,7 @@ class Harness {
     uint32_t node;
     StateMachineId target;  // the state machine that has set the timer
     uint64_t tag;           // that state machine's own label for the timer
-    uint64_t incarnation;   // how often the node had been started
+    uint64_t incarnation;   // how often the node had been started when the timer was set
 
     auto operator<=>(const Timer& o) const {
       return std::pair(when, order) <=> std::pair(o.when, o.order);
@@ -158,7 +164,7 @@ class Harness {
   std::map<Queue, std::deque<Event>> queues_;
   std::set<std::pair<uint32_t, uint32_t>> blocked_;
   std::set<Timer> timers_;
-  uint64_t order_ = 0;
+  uint64_t order_ = 0;  // the counter for Timer::order
   Instant now_;
   std::map<WorkerId, std::vector<std::shared_ptr<ClusterCall>>> calls_;
   Invariants invariants_;

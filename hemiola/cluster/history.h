@@ -1,7 +1,7 @@
 // Counts the changes of a job's membership (its set of nodes), the pauses that they caused, and the
-// rows of parameters and the work that had to be recovered. It is part of the record of finished
-// work (progress_log.h), of which every node has a copy, so that it survives the failure of the
-// *leader*, the node that coordinates the job and does the counting.
+// rows of parameters and the work that had to be recovered. A History is part of the job's log of
+// finished work (progress_log.h). Every node has a copy of that log, so that it survives the
+// failure of the *leader*, the node that coordinates the job and does the counting.
 #pragma once
 
 #include <cstdint>
@@ -48,16 +48,16 @@ class History {
   // Sets the counts of the rows that were recovered before the job resumed from a checkpoint.
   void resume_with(const RowsRecovered& rows) { counts_.rows = rows; }
 
-  // The job's running time, counted from its very first start, when it resumed from a checkpoint.
-  // A checkpoint in the middle of a pass over the data saves a History in which this is the running
-  // time at that checkpoint.
+  // How long the job had already run, since its very first start, when it resumed from a
+  // checkpoint. A checkpoint in the middle of a pass over the data saves a History in which this is
+  // the running time at that checkpoint.
   Duration resumed_at;
 
   // Adopts another node's history if it is more recent.
   void merge(const History& other);
 
   void encode(Writer& out) const;
-  // The caller must check afterwards whether `in` has failed.
+  // The caller must check afterwards whether `in` has reported a read error.
   static History decode(Reader& in);
 
  private:

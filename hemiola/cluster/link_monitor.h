@@ -1,7 +1,8 @@
-// Tracks the failed links (connections) between the members of a fault-tolerant training job. The
-// *membership* is the list of the job's nodes, longest-serving first. A node decides who is removed
-// if it is the first in that list, or if it can reach none of the nodes before it. The deciding
-// node holds a *roll call* (roll_call.h), in which it asks all members which of their links work.
+// Tracks the failed links (connections) between the members (nodes) of a fault-tolerant training
+// job. The *membership* is the list of the job's nodes, longest-serving first. A node decides who
+// is removed if it is the first in that list, or if it can reach none of the nodes before it. The
+// deciding node holds a *roll call* (roll_call.h), in which it asks all members which of their
+// links work.
 //
 // This class sends nothing itself. The cluster state machine, which manages the membership, calls
 // review() whenever something may have changed, and then sends the heartbeats and proposes the
@@ -65,7 +66,7 @@ class LinkMonitor {
   // see whether more links fail or recover. `own` is from review(). `has_state` says that this node
   // has the model, or that training has not begun. REQUIRES: holds_roll_call().
   std::optional<Survivors> decide(const LinkReport& own, bool has_state, Instant now);
-  // Why each of the removed nodes is removed, for the log.
+  // Returns a log message for each node that `survivors` leaves out, which says why it is removed.
   std::map<NodeId, std::string> reasons_for(const Survivors& survivors,
                                             const LinkReport& own) const;
 

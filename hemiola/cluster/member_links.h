@@ -35,7 +35,7 @@ class MemberLinks {
   // Why this node does not hear a member, from the weakest to the strongest evidence that the
   // member's process has ended.
   enum class Cause : uint8_t {
-    not_opened,  // the link is being opened on demand; the member may be training all the same
+    not_opened,  // the link is being opened on demand; the member may well be running
     // The link was to be opened when the membership changed, but no connection has been made yet.
     never_connected,
     silent,   // the member has sent nothing for too long
@@ -55,17 +55,18 @@ class MemberLinks {
       : options_(options), detector_(detector) {}
 
   // Call this when the membership changes. It keeps what is known of members that are still without
-  // a connection, and forgets all else. `connected`: the peers to which this node has a connection.
-  // The other links are expected to be opened now, unless opens_on_demand() holds for them.
+  // a connection, and forgets all else. `from` is the old membership, `to` the new one, and
+  // `connected` has the peers to which this node has a connection. The other links are expected to
+  // be opened now, unless opens_on_demand() holds for them.
   void change_membership(const Membership& from, const Membership& to,
                          const std::set<NodeId>& connected, bool is_large_job, Instant now);
   // The members to which this node has had no reason to connect yet.
   const std::set<NodeId>& unopened() const { return unopened_; }
-  // This node begins to connect to such a member.
+  // Call this when this node begins to connect to a member in unopened().
   void begin_opening(NodeId member, Instant now);
   void forget(NodeId member);  // drops its Loss, its report and its entry in unopened()
-  // The members begin to train, so from now on this membership determines which node holds each row
-  // of the model, and which holds the row's backup (a second copy).
+  // Call this when the members begin to train. From then on, this membership determines which node
+  // holds each row of the model, and which holds the row's backup (a second copy).
   void begin_work(const Membership& membership) { recent_rings_ = {membership.members}; }
   // The lists of members of all memberships since training last began. Each list is treated as a
   // ring, in which a node's rows may have their backups on the next node; see
@@ -74,8 +75,9 @@ class MemberLinks {
 
   // Notes that this node does not hear the member, unless stronger evidence is known already.
   void lose(NodeId member, Cause cause, const std::string& why, Instant now);
-  // A connection was made. If an earlier one had failed, the member stays lost until restore(),
-  // because only a heartbeat shows whether the same process is at the other end.
+  // Call this when a connection to the member has been made. If an earlier one had failed, the
+  // member stays lost until restore(), because only a heartbeat shows whether the same process is
+  // at the other end.
   void connected(NodeId member);
   // Call this when the member is heard and has the same membership as this node. True if it counted
   // as lost until now.
@@ -83,7 +85,7 @@ class MemberLinks {
   // Stores the report that came with a heartbeat of the member.
   void take_report(NodeId member, LinkReport report);
 
-  // nullptr: this node hears the member.
+  // Returns nullptr unless the member is lost.
   const Loss* loss_of(NodeId member) const;
   // Whether the link to the member has failed, in either direction.
   bool has_failed(NodeId member, Instant now) const {

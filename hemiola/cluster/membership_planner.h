@@ -31,8 +31,8 @@ class MembershipPlanner {
   MembershipPlanner(const ClusterOptions& options, const Membership& membership)
       : options_(options), membership_(membership) {}
 
-  // Forgets the changes that the new membership has made, and logs them. Here and below, `out`
-  // collects the proposals, messages and log lines that a method produces.
+  // Forgets the changes that the new membership has made, and logs those changes. Here and below,
+  // `out` collects the proposals, messages and log lines that a method produces.
   void on_membership_changed(Outbox& out);
   // Proposes the next membership, unless nothing would change or is_blocked() is true.
   void propose(Stage stage, Instant now, Outbox& out);
@@ -42,8 +42,8 @@ class MembershipPlanner {
   void propose_rebalancing(Instant now, Outbox& out);
   bool is_pending() const { return proposed_at_.has_value(); }
   bool is_blocked() const { return is_pending() || held_; }
-  // While `held` is true, nothing is proposed. The coordinator sets it until the set of nodes to
-  // remove has been decided.
+  // While `held` is true, nothing is proposed. After a failure, the coordinator keeps it true until
+  // it has been decided which nodes to remove.
   void set_held(bool held) { held_ = held; }
   // Forgets a proposal that has been pending for so long that the membership store may have missed
   // it. Returns true if there was one.
@@ -71,15 +71,15 @@ class MembershipPlanner {
   // `nodes` has the nodes that are now to be removed, each with the reason. Cancels the removal of
   // every other excluded node.
   void retract_exclusions_except(const std::map<NodeId, std::string>& nodes);
-  // Messages of the node may have been lost under this membership. Its later messages must be
-  // ignored, and a new membership follows even if it has the same members.
+  // Notes that messages of the node may have been lost under this membership. Its later messages
+  // must be ignored, and a new membership follows even if it has the same members.
   void mark_interrupted(NodeId node) { interrupted_.insert(node); }
   // Whether the coordinator must ignore the node's messages.
   bool ignores(NodeId node) const { return removed_.contains(node) || interrupted_.contains(node); }
 
-  // Records that the node wants to leave. With `may_wait`, it stays for as long as the job would
-  // have fewer than its minimum number of nodes without it. Returns true for the node's first
-  // request.
+  // Records that the node wants to leave. With `may_wait`, its departure is postponed while it
+  // would leave the job with fewer than the minimum number of nodes. Returns true for the node's
+  // first request.
   bool request_leave(NodeId node, bool may_wait, Instant now);
   struct Departure {
     std::vector<NodeId> leaving;

@@ -4,8 +4,8 @@
 // A node sends Join to the *leader*, the node that coordinates the job, which answers with a
 // *membership*, the list of the job's nodes (its *members*). Each member opens the *links*
 // (connections to other nodes) that it needs and sends Ready, and once all have, the leader sends
-// Start. Workers then use WantBlock, BlocksDone, ReducePart and Finished, until a new membership
-// repeats the cycle or End ends the job.
+// Start. The *workers* (training threads) then use WantBlock, BlocksDone, ReducePart and Finished,
+// until a new membership repeats the cycle or End ends the job.
 //
 // A *pass* visits each *block* (part) of the training data once, usually as one epoch. Passes are
 // numbered, and a collective operation of the training program, such as a barrier, counts as a pass
@@ -37,9 +37,10 @@ struct DataFingerprint {
   uint64_t examples = 0;  // training examples in one epoch
   // A node runs each of its protocols, such as that of the parameter server, as a state machine.
   // This is the number of those that store model parameters, or 0 if it is not known. It depends on
-  // how the model is synchronised, which a node may choose only after loading its data, so nodes
-  // compare it to detect different choices. Before work starts, each of these state machines must
-  // report that workers can use its parameters (ClusterOptions::state_machines).
+  // the method that synchronises the model between nodes, which a node may choose only after
+  // loading its data, so nodes compare it to detect different choices. Before work starts, each of
+  // these state machines must report that workers can use its parameters
+  // (ClusterOptions::state_machines).
   uint64_t state_machines = 0;
 };
 
@@ -47,11 +48,12 @@ struct DataFingerprint {
 struct Join {
   uint16_t version = kWireVersion;
   NodeId rank;           // the sender's number
-  uint32_t nodes = 0;    // in the job
-  uint32_t workers = 0;  // on the sender
+  uint32_t nodes = 0;    // how many nodes the job has
+  uint32_t workers = 0;  // how many workers the sender has
   uint64_t instance = 0;
   // Nodes work together only if their `job_hash` and `job_summary` match. The summary lists
-  // settings as text, so that a refusal can name what differs, and the hash covers the rest.
+  // settings as text, so that a refusal can name what differs, and the hash covers whatever else
+  // must be equal.
   uint64_t job_hash = 0;
   std::string address;  // where other nodes can connect to the sender
   std::string job_summary;
@@ -159,8 +161,8 @@ struct Failed {
   static std::optional<Failed> decode(const Bytes& body);
 };
 
-// node → leader: this worker has finished all its work. With kNoWorker, the node instead confirms
-// the end of the job.
+// node → leader: this worker has finished all its work. If `worker` is kNoWorker, the node instead
+// confirms that it has received End.
 struct Finished {
   WorkerId worker;
 
@@ -205,9 +207,9 @@ struct WantBlock {
   WorkerId worker;
   uint32_t pass = 0;
   uint64_t seed = 0;        // determines the order in which blocks are assigned
-  uint32_t blocks = 0;      // in the asker's plan
-  uint64_t plan_hash = 0;   // of the asker's plan
-  uint32_t unfinished = 0;  // blocks that it still has to finish
+  uint32_t blocks = 0;      // how many blocks its plan has
+  uint64_t plan_hash = 0;   // a hash of its plan
+  uint32_t unfinished = 0;  // how many blocks it has received but not finished
   uint32_t max_blocks = 1;  // the largest number of blocks that it takes at once
 
   Bytes encode() const;
@@ -231,17 +233,19 @@ struct GiveBlock {
 // (sum_tree.h): the contribution of some consecutive workers to a sum over all workers (Reduce in
 // calls.h).
 struct ReducePart {
-  WorkerId worker;  // the first of them
+  WorkerId worker;  // the first of these workers
   uint32_t round = 0;
   std::optional<uint32_t> closes;  // the pass that it ends
   std::vector<double> values;
-  bool blocks_withheld = false;  // a worker was refused a block, so the pass stays open
+  // One of the workers was refused a block (GiveBlock::blocks_withheld), so the pass does not end.
+  bool blocks_withheld = false;
   // Snapshots of the variables of the user's training loops, from which a new process can continue
   // these loops (progress_log.h).
   std::vector<RestartPoint> restart_points;  // only from worker 0, and only if `closes` is set
   uint32_t workers = 1;                      // how many have contributed to `values`
-  // How many BlocksDone messages their nodes have sent since their previous ReducePart. Those
-  // messages go directly to the leader, which waits for them because this one may overtake them.
+  // How many BlocksDone messages the nodes of these workers have sent since their previous
+  // ReducePart. Those messages go directly to the leader, which waits for them because this one may
+  // overtake them.
   uint32_t block_reports = 0;
   bool resent = false;  // a link has broken, so the receiver may have this part already
 
@@ -253,8 +257,8 @@ struct ReducePart {
 struct ReduceSum {
   uint32_t round = 0;
   std::optional<uint32_t> closes;  // the pass that this round has ended, if any
-  // The summed results of the blocks of that pass, such as their losses. totals.reduced holds the
-  // sum of the workers' values, even if no pass has ended.
+  // totals.blocks holds the summed results of the blocks of that pass, such as their losses.
+  // totals.reduced holds the sum of the workers' values, even if no pass has ended.
   PassTotals totals;
   bool shutting_down = false;  // the job is shutting down, so no further pass may begin
 

@@ -1,7 +1,7 @@
 // The status that nodes share in their heartbeats: which of them are still loading their data, and
 // how long their workers have waited for others. The heartbeats of the leader, which coordinates
-// the job, add the *leader status*: how long the job has run, what the job is waiting for, and
-// whether it is shutting down.
+// the job, add the *leader status*: how long the job has run, what the workers are waiting for (as
+// text for the user), and whether the job is shutting down.
 #pragma once
 
 #include <map>
@@ -59,7 +59,7 @@ class NodeStatus {
     heartbeat.roll_call = heartbeat.alert = heartbeat.opens_all_links = false;
     heartbeat.answers = 0;
     heartbeat.number = ++heartbeats_;
-    heartbeat.instance = options_.instance;  // tells this process from earlier ones of the node
+    heartbeat.instance = options_.instance;  // differs after each restart of the node
     heartbeat.is_loading_data = is_loading();
     heartbeat.waited = waited_[options_.self];
     return heartbeat;

@@ -26,9 +26,10 @@ enum class MembershipStorage : uint8_t { leader, store };
 enum class ClusterSabotage : uint8_t {
   none,
   reassigns_finished_blocks,  // after a membership change
-  successor_ignores_blocks,   // the leader's successor ignores reports of finished blocks
-  leaves_at_once,             // a leaving node does not hand its state over to the others
-  drops_early_requests,       // those that came before a new leader knew that it leads
+  successor_ignores_blocks,   // the next leader in line ignores reports of finished blocks
+  leaves_at_once,             // a leaving node does not hand its parameters over to the others
+  // A new leader drops the requests to join or leave that came before it knew that it leads.
+  drops_early_requests,
   ignores_quorum,  // any side of a network partition removes the others, however small it is
   // The leader ends a pass over the data while reports of finished blocks are still in flight.
   closes_pass_early,
@@ -38,8 +39,8 @@ enum class ClusterSabotage : uint8_t {
 };
 
 struct TimeLimit {
-  double seconds = 0;  // 0: none
-  std::string name() const;
+  double seconds = 0;        // 0: none
+  std::string name() const;  // in the form that parse_time_limit() reads
 };
 // Reads a text such as "none", "30 s", "10 min" or "8 h". Otherwise it throws an Error that lists
 // these forms.
@@ -54,9 +55,9 @@ struct ClusterOptions {
   std::string address;     // where the peers of this node reach it
   std::string rendezvous;  // the address at which node 0 listens
 
-  // Two nodes work together only if both of these are equal. `job_summary` has one setting "key =
-  // value" per line, so that an error message can name what differs. `job_hash` covers the rest of
-  // the job's description.
+  // Two nodes work together only if they have the same `job_hash` and the same `job_summary`. The
+  // summary has one setting "key = value" per line, so that an error message can name what differs.
+  // The hash is for anything else that must be equal, but only tests set it.
   uint64_t job_hash = 0;
   std::string job_summary;
 
@@ -75,7 +76,7 @@ struct ClusterOptions {
   Duration silence_repeat = seconds(10);  // and log it again after this
   OnSilence on_silence = OnSilence::wait;
   // Under OnSilence::end, the job ends after a silence of this length. Under OnSilence::remove, the
-  // peer is removed by then at the latest.
+  // peer is removed then, or sooner if the silence is much longer than its earlier ones.
   Duration silence_limit = seconds(30);
   // For how long a healthy node may be busy with a single event, such as a loop over all parameters
   // of a large model. This time is subtracted from a silence before the limits above apply.
@@ -102,7 +103,8 @@ struct ClusterOptions {
   // that it has finished.
   bool loads_data_first = false;
 
-  // Identifies this execution of the job. It is used if this node creates the first membership.
+  // Identifies this execution of the job. If this node creates the first membership, it stores the
+  // identifier there.
   std::string run;
 
   Duration end_wait = seconds(1);  // how long nodes wait for each other when the job ends

@@ -6,8 +6,9 @@
 // default has more than eight nodes (heartbeat_plan.h), they connect only to the *leader*, the node
 // that coordinates the job. The other links are *unopened* until they are needed. Either end opens
 // such a link when it has a first message for the other (core/unopened_links.h), and all of them
-// are opened when some link has missed heartbeats or the leader has failed. The state of all links
-// is thus available for deciding which unreachable nodes to remove from the job (roll_call.h).
+// are opened when heartbeats are overdue on some link or the leader has failed. The state of all
+// links is thus available for deciding which unreachable nodes to remove from the job
+// (roll_call.h).
 //
 // An attempt that fails is repeated after a pause, which doubles each time. This class only tracks
 // the attempts and asks the network layer, real or simulated, to *dial*, which means to open a

@@ -55,7 +55,7 @@ struct RestartPoint {
 struct PassTotals {
   std::vector<double> blocks;   // the values of its blocks, summed in order of block number
   std::vector<double> reduced;  // the sums of the values that all workers contribute at its end
-  double ended = 0;             // in seconds since the job began
+  double ended = 0;             // when the pass ended, in seconds since the job began
   // The restart points recorded since the previous pass. Empty in the totals that a ProgressLog
   // stores.
   std::vector<RestartPoint> restart_points;
@@ -64,7 +64,8 @@ struct PassTotals {
 class ProgressLog {
  public:
   ProgressLog() = default;
-  // Restores a log from a checkpoint. It has no finished blocks yet, and its history() is empty.
+  // Restores a log from a checkpoint. It has no finished blocks yet, and its history() of changes
+  // in the set of nodes is empty.
   ProgressLog(uint32_t pass, double last_pass_ended, std::map<uint32_t, PassTotals> totals,
               const std::vector<RestartPoint>& restart_points);
 
@@ -85,7 +86,7 @@ class ProgressLog {
   // In seconds since the job began. It stays known when the totals of that pass are forgotten.
   double last_pass_ended() const { return last_pass_ended_; }
   // A lower bound on how long the job has run. It is the later of the end of its last pass and the
-  // time of the checkpoint from which it resumed.
+  // time of the checkpoint from which it resumed (History::resumed_at).
   Duration elapsed() const { return std::max(history_.resumed_at, seconds(last_pass_ended_)); }
 
   // Records a finished block, unless `pass` is not the current one or the block is known already.

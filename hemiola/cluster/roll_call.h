@@ -4,10 +4,11 @@
 //
 // A node that no longer hears from its peers cannot tell whether they have failed or it is cut off
 // itself. So the most senior node that can be reached (the earliest in the membership, usually the
-// leader) first holds a roll call: its heartbeats ask for an immediate answer, and each answer
-// shows that the link works in both directions and carries the peer's LinkReport, which lists its
-// links that do not work. When every member has answered or its link has failed,
-// choose_survivors() picks the next membership. After a crash this takes one round trip.
+// leader, which coordinates the job) first holds a roll call: its heartbeats ask for an immediate
+// answer, and each answer shows that the link works in both directions and carries the peer's
+// LinkReport, which lists its links that do not work. When every member has answered or its link
+// has failed, choose_survivors() picks the next membership. After a crash this takes one round
+// trip.
 //
 // These rules keep outdated or incomplete reports from evicting healthy nodes:
 //  - Whenever the set of its own failed links changes, the *caller* (the node that holds the roll
@@ -19,9 +20,9 @@
 //    recovered for the time ClusterOptions::link_recovery_timeout.
 //  - Each node's share of the model is backed up on the next node in the membership, so removing
 //    two *neighbours* in that list loses parameters. The caller therefore also waits for that time
-//    before it removes a node whose neighbour has left the membership since the nodes last trained.
-//    Others may still reach that node, although their answers do not show it if they were sent
-//    under the previous membership.
+//    before it removes a node whose former neighbour has left the membership since the nodes last
+//    trained. Other members may still reach the node to be removed, although their answers do not
+//    show it if they were sent under the previous membership.
 //  - It does not choose between the two ends of a failed link while other links are still being
 //    opened (peer_connections.h), because those may fail too and show which end is at fault.
 //  - Before it removes both a node and the holder of its backups, it gives them 10 seconds to

@@ -14,10 +14,11 @@
 //          ^                              |
 //          +------ WorkersStopped <- StopWorkers <----+   (when the membership changes)
 //
-// Workers may post calls (calls.h) between JobStarted and StopWorkers or JobOver. Only the call
-// Fail, which reports an error, may come at any time; if its worker is kNoWorker, the whole node
-// has failed. JobOver is emitted once, and after it the state machine neither reads nor completes
-// any call.
+// Connected means that messages can be sent to all members, and JobStarted that all members are
+// ready for work. Workers may post calls (calls.h) between JobStarted and StopWorkers or JobOver.
+// Only the call Fail, which reports an error, may come at any time; if it names no worker
+// (kNoWorker), the whole node has failed. JobOver is emitted once, and after it the state machine
+// neither reads nor completes any call.
 //
 // A node can join while it is still loading its data (ClusterOptions::loads_data_first). The first
 // members wait for each other's data, however long that takes. A running job admits a node only
@@ -132,7 +133,7 @@ class ClusterStateMachine : public StateMachine {
 
   // How this node gets into the job.
   struct Joining {
-    NodeId leader{0};  // the node that admits others, as long as this one has no membership
+    NodeId leader{0};  // the presumed leader, used until this node has a membership
     std::string leader_address;
     bool requested = false;  // this node has asked to join
     Instant waiting_since;   // to be admitted, or for work to start under the current membership
@@ -148,7 +149,9 @@ class ClusterStateMachine : public StateMachine {
   // On the leader, under the current membership.
   struct Rebalancing {
     bool wanted = false;  // RebalanceReady has arrived
-    int deferrals = 0;    // DeferRebalancing calls that still postpone the rebalancing
+    // How many DeferRebalancing calls still postpone the rebalancing, for example because a
+    // checkpoint is being saved.
+    int deferrals = 0;
   };
   // A failure that is waiting to be reported to the leader, or for the leader's answer. At the
   // deadline this node stops waiting: it reports the failure or, if it has done so, ends with it.
@@ -222,11 +225,15 @@ class ClusterStateMachine : public StateMachine {
   void redial_member(NodeId peer, Instant now, Outbox& out);
   void on_link_report(NodeId from, Generation generation, const Heartbeat& heartbeat, Instant now,
                       Outbox& out);
+  // Reacts to any change in the state of the links: reports it, or begins, continues or ends a roll
+  // call.
   void review_links(Instant now, Outbox& out);
   // Sends a heartbeat at once to the peers whose links have just failed or recovered, and to the
   // longest-serving member that this node reaches, because that member holds the roll call.
   void announce_links(std::set<NodeId> changed, Instant now, Outbox& out);
   void end_roll_call(Instant now, Outbox& out);
+  // `survivors` is the roll call's decision on which members stay, and `own` is the state of this
+  // node's links.
   void act_on_roll_call(const Survivors& survivors, const LinkReport& own, Instant now,
                         Outbox& out);
   std::string why_blocked(Instant now) const;
@@ -235,7 +242,7 @@ class ClusterStateMachine : public StateMachine {
   // Leaving, and the end of the job: state_machine_end.cc.
   void report_failure(Failed failed, Instant now, Outbox& out);
   void report_load_failure(Instant now, Outbox& out);
-  bool others_can_continue() const;
+  bool others_can_continue() const;  // whether the job can continue without this node
   JobOver outcome_of(const Failed& cause, bool others_continue) const;
   // Whether to accept the message End, which ends the job, from a node that is not the leader.
   bool may_end(NodeId sender) const;
@@ -264,7 +271,7 @@ class ClusterStateMachine : public StateMachine {
   NodeStatus status_;
   WorkerCalls calls_;
   SumTree sum_tree_;
-  std::optional<Coordinator> coordinator_;  // on the leader, or on a node that wants to take over
+  std::optional<Coordinator> coordinator_;  // on the leader, or on a candidate for leader
 
   Joining joining_;
   Readiness readiness_;

@@ -15,8 +15,8 @@ namespace hemiola {
 
 class StoreMonitor {
  public:
-  // Call these when the store has failed to answer, and when it has answered. Both add a log
-  // message to `out` if that is a change.
+  // Call these when the store has failed to answer, and when it has answered. If the store has
+  // thereby become unreachable or reachable again, they add a log message to `out`.
   void on_unreachable(const std::string& why, Instant now, Outbox& out);
   void on_answer(Outbox& out);
   const std::optional<Instant>& unreachable_since() const { return unreachable_since_; }
@@ -50,7 +50,7 @@ class StoreMonitor {
   bool has_seen_membership_ = false;
   std::optional<Instant> absent_since_;
   bool belongs_to_other_run_ = false;
-  Generation last_restored_;
+  Generation last_restored_;  // the latest result of next_restore_generation()
 };
 
 }  // namespace hemiola

@@ -62,11 +62,11 @@ struct Survivors {
   // see.
   bool waiting_may_save_rows = false;
   // True if a removed node was, in an earlier membership, the neighbour of a node that is removed
-  // too or has gone since the members last trained. That also loses rows. False if two current
-  // neighbours are removed.
+  // too or has left the membership since the members last trained. That also loses rows. False if
+  // two current neighbours are removed.
   bool removes_former_neighbour = false;
   uint32_t staying = 0;           // members that are not removed
-  uint32_t possibly_running = 0;  // members that are not known to have ended
+  uint32_t possibly_running = 0;  // members that are not known to have exited
 
   bool has_quorum() const { return 2 * staying >= possibly_running; }
 };

@@ -17,7 +17,7 @@ namespace hemiola {
 // The reason with which a job ends if the only nodes left are new ones, which do not have the model
 // yet.
 inline constexpr const char* kModelIsLost = "all nodes that had the trained model are lost";
-// The beginning of the reason when some nodes (one *side* of a network partition) have lost contact
+// The beginning of the reason when some nodes (one side of a network partition) have lost contact
 // with the rest, and cannot know whether the rest continue without them.
 inline constexpr const char* kCutOff = "this part of the cluster is cut off: ";
 
@@ -31,8 +31,8 @@ struct Verdict {
 };
 
 // The node `from` reports the failure in the message `failed`, and the node `judge` decides. If a
-// link broke, or a node was silent or sent an invalid message, the reason says that `from` observed
-// this only if `from` differs from `judge`.
+// link broke, or a node was silent for too long or sent an invalid message, the reason names `from`
+// as the observer, unless `from` equals `judge`.
 Verdict judge_failure(const Failed& failed, NodeId from, NodeId judge);
 
 // True if a link broke or a node was silent or unreachable, so that the job may succeed when
@@ -41,7 +41,8 @@ bool is_retryable(const Failed& failed);
 
 // Describes how the training data of `node` differ from those of `self`, given their fingerprints
 // (hashes and sizes) `there` and `here`. It also reports nodes that have the same data but have
-// chosen different methods of synchronisation. The result is empty if no difference is known.
+// chosen different methods of synchronising the model. The result is empty if no difference is
+// known.
 std::string judge_data(NodeId node, const DataFingerprint& there, NodeId self,
                        const DataFingerprint& here);
 

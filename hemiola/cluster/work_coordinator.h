@@ -27,12 +27,14 @@ namespace hemiola {
 
 class WorkCoordinator {
  public:
-  // Both arguments must outlive this. `membership` is always the coordinator's current one.
+  // Both arguments must outlive this. `membership` lists the job's nodes, its *members*, and the
+  // Coordinator keeps it up to date.
   WorkCoordinator(const ClusterOptions& options, const Membership& membership)
       : options_(options), membership_(membership) {}
 
   const ProgressLog& log() const { return log_; }
-  // How many of the failed nodes' rows of parameters the current members have recovered.
+  // How many of the failed nodes' rows of the parameter matrices the current members have
+  // recovered.
   const RowsRecovered& rows_recovered() const { return rows_recovered_; }
 
   // How long the job has run.
@@ -52,7 +54,8 @@ class WorkCoordinator {
 
   // These return an error that must end the job, or an empty string. A *plan* says how the data of
   // a pass are divided into blocks. A WantBlock is a worker's request for blocks, and a ReducePart
-  // is the contribution of some consecutive workers to a sum. `out` collects the messages to send.
+  // is the contribution to a sum from workers with consecutive numbers. `out` collects the messages
+  // to send.
   [[nodiscard]] std::string on_plan(uint32_t pass, std::shared_ptr<const BlockPlan> plan,
                                     Outbox& out);
   [[nodiscard]] std::string on_want_block(const WantBlock& want, Outbox& out);
@@ -70,7 +73,8 @@ class WorkCoordinator {
 
   // Interrupts the current pass, for example for a checkpoint, by refusing requests for blocks. A
   // worker that gets no block contributes to the sum that normally ends a pass. The pause lasts
-  // until that sum is complete. If a worker was refused while blocks were left, the pass goes on.
+  // until that sum is complete. If a worker was refused while blocks were left, that sum does not
+  // end the pass.
   void pause() { paused_ = true; }
   // Assigns no more blocks, under this membership or a later one, so that the workers finish.
   void stop(Outbox& out);
@@ -107,8 +111,8 @@ class WorkCoordinator {
   std::map<uint64_t, BlockScheduler> schedulers_;  // by hash of the plan
   std::deque<uint64_t> recent_plans_;              // their hashes; the current one is the last
   std::optional<uint32_t> planned_pass_;           // the latest pass whose plan is known
-  std::vector<WantBlock> waiting_for_plan_;
-  std::set<uint32_t> assigned_;  // blocks that are assigned and not yet finished
+  std::vector<WantBlock> waiting_for_plan_;        // requests for a pass whose plan is unknown
+  std::set<uint32_t> assigned_;                    // blocks that are assigned and not yet finished
   bool paused_ = false;
   bool stopping_ = false;
 
@@ -117,8 +121,9 @@ class WorkCoordinator {
   // workers until it is replaced by one for the current membership.
   Reducer reducer_{0};
   std::optional<ReducePart> complete_sum_;  // while it waits for reports of finished blocks
-  // Each contribution to a sum says how many BlocksDone messages (reports of finished blocks) were
-  // sent before it. This is their total, minus those that have arrived.
+  // Each contribution to a sum says how many BlocksDone messages (reports of finished blocks) its
+  // nodes have sent since their previous contribution. This is the total of those counts, minus the
+  // messages that have arrived.
   int64_t block_reports_missing_ = 0;
   std::map<NodeId, std::optional<uint32_t>> awaited_sums_;
 

@@ -1,6 +1,6 @@
-// Serves the calls (requests to the node's event loop, calls.h) by which one node's workers ask for
-// work, sum values over all workers of the job, and finish. It also keeps the node's copy of the
-// progress log, which records the finished work (progress_log.h).
+// Serves the calls (requests to the node's event loop, calls.h) by which one node's workers
+// (training threads) ask for work, sum values over all workers of the job, and finish. It also
+// keeps the node's copy of the progress log, which records the finished work (progress_log.h).
 //
 // Most calls become a message to the leader, the node that coordinates the job, and stay pending
 // until its answer arrives. The log is kept up to date from the blocks (parts of the training data)
@@ -43,14 +43,15 @@ class WorkerCalls {
   void resume_from(ProgressLog log);
   // Call this after the membership has been replaced.
   void on_membership_changed();
-  // The workers start under the current membership, from the leader's log.
+  // The workers start under the current membership. Merges the leader's `log` into this node's.
   void start_work(const ProgressLog& log);
-  // The node is leaving. Its log would fall behind, so the job must not be continued from it.
+  // Empties the log when the node leaves the job. The log would miss later work, so the job must
+  // not be continued from it.
   void discard_log();
   // Forgets the pending calls without completing them.
   void drop_pending() { pending_.clear(); }
-  // Completes the pending calls of finish() if the job has succeeded (`ok`), and forgets all other
-  // calls.
+  // Completes the pending calls that were passed to finish() if the job has succeeded (`ok`), and
+  // forgets all other calls.
   void on_job_over(bool ok, Outbox& out);
 
   // Calls of workers. request_blocks() asks the leader for work. take_fixed_block() instead takes

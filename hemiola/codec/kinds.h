@@ -22,14 +22,14 @@ namespace hemiola {
 // 0 only for 32 and 16 bits.
 std::unique_ptr<const Codec> bits_codec(unsigned bits, size_t bucket);
 
-// Of a vector of n values, sends the ceil(share * n) of largest magnitude, preferring the first
-// among equals. The gaps between their indices are sent as variable-length integers. Stich,
+// Of a vector of n values, sends the ceil(share * n) of largest magnitude, preferring the lower
+// index in a tie. The gaps between their indices are sent as variable-length integers. Stich,
 // Cordonnier, Jaggi: Sparsified SGD with Memory (NeurIPS 2018). REQUIRES: 0 < share <= 1.
 std::unique_ptr<const Codec> topk_codec(double share);
 
 // Treats the vector as a sequence of matrices with these `shapes`, and approximates each by the
 // product of two factors of rank `rank`. They are computed by one step of a subspace (power)
-// iteration, which starts from its result for the previous message. Vogels, Karimireddy, Jaggi:
+// iteration, which starts from its result for the previous vector. Vogels, Karimireddy, Jaggi:
 // PowerSGD (NeurIPS 2019), algorithm 1. A matrix that would not get smaller is sent as it is.
 // REQUIRES: rank > 0.
 std::unique_ptr<const Codec> lowrank_codec(size_t rank, std::vector<MatrixShape> shapes);

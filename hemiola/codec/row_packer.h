@@ -27,7 +27,7 @@ class RowPacker {
   const float* get(const RowForm& form, const std::byte* from);
 
  private:
-  std::vector<float> floats_;
+  std::vector<float> floats_;  // scratch space for one uncompressed row
 };
 
 }  // namespace hemiola

@@ -29,8 +29,8 @@ struct ConnectionOptions {
   std::string rendezvous;
   std::string secret_file;  // holds the secret by which the nodes authenticate each other
   // The membership (the current set of nodes) can be stored in etcd or in `membership_dir`, a
-  // folder on a shared file system. Without either, the launcher that has started the nodes, or
-  // node 0, stores it.
+  // folder on a shared file system. Without either, it is stored by node 0 or by the launcher, the
+  // process that has started the nodes.
   net::EtcdAccess etcd;  // the addresses of the etcd servers, and the TLS files for them
   std::string membership_dir;
   net::TlsSettings tls;
@@ -65,7 +65,8 @@ struct EngineConfig {
     return found == values.end() ? "" : found->second;
   }
   // Whether the text of a setting in a checkpoint or saved model (`stored`) means the same as its
-  // text in this job (`now`).
+  // text in this job (`now`). Numbers are compared as floats, and a stored "auto" matches any value
+  // unless the user has given the setting.
   bool same_value(std::string_view key, const std::string& stored, const std::string& now) const;
   // The largest number of nodes at any time, including those that join later.
   uint32_t max_nodes() const { return std::max(cluster.nodes, cluster.max_nodes); }

@@ -17,7 +17,7 @@ namespace hemiola {
 struct Scheme {
   // The scheme "shared": there is one node, whose workers update the same rows in its memory.
   bool shared = false;
-  StalenessRule staleness;  // how old a row may be when it is read
+  StalenessRule staleness;  // the bound on the staleness of a row, if there is one
   // Which replicas are averaged, and when. Empty if the scheme uses tables.
   std::optional<AverageRule> average;
   // The scheme "rotate": groups of rows move to the node that needs them next, and there is no

@@ -37,20 +37,20 @@ struct SyncOptions {
   double cache_mb = 256;  // the memory of each node for copies of other nodes' rows
 
   bool strict = false;                          // two runs give the same result bit by bit
-  std::map<std::string, StalenessRule> tables;  // by table name: its own bound on stale reads
+  std::map<std::string, StalenessRule> tables;  // by table name: overrides the staleness bound
   std::map<std::string, Placement> placements;  // by table name: overrides the placement
   // How the rows of tables are compressed in messages. It is derived from average.codec.
   RowCoding coding;
-  // The options of the schemes that average replicas. Their method of compression (average.codec,
-  // which is the setting sync.compress) also applies to tables.
+  // The options of the schemes that average replicas (complete copies of the model). Their method
+  // of compression (average.codec, which is the setting sync.compress) also applies to tables.
   AverageOptions average;
 
-  // Whether the scheme averages replicas of the whole model instead of sharing rows of tables.
+  // Whether the scheme averages replicas instead of sharing rows of tables.
   bool averages() const { return scheme->average.has_value(); }
   // Whether whole partitions (groups of rows) move to the node that works on them next (the
   // placement "rotate"). If `placements` has entries, it ignores `placement` and returns whether
-  // any entry is "rotate". That is accurate for a model with one table; with more, ask
-  // placement_of() for each table.
+  // any entry is "rotate". In a model with several tables, other tables may have another placement,
+  // which placement_of() returns.
   bool rotates() const;
   size_t cache_bytes() const { return static_cast<size_t>(cache_mb * (1 << 20)); }
   StalenessRule staleness_of(const std::string& table) const;
@@ -63,8 +63,9 @@ void declare(Settings& s, SyncOptions& o);
 struct SyncContext {
   Workload workload;  // properties of the model that decide which schemes fit it
   uint32_t nodes = 1;
-  bool may_lose_nodes = false;   // nodes may be lost or join while the job runs
-  bool asks_for_tables = false;  // is_table_setting() holds for a setting of the user
+  bool may_lose_nodes = false;  // nodes may be lost or join while the job runs
+  // The user has given a setting that calls for a scheme with tables (see is_table_setting()).
+  bool asks_for_tables = false;
   // Whether the user has written the setting with this key.
   std::function<bool(std::string_view)> is_given = [](std::string_view) { return false; };
 };

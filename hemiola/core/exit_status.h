@@ -1,11 +1,11 @@
-// The one place that decides what the end of a job means to whoever started it.
+// The one place that maps the outcome of a job to the exit code of a process.
 //
 // Schedulers, scripts and the Python package all act on the exit code, so 0 must mean exactly one
 // thing: the job has done all its work, and its model has no NaN or infinity and is completely
 // saved.
 //
-// A node's state machines report the end of a job as a JobOver (core/state_machine.h). Its flag
-// `ok` is set unless something failed, and `early` is set if the job is unfinished but can be
+// A node's protocol state machines report the end of a job as a JobOver (core/state_machine.h). Its
+// flag `ok` is set unless something failed, and `early` is set if the job is unfinished but can be
 // resumed. The flags `fenced`, `left` and `node_only_failure` say that only this node ends, for the
 // reasons given at kFencedStatus, kLeftStatus and kNodeOnlyFailureStatus below.
 //

@@ -71,9 +71,10 @@ enum class Kind : uint16_t {
   average_acked = 0x0305,  // only acknowledges messages
   chunk_taken = 0x0306,    // the sender has processed a chunk
   // Averaging with the neighbours in a graph. If slow workers may be left out, the rounds are
-  // grouped into cycles. In each cycle, every edge of a spanning tree is used for averaging.
+  // grouped into cycles. A cycle lasts until every edge of a spanning tree has been used, that is,
+  // until the two ends of each edge have averaged with each other.
   mix = 0x0310,           // the sender's values of a chunk
-  skip = 0x0311,          // the sender misses this round
+  skip = 0x0311,          // the sender does not take part in this round
   done = 0x0312,          // the sender takes part in this round
   close = 0x0313,         // no further worker may join this round
   subtree_used = 0x0314,  // all edges in the sender's subtree have been used in this cycle
@@ -102,9 +103,10 @@ enum class Kind : uint16_t {
   ask_file = 0x0401,
   give_file = 0x0402,
 
-  // Synchronous steps, whose micro-batches the leader assigns to the nodes (steps/messages.h). The
-  // state of a node is its model and its optimiser. In a local step, each node trains its own
-  // replica without waiting for the others.
+  // Synchronous steps, whose micro-batches the leader assigns to the nodes (steps/messages.h). Each
+  // node sums the gradients of its micro-batches, and an all-reduce adds these sums. The state of a
+  // node is its model and its optimiser. In a local step, each node trains its own replica without
+  // waiting for the others.
   steps_acked = 0x0501,           // only acknowledges messages
   step_status = 0x0502,           // a node's progress, sent after the set of nodes has changed
   open_step = 0x0503,             // the job is now working on this step
@@ -112,7 +114,7 @@ enum class Kind : uint16_t {
   proceed = 0x0505,               // the node may continue after its arrival
   steps_failed = 0x0506,          // the job cannot continue
   assignment = 0x0510,            // micro-batches for a node to compute
-  claim = 0x0511,                 // may the node add a computed micro-batch to its sum?
+  claim = 0x0511,                 // asks whether to add a micro-batch to the node's sum
   claim_answer = 0x0512,          // the answer to claim
   micro_batches_added = 0x0513,   // the node has added these micro-batches to its sum
   revoke_lease = 0x0514,          // the leader asks a node to give assigned micro-batches back
@@ -128,7 +130,8 @@ enum class Kind : uint16_t {
   local_step_begun = 0x0540,      // a node has reached a local step
   local_step_plan = 0x0541,       // the node's micro-batches in a local step
 
-  // Collects the measurements of all nodes, and synchronises their clocks (record/state_machine.h).
+  // Collects the performance measurements of all nodes, and synchronises their clocks
+  // (record/state_machine.h).
   process_record = 0x0601,  // all measurements of one process
   record_update = 0x0602,   // what has changed in them since the last message
   time_request = 0x0603,    // a node asks the leader for its time

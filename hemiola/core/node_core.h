@@ -45,7 +45,8 @@ class EventObserver {
   virtual void before_event(const Event& event, Instant now) = 0;
   // `sends` has the messages to other nodes that the event has caused, and `completions` has the
   // workers' requests (*calls*) that it has completed. The observer may add timing data to a
-  // message (Outbox::Send::trace), and note which request has led to a completion (Call::cause).
+  // message (Outbox::Send::trace), and note in a completed call which request, possibly another
+  // worker's, has led to its completion (Call::cause).
   virtual void after_event(std::span<Outbox::Send> sends, std::span<Call* const> completions) = 0;
 };
 

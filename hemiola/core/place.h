@@ -1,6 +1,6 @@
 // A Place tells the code of a distributed protocol which node it runs on, and how many nodes and
 // workers there are. It is valid until the next change of the membership, which is the ordered list
-// of the job's nodes (its members). Here nodes are numbered from 0 by their position in the
+// of the job's nodes (its members). In a Place, nodes are numbered from 0 by their position in the
 // membership (core/membership.h), and all have the same number of workers.
 #pragma once
 

@@ -31,7 +31,7 @@
 
 namespace hemiola {
 
-// Used instead of a worker's id for any other thread, or for the node as a whole.
+// Used instead of a worker's id for a thread that is not a worker, or for the node as a whole.
 inline constexpr WorkerId kNoWorker{UINT32_MAX};
 
 // A request of a worker to a state machine. Each protocol derives its calls from this type (see
@@ -86,7 +86,8 @@ struct PeerLost {
   ErrorCode code = ErrorCode::unavailable;
 };
 
-// A message waits for this peer, to which no link has been opened yet (core/unopened_links.h).
+// A message to this peer is queued, because no link to the peer has been opened yet
+// (core/unopened_links.h).
 struct LinkWanted {
   NodeId peer;
 };
@@ -101,10 +102,10 @@ struct Prepared {
   uint64_t digest = 0;
   uint64_t examples = 0;                      // training examples in one epoch
   ErrorCode code = ErrorCode::invalid_input;  // of the error
-  // How many state machines keep the model, and must report StateReady before work starts. That
-  // depends on the method by which workers synchronise the model, which may have been chosen only
-  // after loading. Unless this number is 0, it replaces ClusterOptions::state_machines. Nodes check
-  // that they agree on it, as with the digest.
+  // How many of this node's state machines hold parameters of the model, and must report StateReady
+  // before work starts. That depends on the method by which workers synchronise the model, which
+  // may have been chosen only after loading. Unless this number is 0, it replaces the configured
+  // one (ClusterOptions::state_machines). Nodes check that they agree on it, as with the digest.
   uint32_t state_machines = 0;
 };
 // The user or the system asks this node, or the whole job, to shut down gracefully.
@@ -142,9 +143,9 @@ struct StateFailed {
 // When the membership changes, StopWorkers follows, and the sequence repeats for the new
 // generation.
 //
-// On StopWorkers, the driver stops this node's workers: it discards their calls, and their waits
-// throw JobEnded. It then sends WorkersStopped. The state machines of the tables and replicas get
-// no more events, because the next generation replaces them (core/node_core.h).
+// On StopWorkers, the driver stops this node's workers: it discards their calls, and wait() throws
+// the exception JobEnded. It then sends WorkersStopped. The state machines of the tables and
+// replicas get no more events, because the next generation replaces them (core/node_core.h).
 struct StopWorkers {};
 // A new generation begins with these nodes.
 struct MembershipChanged {
@@ -152,10 +153,11 @@ struct MembershipChanged {
   // The members to which a link is opened only when there is a message for them.
   std::vector<NodeId> unopened_links{};
 };
-// Messages can be sent to all members, because their links are established or open on demand.
+// Messages can be sent to all members, because their links are established or will be opened on
+// demand.
 struct Connected {};
-// How many rows of failed nodes this node has restored as their new owner, by where their values
-// came from.
+// How many rows of failed nodes this node has taken over and restored, by where their values came
+// from.
 struct RowsRecovered {
   uint64_t from_backups = 0;     // from the copies that other nodes keep
   uint64_t from_checkpoint = 0;  // their updates since that checkpoint are missing
@@ -177,18 +179,20 @@ struct RowsRecovered {
 struct StateReady {
   StateMachineId from{};  // which of these two state machines
   RowsRecovered rows{};   // restored by this node
-  // Rows are still migrating from leaving nodes. The notice is sent again when they have arrived.
+  // Rows are still migrating from nodes that are shutting down gracefully. The notice is sent again
+  // when the rows have arrived.
   bool needs_leaving_nodes = false;
 };
 // Only on the leader (the node that coordinates the job): partitions (groups of rows) of the tables
-// have been copied to the nodes that should own them. Owners change only at the start of a
-// generation, so the same members should begin a new one.
+// have been copied to the nodes that should own (store and update) them for the load to be
+// balanced. Owners change only at the start of a generation, so the same members should begin a new
+// one.
 struct RebalanceReady {};
 
 // All nodes are ready: workers may start.
 struct JobStarted {};
-// The job has ended for this node, and the waits of its workers throw JobEnded. `ok` means that
-// there was no failure. core/exit_status.h turns this into an exit status.
+// The job has ended for this node, and wait() throws JobEnded in its workers. `ok` means that there
+// was no failure. core/exit_status.h turns this into an exit status.
 struct JobOver {
   bool ok = false;
   std::string reason;

@@ -50,7 +50,7 @@ class StalenessHistogram {
 };
 
 struct TableStats {
-  uint64_t local_rows = 0;   // accesses to rows that this node owns
+  uint64_t local_rows = 0;   // accesses to rows that this node owns or has leased (see below)
   uint64_t remote_rows = 0;  // accesses to rows of other nodes, cached or fetched
   uint64_t missed_rows = 0;  // rows that were not on this node when a worker needed them
   // How often this node has obtained a lease on a row, which is the temporary right to update it
@@ -84,9 +84,10 @@ struct WorkerStats {
   WorkerStats& operator+=(const WorkerStats& other);
 };
 
-// Sums the workers' statistics with the cluster's Reduce call, an all-reduce of vectors of doubles.
-// Each worker packs its own, and the sum of these vectors unpacks to the statistics of the job. A
-// maximum cannot be summed, so each worker has its own element for it. Counts are exact up to 2^53.
+// Sums the workers' statistics with an all-reduce of vectors of doubles. Each worker packs its
+// statistics into such a vector, and the sum of these vectors unpacks to the statistics of the job.
+// The maximum staleness cannot be summed, so the vector has a separate element for that of each
+// worker. Counts are exact up to 2^53.
 class StatsSum {
  public:
   StatsSum(size_t tables, size_t nodes, size_t workers)

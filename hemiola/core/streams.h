@@ -15,9 +15,9 @@
 // which the transport takes them (core/state_machine.h):
 // - With send() and accept(), the StreamHead is at the start of each body.
 // - With admit() before the state machine handles an event (such as a message or a timer) and
-//   send_all() after it, the StreamHead travels in the envelope (the header that the transport adds
-//   to a body). One body can then go to many nodes, and the code between these calls sees links
-//   that never lose or repeat a message.
+//   send_all() after it, the StreamHead travels beside the body, in the Envelope (a message with
+//   its header fields, such as the sender). One body can then go to many nodes, and the code
+//   between these calls sees links that never lose or repeat a message.
 #pragma once
 
 #include <deque>
@@ -39,8 +39,9 @@ class Streams {
     StreamHead envelope_head{};
   };
 
-  // Starts as if `before` messages had been exchanged with each peer in each direction. `acked` is
-  // the message kind of a bare acknowledgement, which is one without a payload.
+  // Starts as if `before` messages had been exchanged with each peer in each direction. The
+  // parameter `acked` is not a message number, but the Kind (type of message) to use for a bare
+  // acknowledgement, which is a message that holds only a StreamHead.
   explicit Streams(uint32_t nodes, uint32_t before = 0, Kind acked = Kind::acked)
       : acked_(acked), peers_(nodes, Peer{before, before, before, before, 0, {}, 0}) {}
 
@@ -57,7 +58,7 @@ class Streams {
   // resend_unacked().
   bool admit(const Event& event, Outbox& out);
   // Call this after the event. It numbers and keeps the messages that the state machine has
-  // appended to out.sends, which begin at index `first`, except those to this node (`self`).
+  // appended to out.sends, from index `first` on. It skips messages to this node (`self`).
   void send_all(NodeId self, size_t first, Outbox& out);
 
   // Sends a bare acknowledgement if we have not yet acknowledged all of the peer's messages, and
@@ -79,6 +80,7 @@ class Streams {
   static constexpr uint32_t kMessagesPerAck = 16;
   static constexpr size_t kBytesPerAck = size_t{256} << 10;
 
+  // The first four fields are message numbers.
   struct Peer {
     uint32_t sent = 0;           // our last message
     uint32_t acked = 0;          // the last of ours that the peer has acknowledged

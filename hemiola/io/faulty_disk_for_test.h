@@ -1,6 +1,7 @@
-// A file system for tests that fails or crashes at a chosen call of one of its methods, and that
-// can lose power and with it all that was not synced. It uses the real disk in the test's folder,
-// but does not really sync, because syncing would take most of the time of such tests.
+// A file system for use in tests. It fails or crashes at a chosen call of one of its methods, and
+// it can simulate a power failure, which may lose whatever was not synced. It uses the real disk in
+// the test's folder, but does not really sync, because syncing would take most of the time of such
+// tests.
 #pragma once
 
 #include <cerrno>
@@ -154,6 +155,7 @@ class FaultyDisk final : public FileStore {
     }
 
    private:
+    // Writes only the first half of `bytes`.
     void half(std::span<const std::byte> bytes) {
       HEMIOLA_CHECK(real_->write(bytes.first(bytes.size() / 2)) == 0);
     }

@@ -18,7 +18,8 @@ namespace hemiola {
 
 // Throws Error if the setting `cluster.rendezvous` (the address of node 0) or `cluster.secret_file`
 // (the file that holds the secret) is invalid, even if this run would not use it. `launched` is
-// true if an external launcher or the command-line flag --hosts has determined the set of nodes.
+// true if an external launcher has started the nodes, or if the command-line flag --hosts names the
+// machines on which to start them.
 void check_connection_options(const EngineConfig& config, bool launched);
 
 // Returns the settings in the environment variable HEMIOLA_SETTINGS, which have the form key=value

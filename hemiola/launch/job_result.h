@@ -2,8 +2,9 @@
 // the *supervisor*, the process that starts the processes of the job's nodes and waits for them.
 //
 // When a job fails, most of its processes end with an error, but usually one of them is the cause
-// and the others only follow. The supervisor fills in a JobResult while the job runs. Once all
-// processes have ended, report_job_result() finds the cause and reports each distinct reason once.
+// and the others fail as a consequence. The supervisor fills in a JobResult while the job runs.
+// Once all processes have ended, report_job_result() finds the cause and reports each distinct
+// reason once.
 #pragma once
 
 #include <string>

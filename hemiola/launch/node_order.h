@@ -27,15 +27,15 @@ inline constexpr const char* kControlFdVariable = "HEMIOLA_CONTROL_FD";
 
 struct NodeOrder {
   std::vector<EngineConfig::Named> settings;  // as the user wrote them, without defaults
-  Flags flags;                                // output folder, what to print, faults for tests
+  Flags flags;                                // output folder, what to print, faults to inject
   NodePlace place;                            // the node's number, addresses and secret
   std::string name;                           // of the job
   uint32_t nodes = 1;                         // how many there are at the start of the job
 
-  // These two are needed to start the node's process. On another host it is started by a wrapper
-  // process, which is run over ssh (remote_link.h).
+  // The next two members are needed to start the node's process. On another host it is started by a
+  // wrapper process, which is run over ssh (remote_link.h).
   bool user_program = false;  // the node runs a user's own program, not a built-in model
-  Environment environment;    // variables to add, such as RANK
+  Environment environment;    // environment variables to set for it, such as RANK
 };
 
 Bytes encode(const NodeOrder& order);

@@ -61,7 +61,7 @@ class NodeReports {
   std::optional<NodeOutcome> outcome_;
 };
 
-// The remote wrapper's exit codes from here up to 254 stand for outcomes.
+// The remote wrapper's exit codes from this value up to 254 are reserved for outcomes.
 inline constexpr int kFirstWrapperCode = 240;
 // ssh exits with this code if its connection fails or if a signal has ended the remote program. The
 // wrapper uses it for a command that was killed.

@@ -1,8 +1,8 @@
 // What a process must know to become a node of a job: its number, where it listens, how it finds
 // the other nodes, and the secret with which it proves that it belongs to the job. Hemiola's own
 // launcher, the supervisor, computes this for the processes that it starts. Under an external
-// launcher such as Slurm, each process derives it. The code for these two cases is in places.h and
-// external.h.
+// launcher such as Slurm, each process derives it from its rank and the address of node 0. The code
+// for these two cases is in places.h and external.h.
 //
 // The *membership* is the list of the job's current nodes, and the membership store is the service
 // that holds it.

@@ -1,6 +1,6 @@
 // One process of a node, as seen by the supervisor (supervisor.h), which starts and restarts the
-// nodes. It is a child on this machine, or an ssh client that stands for a process on another one.
-// On that other host, a *wrapper* process starts the node and relays its messages.
+// nodes. The process is a child on this machine, or an ssh client that stands for a process on
+// another machine. On that other host, a *wrapper* process starts the node and relays its messages.
 //
 // The class starts the process, sends it its order (the job's settings, node_order.h) and later
 // requests, and reads its reports. The last report is its *outcome*, such as that it has finished
@@ -65,8 +65,8 @@ class NodeProcess {
   Clock::time_point start_time() const { return start_time_; }
   Clock::time_point end_time() const { return end_time_; }
   bool running() const { return running_; }
-  // Whether it is suspended by SIGSTOP or a similar signal. A remote process also counts as stopped
-  // if its wrapper has sent nothing for RemoteLink::kSilenceLimit.
+  // Whether the process is suspended by SIGSTOP or a similar signal. A remote process also counts
+  // as stopped if its wrapper has sent nothing for RemoteLink::kSilenceLimit.
   bool stopped() const;
 
   // Descriptors to poll, or -1: readable when the process has ended, and when it reports something.
@@ -83,7 +83,7 @@ class NodeProcess {
   bool joined() const { return !user_program_ || reports_.joined(); }
   bool finishing() const { return reports_.finishing(); }
   const std::optional<NodeOutcome>& outcome() const { return reports_.outcome(); }
-  // Whether its outcome names this cause of failure.
+  // Whether the node's outcome names this cause of failure.
   bool reported(ErrorCode code) const { return outcome() && outcome()->code == code; }
 
   void request(Request request);
@@ -119,8 +119,8 @@ class NodeProcess {
   int exit_code() const;  // as a shell shows it: 128 plus the number for a signal
   // How the node has ended, as one of the exit codes in core/exit_status.h; -1 if it was killed.
   int status() const;
-  // The cause of the failure that it has reported. For a remote process, prefer this to the code in
-  // outcome(), which is derived from the wrapper's exit code and is less exact.
+  // The cause of the failure that the node has reported. For a remote process, prefer this to the
+  // code in outcome(), which is derived from the wrapper's exit code and is less exact.
   ErrorCode error_code() const;
   bool ended_as(int wanted) const { return status() == wanted; }
   bool ended_gracefully() const;  // the job is done or was ended early, or this node has left

@@ -25,9 +25,9 @@ namespace hemiola {
 
 class LaunchPlaces {
  public:
-  // `config` has the job's settings, `flags` has the run's folder and id and says what to print,
-  // and `options` has the hosts and the command to start. `config` and `options` must outlive this
-  // object. Throws Error if a host is unknown.
+  // `config` has the job's settings, `flags` has the output folder and the id of this execution of
+  // the job and says what to print, and `options` has the hosts and the command to start. `config`
+  // and `options` must outlive this object. Throws Error if a host is unknown.
   LaunchPlaces(const EngineConfig& config, const Flags& flags, const LaunchOptions& options);
 
   // A private folder for sockets.

@@ -61,7 +61,7 @@ struct LinkFrame {
     // In both directions. The wrapper's heartbeat has a payload only while the node's process is
     // suspended, as by SIGSTOP.
     heartbeat = 'h',
-    request = 'r',     // to the wrapper: asks the node to leave, or to end the job
+    request = 'r',     // to the wrapper: asks the node to leave the job, or to end the job
     membership = 'm',  // to the wrapper: the current membership; also answers a proposal
     proposal = 'p',    // to the supervisor: the membership that the node proposes
     output = 'o',      // to the supervisor: what the node has written to its standard output

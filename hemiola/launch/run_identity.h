@@ -15,8 +15,8 @@
 namespace hemiola {
 
 // Serialises the fields of `flags` (a node's launch options) that identify the run: its folder, its
-// random id, the checkpoint that it resumes from, and the error message if it cannot begin. The
-// string holds binary data.
+// random id, the checkpoint that it resumes from, and the error message if the run cannot begin.
+// The string holds binary data.
 std::string encode_run_identity(const Flags& flags);
 // The inverse of encode_run_identity(). Returns false if `text` is malformed.
 bool decode_run_identity(const std::string& text, Flags& flags);

@@ -46,9 +46,9 @@ using FindCheckpoint = std::function<ResumeFlags()>;
 // Runs the job with config.cluster.nodes processes and returns its exit code, after printing the
 // reasons for a failure. `flags` are the command-line options, which say where the run's results
 // go, how much to print and which faults to inject for testing. `options` says which program the
-// nodes run, and on which hosts. The function leaves no process, socket or temporary folder behind,
-// and the four signals above stay blocked. Throws Error. REQUIRES: this process has no other
-// thread.
+// nodes run, and on which hosts. `newest` finds the checkpoint for a restart. The function leaves
+// no process, socket or temporary folder behind, and SIGINT, SIGTERM, SIGHUP and SIGUSR1 stay
+// blocked after it returns. Throws Error. REQUIRES: this process has no other thread.
 int supervise(const EngineConfig& config, const Flags& flags, const LaunchOptions& options,
               const FindCheckpoint& newest);
 

@@ -4,7 +4,7 @@
 // The supervisor passes the connection's file descriptor in the environment variable
 // HEMIOLA_CONTROL_FD, so the node may be the process that the supervisor has started or, if that is
 // a shell script, a process that the script starts. In typical use, net::LeaveRequests listens on
-// the connection while the node runs:
+// the connection while the node runs, for the supervisor's requests to leave or to end the job:
 //
 //   if (SupervisorLink* link = SupervisorLink::of_this_process()) {
 //     net::LeaveRequests requests(net::LeaveRequests::StartedBy::launcher, link->fd());
@@ -39,8 +39,7 @@ class SupervisorLink {
   SupervisorLink(int fd, NodeOrder order) : fd_(fd), order_(std::move(order)) {}
 
   const NodeOrder& order() const { return order_; }
-  // For net::LeaveRequests, which reads the supervisor's requests to leave or to end the job. The
-  // descriptor stays open until the process ends.
+  // The connection's descriptor, for net::LeaveRequests. It stays open until the process ends.
   int fd() const { return fd_; }
 
   // Reports how the job has ended for this node. Call it when the job's outputs, such as the model,

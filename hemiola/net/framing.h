@@ -16,9 +16,10 @@
 // reconnection (core/streams.h).
 //
 // The fields from offset 32 on (MessageTrace in core/message.h) serve only to measure who has
-// waited for whom. The *cause* is the worker's request that began the chain of messages to which
-// this one belongs. The header has the time from that request to the sending (its age), and the
-// node and worker that made it. The time of sending and the age are in microseconds.
+// waited for whom. The *cause* is the request of a worker (a training thread) that began the chain
+// of messages to which this one belongs. The header has the time from that request to the sending
+// (its age), and the node and worker that made it. The time of sending and the age are in
+// microseconds.
 #pragma once
 
 #include <array>

@@ -11,7 +11,7 @@
 //   commit            ------->                     only if the dialler has the lower NodeId
 //
 // At any step, either side may send `refuse` with a reason instead, and close the connection. Each
-// step is one block of 64 bytes. The node with the lower NodeId decides which connection the two
+// message is one Block of 64 bytes. The node with the lower NodeId decides which connection the two
 // keep, so exactly one remains when both dial at the same moment. If that node is the dialler, it
 // announces its decision to keep this connection with `commit`.
 //
@@ -35,7 +35,7 @@ namespace hemiola::net {
 enum class Refusal : uint8_t { none, version, job, nodes, secret, rank, encryption, busy };
 
 // One message of the handshake, packed and little-endian. `magic`, `version` and `step` keep their
-// offsets in all later versions.
+// byte offsets in all later versions of the protocol.
 struct Block {
   enum class Step : uint8_t { hello = 1, proof = 2, commit = 3, refuse = 4 };
 
@@ -75,8 +75,8 @@ class Handshake {
 
   struct Outcome {
     bool done = false;           // both sides are authenticated
-    std::optional<Block> reply;  // send it, also if failed
-    bool failed = false;         // close once the reply is sent
+    std::optional<Block> reply;  // to be sent to the peer, even if `failed` is set
+    bool failed = false;         // close the connection once the reply is sent
     bool retry = false;          // failed, but another try may succeed
     std::string why;             // if failed: one sentence that begins with what the peer did
     bool other_job = false;      // failed, because the peer belongs to another job
@@ -91,7 +91,7 @@ class Handshake {
   bool peer_has_proved_secret() const { return expected_ == Block::Step::commit; }
   // On an acceptor this is UINT32_MAX until the hello has arrived.
   NodeId peer() const { return peer_; }
-  // A key for this connection that only these two nodes know. REQUIRES: done.
+  // A key for this connection that only these two nodes know. REQUIRES: on() has reported `done`.
   std::array<uint8_t, 32> session_key() const;
 
  private:
@@ -114,7 +114,7 @@ class Handshake {
   NodeId peer_;
   bool dialled_;
   Block::Step expected_ = Block::Step::hello;
-  // The two hellos.
+  // This node's hello and the peer's.
   Block mine_;
   Block theirs_;
 };

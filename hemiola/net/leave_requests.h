@@ -38,7 +38,8 @@ class SignalTimes {
   std::optional<Clock::time_point> first_;
 };
 
-// Thread safety: a thread of its own waits for the signals and calls the listener.
+// Thread safety: the object has a thread of its own, which waits for the signals and calls the
+// listener (see set_handler()).
 class LeaveRequests {
  public:
   enum class StartedBy : uint8_t {
@@ -46,7 +47,8 @@ class LeaveRequests {
     // to leave, and a second one ends the process at once.
     user,
     // Started by Hemiola's launcher: SIGINT asks to end the job, because the terminal sends it to
-    // all nodes; SIGTERM asks this node to leave. Only the launcher ends the process at once.
+    // all nodes, and so do SIGHUP and SIGUSR1. SIGTERM asks this node to leave. Only the launcher
+    // ends the process at once.
     launcher
   };
 
@@ -62,17 +64,17 @@ class LeaveRequests {
   LeaveRequests(const LeaveRequests&) = delete;
   LeaveRequests& operator=(const LeaveRequests&) = delete;
 
-  // Sets the listener, the function that receives each request. A LeaveAsked holds `whole_job` and
-  // `may_wait`, as in request_leave(). While there is no listener, a signal ends a StartedBy::user
-  // process at once, because there is nothing to shut down yet. A StartedBy::launcher process keeps
-  // the request for the listener.
+  // Makes `to` the listener, the function that receives each request. A LeaveAsked holds
+  // `whole_job` and `may_wait`, as in request_leave(). While there is no listener, a signal ends a
+  // StartedBy::user process at once, because there is nothing to shut down yet. A
+  // StartedBy::launcher process keeps the request for the listener.
   void set_handler(std::function<void(LeaveAsked)> to);
   // Makes a request that this node leaves, or that the whole job ends. With `may_wait` the node
   // stays for as long as the job would have too few nodes without it. Returns false if there is no
   // listener yet and the request is kept for it.
   bool request_leave(bool whole_job, bool may_wait = false);
   // Call this when the node has seen the end of its job. The process is then shutting down anyway,
-  // so later requests are ignored and the launcher is told to wait for its exit.
+  // so later requests are ignored and the launcher is told to wait until the process exits.
   void finish();
   static constexpr char kFinishing = 'f';  // the byte that finish() sends to the launcher
 

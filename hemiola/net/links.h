@@ -33,7 +33,8 @@ struct LinksOptions {
   Identity identity;  // what this node says and proves about itself in the handshake
   TlsSettings tls;
   size_t max_frame_bytes = size_t{256} << 20;  // the limit for the body of a message
-  // The most that is queued for a peer that is still being dialled. Further messages are dropped.
+  // The most bytes that are queued for a peer that is still being dialled. Further messages are
+  // dropped.
   size_t high_water_bytes = size_t{64} << 20;
   size_t max_strangers = 64;
   int hello_ms = 5'000;  // how long the handshake, which authenticates a connection, may take
@@ -81,7 +82,8 @@ class Links {
   void send(NodeId to, Kind kind, Generation generation, Bytes body, StreamHead stream = {},
             MessageTrace trace = {});
 
-  // Handles the epoll events of the socket that is registered with the poller under `token`.
+  // Handles the epoll events of a socket. `token` is the id under which it is registered with the
+  // poller.
   void ready(uint64_t token, uint32_t events, Instant now);
   // Continues to read from the sockets that had more data than one iteration of the event loop may
   // read.
@@ -133,8 +135,8 @@ class Links {
   // a hang-up, so reading continues even after a short read.
   void receive(Connection& connection, bool to_the_end, Instant now);
   void on_message(Connection& connection, Envelope&& envelope);
-  // Gives the sink an empty heartbeat from the peer when a large message that is still arriving has
-  // delayed the real one, so that the peer is not taken for failed.
+  // Called when bytes of a bulk message (see backlog()) arrive. If the peer's heartbeat is late, it
+  // gives the sink an empty one, because those bytes show that the peer has not failed.
   void stand_in_for_heartbeat(Connection& connection, Instant now);
   // Removes and returns the messages that were queued while the peer had no link.
   std::vector<WaitingMessage> take_waiting(Peer& peer);

@@ -51,7 +51,7 @@ struct NodeOptions {
   int hello_ms = 5'000;                        // for a new connection to authenticate itself
   int silence_ms = 15'000;    // after this time, a host that does not respond counts as lost
   int spin_us = 20;           // how long a waiting worker polls before it sleeps
-  int flush_ms = 2'000;       // when the job is over: to send what is queued and close links
+  int flush_ms = 2'000;       // the time to send queued data and close links at the job's end
   size_t max_strangers = 64;  // limits the connections that are not authenticated yet (links.h)
   uint16_t wire_version = kWireVersion;  // the message format's version; only tests change it
 
@@ -179,9 +179,9 @@ class Node final : private LinkSink {
   Outbox out_;
   Instant now_;
   std::priority_queue<Timer, std::vector<Timer>, std::greater<>> timers_;
-  uint64_t timers_made_ = 0;
-  Instant armed_;           // when the poller's timer will fire
-  bool timer_due_ = false;  // the poller's timer has fired, and fire_timers() has yet to run
+  uint64_t timers_made_ = 0;  // the next Timer::order
+  Instant armed_;             // when the poller's timer will fire
+  bool timer_due_ = false;    // the poller's timer has fired, and fire_timers() has yet to run
   // Calls taken from posted_, in order; those before taken_first_ are handled.
   std::vector<Call*> taken_;
   size_t taken_first_ = 0;
@@ -206,11 +206,12 @@ class Node final : private LinkSink {
   // Guards stop_reason_, external_events_, writes of over_ and stopping_workers_, and the
   // completion of calls from threads that are not workers.
   std::mutex mutex_;
+  // Notified when over_ or stopping_workers_ is set, and when such a call is complete.
   std::condition_variable over_changed_;
   std::string stop_reason_;
   std::vector<Event> external_events_;
   std::atomic<bool> has_external_events_{false};
-  std::vector<std::thread> other_threads_;
+  std::vector<std::thread> other_threads_;  // started by run_in_background()
   NodeStats stats_;
 };
 

@@ -63,7 +63,8 @@ class Listener {
   const std::string& address() const { return address_; }
   int fd() const { return fd_.get(); }
 
-  // Accepts a connection without blocking. Returns an empty Fd and sets errno if there is none.
+  // Accepts a connection without blocking, and sets `from` to the peer's address. Returns an empty
+  // Fd and sets errno if there is none.
   Fd accept(SocketAddress& from);
 
   // Accepts no more connections, and frees the address.

@@ -5,10 +5,10 @@
 // signals and reading a signalfd would therefore miss them. Instead a handler writes each signal's
 // number into a pipe.
 //
-// Terminals and schedulers send these signals to all processes of a job, including the helper
-// processes that a node has forked, such as the workers of a data loader. The node needs its
-// helpers until it has shut down, so they ignore the signals. The exceptions are a signal that the
-// node itself has sent, and any signal after the node has ended.
+// Terminals and cluster schedulers send these signals to all processes of a job, including the
+// helper processes that a node has forked, such as the workers of a data loader. The node needs its
+// helpers until it has shut down, so the helpers ignore the signals. The exceptions are a signal
+// that the node or the helper itself has sent, and any signal after the node's process has exited.
 //
 // Signal handlers belong to the whole process, so the pipe and all other state are global too.
 #pragma once

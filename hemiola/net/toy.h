@@ -1,7 +1,8 @@
 // For tests and benchmarks of the network layer: minimal state machines that connect, echo messages
 // and end, and a way to run several nodes in one process. A state machine handles the events of a
 // node's event loop, and appends its messages and other actions to an Outbox. A worker thread makes
-// a request to a state machine by posting a Call through its WorkerPort.
+// a request to a state machine by posting (submitting) a Call through its WorkerPort, its interface
+// to the event loop.
 #pragma once
 
 #include <unistd.h>
@@ -28,9 +29,10 @@ struct Toy {
 // Replaces the cluster state machine, which manages the set of nodes in a real job. It connects all
 // nodes and starts their workers. The job ends when all workers have posted a Finish.
 //
-// A node starts when its event loop sends it a TimerFired, and then connects to the nodes with
-// lower ids. It sends Kind::ready to all nodes once it is connected to all, and Kind::finished to
-// node 0 once its workers have finished. When all nodes have finished, node 0 sends them Kind::end.
+// A node starts when its event loop delivers an initial TimerFired event, and then connects to the
+// nodes with lower ids. It sends Kind::ready to all nodes once it is connected to all, and starts
+// its workers when it has received that message from all. It sends Kind::finished to node 0 once
+// its workers have finished. When all nodes have finished, node 0 sends them Kind::end.
 class ToyCluster : public StateMachine {
  public:
   struct Finish : Call {
@@ -91,7 +93,8 @@ class ToyCluster : public StateMachine {
 
 // Replaces the state machine of the parameter server. For each Echo that a worker posts, it sends
 // the payload `body` to the node `peer`, which sends it back. A message of the kind kToyRequest is
-// answered with kToyAnswer. Additional copies have the kind kToyUpdate, and are ignored.
+// answered with kToyAnswer. If Echo::copies is above 1, the additional copies have the kind
+// kToyUpdate, and the receiver ignores them.
 class ToyEcho : public StateMachine {
  public:
   struct Echo : Call {

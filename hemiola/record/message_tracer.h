@@ -49,8 +49,8 @@ class MessageTracer final : public EventObserver {
   void before_event(const Event& event, Instant now) override;
   void after_event(std::span<Outbox::Send> sends, std::span<Call* const> completions) override;
 
-  // A timer will fire at this time. If no event comes until 60 ms after that, the process was
-  // suspended.
+  // A timer will fire at this time. If the event loop is idle and still handles no event within 60
+  // ms after that, the process counts as suspended.
   void expect_timer(Instant when) { timer_due_ = when; }
 
   // These two return what is new since they were last called: the counts of bytes and messages that
@@ -62,7 +62,8 @@ class MessageTracer final : public EventObserver {
   void describe_links(ProcessRecord& process) const;
 
  private:
-  // Adds up the time in which at least one message was in flight.
+  // Measures bandwidth from messages of at least 1 KiB: adds up their bytes, and the time in which
+  // at least one of them was being received (`busy`).
   struct Transfers {
     void add(Instant sent, Instant arrived, size_t size);
 
@@ -89,7 +90,7 @@ class MessageTracer final : public EventObserver {
   std::vector<Suspension> suspensions_;
   ProcessUsage sent_;
   std::map<NodeId, IncomingLink> links_;
-  Transfers all_transfers_;
+  Transfers all_transfers_;  // over all incoming links together
 };
 
 }  // namespace hemiola::record

@@ -6,9 +6,9 @@
 //
 // Measurements come from three places. Each worker has a *meter*, which measures how it spends its
 // time (worker_meter.h). The *tracer* in the node's event loop measures the connections to other
-// nodes, and finds out for whom a worker has waited (message_tracer.h). The third source is the
-// stream of RunEvents, such as the end of an epoch. This class puts all of these on a common time
-// axis, using a clock that is synchronised between the nodes (the *shared* clock). The state
+// nodes, and finds out for which node a worker has waited (message_tracer.h). The third source is
+// the stream of RunEvents, such as the end of an epoch. This class puts all of these on a common
+// time axis, using a clock that is synchronised between the nodes (the *shared* clock). The state
 // machine in state_machine.h tells it when to do so, and exchanges the results with other nodes.
 #pragma once
 
@@ -95,8 +95,8 @@ class NodeRecorder {
   // per change.
   Instant take_start_of_pause(Instant stopped_at);
   // The record of this process as JSON: `whole` is all of it, and `update` is what has changed
-  // since the last call. Each is left empty unless it is wanted, or if nothing has been measured
-  // yet.
+  // since the last call. Only the strings that are needed for `wants_whole` and `wants_update` are
+  // filled, and neither is if nothing has been measured yet.
   struct Serialized {
     std::string whole, update;
     bool update_is_whole = false;  // everything has changed, so `whole` also serves as the update

@@ -14,8 +14,8 @@ namespace hemiola::record {
 struct NodeTotals {
   // The fraction of the workers' time that went into an activity, such as computing or saving.
   double share(Activity activity) const { return ratio(usage[activity], usage.total_seconds()); }
-  // The fraction in which they were blocked, either by the transfer of messages (`communicating`)
-  // or by another worker that had not yet done what they needed (`waiting`).
+  // The fraction of the time in which the workers were blocked, either by the transfer of messages
+  // (`communicating`) or by another worker that had not yet done what they needed (`waiting`).
   double blocked_share() const { return share(Activity::communicating) + share(Activity::waiting); }
   // The number of training steps. A step that is split into micro-batches counts once here, whereas
   // `usage` counts each micro-batch as a step.
@@ -28,15 +28,16 @@ struct NodeTotals {
   bool uses_network = false;  // false if its links are Unix sockets, or if it has none
   double seconds = 0;         // for how long its processes have run
   WorkerUsage usage;          // the workers' seconds in each activity, and their examples and steps
-  ProcessUsage process;       // CPU time, traffic and reads of parameters
-  StepTimes step_times;       // how long the computing in the steps took
+  ProcessUsage process;       // the processes' CPU time, traffic and reads of model parameters
+  StepTimes step_times;       // the computing time of the training steps
   std::map<uint32_t, Peer> peers;  // by node: the time spent waiting for it, and traffic from it
 };
 
 struct JobTotals {
   explicit JobTotals(const RunRecord& record);
 
-  // The time that the workers of other nodes have waited for `node`, as a share of their time.
+  // The time that the workers of other nodes have waited for `node`, as a fraction of their total
+  // time.
   double waiting_caused_by(uint32_t node) const;
 
   std::map<uint32_t, NodeTotals> nodes;  // by the number of the node

@@ -15,7 +15,7 @@
 
 namespace hemiola::record {
 
-inline constexpr size_t kMaxTimelineCells = 32768;  // rows times intervals
+inline constexpr size_t kMaxTimelineCells = 32768;  // the timeline's rows times its intervals
 inline constexpr size_t kMaxWorkerRows = 512;  // with more workers, there is one row for each node
 // Up to this many nodes, each also gets its own curves of resource use.
 inline constexpr size_t kMaxNodesWithCurves = 6;

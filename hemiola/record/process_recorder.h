@@ -47,14 +47,14 @@ class ProcessRecorder {
   // interval keeps the largest.
   void add(TimeRange range, size_t worker, const WorkerUsage& usage);
   void add(TimeRange range, const ProcessUsage& usage, double memory_bytes = 0);
-  // Adds a value of a metric, such as the loss. Ignores values that are not finite, and new names
-  // if there are `most_names` already.
+  // Adds a value of a metric, such as the loss. Ignores values that are not finite, and new metrics
+  // if the record already has `most_names` different ones.
   void add_metric(const std::string& name, double time, double value,
                   size_t most_names = kMaxMetrics);
   void add_incident(const Incident& incident);
   // Notes that the workers train again at `time`, after a change of the set of nodes has paused
-  // them. Each failure, departure or arrival of a node since the last call then records how long
-  // its pause has lasted.
+  // them. Each incident since the last call, other than a checkpoint, then gets the length of its
+  // pause.
   void end_pause(double time);
 
   Changes take_changes() { return std::exchange(changes_, {}); }

@@ -5,9 +5,10 @@
 // Every node keeps the record of its own process (node_recorder.h), and regularly sends what has
 // changed to the *collectors*. These are the leader, which coordinates the job and writes all
 // records to the file record.json, and the node that would take over from it. A node that becomes a
-// collector, or whose link was broken, gets the whole record again, and the earlier collectors pass
-// on what they have collected. So what a failed node has already sent is lost only if both
-// collectors fail before they are replaced, and even then the file has what the leader had written.
+// collector, or whose connection to the sender was broken, gets the whole record again, and the
+// earlier collectors pass on what they have collected. So what a failed node has already sent is
+// lost only if both collectors fail before they are replaced, and even then the file has what the
+// leader had written.
 //
 // No message is acknowledged and nobody waits for one, so recording cannot hold up a job. A message
 // has the complete values of the time intervals that it covers, not increments, so a repetition is
@@ -34,9 +35,9 @@ struct SendRecord : Call {
   SendRecord() : Call(StateMachineId::record) {}
 };
 
-// Deliberate defects, which tests switch on to show that they notice them. With `single_collector`
-// only the leader collects. With `nothing_passed_on` a new collector does not get what the earlier
-// ones have collected.
+// Deliberate defects, which tests switch on to prove that they can detect such defects. With
+// `single_collector` only the leader collects. With `nothing_passed_on` a new collector does not
+// get what the earlier ones have collected.
 enum class RecordSabotage : uint8_t { none, single_collector, nothing_passed_on };
 
 // Collects and sends the records on one node, as a handler of events such as messages and timers.
@@ -63,7 +64,7 @@ class RecordStateMachine final : public StateMachine {
     NodeId node;
     uint64_t instance = 0;    // changes when the node is restarted
     bool has_record = false;  // it was sent this node's whole record, so updates suffice
-    bool has_others = false;  // it was sent the other processes' records that this node holds
+    bool has_others = false;  // it was sent the records that this node has of other processes
   };
 
   // A Notice is a message from another state machine of this node, and the Membership is the list
@@ -77,8 +78,8 @@ class RecordStateMachine final : public StateMachine {
   void send_records(Instant now, Outbox& out);
   // Asks the leader for its time, to synchronise this node's clock.
   void ask_for_time(Instant now, Outbox& out);
-  // The earliest time in last_heard_ of a member that has failed. Returns paused_at_ if no member
-  // has failed.
+  // Returns the earliest of the times that last_heard_ has for the members that have failed.
+  // Returns paused_at_ if no member has failed.
   Instant earliest_failure_time() const;
   // Adds to the record which nodes have failed, left and joined since paused_at_.
   void note_changed_members(Instant now);
@@ -94,7 +95,7 @@ class RecordStateMachine final : public StateMachine {
 
   // About the change of the membership that is under way.
   std::vector<Member> training_members_;  // the members when training last started or resumed
-  std::vector<Member> leaving_;           // those that have asked to leave since
+  std::vector<Member> leaving_;           // those that have asked to leave since then
   // When the workers were stopped for the change.
   std::optional<Instant> paused_at_;
   // For each node, the arrival time of its last message before the workers were stopped.

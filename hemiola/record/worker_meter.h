@@ -59,16 +59,17 @@ class WorkerMeter {
   Duration end_call(Instant now, const std::optional<Cause>& cause);
   // The call has ended without an answer, because the set of nodes changes.
   void abort_call(Instant now);
-  // When the last aborted call began, if there has been one since this was last asked.
+  // Returns the start time of the last aborted call, if one was aborted since this method was last
+  // used.
   std::optional<Instant> take_start_of_aborted_call();
 
-  // Ends a step, which consists of the computing since the last end_step(), begin_micro_batch() or
-  // forget_step().
+  // Ends a training step, which consists of the computing since the last end_step(),
+  // begin_micro_batch() or forget_step().
   void end_step(size_t examples, Instant now);
-  // A micro-batch begins. The meter treats it as a step of its own, which end_step() ends.
-  // `optimizer_steps` is the number of whole batches that have ended since the previous
-  // micro-batch. If there are any, the computing in between counts as the optimizer's time.
-  // `in_step` is the number of micro-batches in the current batch, on all nodes together.
+  // A micro-batch (a part of a batch) begins. The meter treats it as a step of its own, which
+  // end_step() ends. `optimizer_steps` is the number of whole batches that have ended since the
+  // previous micro-batch. If there are any, the computing in between counts as the optimizer's
+  // time. `in_step` is the number of micro-batches in the current batch, on all nodes together.
   void begin_micro_batch(uint64_t optimizer_steps, uint32_t in_step, Instant now);
   // Excludes the computing since the previous step from the statistics of steps. It is used at a
   // collective operation, before which a program may do other work, such as an evaluation.
@@ -105,18 +106,20 @@ class WorkerMeter {
 
   // Counts the current activity up to `now`.
   void advance(Instant now);
-  // Adds this time to the activity in the open span. `cause` is the node that was waited for.
+  // Adds this time to the activity in `open_`, the span that is being filled. `cause` is the node
+  // that was waited for.
   void add_time(Instant begin, Instant end, Activity activity, std::optional<NodeId> cause = {});
   void close_span();
-  // Cancels the time that take() has already reported for the current call, and returns when the
-  // call began.
+  // Cancels the time that take() has already reported for the current call, and returns the time at
+  // which the call began.
   Instant withdraw_call();
   // Ends the current step, and returns its computing time minus any stalled time.
   double close_step(StallDetector& detector, double examples);
   // Keeps a bounded, evenly spaced sample of the steps' times.
   void sample_step(double seconds_per_example);
 
-  // See set_resolution(). The default is the length of the shortest intervals in a run's timeline.
+  // See set_resolution(). The default is the length of the shortest intervals into which record.h
+  // divides a run.
   std::atomic<int64_t> resolution_ns_ = seconds(interval_seconds_at(0)).ns;
   std::mutex mutex_;  // guards all that follows
   bool is_running_ = false;

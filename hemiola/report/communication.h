@@ -34,7 +34,8 @@ class CommunicationDetector {
 
 // How the workers synchronise the model, as far as the advice depends on it.
 struct SyncMethod {
-  // The job declares synchronous steps, in which all nodes sum the gradients of one batch.
+  // Whether the job uses synchronous data-parallel steps, in which all nodes sum the gradients of
+  // one batch.
   bool has_exact_steps = false;
   // If each worker trains its own copy of the model: how and how often the copies are averaged.
   std::optional<AverageRule> average = {};

@@ -3,9 +3,9 @@
 //
 // metrics.jsonl gets a line after each epoch, so that a run can be followed and a failed run leaves
 // its history. summary.json is written once at the end and appears atomically. The leader, which is
-// the node that coordinates the job, writes both. Since the leader can change, and a former one may
-// only have been paused, both are written in a way that keeps a former leader from overwriting its
-// successor's file.
+// the node that coordinates the job, writes both. A leader that seems to have failed is replaced,
+// but its process may only have been suspended. Both files are therefore written in a way that
+// keeps a former leader from overwriting its successor's file.
 #pragma once
 
 #include <cstdint>
@@ -41,7 +41,7 @@ struct TimeSpent {
 // The counters of one worker, or their sum over several workers or generations. A generation lasts
 // from one change of the set of nodes to the next.
 struct WorkerTotals {
-  // Without `wait_rows` and `wait_clock`, which are counted in `tables`.
+  // Its `wait_rows` and `wait_clock` are not filled in, because `tables` counts these waits.
   TimeSpent time;
   WorkerStats tables;  // accesses to each table (matrix) of parameters
   // Under model averaging: how often others changed a worker's replica during one of its steps.

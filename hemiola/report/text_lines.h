@@ -13,8 +13,8 @@ namespace hemiola {
 // The line that a terminal redraws during an epoch, with the progress, loss and speed so far.
 std::string live_line(const LiveState& state);
 
-// The line that a terminal redraws while the data are loaded or the model is saved. That activity
-// has processed `done` bytes in `seconds` so far.
+// The line that a terminal redraws while the data are loaded or the model is saved. `activity` says
+// which of the two it is, and `done` bytes have been processed in `seconds` so far.
 std::string activity_line(const ActivityStarted& activity, uint64_t done, double seconds);
 
 // A line consists of fields that are separated by two spaces. This drops fields from its end until

@@ -34,7 +34,8 @@ namespace hemiola::runtime {
 // A block that this worker has finished, and whose report the leader has not confirmed yet.
 struct FinishedBlock {
   BlockDone block;
-  // Its updates are on two nodes once the counter SharedState::safe_point() reaches this.
+  // The block's updates are backed up on a second node once the counter SharedState::safe_point()
+  // reaches this.
   uint64_t safe_point = 0;
 };
 using FinishedBlocks = std::deque<FinishedBlock>;
@@ -49,10 +50,10 @@ class BlockClient {
   struct Pass {
     uint32_t number = 0;
     std::shared_ptr<const BlockPlan> plan;
-    uint64_t seed = 0;      // of the order of the blocks
+    uint64_t seed = 0;      // shuffles the order of the blocks
     bool fixed = false;     // each worker always gets the same blocks
     size_t look_ahead = 0;  // how many blocks beyond the current one the worker wants to know
-    // Sends the next request in advance even if blocks are slow.
+    // Sends the next request in advance even if blocks take long.
     bool always_requests_ahead = false;
     bool batches = true;         // may ask for several blocks at once if they take little time
     bool one_at_a_time = false;  // each block is reported before the next begins
@@ -65,7 +66,8 @@ class BlockClient {
   // Waits for a request in flight, because the node would write its answer into this object.
   ~BlockClient();
 
-  // `finished` must outlive the pass. The caller appends to it, and this class removes from it.
+  // Begins a pass. `finished` must outlive it. The caller appends each block that it finishes to
+  // that list, and this class removes the blocks that it has reported.
   void open(Pass pass, FinishedBlocks& finished);
   bool is_open(uint32_t pass) const { return finished_ && pass_.number == pass; }
   // The next block, or nullopt if the scheduler has no more for this worker. The caller must set
@@ -101,7 +103,7 @@ class BlockClient {
   // Asks for the first few columns in the queue, waits until it gets one of them, and moves that
   // column's blocks to the front.
   void reserve_column();
-  // The number of the partition that belongs to this block's column.
+  // The number of the partition that the blocks of this block's column update.
   Key column_of(uint32_t block) const;
 
   WorkerPort& port_;
@@ -114,10 +116,10 @@ class BlockClient {
   size_t reported_ = 0;              // finished blocks in the request that is in flight
   std::deque<uint32_t> queue_;       // assigned to this worker, and not begun
   size_t last_answer_ = 0;           // blocks in the last answer; 0: the scheduler has no more
-  size_t blocks_in_column_ = 0;      // at the front of the queue, whose column this worker holds
-  uint32_t first_column_group_ = 0;  // the lowest column number (column_group) in the plan
-  bool blocks_are_short_ = false;
-  uint32_t batch_ = 1;  // blocks in a request
+  size_t blocks_in_column_ = 0;      // the first blocks of queue_ that are in the reserved column
+  uint32_t first_column_group_ = 0;  // the lowest column number in the plan
+  bool blocks_are_short_ = false;    // blocks take so little time that requests are sent in advance
+  uint32_t batch_ = 1;               // how many blocks a request asks for
   bool was_refused_ = false;
 };
 

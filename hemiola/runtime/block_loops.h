@@ -5,14 +5,14 @@
 // entry in the job's record of completed work, the progress log (operations.h).
 //
 // When a node fails, leaves or joins, a new *generation* begins (generation.h). Each call of the
-// program into the engine (Hemiola's library) runs as an *attempt*, which is aborted if that
-// happens meanwhile (worker_slot.h). What that means for a loop depends on which of the API's two
-// levels of access it uses:
+// program into the engine (Hemiola's library) runs as an *attempt*, which is aborted if a new
+// generation begins meanwhile (worker_slot.h). The effect on a loop depends on which of the API's
+// two levels of access it uses:
 //
 // At the zero-copy level, for_each_block() and evaluate(), the program holds pointers to the
 // engine's own rows of the parameter matrices (*tables*). The whole loop is therefore one long
-// attempt. A new generation aborts it, and the scheduler reassigns all blocks that were not
-// reported as done.
+// attempt. A new generation aborts it, and the scheduler reassigns all blocks that workers have not
+// reported to it as done.
 //
 // At the copying level, blocks(), the loop's body works on copies of rows. It runs between attempts
 // and cannot be aborted. So at the start of a generation the workers tell each other which blocks
@@ -94,10 +94,12 @@ class BlockLoops {
     bool timed = true;  // false if it began in an earlier generation, so its time is unknown
   };
 
+  // Begins a loop of the program.
   void open(Kind kind, BlockPlan plan, Purpose purpose);
+  // Prepares this worker to ask the scheduler for the loop's blocks in this generation.
   void open_pass(WorkerGeneration& generation);
   // Returns plan_ with the fields that tell the scheduler how to assign blocks in this generation
-  // (`stays`, `homes` and `workers_reserve_columns`; see BlockPlan).
+  // (see BlockPlan), such as whether a block should go to the same node in every pass.
   std::shared_ptr<const BlockPlan> plan_for(WorkerGeneration& generation) const;
   // Restarts the pass if the run has resumed from a checkpoint in the middle of it, and the data
   // are now cut into different blocks.
@@ -111,10 +113,12 @@ class BlockLoops {
   // is not possible yet.
   std::optional<PassTotals> try_to_close(WorkerGeneration& generation);
   void end_loop(WorkerGeneration& generation, const PassTotals& totals);
+  // Tells the other workers which blocks this one holds (see begin_generation()), and learns
+  // theirs.
   void share_held_blocks(WorkerGeneration& generation);
-  void report_progress(WorkerGeneration& generation, size_t examples);
+  void report_progress(WorkerGeneration& generation, size_t examples);  // to the progress display
   void evaluate_parts(WorkerGeneration& generation, const Evaluation& evaluation);
-  const char* loop_name() const;
+  const char* loop_name() const;  // such as "the end of blocks()"
   // Whether pushes in the current loop may leave *stamps* in rows, which keep the pushes of a
   // repeated block from being applied twice (row_copies.h).
   bool uses_stamps() const { return kind_ == Kind::copying && declared_.has_stamps(); }
@@ -132,16 +136,18 @@ class BlockLoops {
   // The current or last loop.
   Kind kind_ = Kind::copying;
   BlockPlan plan_;
-  double plan_hash_ = 0;
+  double plan_hash_ = 0;  // a double, because it is stored with each finished block's sums
   uint64_t plan_examples_ = 0;
   size_t example_count_ = 0, block_size_ = 0;  // the arguments of blocks()
   std::optional<CurrentBlock> current_block_;
-  bool stepped_in_block_ = false;
-  std::vector<double> added_;  // the sums of add() in the current block
-  FinishedBlocks finished_;    // finished here, but not yet confirmed by the leader
-  bool trains_ = false;        // some worker has changed a row in this loop
-  Instant pass_opened_;
-  Totals own_totals_;  // of this worker's blocks, for the progress display
+  bool stepped_in_block_ = false;  // step() has been called in the current block
+  std::vector<double> added_;      // the sums of add() in the current block
+  FinishedBlocks finished_;        // finished here, but not yet confirmed by the leader
+  // Whether the loop counts as training: for_each_block() always does, and blocks() does if some
+  // worker has changed the model in it.
+  bool trains_ = false;
+  Instant pass_opened_;  // the time of the last open_pass()
+  Totals own_totals_;    // of this worker's blocks, for the progress display
   Totals totals_;
 
   // The pass that the job was in when this process joined it; nothing if it was there at the start.

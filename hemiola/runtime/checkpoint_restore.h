@@ -50,14 +50,16 @@ struct Resumed {
   // The record of the work that was finished when the checkpoint was taken.
   const ProgressLog& log() const { return *checkpoint.manifest().progress_log; }
 };
-// Throws Error if the checkpoint does not fit the tables that the user's program has declared.
+// Opens the checkpoint at `path`. Throws Error if it does not fit `declared`, which describes the
+// tables that the user's program has asked for.
 std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
                                                const Declarations& declared,
                                                const std::string& path);
 
-// Every node calls one of these. With a parameter server, it calls restore_tables() before it
-// begins to exchange rows with other nodes. Under an averaging scheme, it calls restore_replicas()
-// after it has created `machine`, the state machine that does the averaging.
+// Every node calls one of the next two functions. With a parameter server, it calls
+// restore_tables() before it begins to exchange rows with other nodes. Under an averaging scheme,
+// it calls restore_replicas() after it has created `machine`, the state machine that does the
+// averaging.
 void restore_tables(const CheckpointReader& checkpoint, TableSet& tables);
 void restore_replicas(const CheckpointReader& checkpoint, RestoreScope scope, ReplicaSet& replicas,
                       AverageStateMachine& machine);

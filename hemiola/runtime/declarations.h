@@ -36,6 +36,7 @@ struct DeclaredTable {
   uint32_t length = 0;
   // The table applies each push only once, even if work is repeated after a failure. For that its
   // rows carry *stamps*, numbers that identify the work that they already include (row_copies.h).
+  // This is unrelated to exact steps.
   bool exact = false;
   // After how many pushes a row is created, and after how many steps without one it may be removed.
   GrowthLimits growth = {};
@@ -44,16 +45,19 @@ struct DeclaredTable {
 
 // A replica that the program keeps as an array of floats in its own memory.
 struct DeclaredReplica {
-  AveragedValues memory;         // that array, and how many of its values are not trained
-  std::optional<TableId> table;  // stores the replica in rows; none for a model of exact steps
+  AveragedValues memory;  // that array, and how many of its values are not trained
+  // The table that stores the array, cut into rows. A model of exact steps has none.
+  std::optional<TableId> table;
 };
 
 struct DeclaredHook {
   // `start`: when training starts or resumes, or the set of nodes has changed. `epoch`: after a
-  // loop over the data, and in any other collective operation that follows a push. `save`: before a
-  // model or a checkpoint is written.
+  // loop over the data, and in any other collective operation (a call that all workers make
+  // together) that follows a push. `save`: before a model or a checkpoint is written.
   Hook::When when{};
-  uint32_t rounds = 0;  // how often it runs in a row; each round sees the previous one's changes
+  // How many times `action` runs in succession. Each of these rounds sees the previous one's
+  // changes.
+  uint32_t rounds = 0;
   std::function<void(const Hook&, Parameters&)> action;
 };
 
@@ -74,7 +78,7 @@ class Declarations {
   void add_hook(DeclaredHook hook);
   // Declares a model that is trained in exact steps.
   void add_exact_steps(const ExactModel& model);
-  // Sets the type and the settings of the model, which are saved with it.
+  // Sets the description of the model, such as its type and settings, which are saved with it.
   void describe(Description description);
   // Throws Error, which names `what`, after close().
   void require_open(const std::string& what) const;
@@ -102,7 +106,7 @@ class Declarations {
   bool borrows_replicas() const { return scheme_can_borrow() && !replicas_.empty(); }
   bool averages_tables() const { return config_.sync.averages() && !borrows_replicas(); }
   // Whether a part of the model is trained on the parameter server. If not, the node's tables serve
-  // only for saving and for barriers, which are part of the tables' protocol.
+  // only for saving and for barriers, which the parameter server's protocol implements.
   bool trains_tables() const;
   uint64_t averaged_values() const;  // how many floats of each worker are averaged
   // The larger of averaged_values() and the number of floats that the nodes sum in each exact step.

@@ -10,7 +10,8 @@
 // copies.
 //
 // The job may still recover, so the files are written in the background. Small tables are first
-// copied in memory. Large ones are read in place, and their file is abandoned if the job continues.
+// copied in memory. Large ones are read in place, so writing them is cancelled if the job continues
+// with a new set of nodes.
 #pragma once
 
 #include <atomic>
@@ -27,10 +28,10 @@ namespace hemiola::runtime {
 class EmergencyCheckpoints {
  public:
   // Starts to write this node's file. `generation` holds the node's tables and other state for one
-  // *generation*, the time between two changes of the set of nodes (generation.h). `blocked`
-  // describes why the job cannot continue, and `declared` has the tables that the training code has
-  // declared. Success or failure is logged to `events`. REQUIRES: the job writes checkpoints
-  // (generation.checkpoints is set).
+  // *generation*, the time between two changes of the set of nodes (generation.h). `blocked` says
+  // which nodes are lost and which work was finished, and `declared` has the tables that the
+  // training code has declared. Success or failure is logged to `events`. REQUIRES: the job writes
+  // checkpoints (generation.checkpoints is set).
   void write(BlockedJob blocked, const NodeGeneration& generation, const Declarations& declared,
              EventStream& events);
   // Cancels the writes that read tables in place, and returns when they have stopped reading. Call

@@ -1,12 +1,12 @@
 // What a node and its workers have during one *generation*, the time between two changes of the
 // membership. The membership is the set of nodes, and changes when a node fails, leaves or joins.
 //
-// The protocols have no code for missing nodes. Instead, a change of the membership aborts every
-// call in which a worker waits, with the exception JobEnded. It also replaces the node's tables
-// (matrices of parameters) and the state machines that implement the protocols. Everything that
-// points into them is collected here, and is built anew for the next generation. What must outlive
-// a generation is in ProgramPosition, which records how far a worker has come in the user's
-// training program.
+// The communication protocols do not handle the loss of a node themselves. Instead, a change of the
+// membership aborts every call in which a worker waits, with the exception JobEnded. It also
+// replaces the node's tables (matrices of parameters) and the state machines that implement the
+// protocols. Everything that points into them is collected here, and is built anew for the next
+// generation. What must outlive a generation is in ProgramPosition, which records how far a worker
+// has come in the user's training program.
 //
 // A *pass* is one collective operation, such as a loop over the data or a sum over all workers.
 // Each is an entry of the progress log, the job's record of completed work (operations.h).
@@ -52,13 +52,14 @@ struct NodeCounters {
   double cpu_seconds = 0;
 };
 
-// A copy of the records (times and metrics) of complete epochs, as the node's first worker has
-// them. Another thread reads it for an *emergency checkpoint*, which the nodes write when the job
-// cannot continue.
+// A copy of the records (times and metrics) of complete epochs, taken from the node's first worker.
+// Another thread reads it for an *emergency checkpoint*, which the nodes write when the job cannot
+// continue.
 class RecordArchive {
  public:
   // `records` are those of all epochs that are complete at the start of `pass`.
   void update(std::span<const EpochRecord> records, uint32_t pass);
+  // Returns the records of the epochs that were complete at the start of `pass`.
   std::vector<EpochRecord> complete_at(uint32_t pass);
 
  private:
@@ -68,8 +69,8 @@ class RecordArchive {
 
 // What the workers of a node share. The model is in `tables`, in `replicas` (complete copies that
 // are averaged), or in the user's program. In the last case, either `steps` sums the program's
-// gradients over all nodes (step_loops.h), or the program lends its arrays to be averaged in place,
-// as `borrowed_replicas`.
+// gradients over all nodes (step_loops.h), or Hemiola averages the program's own arrays in place,
+// and calls them `borrowed_replicas`.
 struct NodeGeneration {
   TableSet& tables;
   // If set, these are trained, and the model is copied into the tables only to be saved.
@@ -79,7 +80,7 @@ struct NodeGeneration {
   uint64_t number = 0;                // of the generation
   std::string folder = {};            // where the run's results are written
   uint32_t planned_workers = 1;       // the number of workers at the job's very first start
-  StepCost cost = {};                 // each step's simulated time and artificial faults
+  StepCost cost = {};                 // each step's simulated time and injected faults
   // Returns the node's measurements since it started.
   std::function<NodeCounters()> counters = {};
   // The node collects measurements of how its workers spend their time, for the run's performance
@@ -123,14 +124,14 @@ class WorkerGeneration {
   RunReport* report() const { return is_leader() ? node.report : nullptr; }
   // The job has already completed the collective operation that this worker will call next.
   bool catching_up() const { return position_.pass < log().pass(); }
-  // The log as it was when the generation began.
+  // The progress log as it was when the generation began.
   const ProgressLog& log() const { return begin_.log; }
   // On the leader: the log as it is now, and for how long the job has run.
   std::pair<ProgressLog, Duration> current_log();
   double job_seconds() { return begin_.elapsed.seconds() + (port.now() - began_).seconds(); }
 
-  // The sum over all workers. It is not recorded in the progress log, so a new generation knows
-  // nothing of it.
+  // The element-wise sum over all workers. It is not recorded in the progress log, so a new
+  // generation knows nothing of it.
   std::vector<double> sum(std::vector<double> values);
   // Whether any worker has passed true.
   bool any(bool own) { return sum({own ? 1.0 : 0.0})[0] > 0; }
@@ -138,9 +139,9 @@ class WorkerGeneration {
     return [this](std::vector<double> values) { return sum(std::move(values)); };
   }
   // A sum that also closes the current pass and records its result in the progress log. Returns
-  // nothing if the pass stays open, because the scheduler has left blocks (parts of the data)
-  // unassigned, in order to pause for a checkpoint or to stop the job. `done` are the blocks that
-  // this worker has finished and not reported yet.
+  // nothing if the pass stays open, because the scheduler, which assigns blocks (parts of the data)
+  // to workers, has held some back in order to pause for a checkpoint or to stop the job. `done`
+  // are the blocks that this worker has finished and not reported yet.
   std::optional<PassTotals> close_pass(std::vector<double> values, std::vector<BlockDone> done);
   // Keeps the leader from beginning a generation only to spread the rows of the tables evenly over
   // the nodes, which would interrupt the saving of results. Calls may be nested.
@@ -157,9 +158,10 @@ class WorkerGeneration {
   WorkerTotals& earlier_totals() {
     return node.earlier_totals[port.worker().value - place().first_worker().value];
   }
-  // Where this worker has found the rows that it read in this generation, and how stale they were.
+  // How many of the rows that this worker read in this generation were local, cached or fetched,
+  // and how stale they were.
   record::ProcessUsage row_reads() const;
-  // The time spent in artificial stalls (NodeGeneration::cost) and in waiting for other workers.
+  // The time spent in injected stalls (NodeGeneration::cost) and in waiting for other workers.
   Duration blocked() const { return state->stalled() + state->waited() + averaging.waited; }
   double seconds_since_begin() { return (port.now() - began_).seconds(); }
 
@@ -169,11 +171,11 @@ class WorkerGeneration {
   // `state` calls this after each training step, with the number of examples in that step.
   std::function<void(size_t examples)> after_step;
   const std::unique_ptr<SharedState> state;  // the worker's access to the model
-  // Applies NodeGeneration::cost to each micro-batch if NodeGeneration::steps is set. For steps
-  // that access the model through `state`, that object applies the cost instead.
+  // Applies NodeGeneration::cost to each micro-batch if NodeGeneration::steps is set. For training
+  // steps that access the model through `state`, that object applies the cost instead.
   StepCostInjector cost_injector;
   Duration idle, evaluating;  // time spent without work, and in evaluations
-  BlockClient blocks;         // asks the scheduler for blocks (parts of the data)
+  BlockClient blocks;         // asks the scheduler for blocks
 
   // The state and statistics of averaging NodeGeneration::borrowed_replicas.
   struct Averaging {
@@ -194,10 +196,11 @@ class WorkerGeneration {
   bool was_concluded = false;         // the run's results were written in an earlier generation
   bool closed_last_pass = false;      // the previous pass was closed in this generation
   bool model_is_evaluated = false;    // the model has not changed since its last evaluation
-  bool has_final_checkpoint = false;  // an up-to-date checkpoint follows the last epoch
+  bool has_final_checkpoint = false;  // the checkpoint after the last epoch is still current
 
   // A copy of this node's tables or replicas at the start of pass `snapshot_pass`, for checkpoints
-  // that are written during that pass (run_files.h).
+  // that are written during that pass. It is taken only in the bitwise reproducible mode
+  // (run_files.h).
   std::optional<Checkpoints::Contents> snapshot;
   uint32_t snapshot_pass = 0;
 

@@ -33,7 +33,7 @@ class LocalSteps {
   // Begins a step. `call` is the worker's request for its share, and already holds the answer.
   void begin(const steps::TakeShare& call);
   // Returns the index of the share's next micro-batch, if any. `upcoming` gets the next few after
-  // it, which may belong to the next step.
+  // it, which may belong to the next step, so that the program can prefetch their data.
   std::optional<uint32_t> next(std::vector<UpcomingMicroBatch>& upcoming);
   // Records the examples and the loss of a micro-batch that is finished.
   void add(const Contribution& contribution);
@@ -54,9 +54,9 @@ class LocalSteps {
  private:
   enum TallyEntry { kExamples, kExamplesWithLoss, kLossTimesExamples, kTallyEntries };
 
-  steps::Share left_, next_share_;  // what is left of this step's share, and the next step's
-  steps::StepOutcome outcome_;      // its values are weighted sums until the step ends
-  std::optional<uint64_t> trained_;
+  steps::Share left_, next_share_;   // what is left of this step's share, and the next step's
+  steps::StepOutcome outcome_;       // holds weighted sums, which end() turns into means
+  std::optional<uint64_t> trained_;  // the result of take_trained_examples()
   std::array<double, kTallyEntries> tally_{};
 };
 

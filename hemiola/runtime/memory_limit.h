@@ -2,10 +2,10 @@
 // it needs.
 //
 // A model that is known to be too large is refused at the start. But tables (matrices of parameters
-// whose rows are spread over the nodes) also grow while a job runs. A *sparse* table gets a row
-// for each new id in the data, and each node's share grows when another node is lost. Every node
+// whose rows are spread over the nodes) also grow while a job runs. A *sparse* table gets a row for
+// each new id in the data, and each node's share grows when another node is lost. Every node
 // therefore has a MemoryWatch, and a node that runs short stops the whole job, which writes a
-// checkpoint and fails with ErrorCode::out_of_memory. run_files.h implements that.
+// checkpoint and fails with ErrorCode::out_of_memory. run_files.h implements this stop.
 //
 // The rows of a node, with its backups of other nodes' rows, may take four fifths of its memory.
 // The rest is for the user's program, cached copies of other nodes' rows, messages, and the rows

@@ -56,10 +56,10 @@ class MeteredWorker {
     Port(WorkerPort& real, MeteredWorker& worker) : real_(real), worker_(worker) {}
 
     // Only the calls between start_measuring() and stop_measuring() are measured, because earlier
-    // and later ones come from another thread (worker_slot.h). `row_reads` returns how many rows of
-    // parameters the worker has read so far in this generation. `has_keys` is false if parameters
-    // move between nodes in whole groups of rows instead of row by row, and then neither reads nor
-    // waiting times are recorded for rows.
+    // and later ones come from another thread (worker_slot.h). `row_reads` returns the counts of
+    // the rows (vectors of a parameter matrix) that the worker has read so far in this generation.
+    // `has_keys` is false if parameters move between nodes in whole groups of rows instead of row
+    // by row, and then neither reads nor waiting times are recorded for rows.
     void start_measuring(std::function<record::ProcessUsage()> row_reads, bool has_keys);
     void stop_measuring() { is_measuring_ = false; }
 
@@ -70,7 +70,7 @@ class MeteredWorker {
     // In the simulator, advances the virtual time by the cost of a computation.
     void spend(Duration cost) override { real_.spend(cost); }
     void sleep(Duration time) override { real_.sleep(time); }
-    void note_step(size_t examples) override;  // reports the end of a step or micro-batch
+    void note_step(size_t examples) override;  // a step or micro-batch of that size has ended
 
    private:
     // Charges the time `blocked` to one of the rows that the call has fetched, chosen at random, so

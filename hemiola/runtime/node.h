@@ -39,7 +39,7 @@
 
 namespace hemiola::runtime {
 
-// How the job has ended for a node, as the exception that its program gets.
+// Converts the way in which the job has ended for a node into the exception that its program gets.
 Error error_of_outcome(const JobOver& over);
 
 class Node {
@@ -92,13 +92,13 @@ class Node {
   // Throws Error, for example if the checkpoint does not fit the declarations.
   void attach(NodeCore& core, ClusterStateMachine& cluster, Attachment attachment);
 
-  // Connects one worker's program, which has its own thread for the whole job, to the current
-  // generation, and returns when the generation ends. worker_slot.h describes how the caller and
-  // that thread cooperate. `port` is the worker's interface to the node's event loop.
+  // Connects one worker's program to the current generation, and returns when the generation ends.
+  // The program runs in another thread, which lasts for the whole job. worker_slot.h describes how
+  // the two threads cooperate. `port` is the worker's interface to the node's event loop.
   void serve(WorkerPort& port);
-  // The node is cut off from the others and from the service that stores the membership, so it
-  // saves the part of the training state that it has. `blocked` holds the membership, which nodes
-  // are unreachable, and which work was finished when the node was cut off.
+  // Saves this node's part of the training state when the job cannot continue, for example because
+  // both some nodes and the service that stores the membership are unreachable. `blocked` holds the
+  // membership, and says which nodes are lost and which work was finished.
   void write_emergency_checkpoint(BlockedJob blocked);
 
   // Returns how the job has ended. It combines `over`, which the ClusterStateMachine has reported,
@@ -115,7 +115,7 @@ class Node {
   // Called when a worker has made its declarations (`failure` is null), or has failed.
   void worker_is_ready(const std::exception* failure);
   void require_equal_declarations() const;
-  // Sets up memory_, and refuses tables that cannot fit.
+  // Sets up memory_, and throws Error if the declared tables cannot fit in memory.
   void watch_memory();
   // Starts to use the run's folder on this machine, and sets folder_.
   void enter_folder();
@@ -139,9 +139,9 @@ class Node {
   std::atomic<bool> has_reported_ready_ = false;  // Driver::ready has been called
 
   Attachment attachment_;
-  bool has_had_membership_ = false;
-  // Empty in a simulation, if no folder has been created for the run, or if this node has not been
-  // told of it yet.
+  bool has_had_membership_ = false;  // renew() has been called
+  // The run's folder. It is unset in simulations, in runs without a folder, and until this node has
+  // learned which folder the run uses.
   std::optional<RunFolder> folder_;
   // The checkpoint that the run is resumed from, if any.
   std::unique_ptr<const Resumed> resumed_;
@@ -151,7 +151,7 @@ class Node {
   std::unique_ptr<RecordFiles> record_files_;
   std::atomic<RecordFiles*> leaders_record_files_ = nullptr;  // the same, while it is the leader
   std::unique_ptr<RunReport> report_;
-  std::optional<NodeState> state_;
+  std::optional<NodeState> state_;     // this node's part of the model, kept across generations
   std::unique_ptr<ModelSaver> saver_;  // writes this node's part of the trained model
   RecordArchive archive_;  // times and metrics of complete epochs, for emergency checkpoints
   // Decides whether the node is short of memory. It is set if the job trains tables.

@@ -1,6 +1,7 @@
 // Turns the Config that the user's training program passes in into what each node of the job works
-// with: the parsed settings, the flags, and the stream to which it reports events such as progress
-// and failures. The *engine* is Hemiola itself, as opposed to that program.
+// with: the parsed settings of the job, the flags (options of this one run), and the stream to
+// which it reports events such as progress and failures. The *engine* is Hemiola itself, as opposed
+// to that program.
 #pragma once
 
 #include <memory>
@@ -43,14 +44,14 @@ void revise_settings(NodeSetup& setup, const EngineSettings& revised);
 
 // How many of a node's protocol state machines hold parts of the model
 // (ClusterOptions::state_machines). Training starts only when each has reported that its part is
-// ready. There is always that of the parameter server, and a second one if workers average their
-// own copies of the model.
+// ready. One is always the parameter server, and there is a second one if workers average their own
+// copies of the model.
 uint32_t state_machines_of(const EngineConfig& config);
 // The settings that must be equal on all nodes, as lines "key = value".
 std::string shared_settings_text(const EngineConfig& config);
-// The options of the protocol that manages the job's set of nodes. Only those are set that are the
-// same for real nodes and for nodes in Hemiola's simulator. `instance` tells successive processes
-// of the node `self` apart.
+// The options of the protocol that manages the job's set of nodes. It sets only the options that
+// are the same for real nodes and for nodes in Hemiola's simulator. `instance` tells successive
+// processes of the node `self` apart.
 ClusterOptions cluster_options(const EngineConfig& config, NodeId self, uint64_t instance);
 
 }  // namespace hemiola::runtime

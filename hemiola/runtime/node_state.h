@@ -1,16 +1,17 @@
 // Carries a node's part of the model from one membership (set of nodes) of the job to the next.
 //
 // A job keeps its model in one of three ways: in tables (parameter matrices) whose rows are spread
-// over the nodes, in replicas (whole copies that the workers average), or in the user's training
-// program, for which Hemiola only sums the gradients of each step (exact_steps.h). Each way has a
-// state machine that runs its protocol, and a state machine is built for one fixed set of nodes.
-// Replicas may also be *borrowed*, which means that they are arrays in the program's own memory.
-// Such replicas can be combined with either of the other two ways.
+// over the nodes, in replicas (whole copies that the workers, or training threads, average), or in
+// the user's training program, for which Hemiola only sums the gradients of each step
+// (exact_steps.h). Each way has a state machine that runs its protocol, and a state machine is
+// built for one fixed set of nodes. Replicas may also be *borrowed*, which means that they are
+// arrays in the program's own memory. Such replicas can be combined with either of the other two
+// ways.
 //
 // Whenever a node fails, leaves or joins, a new *generation* begins (generation.h). This class then
 // takes the model out of the old state machines, creates new ones with it, and builds the
-// NodeGeneration through which the workers use them. Before training has begun there is nothing to
-// carry over, so the model gets its initial values or those of a checkpoint.
+// NodeGeneration, the object through which the workers reach the model. Before training has begun
+// there is nothing to carry over, so the model gets its initial values or those of a checkpoint.
 #pragma once
 
 #include <functional>
@@ -36,12 +37,13 @@ class NodeState {
     std::function<std::unique_ptr<RowSource>()> lost_rows = {};
   };
 
-  // The arguments must outlive this object. It makes the tables for the first membership at once,
-  // assuming that the node's rank (its position among the members) will be `self`. After a change
-  // of the membership, the rows of tables larger than `large_bytes` are redistributed while the
-  // workers train, and those of smaller ones before they start. `worker_declarations` has what the
-  // program of each of the node's workers has declared, such as its tables and replicas; the
-  // entries differ only in the addresses of their arrays. `tuning` has the message sizes and
+  // The arguments must outlive this object. `self` is the node's id. If the node is one of those
+  // with which the job begins, the tables for the first membership are made at once, assuming that
+  // its rank (its position among the members) will equal its id. After a change of the membership,
+  // the rows of a table larger than `large_bytes` divided by the number of tables are redistributed
+  // while the workers train, and those of smaller ones before they start. `worker_declarations` has
+  // what the program of each of the node's workers has declared, such as its tables and replicas;
+  // the entries differ only in the addresses of their arrays. `tuning` has the message sizes and
   // similar constants for the summing of gradients.
   NodeState(const EngineConfig& config, std::vector<const Declarations*> worker_declarations,
             NodeId self, size_t large_bytes, const steps::Tuning& tuning);
@@ -52,8 +54,9 @@ class NodeState {
   void preload(const Resumed& resumed);
 
   // Begins a generation: replaces the state machines of the model in `core`, which holds all state
-  // machines of the node. `cluster` has the callbacks by which the summing of gradients asks
-  // whether the job is stopping, and postpones the requests of nodes to leave the job.
+  // machines of the node. `cluster` has two callbacks for the state machine that sums gradients:
+  // one tells whether the job has been asked to stop, and the other makes nodes that ask to leave
+  // the job wait.
   // REQUIRES: no worker runs.
   void renew(NodeCore& core, const Membership& membership, const Storage& storage,
              const steps::ClusterLink& cluster);
@@ -99,7 +102,8 @@ class NodeState {
 
   Membership membership_;  // the one for which the current state machines were built
   std::unique_ptr<TableSet> tables_;
-  std::string preloaded_checkpoint_;  // its path, until the first membership
+  // The path of the checkpoint that preload() has loaded. The first renew() clears it.
+  std::string preloaded_checkpoint_;
   std::unique_ptr<ReplicaSet> replicas_;
   bool has_loaded_borrowed_replicas_ = false;
   std::unique_ptr<steps::NodeSteps> steps_;  // the state of the summing of gradients

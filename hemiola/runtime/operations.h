@@ -10,8 +10,9 @@
 // A change of the membership aborts the worker's current *attempt* to perform the operation
 // (worker_slot.h). It also begins a new *generation*, which is the time until the next such change
 // (generation.h). The worker then looks into the log again. If the pass is closed, it takes the
-// recorded result; if not, all workers repeat the operation. A new process catches up in the same
-// way.
+// recorded result; if not, all workers repeat the operation. A new process starts the user's
+// training code from the beginning, and *catches up* with the job by taking the recorded results in
+// the same way.
 //
 // The result of each pass also contains a hash of the operation's name, by which workers notice
 // that they are not running the same program.
@@ -66,17 +67,17 @@ class Operations {
   // scheduler assigns to workers (block_loops.h), use them in place of run(), because they process
   // blocks in between. `generation` is the worker's connection to the job in this generation.
   //
-  // When one of these returns *totals*, the recorded sums of a pass, the operation is complete:
-  // ProgramPosition::pass has been advanced to the next one, and the hash of the name has been
-  // removed from the totals.
+  // When one of these stages returns *totals*, the recorded sums of a pass, the operation is
+  // complete: ProgramPosition::pass has been advanced to the next one, and the hash of the name has
+  // been removed from the totals.
 
-  // The result of the operation if the job has completed it already.
+  // The totals of the current operation, whose name is `name`, if the job has completed it already.
   std::optional<PassTotals> recorded(WorkerGeneration& generation, std::string_view name);
   // Waits for all workers. Every push (update to the rows of a *table*, a shared matrix of
   // parameters) so far is then visible to all of them, and has reached any backup copies of the
   // rows on other nodes. Rows that have expired, because nobody has updated them for a set number
   // of steps, are removed. Returns whether any worker has changed a row since the last operation.
-  // `call` names the operation, and must be equal in all workers.
+  // `call` names the operation, and must be equal in all workers. `averages` is as in Call.
   bool synchronise(WorkerGeneration& generation, const std::string& call, bool averages = true);
   // Closes the current pass, and returns its totals with the sums of all workers' `values`. `done`
   // are this worker's finished blocks that it has not reported yet. Returns nullopt if the pass
@@ -90,13 +91,15 @@ class Operations {
   // REQUIRES: some of its blocks were already finished when the generation began.
   void discard_pass(WorkerGeneration& generation);
 
-  // Called when a program that is catching up has jumped to a *restart point*, a saved state of one
-  // of its loops. Overwrites the replicas that are synchronised through tables with the tables'
-  // values, which already contain the changes that the program made before the jump.
+  // Called when a program that is catching up has jumped to a *restart point*, a snapshot of its
+  // variables at an iteration of one of its loops. A replica may be mirrored in a table instead of
+  // being averaged. This overwrites such replicas with the tables' values, which already contain
+  // the changes that the program made before the jump.
   void after_jump(WorkerGeneration& generation) { rows_.discard_replica_changes(generation); }
 
   // Writes the results of the run and waits for the end of the job. `how` says whether the run has
-  // done all its work or stops early. It always throws JobEnded, to end the attempt.
+  // done all its work or stops early. It always throws JobEnded, the exception that aborts an
+  // attempt.
   [[noreturn]] void conclude(WorkerGeneration& generation, Concluded how);
   // Calls conclude() if the job was asked to stop.
   void stop_if_requested(WorkerGeneration& generation);
@@ -105,9 +108,9 @@ class Operations {
   void require_outside_blocks(std::string_view name) const;
   // Makes sure that all updates have reached the tables before the call `name`, which is an
   // evaluation or the end of an epoch. Normally it runs a barrier for that. If the program's last
-  // operation was a loop over blocks with for_each_block() or evaluate(), it skips the barrier,
-  // because the tables are up to date already. It then throws Error if this worker has since pushed
-  // an update or reported a training step.
+  // operation was a loop over blocks with the public Run::for_each_block() or Run::evaluate(), it
+  // skips the barrier, because the tables are up to date already. It then throws Error if this
+  // worker has since pushed an update or reported a training step.
   void ensure_updates_applied(const std::string& name);
 
   // Called in each attempt at an operation that the job has not completed yet.

@@ -1,11 +1,11 @@
-// How far a worker has come in the user's training program. This outlives changes of the membership
-// (the set of nodes).
+// How far a worker has come in the user's training program. This position is kept across changes of
+// the membership (the set of nodes).
 //
 // Every collective operation (a call that all workers make together) is one entry, called a *pass*,
-// in the job's progress log, which records its result on all nodes. So a worker's
-// position is mainly the number of its next pass. A process that joins the job runs the program
-// from its start and *replays* the finished passes, which means that they return their recorded
-// results at once.
+// in the job's progress log, which records its result on all nodes. A pass can be a whole loop over
+// the training data, but also just a barrier. A worker's position is mainly the number of its next
+// pass. A process that joins the job runs the program from its start and *replays* the finished
+// passes, which means that they return their recorded results at once.
 //
 // To skip most of the replay, the process can jump to a *restart point*. This is a snapshot of
 // ProgramCounters and of the variables that the program has registered with Run::state(), where Run
@@ -33,12 +33,13 @@ struct ProgramCounters {
   // of the blocks in the next loop.
   uint32_t block_loops = 0;
   uint32_t saved_epoch = 0;  // the epoch, from 1, in which Run::save() last saved the model; or 0
-  // The number of blocks in all those loops. A call of Run::once(), which has one worker run a
-  // function, counts as one block.
+  // The total number of blocks in the loops that `block_loops` counts. A call of Run::once(), which
+  // has one worker run a function, counts as one block.
   uint64_t blocks_before = 0;
   double last_pass_ended = 0;  // in seconds since the job began
 
-  // These count exact steps: synchronous training steps, which all nodes compute together
+  // The next two count *exact steps* and the loops over them. Exact steps are synchronous
+  // data-parallel training steps, whose result does not depend on which nodes compute them
   // (step_loops.h).
   uint64_t steps = 0;       // steps that are complete on all nodes
   uint32_t step_loops = 0;  // loops over steps that have begun
@@ -64,14 +65,15 @@ struct ProgramPosition {
   ProgramCounters counters;
   std::vector<RestartPoint> unsent_restart_points;  // those made since the last pass
 
-  // The following are used only with exact steps (step_loops.h).
-  // In a new process: the unsent restart points of the worker from which it has received the model.
+  // The next two fields are used only with exact steps (step_loops.h).
+  // In a process that joins: the unsent restart points of the worker that has sent it the model.
   std::vector<RestartPoint> inherited_restart_points;
-  // The generation (the sequence number of the membership) in which all workers were found to have
-  // reached the current step or collective operation.
+  // The generation (the sequence number of the membership) in which this worker last waited for all
+  // others to reach the current step or collective operation. It need not wait again in that
+  // generation.
   std::optional<uint64_t> met_in_generation;
 
-  // Called when the worker has replayed an operation, or has jumped to an epoch.
+  // Called when the worker has replayed an operation, or may have jumped to a restart point.
   std::function<void()> after_replay = [] {};
 
   std::optional<Epoch> epoch;        // if set, records.back() has its times and metrics
@@ -93,7 +95,7 @@ struct ProgramPosition {
   }
 };
 
-// The content of RestartPoint::state.
+// The snapshot in a restart point, which RestartPoint::state holds in encoded form.
 struct LoopState {
   uint32_t iteration = 0;  // the next iteration of the loop over epochs or steps
   uint32_t count = 0;      // the loop's total number of iterations

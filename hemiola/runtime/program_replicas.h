@@ -12,15 +12,16 @@
 //   end_exchanges()   before a collective operation: waits until nothing is in flight
 //   average()         in a collective operation: replaces the replicas by their exact mean
 //
-// When a node fails, leaves or joins, a new *generation* begins (generation.h) while the program
-// may be computing. The scheme is created anew for each generation. It cannot read the arrays then,
-// so it is suspended until the next average(), which also gives the model to workers that have
-// joined. With Run::replica(), resume_exchanges() calls average() at the first opportunity. What a
-// node has learnt since its last exchange is lost if it fails or leaves.
+// A *generation* is a period in which the set of nodes stays the same (generation.h). When a node
+// fails, leaves or joins, a new one begins while the program may be computing. The scheme is
+// created anew for each generation. It cannot read the arrays then, so it is suspended until the
+// next average(), which also gives the model to workers that have joined. With Run::replica(),
+// resume_exchanges() calls average() at the first opportunity. What a node has learnt since its
+// last exchange is lost if it fails or leaves.
 //
 // For checkpoints and saved models, each replica of Run::replica() also has a *table*, a matrix
-// whose rows are divided among the nodes as in a parameter server. Every node copies the mean into
-// the rows that it owns.
+// whose rows are divided among the nodes as in a parameter server. Every node copies the averaged
+// replica into the rows that it owns.
 #pragma once
 
 #include <cstdint>
@@ -64,10 +65,11 @@ class ProgramReplicas {
   // Collective: averages the replicas, and copies them into their tables.
   void prepare_saving(WorkerGeneration& generation);
 
-  // A process that joins or resumes runs the program from its start, but already has the job's
-  // current model. Until it has *caught up* with the job, it *replays* the program: it repeats code
-  // whose effects that model already includes. This function reverts what the replay has written to
-  // the replicas, because those changes would otherwise be applied twice.
+  // A process that joins a running job or resumes from a checkpoint runs the program from its
+  // start, but already has the job's current model. Until it has *caught up* with the job, it
+  // *replays* the program: it repeats code whose effects that model already includes. This function
+  // reverts what the replay has written to the replicas, because those changes would otherwise be
+  // applied twice.
   void undo_replayed_changes();
 
  private:

@@ -31,8 +31,8 @@ inline Config in_folder(const test::TempFolder& folder, Config config = {}) {
   return config;
 }
 
-// Returns `config`, changed so that the job resumes from its latest execution, which is what an
-// empty `resume` means.
+// Returns `config`, changed so that the job resumes from the files of its latest run, which is what
+// an empty string in `resume` means.
 inline Config resuming(Config config) {
   config.resume = "";
   return config;
@@ -87,11 +87,12 @@ inline void for_each_kill(std::initializer_list<const char*> schemes, uint64_t c
 
 // A program in which each example adds 1 to a row of each of two tables, by default in three
 // epochs. After a failure some blocks (parts of the data) are repeated. The "exact" table
-// (`stamped`) records which updates it has and skips repeated ones, so it must count every example
-// once; the "plain" one may count repeated work twice. The program also counts the examples without
-// a table: run.add() adds to a sum over all workers, which run.totals()[0] returns after the loop
-// over blocks. run.state() registers a variable to be restored after a failure, and run.once()
-// calls a function on one worker only.
+// (`stamped`) stamps each row with the updates that it contains and skips repeated ones, so it must
+// count every example once; the "plain" one may count repeated work twice. The program also counts
+// the examples without a table: run.add() adds to a sum over all workers, which run.totals()[0]
+// returns after the loop over blocks. run.step() ends a training step of that many examples,
+// run.state() registers a variable to be restored after a failure, and run.once() calls a function
+// on one worker only.
 struct Counting {
   static constexpr size_t kExamples = 400, kRows = 50;
 

@@ -2,15 +2,16 @@
 // node in the simulator.
 //
 // A RealNode finds out which launcher, if any, has started the process. It also needs the folder
-// for the results of the *run* (this execution of the job), and the checkpoint to resume from. Node
-// 0 or the process that starts the nodes chooses these two, and the other nodes are told.
+// for the results of the *run* (this execution of the job), and the checkpoint to resume from. The
+// folder and the checkpoint are chosen by node 0 or by the process that starts the nodes, and are
+// passed on to the other nodes.
 //
 // The node connects to the other nodes at once, so that they get its heartbeats while the *program*
 // (the user's training code) still reads its data. The node's event loop runs in a thread of its
 // own. A process is *alone* if it is the job's only node. It then opens no socket, and starts that
 // thread only when its program has declared its model and its *tables* (matrices of parameters).
 //
-// The code that real and simulated nodes have in common is in Node (node.h). The *driver*,
+// The code that real and simulated nodes have in common is in Node (runtime/node.h). The *driver*,
 // net::Node, provides the event loop, the sockets and the workers' threads.
 #pragma once
 

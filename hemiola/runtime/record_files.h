@@ -33,9 +33,9 @@ class RecordFiles {
  public:
   // `setup` has the job's configuration, `flags` the run's folder and id, and `declared` the
   // training program's description of its model. `recorder` holds the measurements. If the folder
-  // has a record of the same run, as after resuming from a checkpoint, it is added to `recorder`.
-  // `recorder` and `setup` must outlive this object. `unix_time` is now, in seconds since 1970; 0
-  // in a simulation.
+  // has a record of the same run, as after resuming from a checkpoint, its measurements are added
+  // to `recorder`. `recorder` and `setup` must outlive this object. `unix_time` is now, in seconds
+  // since 1970; 0 in a simulation.
   RecordFiles(const NodeSetup& setup, const Flags& flags, const Declarations& declared,
               record::NodeRecorder& recorder, double unix_time);
 

@@ -1,9 +1,10 @@
-// The loops in a user's training code (the *program*) from which a replacement or resumed process
-// can continue. Such a loop either iterates over Run::epochs(), or is the program's own and calls
-// Run::commit() in each iteration (Run is the program's interface to Hemiola). Each iteration makes
-// a *restart point*, a snapshot of the program's registered variables and of its *position*, the
-// counters that say how far it has come (program_position.h). This class makes and restores restart
-// points, and keeps the *record* (times and metrics) of each epoch.
+// The loops in a user's training code (the *program*) in which a new process can continue, when it
+// replaces a failed one or resumes from a checkpoint. Such a loop either iterates over
+// Run::epochs(), or is the program's own and calls Run::commit() in each iteration (Run is the
+// program's interface to Hemiola). Each iteration makes a *restart point*, a snapshot of the
+// variables that the program has registered and of its *position*, the counters that say how far it
+// has come (program_position.h). This class makes and restores restart points, and keeps the
+// *record* (times and metrics) of each epoch.
 //
 // The loops of a program are numbered in the order in which it enters them. Every node has a copy
 // of the job's *progress log*, which lists its finished work (cluster/progress_log.h). That log has
@@ -31,8 +32,9 @@ class RestartableLoops {
     std::function<void(std::string_view)> load;
   };
 
-  // `slot` holds the worker's current connection to the job. `operations` performs collective
-  // operations such as sums, and `files` writes checkpoints and the saved model.
+  // `slot` holds the WorkerGeneration, which is the worker's connection to the job until the set of
+  // nodes next changes. `operations` performs collective operations such as sums, and `files`
+  // writes checkpoints and the saved model.
   RestartableLoops(WorkerSlot& slot, ProgramPosition& position, Operations& operations,
                    RunFiles& files)
       : slot_(slot), position_(position), operations_(operations), files_(files) {}
@@ -48,12 +50,12 @@ class RestartableLoops {
   void leave_epochs();
 
   // These implement Run::commit() and Run::log(). The former makes a restart point, and the latter
-  // adds metrics to the latest record, or to a new one if the program has had no epochs.
+  // adds metrics to the latest epoch's record. If the program has had no epochs, each log() makes a
+  // record of its own.
   void commit();
   void log(const std::vector<Metric>& metrics);
   // On the leader, the coordinating node, this reports to the user the records that are not
-  // reported yet, except that of an epoch that is still running. A WorkerGeneration is a worker's
-  // connection to the job until the set of nodes next changes.
+  // reported yet, except that of an epoch that is still running.
   void report_records(WorkerGeneration& generation);
 
   // The following also serve the program's loops over synchronous training steps (step_loops.h),

@@ -1,8 +1,8 @@
-// Implements Table::pull(), push() and edit(), and Run::replica(), for one worker. These calls copy
-// values between the memory of the *program* (the user's training code) and the *engine* (Hemiola's
-// runtime). The engine keeps parameters in *tables*, matrices whose rows are addressed by *keys*.
-// pull() reads rows, push() sends updates, and edit() returns rows that the program changes in
-// place and whose changes are pushed later.
+// Implements Table::pull(), push() and edit(), and Run::replica(), for one worker. Table and Run
+// belong to Hemiola's public API. The calls copy values between the memory of the *program* (the
+// user's training code) and the *engine* (Hemiola's runtime). The engine keeps parameters in
+// *tables*, matrices whose rows are addressed by *keys*. pull() reads rows, push() sends updates,
+// and edit() returns rows that the program changes in place and whose changes are pushed later.
 //
 // In a job whose nodes may join or leave, the program never gets a pointer into the engine, so rows
 // may move while it computes. A push first does all that may block, such as fetching rows from
@@ -11,9 +11,9 @@
 //
 // After a failure, a block (a part of the training data) may be processed again. An *exact* table
 // (TableShape::exact) still applies each push once. Each of its rows ends with a *stamp* for each
-// worker: the last block in which that worker pushed to the row, and how many rows that block had
-// pushed by then. A row's stamps are always sent with its values, so a worker that repeats a block
-// sees in each row which of the block's pushes are already there.
+// worker: the last block in which that worker pushed to the row, and how many rows of exact tables
+// that block had pushed to by then. A row's stamps are always sent with its values, so a worker
+// that repeats a block sees in each row which of the block's pushes are already there.
 //
 // A *replica* is an array of parameters that the program owns and registers with Run::replica().
 // Some *schemes* (methods of synchronising the workers) average that array directly
@@ -47,9 +47,9 @@ class RowCopies {
  public:
   // `declared` has the program's tables, `slot` provides the current WorkerGeneration, and
   // `position` says how far the program has come. A process that replaces a failed one catches up
-  // by running the program from its beginning, and may then read newer values than the original
-  // did. In that case the function `withdraw` is called with the current WorkerGeneration. It takes
-  // the process out of the job, and must throw.
+  // by running the program from its beginning, and may then read newer values than the failed
+  // process did. In that case the function `withdraw` is called with the current WorkerGeneration.
+  // It takes the process out of the job, and must throw.
   RowCopies(const EngineConfig& config, uint32_t worker, Declarations& declared, WorkerSlot& slot,
             ProgramPosition& position, WorkerSlot::Attempt withdraw)
       : config_(config),
@@ -66,11 +66,11 @@ class RowCopies {
     std::span<const float> updates = {};
   };
 
-  // These implement the public methods of Run, Table and KeySampler. `kind` says whether a pull may
-  // create missing rows and subscribe to later changes of the rows that it fetches. prefetch()
-  // announces rows that will be used `steps` steps from now, values() copies a whole table, and
-  // draw() returns `count` random keys from the distribution with the number `sampler`.
-  // Pulled and Edited are views of the rows, read-only and writable respectively.
+  // These implement the public methods of Run, Table and KeySampler (which draws random keys).
+  // `kind` says whether a pull may create missing rows and subscribe to later changes of the rows
+  // that it fetches. prefetch() announces rows that will be used `steps` steps from now, values()
+  // copies a whole table, and draw() returns `count` random keys from the distribution with the
+  // number `sampler`. Pulled and Edited are views of the rows, read-only and writable respectively.
   void add_replica(TableId table, std::span<float> values);
   std::vector<Pulled> pull(std::span<const Part> parts, table::ReadKind kind);
   void pull_into(TableId table, std::span<const Key> keys, std::span<float> rows);
@@ -86,10 +86,10 @@ class RowCopies {
   std::vector<int64_t> owned_keys(WorkerGeneration& generation, TableId table) const;
   uint64_t count_owned_keys(WorkerGeneration& generation, TableId table) const;
 
-  // What changes in a table's optimizer during training. It is saved and restored with the
-  // program's state.
+  // The state of a table's optimizer that is not stored in the rows. It is saved and restored
+  // together with the program's own variables.
   struct OptimizerProgress {
-    uint64_t pushes = 0;        // of this worker
+    uint64_t pushes = 0;        // this worker's count of pushes to the table
     double learning_rate = -1;  // negative: the one that the table was declared with
   };
   // The reference stays valid as long as this object.
@@ -102,8 +102,9 @@ class RowCopies {
   void share_adam_counts(std::span<const double> sums);
 
   // These add what the program has changed to the engine's rows; a second call adds nothing.
-  // push_edits() covers edited rows, and the others cover replicas too. However,
-  // push_changes_for_step() skips the replicas if the job has a single worker.
+  // push_edits() covers edited rows, and the other two cover replicas too. However,
+  // push_changes_for_step(), which is for the end of a training step, skips the replicas if the job
+  // has a single worker.
   void push_edits(WorkerGeneration& generation);
   void push_changes(WorkerGeneration& generation);
   void push_changes_for_step(WorkerGeneration& generation);
@@ -112,8 +113,8 @@ class RowCopies {
   // Overwrites all replicas with the engine's values without pushing the program's changes first.
   // It is for when the engine's values already include those changes.
   void discard_replica_changes(WorkerGeneration& generation);
-  // Called before a change of the membership replaces the engine's rows. Saves the values of each
-  // replica's last refresh.
+  // Called before a change of the membership replaces the engine's rows. For each replica that has
+  // Replica::refreshed_from, it copies those rows to Replica::base.
   void end_generation();
 
   // The block that the following pushes belong to. Block numbers do not restart in each epoch.
@@ -125,14 +126,14 @@ class RowCopies {
   struct Copies {
     std::vector<Key> keys;         // of edited rows, each once
     std::vector<uint32_t> places;  // for each key of the call: its index among the distinct keys
-    std::vector<float> memory;
-    std::span<float> values;
-    float* base = nullptr;  // the values before the edit, if it is still to be pushed
+    std::vector<float> memory;     // the storage for `values` and `base`
+    std::span<float> values;       // one row for each distinct key
+    float* base = nullptr;         // the values before the edit, if it is still to be pushed
   };
   struct Replica {
     TableId table;
     std::span<float> values;
-    std::vector<Key> keys = {};
+    std::vector<Key> keys = {};  // of all rows of `table`
     // A copy of the values of the last refresh, from which the program's changes are computed. It
     // is not kept up to date while `refreshed_from` is set.
     std::vector<float> base = {};
@@ -144,6 +145,7 @@ class RowCopies {
     bool was_ever_refreshed = false;
   };
 
+  // Whether the job can never have another worker.
   bool is_alone() const { return config_.max_nodes() * config_.cluster.workers == 1; }
   // The parameters to read. Under schemes that average, they are the mean of all workers' models
   // until this worker changes a row, and then its own model.
@@ -162,13 +164,14 @@ class RowCopies {
   Client* client_of(WorkerGeneration& generation) const;
   // A node stores its rows of a table in groups, which are also called partitions. They are divided
   // round-robin among the node's workers, and this returns this worker's share. For a sparse table
-  // (one whose keys are any 64-bit ids), owned_keys() returns their keys.
+  // (one whose keys are any 64-bit ids), owned_keys() returns the keys in that share.
   std::vector<PartitionView> own_partitions(WorkerGeneration& generation, TableId table) const;
   // Throws Error if a table occurs twice, or has no row with one of the keys.
   void check_parts(std::span<const Part> parts) const;
   void check_push(const Part& part) const;
   // Counts a push, and returns its learning rate, both without and with Adam's bias correction.
   OptimizerStep next_step(TableId table);
+  // Throws Error if the table allows only push() and not edit().
   void check_edit(TableId table) const;
   // Gives `copies` room for the rows of the distinct keys, and returns these keys. `with_base` also
   // makes room for Copies::base.
@@ -206,8 +209,8 @@ class RowCopies {
   std::vector<Replica> replicas_;
   std::deque<OptimizerProgress> progress_;  // by table
   std::set<uint32_t> pushed_with_adam_;     // Adam tables pushed to since share_adam_counts()
-  std::optional<uint64_t> block_;
-  uint32_t pushed_in_block_ = 0;  // how many rows of exact tables this block has pushed
+  std::optional<uint64_t> block_;           // from begin_block(); empty outside a block
+  uint32_t pushed_in_block_ = 0;            // how many rows of exact tables this block has pushed
 
   // Scratch space.
   table::DistinctKeys distinct_;

@@ -17,7 +17,7 @@ namespace hemiola::runtime {
 
 // Begins a run in Config::folder, or else in runs/NAME/N, where NAME is the job's name and N the
 // next free number (runs/NAME/sim/N if the job runs on a `simulated` cluster). Writes what it has
-// decided into setup.flags, which the nodes are given. Returns nothing if the run writes no files.
+// decided into setup.flags, which the nodes are given. Returns nullopt if the run writes no files.
 // Throws Error.
 //
 // If Config::resume names a run, that run continues in its own folder, unless Config::folder names
@@ -34,9 +34,10 @@ void fetch_checkpoint(NodeSetup& setup, bool decides);
 void announce_folder(const NodeSetup& setup);
 
 // Finds the newest complete checkpoint in the folder `from`, or in this run's folder if `from` is
-// an empty string. The result has its path and its number of complete epochs. Logs to `events`
-// which one it is, and why newer ones are not used. Throws Error if there is none, or if
-// Frontend::check_resume refuses it.
+// an empty string. `from` may also name a saved model. The result has the checkpoint's path and its
+// number of complete epochs. Logs to `events` which checkpoint it is, and why newer ones are not
+// used. Throws Error if there is none, or if the frontend's callback Frontend::check_resume refuses
+// it.
 ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from,
                                  EventStream& events);
 

@@ -24,16 +24,18 @@ namespace hemiola::runtime {
 
 // The progress log has a list of numbers for each finished block, and these are positions in that
 // list: the hash of the BlockPlan (the division of the data into blocks), the block's number of
-// examples, and then the values, such as the loss, that the user's code has summed with Run::add().
+// examples, and then the values, such as the loss, that the user's code has summed with Run::add()
+// (hemiola/run.h).
 inline constexpr size_t kPlanInBlock = 0, kExamplesInBlock = 1, kFirstSumInBlock = 2;
 
 // The examples in the finished blocks of the log's current pass.
 double examples_done_in(const ProgressLog& log);
 
 // The program divides the work of evaluating the model into numbered parts, such as slices of the
-// test data. Returns the parts that this worker evaluates. Under the synchronisation method
-// "rotate", in which groups of parameters move to the node that needs them, these are parts whose
-// parameters are on the worker's node. All workers must call it.
+// test data. Returns the parts that this worker evaluates. Under the synchronisation scheme
+// "rotate", groups of parameters move to the node that needs them. If `evaluation` says which group
+// each part reads, the worker then gets only parts whose group is on its node. All workers must
+// call it.
 std::vector<uint32_t> local_parts(WorkerGeneration& generation, const Evaluation& evaluation);
 
 // Thread safety: belongs to the thread that runs the user's training code (the *program*) for one
@@ -98,11 +100,12 @@ class RunFiles {
   // Describes the unfinished epoch of a run that was stopped. `saves` says that the current model
   // is going to be saved.
   PartialEpoch describe_partial_epoch(WorkerGeneration& generation, bool saves) const;
+  // Saves the model, and returns this node's error if there is one.
   std::optional<Error> try_to_save(WorkerGeneration& generation, uint32_t epoch) const;
-  // Runs `attempt` on all workers, and repeats it unless it has succeeded on all. After an ordinary
-  // error it retries once. If a disk is full, it retries for up to the time in the setting
-  // cluster.patience_s. When it gives up, it throws the worker's own error, or returns false if
-  // only others had one.
+  // Runs `attempt` on all workers, and repeats it unless it has succeeded on all. If a disk is
+  // full, it retries for up to the time in the setting cluster.patience_s. After any other error it
+  // retries once. When it gives up, it throws the worker's own error, or returns false if only
+  // others had one.
   bool retry_on_all_workers(WorkerGeneration& generation,
                             const std::function<std::optional<Error>()>& attempt) const;
   void publish_summary(WorkerGeneration& generation, Concluded how) const;
@@ -112,8 +115,8 @@ class RunFiles {
   const Declarations& declared_;
   const ProgramPosition& position_;
   std::vector<double> block_costs_;  // the most recent values given to record_block_cost()
-  size_t blocks_timed_ = 0;
-  bool warned_of_snapshot_ = false;
+  size_t blocks_timed_ = 0;          // the number of calls of record_block_cost()
+  bool warned_of_snapshot_ = false;  // take_snapshot() has warned that it lacks memory
 };
 
 }  // namespace hemiola::runtime

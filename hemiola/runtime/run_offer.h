@@ -30,7 +30,9 @@ class RunOffer {
 };
 
 struct RemoteRun {
-  Flags flags;              // as node 0 has chosen them, with a checkpoint that can be read here
+  // The flags with node 0's choice of run. If the checkpoint had to be downloaded, its path is that
+  // of the local copy.
+  Flags flags;
   bool sees_folder = true;  // this node can access node 0's folder of the run
 };
 // Asks node 0 for its run, and downloads the checkpoint unless both nodes share the run's folder.

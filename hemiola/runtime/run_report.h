@@ -48,7 +48,8 @@ class RunReport {
   // Called at the start of the job and after each change of the set of nodes. The time between two
   // such changes is a *generation* (generation.h).
   void begin_generation(const WorkerGeneration& generation);
-  // These emit the current progress of the training, and points for the report's learning curves.
+  // These emit the current progress of the training, and points for the learning curves in
+  // report.html.
   void progress(const LiveState& state) { emit_and_record(Progress{state}); }
   void plot(const std::vector<Metric>& metrics) { emit_and_record(MetricsPlotted{metrics}); }
   // Adds the results of epochs to metrics.jsonl and to the summary. `records` has the results of
@@ -106,8 +107,9 @@ class RunReport {
 // single tables are always named. The placement of the whole job is named only if it moves or
 // replicates rows and the scheme is not "rotate", which moves rows itself.
 std::string sync_text(const SyncOptions& sync);
-// The same, but "exact" if training uses exact steps (fully synchronous ones; step_loops.h), to
-// which these settings do not apply.
+// The same, but "exact" if the training code has declared exact steps (fully synchronous ones;
+// step_loops.h) and the scheme is not one that averages copies of the model. These settings then do
+// not apply.
 std::string scheme_text(const EngineConfig& config, const Declarations& declared);
 
 // To test fault tolerance, a user can ask that a node throws an exception at a certain step

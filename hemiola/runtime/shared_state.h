@@ -70,7 +70,8 @@ class SharedState {
   // the rows that this node owns. Otherwise it only calls gather().
   virtual void copy_model_to_tables() = 0;
 
-  virtual std::vector<TableStats> stats() const = 0;  // by table
+  // For each table, counters such as the numbers of accesses to local and to remote rows.
+  virtual std::vector<TableStats> stats() const = 0;
   // The time that this worker was blocked by others, in steps and at the ends of passes.
   virtual Duration waited() const = 0;
   virtual Duration averaged() const = 0;  // the part of waited() that averaging took
@@ -89,8 +90,8 @@ class SharedState {
   // With replicas: a histogram of this worker's steps by their *delay*, which is how often
   // exchanges with other workers changed its replica while the step was being computed.
   virtual DelayHistogram delays() const { return {}; }
-  // The number of averaging exchanges (*rounds*) that have ended on this node, for each reason for
-  // ending, such as "all were ready" (to average).
+  // The number of averaging rounds on this node, by the reason why a round stopped waiting for more
+  // workers. An example is "all were ready", which means that all workers were waiting to average.
   virtual std::map<std::string, uint64_t> rounds() const { return {}; }
 };
 

@@ -12,7 +12,8 @@
 namespace hemiola::runtime {
 
 // The options of a simulated node's protocol for joining the job and coordinating it. `instance`
-// counts the processes from 1, so that a restarted node differs from its predecessor.
+// numbers the processes of the whole simulation from 1, so that a restarted node differs from its
+// predecessor.
 ClusterOptions simulated_cluster(const EngineConfig& config, NodeId self, uint64_t instance);
 
 class SimulatedNode {

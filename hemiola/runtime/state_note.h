@@ -3,8 +3,8 @@
 // It is used for programs that keep the model in their own memory and take *exact steps*, which are
 // synchronous data-parallel steps whose result does not depend on the number of nodes
 // (step_loops.h). Hemiola adds the note when the program's state goes to another node or into a
-// checkpoint. The note says where in the program the state was saved. It also holds what a process
-// needs to catch up, which it does by running the program again up to that point.
+// checkpoint. The note says where in the program the state was saved. It also holds what the
+// process that receives the state needs in order to run the program again up to that point.
 #pragma once
 
 #include <cstdint>
@@ -29,7 +29,8 @@ struct StateNote {
   // tensors.
   steps::StepOutcome last_step;
   // A RestartPoint holds the counters and variables from which a process can continue one of the
-  // program's loops. These are the points that have not been sent to the other nodes yet.
+  // program's loops. This list has the RestartPoints that have not been sent to the other nodes
+  // yet.
   std::vector<RestartPoint> restart_points;
 };
 

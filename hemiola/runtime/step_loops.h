@@ -13,15 +13,16 @@
 //
 // A new process catches up by replaying the program with a model that is out of date. It must
 // therefore load the current *state* (the model and its optimiser) at exactly the position at which
-// that was saved. A peer saves the state at the first step or collective operation that the job has
-// not completed, and the new process keeps it until it gets there. A checkpoint is written either
-// at such a position too, or directly after a collective operation.
+// that was saved. Another node saves the state at the first step or collective operation that the
+// job has not completed, and the new process keeps it until it gets there. A checkpoint is written
+// either at such a position too, or directly after a collective operation.
 //
 // Under a synchronisation method that averages models, such as gossip or DiLoCo, the steps are
 // *local*: each worker updates its own copy of the model without waiting for a sum (local_steps.h).
 // DiLoCo first makes some exact steps, its *warm start*. During local steps the programs may be at
-// different steps, and meet only at collective operations. A new process gets its state at one of
-// these, and the job inserts an empty one, a *pause*, between two steps for that purpose.
+// different steps, and meet only at collective operations. A new process gets its state at such an
+// operation. For that purpose the job inserts a *pause*, a collective operation that computes
+// nothing, between two steps.
 //
 // A *generation* is the time between two changes of the job's set of nodes, and a WorkerGeneration
 // is a worker's connection to the job during that time.
@@ -66,8 +67,9 @@ class StepLoops {
             Operations& operations, RestartableLoops& loops, RunFiles& files,
             ProgramReplicas& replicas, MeteredWorker& meter);
 
-  // Gets the state of the running job, or of its checkpoint. It is called once the program has
-  // declared its model, before the first of its calls that needs a WorkerGeneration.
+  // Gets the state from another node of the running job, or from the job's checkpoint. It is called
+  // once the program has declared its model, before the first of its calls that needs a
+  // WorkerGeneration.
   void fetch_state(WorkerGeneration& generation);
 
   // Both return the index of the step that begins, or nothing if the loop is over.
@@ -77,7 +79,8 @@ class StepLoops {
   // it with `break`.
   void leave_steps(Cursor& loop);
 
-  // Both return the micro-batch to compute; nothing if the step is committed.
+  // Both return the index of the micro-batch that this worker should compute, or nothing if the
+  // step is over. `count` is the number of micro-batches in the step.
   std::optional<uint32_t> first_micro_batch(uint32_t count);
   std::optional<uint32_t> next_micro_batch();
 
@@ -155,7 +158,7 @@ class StepLoops {
   // False while the next meet() has to compare model_hash() with those of the other nodes, as in a
   // new process.
   bool has_compared_model_ = false;
-  double last_pause_ = 0;  // in seconds since the job began
+  double last_pause_ = 0;  // the time of the last pause, in seconds since the job began
 
   // A new process skips the loops that the job has finished. This flag says that the last
   // skipped loop had ended early, with a `break` that this process has never executed.
@@ -163,7 +166,7 @@ class StepLoops {
 
   Cursor current_;
   uint32_t micro_batches_ = 0;         // of the step that the program is in; 0 outside of steps
-  std::optional<uint32_t> computing_;  // the micro-batch that it has yet to contribute
+  std::optional<uint32_t> computing_;  // the micro-batch that awaits its contribute()
   std::vector<UpcomingMicroBatch> upcoming_;
   steps::StepOutcome outcome_;     // of the last step
   uint64_t examples_in_step_ = 0;  // of all workers, for the progress display

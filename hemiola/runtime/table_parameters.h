@@ -29,7 +29,8 @@ class TableParameters : public Parameters {
   // must be on this node and never move, and updates must be added to the rows without an
   // optimiser.
   std::optional<Direct> direct(TableId table) override { return client_.direct(table); }
-  // Sets out[i] to the row of keys[i]. The pointers are valid until step() or release_rows().
+  // Sets out[i] to the row of keys[i]. `access` says whether the worker will also change the rows.
+  // The pointers are valid until step() or release_rows().
   void rows(TableId table, std::span<const Key> keys, Access access,
             std::span<float*> out) override {
     client_.rows(table, keys, access, out);

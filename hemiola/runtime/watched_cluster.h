@@ -39,16 +39,16 @@ class WatchedCluster final : public ClusterStateMachine {
   // If false, neither stragglers nor a communication bottleneck are reported.
   std::atomic<bool> reports_stragglers{true};
   // `sync_method` and `averaged_values` must be set before the node reports that it has loaded its
-  // data (the event Prepared). `sync_method` decides the advice that the user gets if communication
-  // is the bottleneck.
+  // data (the event Prepared). `sync_method`, the way in which workers synchronise the model,
+  // decides the advice that the user gets if communication is the bottleneck.
   SyncMethod sync_method;
   // The number of floats in this node's replicas (its workers' copies of the model). The node sends
   // no heartbeat while it copies or compresses a replica, so a large number extends the time for
   // which it may be silent without counting as failed.
   uint64_t averaged_values = 0;
-  // Whether this class emits the event StopRequested at the next request to stop the job. The
-  // thread that receives signals must not emit it: a listener of `events` could block that thread,
-  // and a second signal would then not end the process.
+  // Whether this class emits the event StopRequested at the next request to shut down this node or
+  // the job, such as Ctrl-C. The thread that receives signals must not emit it: a listener of
+  // `events` could block that thread, and a second signal would then not end the process.
   bool reports_stop_request = false;
 
  private:

@@ -4,9 +4,9 @@
 //
 // A worker has two sides, which worker_slot.h explains. The *program's side* is the thread that
 // runs the user's program. The *engine's side* is a thread that is started anew in each
-// *generation*, that is, whenever a node has failed, left or joined. It only provides the worker's
-// connection to the job for that generation, a WorkerGeneration, and waits while the program's side
-// uses it.
+// *generation*, which is a period in which no node fails, leaves or joins. That thread only
+// provides the worker's connection to the job for that generation, a WorkerGeneration, and waits
+// while the program's side uses it.
 #pragma once
 
 #include <exception>
@@ -24,14 +24,14 @@ namespace hemiola::runtime {
 // What a worker needs from its node.
 struct WorkerHost {
   std::function<void()> on_declared;  // called when the program has declared its tables and model
-  // The program has failed before it had declared its tables and model.
+  // Called if the program fails before it has declared its tables and model.
   std::function<void(const std::exception&)> on_declaration_failed;
   std::function<void()> leave;  // asks for this node to leave the job gracefully
 };
 
 // Throws `failure` if it is set and is not an Error, the engine's own exception type. For an Error
-// the caller instead reports the failure with which the whole job has ended, because that also
-// names the node.
+// the caller instead reports the failure with which the whole job has ended, because that message
+// also names the node that has failed.
 void rethrow_unless_error(const std::exception_ptr& failure);
 
 class Worker {
@@ -58,8 +58,8 @@ class Worker {
   void checkpoint();
   // Saves the tables as the trained model now, in place of an earlier one.
   void save();
-  // Calls `query` with the current WorkerGeneration and returns its result. It is repeated if the
-  // generation ends meanwhile.
+  // Calls `query` with the current WorkerGeneration and returns its result. The call is repeated if
+  // the generation ends meanwhile.
   template <class Query>
   auto query_generation(const Query& query) {
     decltype(query(std::declval<WorkerGeneration&>())) answer{};
@@ -79,7 +79,7 @@ class Worker {
   const NodeSetup& setup;
   const uint32_t id;
   Declarations declared;           // the tables and the model that the program has declared
-  ProgramPosition position;        // how far the program has come
+  ProgramPosition position;        // the program's progress, such as its completed loops
   MeteredWorker meter;             // measures how the worker spends its time
   WorkerSlot slot;                 // where the engine's side puts the WorkerGeneration
   RowCopies rows;                  // copies rows between the tables and the program's memory
@@ -93,8 +93,8 @@ class Worker {
 
  private:
   // A process that replaces a failed one reruns the program to catch up with the other processes.
-  // If it reads a table on the way, it would get newer values than they did, so this makes its node
-  // leave the job. Throws Error instead if too few nodes would remain.
+  // If it reads a table on the way, it would get newer values than they did. This function is then
+  // called, and makes the node leave the job. Throws Error instead if too few nodes would remain.
   [[noreturn]] void withdraw(WorkerGeneration& generation);
 
   const WorkerHost host_;

@@ -1,5 +1,5 @@
-// Connects the user's program, which runs once from start to end, to the engine (Hemiola's runtime
-// on this node), which restarts its workers whenever a node fails, leaves or joins.
+// Connects the user's training program, which runs once from start to end, to the engine (Hemiola's
+// runtime on this node), which restarts its workers whenever a node fails, leaves or joins.
 //
 // The time between two such changes of the membership (the set of nodes) is a *generation*
 // (generation.h). The *driver* is what runs a node's event loop and its threads: net::Node on real
@@ -19,7 +19,8 @@
 // no lock, so the membership can change while it computes.
 //
 // On real nodes the two sides are threads. In the simulator they are fibers (coroutines with their
-// own stacks), and the engine's side resumes the program's, so there is no thread and no lock.
+// own stacks), and the engine's side resumes the program's, so neither a second thread nor a lock
+// is needed.
 #pragma once
 
 #include <atomic>
@@ -54,9 +55,10 @@ class WorkerSlot {
 
   // The program's side.
 
-  // Waits for a generation and makes one attempt. Returns false if the generation ended during it.
-  // Once the job is over, it throws the Error that was given to close(). If it is called from
-  // within an attempt, it just calls `attempt`, and an abort ends the outer attempt too.
+  // Waits until the engine's side offers a WorkerGeneration, and makes one attempt with it. Returns
+  // false if the generation ended during it. Once the job is over, it throws the Error that was
+  // given to close(). If it is called from within an attempt, it just calls `attempt`, and an abort
+  // ends the outer attempt too.
   bool try_once(const Attempt& attempt);
   // Repeats the attempt in each generation until it completes.
   void until_done(const Attempt& attempt) {

@@ -1,5 +1,6 @@
 // Models how long work takes on each simulated computer, including stragglers. A step of work is
-// any one computation whose cost a worker reports to the simulator, such as a training step.
+// any one computation whose duration a worker (a training thread) reports to the simulator, such as
+// a training step.
 #pragma once
 
 #include <vector>

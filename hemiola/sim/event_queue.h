@@ -54,7 +54,7 @@ class EventQueue {
   }
 
  private:
-  static constexpr size_t kWidth = 4;
+  static constexpr size_t kWidth = 4;  // the number of children of a heap node
 
   // Puts `due` in place of the root, and sifts it down.
   void sink(QueueEntry due) {

@@ -44,7 +44,7 @@ struct Fault {
 // reconnection.
 Fault drop_link(Instant at, NodeId a, NodeId b, Duration span);
 // Holds back messages from `from` to `to` during the span, then delivers them in order. Neither end
-// gets an event. If the span is kWithoutEnd, they never arrive.
+// gets an event. If the span is infinite (kWithoutEnd), they never arrive.
 Fault cut_one_way(Instant at, NodeId from, NodeId to, Duration span);
 // Messages sent during the span take longer by `extra`.
 Fault clog(Instant at, NodeId from, NodeId to, Duration span, Duration extra);

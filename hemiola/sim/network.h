@@ -54,7 +54,7 @@ struct Link {
   // Grows when the messages in flight are lost. Messages that were sent under an older value are
   // dropped.
   uint32_t generation = 0;
-  uint32_t ended = 0;             // how many connections the sending end has ended itself
+  uint32_t ended = 0;             // how many connections the sending end has closed itself
   bool open = false;              // the sending end has a connection
   bool connecting = false;        // a connection is being set up
   bool dialled = false;           // the sending end has asked to connect; messages await `open`
@@ -77,7 +77,7 @@ class Network {
   // then later than all earlier ones.
   Instant admit(NodeId to, size_t body_bytes, Instant at);
 
-  // Latency and jitter of an empty packet that leaves now.
+  // Returns the latency and jitter of an empty packet that leaves at `at`.
   Duration delay(const Link& link, Instant at);
   // A random duration from [0, most].
   Duration up_to(Duration most);

@@ -73,7 +73,7 @@ struct WorldOptions {
   // starts.
   bool membership_store = false;
   bool store_accepts_all = false;  // a deliberate defect: the store accepts every proposal
-  // Creates the process that replaces a node that is gone: its NodeCore (which owns its state
+  // Creates the new process of a node that is restarted: its NodeCore (which owns its state
   // machines) and its workers' code.
   std::function<std::pair<std::unique_ptr<NodeCore>, std::function<void(WorkerPort&)>>(NodeId)>
       create_process;
@@ -154,9 +154,9 @@ class World {
     message,
     timer,
     call,
-    peer_up,
-    peer_lost,
-    workers_stopped,  // all workers of the node, for a membership change
+    peer_up,          // a connection to another node is established
+    peer_lost,        // such a connection has ended, or could not be made
+    workers_stopped,  // all workers of the node have stopped for a membership change
     stored,           // the membership store reports its content
     store_lost,       // the membership store does not answer
     leave_asked,      // the node is asked to leave the job gracefully
@@ -211,19 +211,19 @@ class World {
     bool over = false;              // the job has ended on it
     bool stopping_workers = false;  // for a membership change
     uint32_t incarnation = 0;       // numbers the processes that ran as this node
-    uint32_t generation = 0;        // numbers its sets of workers, over all its incarnations
+    uint32_t generation = 0;        // counts its kills, its restarts and the stops of its workers
     JobOver result;                 // how the job has ended, if `over`
     Member self;                    // its entry in the membership
     std::vector<uint32_t> workers;  // indices into workers_
     NodeCounters counters;
-    // A *freeze* suspends the node's process. These hold the current freeze, the total length of
-    // earlier ones, and the events that wait for its end.
+    // A *freeze* suspends the node's process. These fields describe the current freeze.
     bool frozen = false;
     uint32_t freeze_number = 0;  // numbers the freezes
     Instant frozen_since;
     Instant frozen_until;
-    int64_t frozen_ns = 0;
-    std::vector<std::pair<uint32_t, Instant>> stalled;  // `resume` slots, and their due times
+    int64_t frozen_ns = 0;  // the total length of earlier freezes
+    // The slots of the `resume` events that became due during the freeze, and their due times.
+    std::vector<std::pair<uint32_t, Instant>> stalled;
     // Until this time, a fault makes its computations take `slow_factor` times as long.
     Instant slow_until;
     double slow_factor = 1;
@@ -272,8 +272,8 @@ class World {
   void report_if_workers_stopped(NodeId id);
   bool is_stale(const Record& record);  // a call or timer that is outdated; see Record::age
   void ask_store(const Record& record);
-  void notify_of_store(NodeId id);
-  void update_outcome(const JobOver& over);  // updates over_
+  void notify_of_store(NodeId id);           // schedules a `stored` event for the node
+  void update_outcome(const JobOver& over);  // takes one node's result into account in over_
   void end_job(NodeId id, const JobOver& over);
   void resume(uint32_t slot);
   bool done() const;
@@ -284,8 +284,9 @@ class World {
 
   // Connections and faults. A Link (network.h) is one direction of the path between two nodes, and
   // outlives the connections that use it.
-  // Begins to connect. `has_listened` says that `to` is known to have listened before. A refusal
-  // then shows that its process has ended, and is reported as a closed connection (Outbox::Dial).
+  // Begins to connect. `has_listened` says that `to` is known to have listened for connections
+  // before. A refusal then shows that its process has ended, and is reported as a closed connection
+  // (Outbox::Dial).
   void dial(NodeId from, NodeId to, Instant at, bool has_listened = false);
   void connect(const Record& record);
   void peer_up(uint32_t slot);
@@ -326,12 +327,12 @@ class World {
   std::vector<std::unique_ptr<Worker>> workers_;  // in order of their start
   Membership stored_;                             // in the membership store
   Instant store_outage_until_;                    // the store is unreachable until then
-  Outbox out_;
-  uint64_t events_ = 0;
-  uint64_t popped_ = 0;  // events taken from the queue
-  bool ran_ = false;
-  size_t nodes_left_ = 0;                         // alive, and the job is not over on them
-  size_t workers_left_ = 0;                       // running, on nodes that live
+  Outbox out_;             // the actions that the state machines request while they handle an event
+  uint64_t events_ = 0;    // becomes Outcome::events
+  uint64_t popped_ = 0;    // events taken from the queue
+  bool ran_ = false;       // run() has been called
+  size_t nodes_left_ = 0;  // live nodes on which the job is not over
+  size_t workers_left_ = 0;                       // running workers on live nodes
   std::unique_ptr<Membership> fixed_membership_;  // the membership of start_without_cluster()
   size_t not_ready_ = 0;        // without cluster: how many nodes must still send StateReady
   size_t not_started_ = 0;      // without cluster: how many nodes have not had JobStarted

@@ -4,10 +4,10 @@
 // nodes. state_machine.h describes the protocol of exact steps.
 //
 // All tensors lie one after the other in one array, which the all-reduce (chunked_sum.h) cuts into
-// chunks without regard to the tensors' borders. The all-reduce does not modify the node's own sum,
-// so if a node fails in the middle of it, the others need not compute their gradients again. With
-// SumPrecision::fixed64 the sums are 64-bit fixed-point integers, so that the order of the
-// additions does not matter, and otherwise they are floats.
+// chunks without regard to the boundaries between tensors. The all-reduce does not modify the
+// node's own sum, so if a node fails in the middle of it, the others need not compute their
+// gradients again. With SumPrecision::fixed64 the sums are 64-bit fixed-point integers, so that the
+// order of the additions does not matter, and otherwise they are floats.
 //
 // Thread safety: the thread of the user's training loop calls add(), result() and release_memory(),
 // and the thread that handles the node's messages calls everything else. The protocol ensures that
@@ -49,8 +49,9 @@ class Accumulator {
                             std::span<const Range> ranges, uint32_t terms);
   // Sets the node's sum to zero. It takes no time, because the next add() overwrites the memory.
   void clear();
-  // Gives the memory back. It is for a job that takes no further exact steps, because its nodes
-  // train their own replicas from now on. result() may still be read, but may hold zeros.
+  // Returns the memory to the operating system. It is for a job that takes no further exact steps,
+  // because each node trains its own copy of the model from now on. result() may still be read, but
+  // may hold zeros.
   void release_memory();
 
   // Whether any tensor that overlaps the chunk has a sum in this step, which requires that some
@@ -59,7 +60,8 @@ class Accumulator {
   bool has_sums_in(Chunk chunk, const StepOutcome& outcome) const;
   // Writes the node's sum of a chunk, as chunk.count * bytes_per_value() bytes.
   void copy_sums(Chunk chunk, std::byte* to) const;
-  // Adds such sums of another node to `total`. Neither needs to be aligned.
+  // Adds `other`, the output of copy_sums() on another node, to `total`. Neither needs to be
+  // aligned.
   void combine(std::span<std::byte> total, const std::byte* other) const;
   // Converts `total`, the sums over all nodes, to floats and stores them as the chunk's result.
   // Tensors that are declared as averaged are divided by the step's total weight, which is the sum

@@ -4,7 +4,7 @@
 // which the nodes take on demand. Each call is a struct. The state machine fills in the fields that
 // are marked "out", and the program sets the others.
 //
-// A new process begins with FetchState. At each step and each collective operation (such as a
+// A new process first calls FetchState. At each step and each collective operation (such as a
 // barrier), a program calls Arrive, and again after each change of the set of nodes. In a step it
 // then repeats NextMicroBatch, ClaimMicroBatch and ReportMicroBatch until the step is *committed*,
 // which means that every node has its result. In a *local step*, each node instead trains its own
@@ -39,9 +39,10 @@ struct FetchState : StepCall {
   std::optional<Snapshot> snapshot;  // out
 };
 
-// Announces how many steps and operations the program has completed (meeting.h), and waits for an
-// instruction. If that is not `proceed`, the program follows it and repeats the call to get the
-// next one. However often the call is repeated, the numbers are announced at most once.
+// Tells the leader (the node that coordinates the job) how many steps and collective operations the
+// program has completed (meeting.h), and waits for an instruction. If that is not `proceed`, the
+// program follows it and repeats the call to get the next one. However often the call is repeated,
+// the numbers are sent at most once.
 struct Arrive : StepCall {
   enum class Answer : uint8_t {
     proceed,
@@ -63,7 +64,7 @@ struct GiveState : StepCall {
   GiveState() : StepCall(Op::give_state) {}
   // The bytes of the state, in consecutive pieces.
   std::vector<std::span<const std::byte>> parts;
-  std::string note;  // describes where in the program the state was saved
+  std::string note;  // encodes the point in the training loop at which the state was saved
 };
 
 // Waits for a micro-batch of `step` to compute, or for the commit of that step.
@@ -91,8 +92,8 @@ struct ReportMicroBatch : StepCall {
   MicroBatchReport report;
 };
 
-// Reports that the program has come to a local step, and waits until the leader (the node that
-// coordinates the job) has decided this node's share of it.
+// Reports that the program has come to a local step, and waits until the leader has decided this
+// node's share of it.
 struct TakeShare : StepCall {
   TakeShare() : StepCall(Op::take_share) {}
   LocalStepBegun begun;  // has the step's number, and how many micro-batches it has

@@ -83,14 +83,15 @@ class Coordinator {
   const Options& options_;
   const uint32_t nodes_;
   const ClusterLink cluster_;
-  Meeting meeting_;  // tracks the nodes' Arrivals
+  Meeting meeting_;  // tracks which nodes have reached the current step or collective operation
   MicroBatchScheduler scheduler_;
-  std::optional<LocalPlanner> planner_;                  // once all nodes have sent their status
+  std::optional<LocalPlanner> planner_;                  // set once all statuses have arrived
   std::vector<std::pair<NodeId, StepStatus>> statuses_;  // until all nodes have sent theirs
   bool has_failed_ = false;
-  std::optional<Instant> timer_;  // the earliest one that has not fired
+  std::optional<Instant> timer_;  // when the earliest pending timer fires
 
-  // The open step. `open_` has its number, how often it was repeated, and the fixed-point ranges.
+  // The open step. `open_` has its number, how often it was repeated, and the range of values that
+  // each tensor's fixed-point sum can represent.
   OpenStep open_;
   std::map<uint32_t, MicroBatchReport> reports_;  // by micro-batch
   std::optional<StepOutcome> outcome_;            // set during the all-reduce

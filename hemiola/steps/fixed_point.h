@@ -45,13 +45,15 @@ struct Range {
   // A range for values whose largest has this exponent.
   static Range around(Exponent largest);
 
-  // Returns the scale as an exponent: a float with that exponent would become an integer between
-  // 2^62 and 2^63. It is limit + ceil(log2(terms)), which leaves room for a sum of `terms` values.
+  // Returns the exponent of the floats that would be converted to integers between 2^62 and 2^63,
+  // which determines the unit. That exponent is limit + ceil(log2(terms)), which leaves room for a
+  // sum of `terms` values.
   int top(uint32_t terms) const;
   // The value of the integer 1.
   double unit(uint32_t terms) const;
   // Whether a sum of `terms` values, whose largest has the exponent `largest`, neither overflows
-  // nor loses too many bits in this range.
+  // nor loses too many bits in this range. A loss of bits is accepted if around(largest) would keep
+  // no more of them.
   bool fits(Exponent largest, uint32_t terms) const;
   // The range for the next step, given the largest exponent of this step.
   Range after(Exponent largest) const;

@@ -44,7 +44,8 @@ class Lease {
   bool covers_current() const { return unfinished_.size() > 1; }
 
   // The first unfinished micro-batch, as an assignment of its own. The following ones become its
-  // `upcoming`, where `steps_ahead` is 0 for those of the current step. REQUIRES: is_active().
+  // `upcoming`, in which `steps_ahead` says how many training steps after the current step each one
+  // is due. REQUIRES: is_active().
   Assignment current() const {
     Assignment single{unfinished_.front(), {}};
     for (size_t i = 1; i < unfinished_.size() && i <= kUpcoming; ++i)

@@ -46,7 +46,8 @@ class LocalPlanner {
   // Messages, each of which tells a node its share of one step.
   using Plans = std::vector<std::pair<NodeId, LocalStepPlan>>;
 
-  // `planning` says how far steps have been planned already, as far as any node knows.
+  // `planning` holds the number of steps that any node knows to be planned already, and the step
+  // count at which the latest planned pause takes place.
   LocalPlanner(uint32_t nodes, LocalPlanning planning) : nodes_(nodes), planning_(planning) {}
 
   // A new node that has not received the model yet will start at a later step, so it gets no

@@ -3,8 +3,8 @@
 // (steps/state_machine.h).
 //
 // Every program announces its arrival at each step and each collective operation, and waits for
-// permission to proceed. Its *position* is the number of steps and operations before that. Three
-// things are settled at each position:
+// permission to proceed. Its *position* is the number of steps and operations that it has
+// completed. Three things are settled at each position:
 //
 // - Programs that arrive at different positions would wait for each other forever, so that is an
 //   error.
@@ -14,8 +14,9 @@
 // - If the arrivals carry hashes of the model, the nodes that differ from the majority get the
 //   state of a node of the majority.
 //
-// At a step without a comparison or a transfer, a program may proceed at once, so a fast node does
-// not wait for a slow one to finish its optimizer update. Otherwise a program waits for all others.
+// At a step, a program that has sent no hash and does not have to send its state may proceed at
+// once, so a fast node does not wait for a slow one to finish its optimizer update. Otherwise a
+// program waits for all others.
 #pragma once
 
 #include <cstdint>
@@ -31,8 +32,8 @@ namespace hemiola::steps {
 
 class Meeting {
  public:
-  // `names` is indexed by rank, a node's index among the current nodes. It holds the numbers by
-  // which warnings and error messages refer to the nodes.
+  // The methods identify a node by its *rank*, its index among the current nodes. names[rank] is
+  // the number by which warnings and error messages refer to that node.
   explicit Meeting(std::vector<NodeId> names);
 
   // Notes that the node has no model yet, and must receive the state of another.
@@ -73,7 +74,7 @@ class Meeting {
   std::vector<NodeId> waiting_;                  // they have arrived, and may not proceed yet
   // The number of programs that were allowed to proceed.
   size_t released_ = 0;
-  bool has_compared_ = false;
+  bool has_compared_ = false;  // compare_models() has compared `hashes_`
   bool wants_pause_ = false;
 };
 

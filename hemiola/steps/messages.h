@@ -2,10 +2,10 @@
 // uses them. An exact step is a synchronous training step whose result does not depend on which
 // nodes computed it. Its batch is cut into *micro-batches*. Each node adds up the gradient tensors
 // of the micro-batches that it computes, in fixed point, and these sums are then added across the
-// nodes. Nodes are named by their rank, so the *leader*, which coordinates them, is node 0. A
-// *program* is the user's training loop on one node. The *open* step is the current one, and a step
-// is *committed* when every node has its result. A *collective operation* is a call, such as a
-// barrier, that all programs make together.
+// nodes. A NodeId here is a node's index among the job's current nodes. Node 0 is the *leader*,
+// which coordinates the others. A *program* is the user's training loop on one node. The *open*
+// step is the current one, and a step is *committed* when every node has its result. A *collective
+// operation* is a call, such as a barrier, that all programs make together.
 //
 // Some messages serve *local steps* instead, in which each node trains its own copy of the model on
 // its share of the micro-batches, without waiting for the others.
@@ -46,7 +46,7 @@ struct OpenStep {
 struct MicroBatchReport {
   uint32_t index = 0;
   uint64_t examples = 0;
-  double weight = 0;  // in the step's weighted means of gradients and of `values`
+  double weight = 0;  // its weight in the step's weighted means of gradients and of `values`
   // Numbers of which the program wants the mean, such as the loss.
   std::vector<double> values;
   std::vector<Exponent> largest;  // by tensor
@@ -85,13 +85,13 @@ struct StepStatus {
 
 // Kind::arrival, node -> leader: the node's program has reached a step or a collective operation.
 struct Arrival {
-  // The position in the program, which must be equal on all nodes.
-  uint32_t operations_done = 0;  // collective operations
+  // The next three members are the position in the program, which must be equal on all nodes.
+  uint32_t operations_done = 0;  // the number of completed collective operations
   uint64_t steps_done = 0;
-  uint32_t micro_batches = 0;  // of the step; 0 at a collective operation
+  uint32_t micro_batches = 0;  // how many the step has; 0 at a collective operation
 
   std::optional<uint64_t> model_hash = {};  // if the nodes check here that their models agree
-  bool wants_pause = false;                 // see StepOutcome::pause
+  bool wants_pause = false;                 // asks the leader to set StepOutcome::pause
 
   bool is_step() const { return micro_batches > 0; }
   void write(Writer& out) const;
@@ -117,7 +117,8 @@ struct StepsFailed {
 };
 
 // Kind::assignment, leader -> node: compute the micro-batches `leased` of the open step, and then
-// `index`. The leased ones are given to no other node, so only `index` needs a Claim (see below).
+// `index`. A *lease* reserves micro-batches for one node, which adds them to its sum without
+// asking, so only `index` needs a Claim (see below).
 struct Assignment {
   uint32_t index = 0;
   // The micro-batches that are planned for this node later, so that it can prefetch their data.
@@ -201,7 +202,7 @@ struct LocalStepPlan {
 
 // Three more messages have no body. Kind::proceed, leader -> node, lets a program continue after
 // its Arrival. Kind::has_result and Kind::state_received, node -> leader, confirm that the node has
-// the step's result, or the state that another node has sent it.
+// the step's result (the summed gradients), or the state that another node has sent it.
 
 // Throws Error unless `is_valid`.
 void require_well_formed(bool is_valid);

@@ -1,16 +1,18 @@
 // One node's state in the protocol for *exact steps*, which are synchronous training steps whose
 // result does not depend on the number of nodes or on failures. This state outlives changes of the
-// set of nodes, whereas the protocol's state machine (state_machine.h) is created anew after each.
+// set of nodes, whereas the protocol's state machine (state_machine.h) is created anew after each
+// change.
 //
 // The *program* is the user's training loop. The *open* step is the current one, and a step is
 // *committed* when every node has its *result*, the sum or weighted mean of the gradients of all
 // micro-batches. The *leader* is the node that coordinates the job.
 //
-// Thread safety: it belongs to the thread of the node's event loop, with two exceptions that need
-// no lock, because the protocol makes the loop leave these parts alone meanwhile:
+// Thread safety: NodeSteps belongs to the thread of the node's event loop. The program's thread
+// uses it in two cases, which need no lock, because the protocol keeps the event loop from touching
+// the same data meanwhile:
 //
-// - The program calls add() after the leader has granted its request to add a micro-batch (a
-//   Claim), and before it reports that it has added it.
+// - The program calls add() after the leader has granted its request to add a micro-batch
+//   (Claim in messages.h), and before the program reports the micro-batch as added.
 // - The program uses the result after the commit of a step, until it reaches the next step.
 #pragma once
 

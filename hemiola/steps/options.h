@@ -29,7 +29,7 @@ enum class Sabotage : uint8_t {
   commits_early,        // a step counts as complete as soon as one node has its result
   ignores_overflow,     // a step is not repeated if its values do not fit the fixed-point range
   forgets_plans,        // after the set of nodes changes, local steps are planned a second time
-  keeps_revoked_lease,  // a node adds leased micro-batches although it has given up the lease
+  keeps_revoked_lease,  // a node adds leased micro-batches even after it has returned the lease
 };
 
 // How large messages and leases are. Tests change them, so that a small job behaves like a large
@@ -39,9 +39,9 @@ struct Tuning {
   size_t state_chunk_bytes = size_t{256} << 10;  // in a message that copies the model to a node
   // How many messages of the all-reduce, or of a model transfer, may be in flight at once.
   uint32_t window = 32;
-  // The leader's assignments are about this far apart, however many nodes there are. To achieve
-  // that, each assignment has enough micro-batches to keep its node busy for about this time
-  // multiplied by the number of nodes (scheduler.h).
+  // The leader assigns micro-batches to some node at about this interval, however many nodes there
+  // are. To achieve that, each assignment has enough micro-batches to keep its node busy for about
+  // this time multiplied by the number of nodes (scheduler.h).
   Duration time_between_assignments = microseconds(300);
   Sabotage sabotage = Sabotage::none;
 };

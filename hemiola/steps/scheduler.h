@@ -9,13 +9,14 @@
 //
 // Near the end of a step, a slow node gets no micro-batch that the faster ones would finish sooner.
 // When nothing is left to assign, an idle node (one that is waiting for work) duplicates a
-// micro-batch that another node is computing, if it would clearly finish first. Only the result of
-// the first node to finish (to *claim* the micro-batch) is added to the gradient.
+// micro-batch that another node is computing, if it would clearly finish first. A node that has
+// finished a micro-batch *claims* it, that is, asks the scheduler for permission to add the result
+// to the gradient. Only the first claim is granted.
 //
 // If micro-batches are so short or nodes so many that their claims would overload the scheduler, a
 // node gets several micro-batches of its share at once, as a *lease*, and need not claim them one
 // by one (lease.h). Leased micro-batches cannot be duplicated, so when an idle node could help with
-// them, the lease is revoked first.
+// them, the lease is *revoked* first: its node is asked to give back those that it has not begun.
 #pragma once
 
 #include <algorithm>
@@ -41,8 +42,8 @@ class MicroBatchScheduler {
   void open(uint64_t step, std::vector<bool> accepted);
   // The node's training loop has reached the open (current) step, and is not computing anything.
   void set_idle(NodeId node);
-  // The node has computed micro-batch number `index` of `step`. Returns whether it is the first one
-  // to have done so in the open step.
+  // The node has computed micro-batch number `index` of `step`. Returns whether it is the first
+  // node to have done so in the open step.
   bool claim(NodeId node, uint64_t step, uint32_t index, Instant now);
   // The node has answered a revocation, and gives up the last `count` of its micro-batches.
   void on_lease_returned(NodeId node, uint32_t count, Instant now);
@@ -50,7 +51,7 @@ class MicroBatchScheduler {
   // The result of assign().
   struct Decisions {
     std::vector<std::pair<NodeId, Assignment>> assignments;
-    std::vector<NodeId> revocations;  // of these nodes' leases
+    std::vector<NodeId> revocations;  // the nodes whose leases are revoked
     // When to call assign() again if nothing else happens, because a micro-batch will then be so
     // overdue that an idle node should help.
     std::optional<Instant> ask_again;
@@ -73,7 +74,7 @@ class MicroBatchScheduler {
   };
   struct Node {
     bool is_idle = false;
-    bool has_had_work = false;  // in the open step
+    bool has_had_work = false;  // whether it was assigned a micro-batch in the open step
     // The node may still be computing a micro-batch from before the step began again. It gets no
     // lease, because it would mistake the old micro-batch for the first one of the lease.
     bool may_have_old_task = true;
@@ -99,6 +100,7 @@ class MicroBatchScheduler {
   uint32_t take_unassigned(Node& node);          // REQUIRES: unassigned_ > 0
   std::vector<uint32_t> take_lease(Node& node);  // may be empty; leaves at least one in its share
   Node* fastest_idle_node();
+  // Lets the fastest idle node duplicate a micro-batch if that helps, and returns whether it did.
   bool duplicate_one(Instant now, Decisions& decisions);
   void revoke_leases(Instant now, Decisions& decisions);
   void assign_task(Node& node, std::vector<uint32_t> leased, uint32_t index, Instant now,
@@ -107,6 +109,8 @@ class MicroBatchScheduler {
     return NodeId{static_cast<uint32_t>(&node - nodes_.data())};
   }
 
+  // The most computing time that a task with a lease should take: the constructor's
+  // `time_between_assignments` times the number of nodes.
   const double seconds_per_assignment_;
   std::vector<Node> nodes_;
   uint64_t step_ = 0;

@@ -30,9 +30,9 @@
 // a *plan* for each local step, with each node's *share* of its micro-batches (local_planner.h).
 //
 // A state machine lives for one *generation*, the time between two changes of the set of nodes (the
-// members), and starts from what its predecessor has left in NodeSteps, the part of this protocol's
-// state that outlives a generation. coordinator.h explains how the leader then finds out which step
-// is open and which micro-batches have been added.
+// members), and starts from what the previous generation's state machine has left in NodeSteps, the
+// part of this protocol's state that outlives a generation. coordinator.h explains how the leader
+// then finds out which step is open and which micro-batches are already in accumulators.
 //
 // Invariants:
 // - Among the members, each micro-batch of the open step is in at most one accumulator.
@@ -65,7 +65,7 @@ class StepStateMachine : public StateMachine {
 
  private:
   // Tells the leader this node's state at the start of the generation, such as its open step and
-  // the micro-batches that it has added.
+  // the micro-batches in its accumulator.
   void send_status(Outbox& out);
   void on_message(const Envelope& message, Instant now, Outbox& out);
   void on_open_step(OpenStep open);
@@ -100,15 +100,16 @@ class StepStateMachine : public StateMachine {
   StepCall* call_ = nullptr;          // the call in which the program waits, if any
   bool has_arrived_ = false;          // the arrival was sent, and the program has not proceeded yet
   bool has_claimed_ = false;          // a claim was sent, and the program has no answer yet
-  bool has_requested_share_ = false;  // of a local step; it has not come yet
-  MicroBatchesAdded unreported_;  // added under a lease; they are reported to the leader together
+  bool has_requested_share_ = false;  // the share of a local step was requested and has not come
+  // The micro-batches that were added under a lease. They are reported to the leader together.
+  MicroBatchesAdded unreported_;
 
   // What the leader has sent, which is kept until the program takes it.
   bool knows_open_step_ = false;            // no call is served until this is set
-  bool may_proceed_ = false;                // the answer to the program's arrival
+  bool may_proceed_ = false;                // the program may continue after its arrival
   std::optional<SendState> state_request_;  // to which nodes the program's state must be sent
   std::optional<Assignment> assignment_;    // the micro-batch to compute next
-  Lease lease_;                             // all unfinished micro-batches of the assignment
+  Lease lease_;                             // all assigned micro-batches that are not finished
   std::optional<Claim> claim_answer_;
   std::optional<StepsFailed> failure_;  // why the job cannot continue
 };

@@ -36,6 +36,7 @@ class StateSender {
   StateSender(std::span<const NodeId> receivers, std::vector<std::span<const std::byte>> parts,
               const std::string& note, const Tuning& tuning, Outbox& out);
 
+  // Handles a receiver's confirmation of a chunk, and sends more if the window allows it.
   void on_chunk_received(NodeId receiver, Outbox& out);
   bool is_done() const { return progress_.empty(); }
 
@@ -62,8 +63,8 @@ class StateReceiver {
 
  private:
   // The buffer into which the chunks are copied. It is a plain array, because the allocator of
-  // message buffers (MutableBytes) would keep its memory for reuse after it is freed, just when the
-  // first training step needs memory.
+  // message buffers (MutableBytes) would hold on to the freed buffer for reuse, just when the next
+  // training step needs that memory.
   std::shared_ptr<std::byte[]> state_;
   size_t size_ = 0;
   std::string note_;

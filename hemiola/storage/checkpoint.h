@@ -89,17 +89,19 @@ class Checkpoints {
     // take_if_due() returns.
     std::function<ProgramState()> program_state;
   };
+  // A function that adds up a vector of doubles over all workers of the job.
+  using Sum = WorkerSum;
   // Takes a checkpoint if one is due according to the configured interval. This is a collective:
   // every worker of the job must call it at the same points. REQUIRES: no worker trains, all
   // updates have been applied to the tables, and no averaging of replicas is in progress.
-  using Sum = WorkerSum;
   void take_if_due(const Point& point, WorkerPort& port, const Sum& sum);
   // A collective like take_if_due(), which copies the state into memory for later use as
   // Point::snapshot. A bitwise reproducible run keeps the state at the start of each epoch in this
   // way. Returns nothing if no consistent copy could be made.
   std::optional<Contents> make_snapshot(const Point& point, WorkerPort& port, const Sum& sum);
-  // A collective that waits for the checkpoint being written. Returns true on all workers if it has
-  // failed because a disk was full. `place` gives this node's rank and its number of workers.
+  // A collective that waits for the checkpoint being written. Returns true on all workers if
+  // writing has failed because a disk was full. `place` gives this node's rank and its number of
+  // workers.
   bool wait_until_written(const Place& place, WorkerPort& port, const Sum& sum);
   // On node 0: whether workers that have trained for `seconds` without interruption should pause
   // for a checkpoint. `elapsed` is as in Point. The answer is false while `seconds` is less than a
@@ -113,6 +115,7 @@ class Checkpoints {
   // parts, because those of a failed node never arrive.
   void on_membership_change() { short_timeout_ = true; }
   // Call this when the run has ended, successfully or not. Waits for the checkpoint being written.
+  // Unless `ok`, node 0 waits only briefly for the other nodes' parts.
   void finish(bool ok);
 
   // Numbers of the checkpoints that this node began to write and that may still exist, in order.
@@ -150,7 +153,8 @@ class Checkpoints {
   Visibility check_visibility(const Point& point, uint32_t sequence, bool acts_for_node,
                               const Sum& sum);
   // Step 2. Returns false if no consistent snapshot was found, because rows were still in transit
-  // between nodes after about a minute. Rows move under the synchronisation scheme "rotate".
+  // between nodes after about a minute. That can happen under the synchronisation scheme "rotate",
+  // which moves rows to the node that needs them next.
   bool copy(const Point& point, uint32_t sequence, WorkerPort& port, const Sum& sum);
   // A collective that returns what this node has to write, or nothing if rows stay in transit.
   std::optional<Contents> content(const Point& point, WorkerPort& port, const Sum& sum);

@@ -19,7 +19,7 @@
 
 namespace hemiola {
 
-// Adds up vectors over `members` threads, as the cluster does over workers.
+// Adds up vectors over `members` threads, like an all-reduce over the workers of a real job.
 class ThreadAllReduce {
  public:
   explicit ThreadAllReduce(size_t members) : members_(members) {}
@@ -50,7 +50,7 @@ class ThreadAllReduce {
 };
 
 // A stub of a worker's interface to its node. It fails the test if the worker makes a request to
-// the node, and its clock advances by a millisecond whenever it is read.
+// the node, and now() advances by a millisecond with each call.
 class QuietPort final : public WorkerPort {
  public:
   explicit QuietPort(WorkerId worker) : worker_(worker) {}

@@ -26,12 +26,12 @@
 namespace hemiola {
 
 // `manifest` describes the checkpoint's contents, and `now` the job's current tables. Throws Error
-// if the tables differ in shape or optimizer. Tables whose rows depend on the data may have more
-// rows or fewer.
+// if the tables differ in shape or optimizer. A table whose rows depend on the training data, such
+// as one with a row per user, may have more rows or fewer.
 void require_fits(const Manifest& manifest, const JobData& now);
 
-// Tables are read in bounded memory (stored_rows.h), and by one thread at a time. If the data have
-// changed, the mapping of rows takes another 4 bytes per row.
+// Reading a table takes a bounded amount of memory (stored_rows.h). Only one thread at a time may
+// read. If the data have changed, the mapping of rows takes another 4 bytes per row.
 class CheckpointReader {
  public:
   // With this constructor, keys are those of the checkpoint. REQUIRES: the checksums of its files
@@ -43,8 +43,8 @@ class CheckpointReader {
   //
   // In some tables (those with JobTable::exact) each row ends with *stamps*, floats that record
   // which updates it contains, so that work that is repeated after a failure does not count twice.
-  // They are restored only with `keeps_stamps`, and only if the job's rows have as many as the
-  // checkpoint's.
+  // They are restored only with `keeps_stamps`, and only if the job's rows have as many stamps as
+  // the checkpoint's.
   CheckpointReader(GoodCheckpoint checkpoint, const JobData& now, bool keeps_stamps = false);
 
   const std::string& path() const { return good_.path; }
@@ -98,13 +98,13 @@ class CheckpointReader {
   };
   // Where to find the rows of a table.
   struct Table {
-    std::optional<StoredRows> rows;  // unless the checkpoint holds replicas
+    std::optional<StoredRows> rows;  // empty if the checkpoint holds replicas
     // By worker, if the checkpoint holds replicas. If an entry holds just the optimiser's state,
     // the values of its rows are those of the first worker.
     std::vector<RowsIn> replicas;
     RowsIn mean;              // the mean of the replicas
     RowMatch match;           // maps the job's keys to those of the checkpoint
-    uint32_t row_length = 0;  // in the job
+    uint32_t row_length = 0;  // the number of floats in a row of the job's table
     // How many floats at the start of a row are restored. The rest get their initial values. That
     // applies to stamps that are not kept, and to the optimizer's state if the job starts from a
     // saved final model, which lacks that state.

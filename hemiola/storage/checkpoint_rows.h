@@ -18,8 +18,10 @@
 namespace hemiola {
 
 // Each node has one object of this class. The folder of checkpoints may also contain those of other
-// *runs* (executions of the job), so the nodes use the newest checkpoint that at least one node
-// knows to belong to this run.
+// *runs* (executions of the job), so the nodes use the newest checkpoint that one of them began to
+// write in this run. All pass the highest newest() of any node as the `number` of the checkpoint.
+// The last resort, and the only choice if `number` is 0, is the checkpoint that the run has resumed
+// from.
 class CheckpointRows final : public RowSource {
  public:
   // Gets the severity and the text of a log message.
@@ -36,8 +38,8 @@ class CheckpointRows final : public RowSource {
   // checkpoint is complete if it has a manifest (the list of its files).
   uint32_t newest() override;
   // Verifies a portion of the checksums of the checkpoint with this number, so that each call is
-  // short, and returns false if it must be called again. It falls back to an older checkpoint if
-  // one is damaged.
+  // short, and returns false if it must be called again. If the checkpoint is damaged, it falls
+  // back to an older one.
   bool prepare(uint32_t number) override;
   // Finishes what prepare() has left to do, and returns a description of the chosen checkpoint for
   // log messages. An empty string means that no checkpoint is usable.

@@ -22,7 +22,8 @@ class KeyRuns {
   // there are too many runs.
   bool add(uint32_t key, Position position);
   // Call it after the last add(). Returns whether it has proved that all keys are distinct and
-  // below `rows`. It may return false for valid keys if their order is irregular.
+  // below `rows`. It may also return false for valid keys, if runs with different spacings have
+  // overlapping ranges.
   bool finish(uint32_t rows);
 
   // REQUIRES: finish() has returned true, and the key was added.

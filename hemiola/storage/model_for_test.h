@@ -27,7 +27,7 @@ struct TestTable {
   std::string name;
   std::vector<std::vector<float>> rows;  // each row's parameters, without the optimiser's state
   std::vector<std::string> names;        // of the rows; empty: they have none
-  uint32_t state_columns = 0;            // floats of optimiser state per row; in row k each is -k
+  uint32_t state_columns = 0;            // floats of optimiser state per row; all -k in row k
   std::vector<uint64_t> ids = {};        // of the rows of a sparse table; empty: it is dense
   RowOptimizer optimizer = {};
 };
@@ -178,7 +178,7 @@ inline std::string first_version(std::string manifest) {
   return manifest + "\n}\n";
 }
 
-// The text of the Error that `doing` throws.
+// Calls the function `doing`, and returns the text of the Error that it throws.
 template <class Doing>
 std::string error_message_of(Doing&& doing) {
   try {

@@ -38,11 +38,12 @@ class ModelSaver {
  public:
   static constexpr uint32_t kSteps = 3;
 
-  // `base_manifest` is the manifest, except for its list of tables. `data` describes the tables,
-  // including the names of their rows (such as words or user ids), and `tables` holds this node's
-  // rows. `known` is called on node 0 only. It writes, piece by piece, a text that is saved with
-  // the model and says what the training data contained, such as the triples of a knowledge graph
-  // (ModelReader::known()). `store` is the interface to the file system.
+  // `base_manifest` is the manifest to write, to which this class adds the list of tables. `data`
+  // describes the tables, including the names of their rows (such as words or user ids), and
+  // `tables` holds this node's rows. `known` is called on node 0 only. It passes to `write`, piece
+  // by piece, a text that is saved with the model and says what the training data contained, such
+  // as the triples of a knowledge graph (ModelReader::known()). `store` is the interface to the
+  // file system.
   using KnownText = std::function<void(const std::function<void(std::string_view)>& write)>;
   ModelSaver(std::string folder, Manifest base_manifest, JobData data, const TableSet& tables,
              KnownText known = {}, const FileStore& store = disk());
@@ -59,19 +60,20 @@ class ModelSaver {
   void set_shards(std::vector<ShardContent> shards) { contents_ = std::move(shards); }
 
   // Call this on node 0 before any node takes the first step. A node that was removed from the job
-  // in the middle of saving may still be running; after this call it can no longer change the
-  // model.
+  // in the middle of saving may still be running; this call deletes its temporary files, so that it
+  // can no longer change the model.
   void fence();
 
   // How many numbers step() returns.
   size_t length() const;
 
   // Performs step `number`. `sums` holds the summed results of the previous step, through which
-  // nodes learn of a failure.
+  // nodes learn that saving has failed on one of them.
   std::vector<double> step(uint32_t number, std::span<const double> sums);
 
-  // Call this after the last step. Node 0 then publishes the files of row names and the manifest.
-  // Throws Error if saving has failed on this node, whose files are then removed.
+  // Call this with the summed results of the last step. Node 0 then publishes the files of row
+  // names and the manifest. Throws Error if saving has failed on this node, whose files are then
+  // removed.
   void finish(std::span<const double> sums);
 
   const std::string& folder() const { return folder_; }
@@ -84,8 +86,8 @@ class ModelSaver {
   // Where the row count, size and checksum of a shard are among the numbers that step() returns.
   size_t result_index(size_t table, uint32_t node) const;
   void write_shards(std::span<double> out);
-  void record_shards(std::span<const double> sums);  // in the manifest, for all nodes
-  std::string shard_of(size_t table, uint32_t node) const;
+  void record_shards(std::span<const double> sums);  // lists all nodes' shards in the manifest
+  std::string shard_of(size_t table, uint32_t node) const;  // the shard's file name
   void remove_old_model();
   void write_texts();  // the row names, and the text from `known`
   void write_known();

@@ -47,13 +47,13 @@ class ShardContent {
   //
   // 1024 is the largest number of partitions that a table can have.
   ShardContent(const TableSpec& spec, std::vector<PartitionView> partitions);
-  // The partitions that this node owns.
+  // The same for the partitions that this node owns. `tables` has this node's part of each table.
   ShardContent(const TableSet& tables, TableId table)
       : ShardContent(tables.model_spec(table), tables.owned_partitions(table)) {}
 
   // The replicas of this node's workers, and the state of the *scheme*, which is the method by
-  // which replicas are averaged. `keep` must call a method of the StateFields visitor for each
-  // field of that state. W stands for a worker's number, and TABLE for a table's name:
+  // which replicas are averaged. `keep` lists that state: it must call a method of the StateFields
+  // visitor for each field. W stands for a worker's number, and TABLE for a table's name:
   //
   //   worker.W.TABLE    f32 [rows, row length]  the optimiser's state is at the end of a row
   //   mean.TABLE        f32 [rows, columns]     on node 0: the mean of all replicas
@@ -79,8 +79,9 @@ class ShardContent {
   uint64_t bytes() const;
 
   // For a table: the number of rows, and a checksum of their keys (an integer that a double
-  // represents exactly). If the checksums of all nodes add up to key_sum_of_all(), then almost
-  // certainly every row of a dense table is on exactly one node.
+  // represents exactly). If the checksums of all nodes add up to key_sum_of_all() for the number of
+  // rows of a dense table, then almost certainly each of its rows is on exactly one node. key_sum()
+  // must not be called after detach().
   uint32_t rows() const { return rows_; }
   double key_sum() const;
   static double key_sum_of_all(uint32_t rows);
@@ -97,7 +98,7 @@ class ShardContent {
                    Columns columns);
 
   std::vector<TensorInfo> tensors_;
-  std::vector<Feed> feeds_;
+  std::vector<Feed> feeds_;  // called in order, they produce the bytes of all tensors
   TextPairs metadata_;
   uint32_t rows_ = 0;
   std::shared_ptr<const std::vector<PartitionView>>

@@ -21,11 +21,11 @@
 
 namespace hemiola {
 
-// A stored row has the values and then the optimiser's state. The methods copy its first floats, as
-// many as fit into `row`. Not thread-safe.
+// A stored row consists of its parameter values, followed by the optimiser's state. The methods
+// copy as many of the row's first floats as fit into `row`. Not thread-safe.
 class StoredRows {
  public:
-  // REQUIRES: the checksums of the files in `folder` have been verified. Throws Error if they
+  // REQUIRES: the checksums of the files in `folder` have been verified. Throws Error if the files
   // contradict `table`, their description in the saved model.
   StoredRows(const std::string& folder, const StoredTable& table);
 
@@ -33,7 +33,7 @@ class StoredRows {
   void copy(uint32_t key, std::span<float> row) const;
 
   // These copy one row after the other to `row`, and call `visit` with the key of each. For a
-  // sparse table they throw Error if an id occurs twice or is in the wrong partition.
+  // sparse table they throw Error if a key occurs twice or is in the wrong partition.
   using Visit = std::function<void(Key)>;
   void each(std::span<float> row, const Visit& visit) const;
   // REQUIRES: the table is sparse.

@@ -22,7 +22,8 @@
 
 namespace hemiola::table {
 
-// A Call is a worker's request to the event loop. Fields marked "out" are its results.
+// A Call is a worker's request to the event loop. Fields marked "out" are its results. A call is
+// *done* when the event loop completes it, which lets the worker continue.
 struct TableCall : Call {
   enum class Operation : uint8_t {
     fetch,
@@ -39,14 +40,14 @@ struct TableCall : Call {
 
   Operation operation;
   Clock clock;                    // of the worker
-  NodeId waited_for{UINT32_MAX};  // out: the node whose message ended the wait
+  NodeId waited_for{UINT32_MAX};  // out: the node that the call waited for, for statistics
 };
 
 class DistinctKeys;
 
-// A pull may subscribe to later changes of the rows that it fetches, and their owner then has to
-// store these rows. A look-up takes only temporary copies, and so never creates a row of a sparse
-// table, which is a table that stores only the rows that have been used.
+// A pull may subscribe to later changes of the rows that it fetches, which makes their owner create
+// any of them that do not exist yet. A look-up takes only temporary copies, and so never creates a
+// row of a sparse table, which is a table that stores only the rows that have been used.
 enum class ReadKind : uint8_t { pull, lookup };
 
 // Asks for rows that the worker cannot use yet, for example because they are not cached or are too
@@ -62,11 +63,12 @@ struct FetchCall : TableCall {
   // Rows of this node that another node has *leased*, which means that it may change them without
   // reporting each update. These leases must end before the call is done.
   std::vector<Key> leased_out;
-  // Fetches from other tables, which are not posted themselves. They are handled in the same event,
-  // so that their requests to one node share a network message, and this call is done when all are.
+  // Fetches from other tables, which are not posted themselves. They are handled together with this
+  // call, so that their requests to one node share a network message, and this call is done when
+  // all are.
   std::vector<FetchCall*> companions;
-  // The list of keys as the training code passed it, in which keys may repeat. It may be null, and
-  // serves only to measure which rows the workers wait for.
+  // The list of keys as the training code passed it, in which keys may repeat. The pointer may be
+  // null. The list serves only to measure which rows the workers wait for.
   const DistinctKeys* requested = nullptr;
 
   // Out, for each of `keys`: the row, and its slot (index) in the cache. The slot is *pinned*, that
@@ -155,7 +157,7 @@ struct FlushCall : TableCall {
   std::vector<Intent> intents;  // as in IntendCall
   bool wait = false;
   uint64_t safe_point = 0;
-  uint32_t barriers_before = 0;  // the state machine's count of barriers when the call arrived
+  uint32_t barriers_before = 0;  // how many barriers were complete when the call arrived
 };
 
 }  // namespace hemiola::table

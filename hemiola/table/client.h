@@ -4,7 +4,8 @@
 // every access. A Client therefore works on the node's memory, which holds the rows that the node
 // owns and cached copies of others. It calls the node's TableStateMachine, which communicates with
 // the other nodes, only for rows that are missing or too stale (options/staleness.h), and to pass
-// on its updates. A *key* is the id of a row, and tick() ends a training step.
+// on its updates. A *key* is the id of a row. tick() ends a training step, and a worker's *clock*
+// counts its steps.
 //
 //   client.prefetch(table, keys);       // optional
 //   client.pull(table, keys, values);   // or rows(), to work in place
@@ -56,8 +57,8 @@ class Client final : public SampledRows {
 
   // Copies the rows, one after the other, to `out`, which may have room for whole rows or only for
   // their first columns. Keys may repeat, but distinct keys are cheaper. With ReadKind::lookup, the
-  // read never asks the owner to send later changes, and so never makes it store a row that it does
-  // not store yet.
+  // read takes only temporary copies and does not subscribe to later changes, so it never creates a
+  // row in a table that stores only the rows that have been used.
   void pull(TableId table, std::span<const Key> keys, std::span<float> out,
             table::ReadKind kind = table::ReadKind::pull);
   // The same with a separate destination address for each row. REQUIRES: the rows have at least
@@ -104,8 +105,8 @@ class Client final : public SampledRows {
   void release_rows();
   Latches& latches(TableId table);
   // The table as one array, if it is dense (its keys are 0 to n - 1) and has no optimizer, and if
-  // this node has always been the job's only node. Empty for a strict table (see
-  // request_safe_point()) with several workers.
+  // this node has always been the job's only node. Empty for a rotated table (see reserve_next()),
+  // and for a strict table (see request_safe_point()) with several workers.
   std::optional<Parameters::Direct> direct(TableId table) const;
 
   // A hint that this worker will use the rows while its clock is in [first, last). It returns at
@@ -159,11 +160,10 @@ class Client final : public SampledRows {
 
   // Returns an increasing number that stands for all changes of this worker so far. Once
   // safe_point() has reached it, the changes are in the backups (duplicates of the rows on other
-  // nodes) and survive the failure of a node. With `wait`, request_safe_point() blocks until then.
-  // It also waits for a round trip to the node that has this node's backups. Without backups it
-  // returns 0. In *strict* tables, which make training bitwise reproducible, updates take effect
-  // only at the end of the step, so request_safe_point() first calls tick() if there are such
-  // updates.
+  // nodes) and survive the failure of a node. With `wait`, request_safe_point() blocks until then,
+  // and also for a round trip to the node that has this node's backups. Without backups it returns
+  // 0. In *strict* tables, which make training bitwise reproducible, updates take effect only at
+  // the end of the step, so request_safe_point() first calls tick() if there are such updates.
   uint64_t request_safe_point(bool wait);
   uint64_t safe_point() const { return tables_.safe_point.load(std::memory_order_acquire); }
 
@@ -181,7 +181,7 @@ class Client final : public SampledRows {
   std::optional<Key> change_reservation(TableId table, std::span<const Key> wanted);
   // Validates the arguments, and returns the object that reads and updates the table's rows.
   table::TableAccess& access(TableId table, std::span<const Key> keys) const;
-  // The worker's clock, and the clock below which a read must see all updates.
+  // The worker's clock, and a bound: a read must see all updates made at clocks below it.
   table::ReadTime read_time(TableId table) const;
   // Waits for the requests for rows in `fetches_`, and for any further ones that they lead to.
   void finish_pulls();
@@ -192,7 +192,7 @@ class Client final : public SampledRows {
   TableSet& tables_;
   Clock clock_;
   Clock floor_;  // the clock after the last barrier; reads see all updates from below it
-  bool has_strict_updates_ = false;  // in the current clock
+  bool has_strict_updates_ = false;  // the current step has updated a strict table
   std::vector<TableStats> stats_;
   std::unique_ptr<table::CallPoster> calls_;                 // makes the calls to the state machine
   std::vector<std::unique_ptr<table::TableAccess>> access_;  // by table

@@ -13,7 +13,8 @@
 //   then overtake the pushes, so the caller must report a worker's clock only when the receivers
 //   have acknowledged its pushes (needs_push_acks()).
 //
-// Invariants: between two barriers marks only grow, and nodes are at most one barrier apart.
+// Invariants: between two barriers marks only grow, and the numbers of barriers that two nodes have
+// passed differ by at most one.
 #pragma once
 
 #include <vector>
@@ -28,7 +29,8 @@ class ClockTree {
   // `place` has this node's rank and the numbers of nodes and workers.
   static bool needs_push_acks(const Place& place) { return place.nodes > kFanOut; }
 
-  // With `only_barriers`, other nodes hear of this one only when it comes to a barrier.
+  // With `only_barriers`, this node sends a mark only when all its workers (in a tree, all workers
+  // of its subtree) are waiting at a barrier.
   ClockTree(const Place& place, Frames& frames, bool only_barriers);
 
   // A worker of this node has reached `clock`, or has come to a barrier at that clock.

@@ -18,7 +18,7 @@ struct Context {
       : tables(table_set), place(table_set.place()), frames(place) {}
 
   // Requests a timer event at this time or earlier. The request is forgotten at the next event, so
-  // a component repeats it whenever the state machine polls it for pending work.
+  // a component must repeat it each time the state machine polls that component for pending work.
   void wake_at(Instant when) { wake = std::min(wake.value_or(when), when); }
 
   TableSet& tables;  // this node's part of the tables
@@ -26,8 +26,8 @@ struct Context {
   const Place place;
   // Sends and receives the messages (frames) that are exchanged with other nodes.
   Frames frames;
-  // By rank, for the current nodes and for those that are leaving the job: a number that
-  // distinguishes the process from all others that the job has had.
+  // For each node, a number that distinguishes its process from all others that the job has had.
+  // The index is the rank. Nodes that are leaving the job come after the current nodes.
   std::vector<uint64_t> identities;
 
   Instant now;  // the time of the current event

@@ -1,5 +1,5 @@
-// Packs the messages of the distributed parameter tables into frames, and delivers them reliably
-// and in order.
+// Packs the messages of the parameter tables (matrices whose rows are distributed over the nodes)
+// into frames, and delivers them reliably and in order.
 //
 // One event of a node's event loop often produces several messages for the same receiver, such as
 // updates to two tables, a request for rows, and a report of how many steps this node's workers
@@ -80,7 +80,7 @@ class Frames {
   Streams streams_;
   Outbox* out_ = nullptr;
   std::vector<Draft> drafts_;    // by node
-  std::vector<NodeId> touched_;  // nodes that may have a draft, or may be due an acknowledgement
+  std::vector<NodeId> touched_;  // nodes that may have a draft or be owed an acknowledgement
   std::deque<ReceivedSection> received_;
 };
 

@@ -39,7 +39,7 @@ enum class Section : uint16_t {
   push,         // PushHead, records
   unsubscribe,  // keys whose copies the sender has dropped
   released,     // keys of recalled leases that the sender has ended, after sending its changes
-  credit,       // nothing: the sender has ended a step, and can take more refreshed rows
+  credit,       // nothing: the sender has ended a step, and is ready for more refreshes
 
   // From an owner
   rows,         // RowsHead, then records, or rows without keys in the order of a pull
@@ -63,7 +63,7 @@ enum class Section : uint16_t {
   partition_arrived,       // PartitionHead, to the previous owner and the partition's home
   partition_backup,        // PartitionHead, floats: for the receiver to keep as a backup
   partition_safe,          // PartitionHead, to all: this version is now on two nodes
-  partition_quiet_backup,  // as `partition_backup`, but only the sender gets `partition_safe`
+  partition_quiet_backup,  // as `partition_backup`, but `partition_safe` goes only to its sender
   partition_reservation,   // PartitionRequest, to reserve it (rotation/reservations.h)
 
   // A round trip to the node with the next rank, which keeps the sender's backups. It shows that
@@ -77,7 +77,7 @@ enum class Section : uint16_t {
   handover,     // a snapshot of a partition that changes its owner
   handed_over,  // nothing: the sender has sent all its `handover` sections
   resent,       // PushHead::number of the sender's last push: it has resent all unsafe pushes
-  replicated,   // nothing, to node 0: the sender's partitions have their backups
+  replicated,   // nothing, to node 0: all partitions that the sender owns are backed up
 };
 
 // How far the workers of a node, a subtree or the job have come. Barriers are points at which all
@@ -100,8 +100,8 @@ enum class CopyMode : uint32_t {
 
 struct PullHead {
   uint32_t request = 0;  // identifies the pull; never 0
-  // Which of the sender's caches. There is one for each worker under `bsp strict`, which is bulk
-  // synchronous training that is reproducible bit by bit.
+  // Which of the sender's caches the rows are for. There is one for each worker under the
+  // synchronisation scheme `bsp strict`, bulk synchronous training that is reproducible bit by bit.
   uint32_t cache = 0;
   CopyMode mode{};
   Clock needed;  // the answer waits until the rows have all updates of earlier clocks
@@ -133,7 +133,8 @@ struct PushStatus {
 struct PartitionRequest {
   uint32_t partition = 0;
   NodeId origin;  // the node that has made the request
-  // Who reserves the partition, or wants a copy. kNoWorker: the origin wants to own it at once.
+  // The worker that reserves the partition or wants a copy of it. It is kNoWorker if `origin` wants
+  // to own the partition at once.
   WorkerId worker;
 };
 
@@ -154,7 +155,8 @@ struct CopyRecord {
   uint32_t partition = 0;
   uint32_t rows = 0;  // how many rows the copy has
   uint64_t version = 0;
-  // A copy whose version is at least base_version needs only the changed rows to match this one.
+  // Another copy whose version is at least base_version can be brought up to this one's version by
+  // sending it only the changed rows.
   uint64_t base_version = 0;
   uint64_t is_primary = 0;  // 1: the copy was last changed by this node as its owner
 };

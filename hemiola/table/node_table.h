@@ -32,9 +32,9 @@ struct NodeTable {
   NodeTable(TableId table_id, const TableOptions& table_options, size_t cache_rows);
 
   // Whether each cached copy of a row also stores its *base*, which is its value before this node's
-  // changes. That is needed if workers change the copies themselves: when updates are simply added
-  // to rows (`adds`), or when rows may move to the nodes that use them (`moves`). Otherwise each
-  // update is sent to the row's owner at once.
+  // changes. The base is needed if workers change the copies themselves, which they do when updates
+  // are simply added to rows (adds()), or when rows may move to the nodes that use them (moves()).
+  // Otherwise each update is sent to the row's owner at once.
   static bool copies_have_bases(const TableOptions& options) {
     return RowFormat(options).adds() || options.placement.moves();
   }

@@ -16,8 +16,8 @@ namespace hemiola::table {
 // A view of records in a message or in the log that keeps sent updates for resending.
 class Records {
  public:
-  // nullopt unless `bytes` are whole records whose keys are in the table's range. `row_bytes` is
-  // the size of an encoded row, or 0 for a list of keys alone.
+  // Returns nullopt unless `bytes` are whole records whose keys are in the table's range.
+  // `row_bytes` is the size of an encoded row, or 0 for a list of keys alone.
   static std::optional<Records> read(std::span<const std::byte> bytes, const RowFormat& format,
                                      size_t row_bytes) {
     const size_t size = format.key_bytes() + row_bytes;
@@ -38,7 +38,7 @@ class Records {
   std::vector<Key> keys = {};
 };
 
-// What `reader` has not read yet.
+// Consumes and returns the bytes that `reader` has not read yet.
 inline std::span<const std::byte> rest_of(Reader& reader) {
   const size_t size = reader.left();
   return {reader.skip(size), size};

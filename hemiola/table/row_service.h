@@ -35,7 +35,7 @@ class RowService final : public TableService {
   // each has. plan() chooses the owners from them, and hand_over() moves the rows there.
   // `lost_rows` replaces rows that no node has any more, from a checkpoint or with initial values.
   // plan() returns false if an inventory is malformed, and hand_over() returns false while it has
-  // work left.
+  // work left. start() is called when all nodes have their rows.
   void write_inventory(Writer& writer) const override { Handover::write_inventory(table_, writer); }
   bool plan(std::span<const Bytes> inventories) override;
   bool hand_over(LostRows& lost_rows) override { return handover_->proceed(lost_rows); }
@@ -56,10 +56,10 @@ class RowService final : public TableService {
   // says that the workers have reached this clock by meeting at a barrier.
   void advance(Clock complete, bool at_barrier) override;
 
-  // The calls of workers. fetch() reads rows, push() applies the updates in `part`, and intend()
-  // announces rows that will be used soon (*intents*). flush() passes on changes that were made
-  // through pointers to the rows in `uses`, and expire() removes rows that have not been updated
-  // for long.
+  // The calls of workers. fetch() reads rows, push() applies a call's updates for this table
+  // (`part`), and intend() announces rows that will be used soon (*intents*). flush() passes on the
+  // changes that a worker has made directly through pointers to rows, which `uses` lists. expire()
+  // removes rows that have not been updated for a configured number of steps.
   void fetch(FetchCall& call) override;
   void push(const TableCall& call, TablePush& part) override;
   void intend(const TableCall& call, std::vector<Intent>& intents) override;
@@ -70,9 +70,10 @@ class RowService final : public TableService {
 
   // This node numbers its messages of updates, and keeps them in a log in case they must be resent.
   // flushed() returns the latest number. is_delivered() says whether the messages up to such a
-  // number count as delivered, so that a worker's new clock may be announced to other nodes. In a
-  // small job it is enough that they were sent. In a large one, their receivers must have confirmed
-  // them, because clocks are then announced through a tree of nodes (clock_tree.h).
+  // number count as delivered, so that a worker's new clock may be announced to other nodes. With
+  // at most 8 nodes (ClockTree::kFanOut) it is enough that they were sent. With more, their
+  // receivers must have confirmed them, because clocks are then announced through a tree of nodes
+  // (clock_tree.h).
   uint64_t flushed() const override { return table_.log.last_number(); }
   bool is_delivered(uint64_t flushed) const override;
   // A *commit* brings all updates so far into the backups. `urgent` says that a worker waits for
@@ -99,7 +100,8 @@ class RowService final : public TableService {
   };
 
   CacheParts& cache_of(WorkerId worker) { return *caches_[table_.cache_of(worker)]; }
-  // These two handle the messages to and from the owner of a row.
+  // The first handles another node's requests concerning rows that this node owns. The second
+  // handles what the owners of other rows send to this node.
   bool handle_as_owner(const ReceivedSection& section);
   bool handle_from_owner(const ReceivedSection& section);
   // Records that the node `author` has changed rows that this node owns, so that backups and copies
@@ -111,8 +113,8 @@ class RowService final : public TableService {
   // worker's intents (cache/intents.h) that are due at `clock`, and drops those whose range of
   // clocks is over.
   void act_on_intents(WorkerId worker, Clock clock);
-  // Prefetches rows. `mode` says whether the owner is to keep the copies fresh. The copies must
-  // have all updates of clocks below `needed`, and are wanted for `clocks` steps.
+  // Prefetches rows. `mode` says whether the owner is to send later changes of these rows. The
+  // copies must have all updates of clocks below `needed`, and are wanted for `clocks` steps.
   void prefetch_rows(CacheParts& parts, std::span<const Key> keys, CopyMode mode, Clock needed,
                      int64_t clocks);
   // These rows are no longer wanted, so their copies may be evicted.
@@ -130,9 +132,9 @@ class RowService final : public TableService {
 
   std::optional<Handover> handover_;
   bool started_ = false;
-  bool is_balanced_ = true;
+  bool is_balanced_ = true;            // the opposite of needs_rebalancing()
   bool repairs_before_start_ = false;  // workers wait until all backups are complete
-  uint32_t nodes_resending_ = 0;       // nodes whose resend_log() has not completely arrived
+  uint32_t nodes_resending_ = 0;       // how many nodes' resent updates have not all arrived yet
   // The number of the last completed *sweep*, a transfer of changed rows to the backups.
   uint64_t reported_sweep_ = 0;
   Clock last_barrier_;  // the clock at which the workers last met at a barrier

@@ -9,7 +9,7 @@
 // A *commit* makes all earlier points safe. When it begins, every table sends the updates that it
 // has buffered. It ends when these updates, and the changes to the rows that this node stores, have
 // reached the backups. Commits can be expensive, so there is a minimum time between them unless a
-// worker is waiting.
+// worker is waiting for a point to become safe.
 #pragma once
 
 #include <deque>
@@ -24,7 +24,7 @@ namespace hemiola::table {
 class SafePoints {
  public:
   // `context` gives access to the node's current time and outgoing messages. Each of the `services`
-  // runs the protocol of one table on this node.
+  // handles the reads, updates and backups of one table on this node.
   SafePoints(Context& context, std::span<const std::unique_ptr<TableService>> services)
       : context_(context), services_(services) {}
 
@@ -55,7 +55,7 @@ class SafePoints {
   // The latest point, and the latest for which a worker waits.
   uint64_t last_ = 0;
   uint64_t waited_for_ = 0;
-  uint64_t begun_ = 0;  // the last point that a commit covers
+  uint64_t begun_ = 0;  // the last point for which a commit has begun
   uint64_t safe_ = 0;   // the last point that is safe
   std::deque<Commit> commits_;
   std::optional<Instant> last_commit_;  // when the last commit began

@@ -25,10 +25,10 @@ namespace hemiola {
 class TableStateMachine : public StateMachine {
  public:
   // On the event Connected, which says that messages can be sent to all nodes, the state machine
-  // runs the recovery if necessary, which settles who owns each partition. It puts StateReady into
-  // the Outbox when workers may start. A node that is leaving also has this state machine, which
-  // then only transfers its rows to the others. `lost_rows` supplies partitions that no node has
-  // any more, from a checkpoint. The arguments must outlive this.
+  // runs the recovery if necessary, which settles who owns each partition. It puts the notice
+  // StateReady into the Outbox (see on()) when workers may start. A node that is leaving also has
+  // this state machine, which then only transfers its rows to the others. `lost_rows` supplies
+  // partitions that no node has any more, from a checkpoint. The arguments must outlive this.
   explicit TableStateMachine(TableSet& tables, RowSource* lost_rows = nullptr);
   ~TableStateMachine() override;
 
@@ -37,7 +37,7 @@ class TableStateMachine : public StateMachine {
 
   // Moves all updates that are not in the backups yet into the TableSet, which holds this node's
   // data, for the next generation. REQUIRES: the workers' Clients (their handles to the tables) are
-  // destroyed. This object gets no more events.
+  // destroyed. Afterwards this object must get no more events.
   void end_generation();
 
   // How many rows of failed nodes this node has recovered. Valid once it has reported StateReady.

@@ -46,7 +46,7 @@ class TableService {
   virtual bool needs_rebalancing() const { return false; }
   virtual void end_generation() = 0;
 
-  // Handles one section, which is the part of another node's message that concerns this table.
+  // Handles one section, which is a part of another node's message that concerns this table.
   // Returns false if it is malformed.
   virtual bool handle(const ReceivedSection& section) = 0;
   // Is called after every event, such as a message, a timer or a worker's request, and sends
@@ -59,8 +59,8 @@ class TableService {
   // These handle the requests (*calls*) of workers; see calls.h. fetch() reads rows, and intend()
   // announces rows that will be used soon. push() updates rows; `part` has the call's updates for
   // this table. flush() passes on the changes that a worker has made directly through pointers to
-  // rows; `uses` lists the rows to which it held pointers. The caller completes a fetch only after
-  // FetchCall::missing, the count of what it still waits for, has become 0.
+  // rows; `uses` lists the rows to which it held pointers. The TableStateMachine completes a fetch
+  // only after FetchCall::missing, the count of what the fetch still waits for, has become 0.
   virtual void fetch(FetchCall& call) = 0;
   virtual void push(const TableCall& call, TablePush& part) = 0;
   virtual void intend(const TableCall& call, std::vector<Intent>& intents) = 0;
@@ -74,14 +74,15 @@ class TableService {
   // wait.
   virtual std::optional<NodeId> backlog() const { return std::nullopt; }
 
-  // Returns a number that stands for the updates flushed so far. is_delivered() says whether these
-  // updates have reached the owners of their rows, or are certain to arrive before any later
-  // message that reports a worker's progress. Only then are other nodes told that the worker has
-  // reached a new clock.
+  // Returns a number that stands for the updates that this node has *flushed* so far, that is,
+  // passed on for delivery to other nodes. is_delivered() says whether these updates have reached
+  // the owners of their rows, or are certain to arrive before any later message that reports a
+  // worker's progress. Only then are other nodes told that the worker has reached a new clock.
   virtual uint64_t flushed() const = 0;
   virtual bool is_delivered(uint64_t flushed) const = 0;
 
-  // A commit brings all flushed updates into the backups (safe_points.h).
+  // A commit brings all flushed updates into the backups (safe_points.h). A node sends the changes
+  // of its rows to the backups in numbered batches, called *rounds*.
   struct Commit {
     uint64_t flushed = 0;  // stands for the updates to commit, like a result of flushed()
     uint64_t round = 0;    // the number of the round of backups that the commit waits for

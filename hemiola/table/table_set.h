@@ -1,13 +1,14 @@
-// One node's part of the distributed tables of parameters: the memory that its workers share with
-// its event loop, which handles the node's messages.
+// One node's part of the distributed tables of parameters: the memory that its workers (training
+// threads) share with its event loop, which handles the node's messages.
 //
 // A table is a matrix whose rows are grouped into *partitions*. Each partition is stored by one
 // node, its *owner*, and another node may keep a *backup* of it. Other nodes cache the rows that
 // they use.
 //
 // A TableSet lives as long as the node, through all generations (the times between two changes of
-// the membership, which is the set of nodes). Workers use it through a Client each (client.h). In
-// every generation a new TableStateMachine (state_machine.h) runs the protocol on it.
+// the membership, which is the set of nodes). Each worker uses it through its own Client
+// (client.h). In every generation a new TableStateMachine (state_machine.h) runs in the event loop
+// and exchanges rows and updates with the other nodes.
 //
 //   TableSet tables(setup, place, roster);       // when the job begins
 //   TableStateMachine first(tables);
@@ -37,7 +38,7 @@ namespace table {
 struct NodeTable;
 }
 
-// The same on all nodes and in all generations.
+// The configuration of the tables, which is the same on all nodes and in all generations.
 struct TableSetup {
   std::vector<TableOptions> tables;
   Sampling sampling = {};  // how workers draw random rows, such as negative samples
@@ -61,7 +62,8 @@ class TableSet {
 
   // Replaces the initial values of this node's rows and backups by those from `source`, such as a
   // checkpoint. All nodes must call it, with sources of equal content, before their first state
-  // machine starts. It does not call RowSource::open().
+  // machine starts. The source must be ready for reading, because load() does not call
+  // RowSource::open().
   void load(RowSource& source);
   // REQUIRES: TableStateMachine::end_generation() was called for the last generation.
   void begin_generation(const Place& place, Roster roster);
@@ -92,10 +94,10 @@ class TableSet {
   const TableSpec& model_spec(TableId model_table) const;
   TableId model_table_of(TableId table) const;
 
-  // The partitions of a table of the model that this node owns, with keys and rows as the model's
-  // table has them. After a barrier they contain all updates. Rotated partitions may be on their
-  // way between two nodes, and are then in no node's result. In other tables, no row changes its
-  // owner during a generation.
+  // This node's own partitions of a table of the model. Their keys (row ids) are those of the
+  // model's table, even if that table has been split. After a barrier they contain all updates.
+  // Rotated partitions may be on their way between two nodes, and are then in no node's result. In
+  // other tables, no row changes its owner during a generation.
   std::vector<PartitionView> owned_partitions(TableId model_table) const;
 
   // The owner's copy of a partition, or a backup. All copies of one partition have the same `id`,
@@ -111,7 +113,7 @@ class TableSet {
 
   // Any thread may call these.
   struct Memory {
-    uint64_t owned_bytes = 0;   // rows, their keys (ids), and the hash index that finds them
+    uint64_t owned_bytes = 0;   // rows, their keys, and the hash index that finds them
     uint64_t backup_bytes = 0;  // the same for backups of other nodes' partitions
     uint64_t cache_bytes = 0;   // cached rows of other nodes
   };
@@ -148,8 +150,8 @@ class TableSet {
   // earlier clocks.
   std::atomic<int32_t> slowest{0};
   // Whether there are partitions that have backups on other nodes, or that must still move to new
-  // owners. Only then does Client::request_safe_point(), which makes a worker's updates survive the
-  // failure of its node, have something to wait for.
+  // owners. Only then does a worker have to wait when it calls Client::request_safe_point() to make
+  // its updates survive the failure of its node.
   std::atomic<bool> has_backups{false};
   // Client::request_safe_point() returns increasing numbers. Once safe_point has reached one of
   // them, the changes that the worker made before that call are in the backups.
@@ -162,7 +164,7 @@ class TableSet {
 
   // Counts of the rows that this node has restored after failures since workers last ran. They are
   // reported when the workers start. If a generation ends before that, the next one must report
-  // these too.
+  // these rows too.
   RowsRecovered unreported_recovery;
 
  private:

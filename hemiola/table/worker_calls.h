@@ -4,8 +4,8 @@
 //
 // It also tells the ClockTree, which finds the job's slowest worker, the clocks of this node's
 // workers. A worker's clock, the number of steps that it has completed, is reported only when the
-// updates of these steps have been delivered to the other nodes, because other nodes conclude from
-// the clock that they have these updates.
+// updates of these steps have been delivered to the other nodes, because a node that learns of the
+// clock assumes that it has received these updates.
 #pragma once
 
 #include <deque>

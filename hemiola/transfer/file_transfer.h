@@ -42,12 +42,14 @@ class FileTransfer {
   void send(const std::string& path, const std::string& name) const;
   // Returns the content of a file of at most kFileChunk bytes.
   std::string read(const std::string& name) const;
-  // Reads up to kFileChunk bytes from `offset` on. If `waits_for_reconnect` is set, it keeps
-  // waiting, and resends the request after a broken connection. Otherwise it fails when the
-  // connection breaks, or when no answer comes for a few seconds while the set of nodes changes.
+  // Reads up to kFileChunk bytes from `offset` on. If `waits_for_reconnect` is set, it waits for
+  // the answer without a time limit, and resends the request after a broken connection. Otherwise
+  // it fails when the connection breaks, or when no answer comes for a few seconds while the set of
+  // nodes changes.
   FileAnswer read_chunk(const std::string& name, uint64_t offset, bool waits_for_reconnect) const;
 
  private:
+  // Sends a request to the server and returns its answer. Throws Error if it reports an error.
   FileAnswer ask(FileRequest request, bool waits_for_reconnect = true) const;
 
   const CallRunner run_call_;

@@ -38,8 +38,8 @@ class FileStateMachine : public StateMachine {
   // Fails the pending requests for which `which` returns true.
   template <class Which>
   void fail_requests(const Which& which, Outbox& out);
-  // True for a request to create, write or commit a file if the set of nodes is changing and
-  // there is no connection to the serving node. Such a request fails at once.
+  // True for a request to create, write or commit (make visible) a file if the set of nodes is
+  // changing and there is no connection to the serving node. Such a request fails at once.
   bool cannot_be_delivered(const AskFile& ask) const;
   // Hands received requests to the threads that wait to serve one.
   void dispatch_requests(Outbox& out);

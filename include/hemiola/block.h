@@ -54,7 +54,7 @@ class PartitionRows {
   friend class runtime::BlockLoops;
 
   float* base_ = nullptr;
-  size_t stride_ = 0;
+  size_t stride_ = 0;              // the floats from one row to the next
   std::vector<float*> scattered_;  // used if the rows are not in one array
 };
 
@@ -71,8 +71,8 @@ class Block {
   // Gives pointers to the rows of any table, prefetches rows, and draws random keys such as
   // negative samples.
   Parameters& parameters() const { return parameters_; }
-  // For a plan from Run::grid(), in which each block uses one partition of each of two tables: this
-  // block's partition of `table`, for writing.
+  // Returns this block's partition of `table`, for writing. The plan must come from Run::grid(),
+  // which makes blocks that each use one partition of each of two tables.
   PartitionRows partition(const Table& table) const;
 
   // Reports how many examples the block had, if that differs from the plan.
@@ -100,8 +100,9 @@ struct Evaluation {
   // Computes the metrics from the sums over all parts.
   std::function<std::vector<Metric>(std::span<const double> sums)> metrics;
   // Optional, for the synchronisation scheme "rotate", under which partitions of rows move between
-  // nodes: returns the number of the partition that a part reads in the table that the program has
-  // created first. The part then runs on the node that has this partition.
+  // nodes: returns the number of the partition that a part reads, as a Key. It is a partition of
+  // the first table that the program has created. The part then runs on the node that has this
+  // partition.
   std::function<Key(uint32_t part)> partition_of = {};
 };
 

@@ -26,13 +26,14 @@ inline constexpr const char* kResumeIfAny = "auto";
 
 // Deliberate disturbances, in real and in simulated runs.
 struct Faults {
-  double stall_chance = 0;                     // the probability that a step stalls
+  double stall_chance = 0;                     // the probability that a training step stalls
   double stall_seconds = 0.05;                 // how long such a step is delayed
   std::optional<uint32_t> stalling_node = {};  // if it is not set, all nodes stall
   uint32_t throwing_node = 0;                  // the node whose workers throw an exception
   uint64_t throwing_step = 0;  // the step in which they throw, counted from 1; 0: never
 
-  // These are for real runs; Simulation has `speeds` and `kills`.
+  // The following are for real runs. A simulated run uses Simulation::speeds and Simulation::kills
+  // instead.
   uint32_t slow_node = 0;    // the node that is slowed down
   double slowdown = 1;       // each of its steps takes this many times as long
   uint32_t killed_node = 0;  // the node that gets SIGKILL; not again after it has restarted
@@ -74,7 +75,7 @@ struct Simulation {
   bool checkpoints = false;
 
   // The processor time that a node needs to send or receive a message, and for each of its bytes.
-  // The default of the latter depends on Config::scheme.
+  // The default of `ns_per_byte` depends on Config::scheme.
   double seconds_per_message = 1e-6;
   std::optional<double> ns_per_byte = {};
   // The least time to pass a worker's request to its node's communication thread, or the answer

@@ -31,9 +31,11 @@ struct Description {
   // model.
   std::string kind = "user program";  // the name of the type of model
   // The program's own settings, such as hyperparameters, by name. They are stored in addition to
-  // the settings of the job.
+  // Hemiola's settings for the run.
   std::map<std::string, std::string> settings = {};
-  std::map<std::string, double> facts = {};  // numbers that predictions need, e.g. a mean
+  // Named numbers that are needed to make predictions with the saved model, such as the mean
+  // rating.
+  std::map<std::string, double> facts = {};
   // Produces known.txt, a file that is saved with the model and lists what is already known from
   // the training data, such as the items that each user has seen. The program chooses its format.
   // It calls `write` with one part of the text after the other.

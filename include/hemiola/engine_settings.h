@@ -10,7 +10,8 @@
 //   const auto settings = EngineSettings::parse({{"cluster.nodes", "4", "main.cc"},
 //                                                {"sync.scheme", "ssp(2)", "main.cc"}});
 //
-// An application with settings of its own, such as a learning rate, keeps both kinds in one list:
+// An application with settings of its own, such as a learning rate, keeps both kinds in one list.
+// Here `engine` is an EngineSettings, and `written` holds the settings that the user has written:
 //
 //   Settings all;
 //   engine.declare(all);

@@ -22,7 +22,7 @@ namespace hemiola {
 
 enum class ErrorCode : uint8_t {
   invalid_input,  // a setting, a file or an API call is wrong, so a retry will not help
-  incompatible,   // the checkpoint or saved model to resume from does not fit the job's model
+  incompatible,   // the checkpoint or saved model to resume from does not match the job's model
   interrupted,    // the job was asked to stop; the model as trained until then is saved
   diverged,       // the loss or a parameter is not a finite number
   disk_full,      // results cannot be written; a later attempt may find room
@@ -44,7 +44,7 @@ inline constexpr ErrorCode kLastErrorCode = ErrorCode::out_of_memory;
 std::string_view to_string(ErrorCode code);
 
 // The exit status of a process whose job has ended for this reason:
-//   75   machines, links or a disk have failed, so another attempt may succeed (EX_TEMPFAIL);
+//   75   computers, the network or a disk have failed, so a retry may succeed (EX_TEMPFAIL);
 //   130  the job is unfinished because somebody asked it to stop;
 //   0    only for job_over, because the job's work is complete;
 //   1    for everything else, where another attempt cannot help.

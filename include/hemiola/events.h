@@ -57,7 +57,8 @@ struct LiveState {
   uint32_t epochs = 0;     // planned; 0 if the number is not known in advance
   double epoch_share = 0;  // the finished fraction of this epoch
   // The mean over the examples that the leader's first worker thread has processed in this epoch.
-  // In training with synchronous steps (exact_steps.h), the last step's loss. 0 if there is none.
+  // If all workers sum their gradients in every step (exact_steps.h), it is the last step's loss. 0
+  // if there is none.
   double loss = 0;
   double samples_per_second = 0;  // of the whole job
   uint32_t nodes = 1;
@@ -86,7 +87,7 @@ struct EpochFinished {
 };
 
 // The training program on the leader has called Run::plot(), which adds points to the learning
-// curves in the run's performance report.
+// curves in the run's performance report (see ReportWritten).
 struct MetricsPlotted {
   std::vector<Metric> metrics;
 };
@@ -98,7 +99,7 @@ struct NodesChanged {
   // Totals since the run began.
   uint32_t nodes_lost = 0;
   uint32_t nodes_joined = 0;
-  uint32_t nodes_left = 0;  // gracefully
+  uint32_t nodes_left = 0;  // those that have left gracefully, rather than failed
 };
 
 // This process begins a long phase of input or output. The phase lasts until ActivityEnded, the
@@ -136,7 +137,7 @@ struct WaitingForDiskSpace {
 
 // Every node has spent most of the run so far waiting for messages. It is emitted at most once.
 struct CommunicationBound {
-  double share = 0;           // of the time, on the node that has waited least
+  double share = 0;           // the fraction of time spent waiting, on the node that waited least
   std::string scheme_to_try;  // a way to synchronise that sends less; empty if there is none
   std::string advice;         // for people
 };

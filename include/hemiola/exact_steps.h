@@ -83,9 +83,9 @@ enum class SumPrecision : uint8_t {
 };
 
 // The part of a model that is averaged under an averaging scheme. The program trains in `values`,
-// and the engine averages them between steps. They need not start equal in all workers. A program
-// that does not use ExactSteps declares such a model with Run::replica(), whose values must start
-// equal.
+// and the engine averages them between steps. The initial values may differ between workers. (A
+// program that does not use ExactSteps calls Run::replica() instead, which requires equal initial
+// values.)
 struct AveragedValues {
   std::span<float> values;
   // How many values at the end of `values` are not trained, such as the running variance of batch
@@ -118,15 +118,15 @@ struct ExactModel {
   // Lines "key = value" that must be equal in all workers, such as shapes, or a hash of frozen
   // parameters, which are never sent. A process whose lines differ is not admitted to the job.
   std::string identity = {};
-  std::string state_file = "state.bin";  // the file of a checkpoint that has the bytes of `save`
+  std::string state_file = "state.bin";  // the checkpoint file that stores what `save` returns
 
   AveragedValues averaged = {};  // needed if Run::averages() reports an averaging scheme
 };
 
 // What one micro-batch adds to a step.
 struct Contribution {
-  // One for each of ExactModel::tensors. It is empty if the micro-batch has not used that tensor.
-  // A local step ignores them.
+  // One for each of ExactModel::tensors. An entry is empty if the micro-batch has not used that
+  // tensor. A local step ignores all entries.
   std::vector<std::span<const float>> tensors;
   uint64_t examples = 0;
   // The weight in the mean, for example the number of tokens. If it is negative, `examples` is used
@@ -138,8 +138,8 @@ struct Contribution {
 };
 
 // The totals over all micro-batches of a step. `values` are weighted means. The totals of a local
-// step are over this worker's micro-batches; if it has had none, `values` stay those of its last
-// step.
+// step are over this worker's micro-batches; if it got none, `values` are unchanged from the
+// previous step.
 struct StepTotals {
   uint64_t examples = 0;
   double weight = 0;

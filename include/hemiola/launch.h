@@ -55,7 +55,8 @@ int launch(const Config& config, const LaunchOptions& options);
 // The supervisor starts LaunchOptions::program with two subcommands that are not meant for users.
 // The program must implement them by calling the following functions.
 //
-// `PROGRAM membership-store PATH` serves the job's membership on a Unix socket until it is killed.
+// `PROGRAM membership-store PATH` runs the membership store on the Unix socket PATH until it is
+// killed.
 [[noreturn]] void serve_membership_store(const std::string& path);
 // `PROGRAM node --exec -- COMMAND...` runs on another host, with the ssh connection from the
 // supervisor as its standard input. It runs the command, and returns an exit code that tells the
@@ -77,9 +78,9 @@ struct ControlResponse {
 };
 
 // Sends the request to the supervisor of the newest run (execution of a job) that is still running
-// in `folder`. That is either the output folder of one run, or runs/NAME, which contains those of
-// all runs of the job NAME. Returns nothing if no such run is supervised on this machine. Throws
-// Error if the supervisor does not answer.
+// in `folder`. That is either the output folder of one run, or the folder runs/NAME, which contains
+// the output folders of all runs of the job NAME. Returns nothing if no such run is supervised on
+// this machine. Throws Error if the supervisor does not answer.
 std::optional<ControlResponse> ask_running_job(const std::string& folder,
                                                const ControlRequest& request);
 
@@ -113,8 +114,9 @@ struct LaunchPlace {
 struct LaunchHints {
   std::optional<uint32_t> size;  // cluster.nodes
   std::string rendezvous;        // cluster.rendezvous, which overrides the launcher's address
-  uint16_t port = 29400;         // used if the launcher gives no port, and no job id to derive one
-  uint32_t max_nodes = 0;        // cluster.max_nodes: ranks below it may join later
+  // The port of rank 0, if the launcher gives neither a port nor a job id from which to derive one.
+  uint16_t port = 29400;
+  uint32_t max_nodes = 0;  // cluster.max_nodes: ranks below it may join later
 };
 
 // Recognises Slurm's srun, Open MPI's mpirun, PMI (MPICH, Intel MPI), torchrun, Kubeflow, SkyPilot

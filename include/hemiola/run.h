@@ -34,9 +34,9 @@
 // top and catches up with the job. When it reaches epochs() or commit(), the variables registered
 // with state() are restored, and it jumps to the current iteration. Collective operations that the
 // job has already completed return their recorded results at once. Pushes that come before such a
-// completed operation are ignored, because the tables contain them already. Other
-// variables are not restored, so everything that must outlive an iteration belongs in a table, a
-// replica() or state().
+// completed operation are ignored, because the tables contain them already. Unregistered variables
+// are not restored, so everything that must outlive an iteration belongs in a table, a replica() or
+// state().
 //
 // Thread safety: a Run belongs to one thread. Calls throw Error when the job has ended.
 #pragma once
@@ -74,7 +74,7 @@ class Worker;
 
 // The outcome of a job that has done all its work.
 struct Result {
-  double seconds = 0;  // of training
+  double seconds = 0;  // the duration of training
   uint32_t nodes_lost = 0, nodes_joined = 0;
   std::string folder = {};  // where the run has written its model and metrics
   // False in a replacement process that came too late: the others had finished the job without it.
@@ -87,26 +87,26 @@ class Run {
   explicit Run(runtime::Worker& worker);
   Run(runtime::Worker& worker, std::unique_ptr<runtime::RealNode> node);
   Run(const Run&) = delete;
-  // Destroying the Run of join() before finish() fails the job on all nodes.
+  // If this Run comes from join(), destroying it before finish() fails the job on all nodes.
   ~Run();
 
   // Declarations. All workers make the same ones, before any other call.
 
   Table table(const std::string& name, const TableShape& shape);
-  // Takes the engine's own description of a table. `details` can name the rows, and assign ranges
-  // of them to partitions (groups of rows).
+  // Takes the engine's own description of a table. `details` can give the rows names, such as words
+  // or user ids, and assign ranges of them to partitions (groups of rows).
   Table table(TableSpec spec, TableDetails details = {});
-  // Registers `values` as this worker's copy of a dense model. The program computes in it, and
-  // step() averages it with the other workers' copies when the scheme says so. After a collective
-  // operation all copies are their exact mean. It must start equal in all workers, and its memory
-  // must stay valid until finish().
+  // Registers `values` as a *replica*, this worker's copy of a dense model. The program computes in
+  // it, and step() averages it with the other workers' copies when the scheme says so. After a
+  // collective operation all copies are their exact mean. `values` must start equal in all workers,
+  // and its memory must stay valid until finish().
   //
   // The schemes that average replicas, such as local SGD and gossip, work directly on this memory
   // while the program is in a call to Hemiola. If the program has replicas, such a scheme averages
-  // only those. The program's tables stay on the parameter server and use the scheme "async", in
-  // which workers do not wait for each other. The last `statistics` values are not trained (an
-  // example is the running variance of batch normalisation), and these schemes average them only in
-  // collective operations.
+  // only those. The program's tables stay distributed over the nodes, as in a parameter server, and
+  // use the scheme "async", in which workers do not wait for each other. The last `statistics`
+  // values are not trained (an example is the running variance of batch normalisation), and these
+  // schemes average them only in collective operations.
   //
   // The averaging scheme "merge" is an exception to the previous paragraph. Under it, each node
   // trains one copy of all tables and replicas, and the nodes combine their changes.
@@ -119,8 +119,8 @@ class Run {
   // there are none.
   KeySampler sampler(const Table& table, std::vector<float> weights = {});
   KeySampler sampler(SamplerSpec spec);  // the same for a range of a table's keys
-  // Registers maintenance on the tables, which runs while nobody trains. `when` selects the
-  // moments; for example, `start` is whenever training starts or resumes, or the membership has
+  // Registers a *hook*: maintenance on the tables, which runs while nobody trains. `when` selects
+  // the moments; for example, `start` is whenever training starts or resumes, or the membership has
   // changed. Each time, every worker calls `action` once per round, for `rounds` rounds. A barrier
   // follows each round, so a round sees what all workers have written in the one before. The
   // `Parameters` argument gives zero-copy access to the tables. For example, a topic model rebuilds
@@ -149,11 +149,12 @@ class Run {
   void state(const std::string& name, std::function<std::string()> save,
              std::function<void(std::string_view)> load);
 
-  // The calls of Table for several tables at once. Their requests to a node travel together, so a
-  // pull waits for one round trip and not for one per table. No table may occur twice, and the
-  // results are in the order of the tables. If any element of `parts` is invalid, push() pushes
-  // nothing. lookup() is like pull(), but never creates a row for an unknown key. prefetch() is a
-  // hint that the rows will be pulled in `steps` steps.
+  // These do what the methods of Table with the same names do, but for several tables at once.
+  // Their requests to a node travel together, so a pull waits for one round trip and not for one
+  // per table. No table may occur twice, and the results are in the order of the tables. If any
+  // element of `parts` is invalid, push() pushes nothing. lookup() is like pull(), but never
+  // creates a row for an unknown key. prefetch() is a hint that the rows will be pulled in `steps`
+  // steps.
   //
   //   const std::vector<Pulled> rows = run.pull({{users, user_ids}, {items, item_ids}});
   //   run.push({{users, user_ids, user_gradients}, {items, item_ids, item_gradients}});
@@ -243,7 +244,7 @@ class Run {
   // Writes a checkpoint now, in addition to the periodic ones (the setting checkpoint.every).
   void checkpoint();
   // Saves the tables as the run's model now, in place of an earlier one. finish() then keeps this
-  // model, so calling it after each improvement keeps the best. If the disk fails, training
+  // model, so calling it after each improvement keeps the best. If writing fails, training
   // continues, and finish() saves the final model instead.
   void save();
   // Waits for all workers, checks that the model is finite, and saves it together with
@@ -251,14 +252,15 @@ class Run {
   Result finish();
   // Ends this worker's part in the job with a failure, and tells the other nodes what `error` says.
   // An Error fails the whole job. After any other exception only this node leaves, if the others
-  // can continue. It is for the Run of join(), because run() does this when `work` throws.
+  // can continue. Only a program that uses join() needs to call this, because run() does the same
+  // when `work` throws.
   void fail(const std::exception& error);
 
   // Reporting.
 
   // Adds metrics to the record (the list of results) of the current epoch; the name "loss" sets its
-  // training loss. All workers must log the same. After the last epoch this adds to the result in
-  // summary.json, and in a program without epochs() each call makes a record of its own.
+  // training loss. All workers must log the same values. After the last epoch this adds to the
+  // result in summary.json, and in a program without epochs() each call makes a record of its own.
   void log(const std::vector<Metric>& metrics);
   // Adds points to the learning curves in the run's report, and to nothing else. It may be called
   // at any time, even in every step, and by any of the workers. Only the values of the worker for
@@ -317,13 +319,14 @@ struct Preparation {
   std::shared_ptr<EventStream> events;  // as Run::events()
   bool first_node = true;               // this is node 0, and not a process that joins later
   bool on_one_machine = false;  // the job has several nodes, and all of them run on this machine
-  uint64_t memory_bytes = 0;    // that this node may use
+  uint64_t memory_bytes = 0;    // the memory that this node may use
 };
 
 // A training program in two phases, for run() and simulate().
 struct Program {
   // Optional: runs once in each process before its workers start, for example to read the data. If
-  // the job ends meanwhile nobody waits for it, so it must own everything that it uses.
+  // the job ends meanwhile, run() returns without waiting for this function, which must therefore
+  // own everything that it uses.
   std::function<void(const Preparation&)> prepare;
   std::function<void(Run&)> work;
   // Optional: is called after `prepare`, and may return settings with a different scheme or other

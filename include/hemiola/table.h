@@ -16,10 +16,11 @@
 //   Table users = run.table("users", {.dim = 64, .init = normal(0.1), .optimizer = adagrad(0.05)});
 //   users.push(ids, gradients);
 //
-// This is the copying level of the API: the program works on copies of rows. Its calls are never
-// aborted. When a node fails, leaves or joins, they wait until the job has agreed on the new set of
-// nodes, and then continue. The alternative is the zero-copy level, Run::for_each_block(), which
-// gives pointers to the rows in the memory of the engine (this library).
+// This is the copying level of the API: the program works on copies of rows. When a node fails,
+// leaves or joins, the calls of this level are not aborted. They wait until the job has agreed on
+// the new set of nodes, and then continue. The alternative is the zero-copy level,
+// Run::for_each_block(), which gives pointers to the rows in the memory of the engine (this
+// library).
 //
 // A *block* is a part of the training data that is assigned to one worker. A *collective operation*
 // is a call that all workers make in the same order, such as a barrier or a loop over blocks. The
@@ -47,7 +48,7 @@ class RowCopies;
 // The initial values of a table's rows. The default is zeros. Random values depend only on the
 // job's seed, the table and the row, so every node computes the same ones.
 struct Init {
-  Initialiser rule = {};  // which of the four functions below has made this, and its numbers
+  Initialiser rule = {};  // which of the four functions below has made this, and its arguments
   std::shared_ptr<const std::vector<float>> values = {};  // the argument of values(), or null
 };
 Init constant(double value);
@@ -56,17 +57,17 @@ Init normal(double deviation);
 // All rows, one after the other. Every worker must give the same values.
 Init values(std::vector<float> row_after_row);
 
-// Sparse tables and tables with an optimizer cannot have partitions. Such tables also need a scheme
-// of the parameter-server kind, and not one that averages each worker's own copy (replica) of the
-// model. The default schemes are suitable.
+// Sparse tables and tables with an optimizer cannot have `partitions` (see below). Such tables also
+// need a scheme of the parameter-server kind, and not one that averages each worker's own copy
+// (replica) of the model. The default schemes are suitable.
 struct TableShape {
   // The keys are 0 to rows - 1. With 0 the table is sparse, and any 64-bit number is a key.
   uint64_t rows = 0;
   uint64_t dim = 1;  // parameters in a row
   Init init = {};
   // How a push changes a row: sgd(), adagrad(), rowwise_adagrad() or adam() of
-  // core/row_optimizer.h. By default it is added. The optimizer's state is hidden from the program,
-  // and is part of checkpoints.
+  // core/row_optimizer.h. By default the pushed values are added to the row. The optimizer's state
+  // is hidden from the program, and is part of checkpoints.
   RowOptimizer optimizer = {};
   // Further floats at the end of each row, for a program that applies an optimizer itself. They
   // start as zeros and are part of checkpoints, but schemes that average replicas do not average
@@ -77,15 +78,16 @@ struct TableShape {
   // in partition `r % partitions`, at index `r / partitions`. Under the scheme "rotate" whole
   // partitions move to the node that needs them next.
   uint32_t partitions = 0;
-  // Makes every push count exactly once, as tables of counts need. When a node fails in the middle
-  // of a block, some of its pushes may have arrived, and the block is repeated. An exact table
-  // skips the pushes that it already has. This requires that a block pushes the same keys in the
-  // same order each time, and costs two floats in each row for each worker of the job.
+  // Makes every push count exactly once, as is needed when the rows hold counters. When a node
+  // fails in the middle of a block, some of its pushes may have arrived, and the block is repeated.
+  // An exact table skips the pushes that it already has. This requires that a block pushes the same
+  // keys in the same order each time, and costs two floats in each row for each worker of the job.
   bool exact = false;
 
   // The next two members limit the growth of a sparse table. A table with such a limit cannot be
-  // `exact`, have `state_dim`, be changed in place, or be used with a strict scheme (one that makes
-  // runs reproducible bit for bit). Its placement is always "static".
+  // `exact`, have `state_dim`, be changed with Table::edit(), or be used with the scheme
+  // "bsp strict" (bulk synchronous parallel that is reproducible bit for bit). The placement of
+  // such a table is always "static".
 
   // A key gets a stored row only when it has been pushed to this many times, by all workers
   // together. The number is from 1 to 255. Earlier pushes are dropped, and the key reads as its
@@ -93,11 +95,11 @@ struct TableShape {
   // have no backup on another node, so a key may need more pushes if it is very rare, or after the
   // set of nodes has changed or the job has resumed from a checkpoint.
   uint64_t admit_after = 1;
-  // A row that no push has changed for at least so many steps is removed, and its key is treated as
-  // new. With 0 rows stay. Between two collective operations, the job's count of steps grows by the
-  // largest number of steps that any one worker has taken. Rows are removed only in collective
-  // operations, so an endless stream of data must be cut into a series of loops over blocks. If
-  // these loops are much shorter than `expire_after`, a row is gone at most about
+  // A row that no push has changed for at least this many training steps is removed, and its key is
+  // treated as new. With 0 rows stay. Between two collective operations, the job's count of steps
+  // grows by the largest number of steps that any one worker has taken. Rows are removed only in
+  // collective operations, so an endless stream of data must be cut into a series of loops over
+  // blocks. If these loops are much shorter than `expire_after`, a row is gone at most about
   // 1.5 * expire_after steps after its last push.
   uint64_t expire_after = 0;
 };
@@ -160,17 +162,16 @@ class Table {
   // The same into the program's own array, which gets a row for each key, one after the other.
   void pull_into(const Keys& keys, std::span<float> rows) const;
   // Like pull(), but it never makes a sparse table store a row, so it is meant for evaluation on
-  // unknown ids. pull() and prefetch() do store the row if the scheme or placement lets a node
-  // cache it for later steps.
+  // unknown ids. pull() and prefetch() do create a missing row if the scheme or placement lets a
+  // node cache rows for later steps.
   Pulled lookup(const Keys& keys) const;
   // Adds `updates` to the rows, one row after the other. Keys may repeat. If the table has an
   // optimizer, `updates` are gradients of `dim` floats, and each row takes one step with the sum of
   // its gradients.
   void push(const Keys& keys, std::span<const float> updates) const;
   void push(const Keys& keys, std::initializer_list<float> updates) const;
-  // Changes the optimizer's learning rate for the later pushes of this worker. Like a variable that
-  // is registered with Run::state(), the rate is restored in a process that resumes from a
-  // checkpoint or replaces a failed one.
+  // Changes the optimizer's learning rate for the later pushes of this worker. The rate is restored
+  // in a process that resumes from a checkpoint or replaces a failed one.
   void set_learning_rate(double rate) const;
   // Returns rows that may be changed in place. The changes are pushed at the latest by the next
   // Run::step(), which ends a training step, or the next collective operation. Exact tables and

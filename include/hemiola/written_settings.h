@@ -50,7 +50,8 @@ class WrittenSettings {
   std::vector<WrittenSetting> entries_;
 };
 
-// Throws Error, which suggests the most similar of the `known` keys.
+// Throws Error for an entry whose key does not exist. The message suggests the most similar of the
+// `known` keys.
 [[noreturn]] void refuse_unknown_key(const WrittenSetting& entry,
                                      std::span<const std::string_view> known);
 // Throws Error for an entry that has no effect. `condition` says which value another setting would

@@ -4,8 +4,8 @@
 //
 // Every call of the engine releases the GIL, because it may wait for other nodes, and the functions
 // that the engine calls back take it again. A Python exception in such a function crosses the
-// engine as a plain C++ exception, which the engine may handle like any other. The original is kept
-// here, and is raised when the call returns.
+// engine as a plain C++ exception, which the engine may handle like any other. PythonWorker keeps
+// the Python exception, which is raised when the call returns.
 //
 // Python decides when its objects die, but the engine's loops (the ranges that Run::epochs() and
 // similar methods return) must be destroyed before their Run. So PythonWorker owns all of them, and
@@ -75,8 +75,8 @@ class PythonArray : private PythonBuffer {
   }
 };
 
-// The engine's objects. NumPy arrays that view the engine's memory share the ownership of this
-// struct.
+// The objects that the engine has created for this worker. NumPy arrays that view the engine's
+// memory share the ownership of this struct.
 struct JoinedRun {
   explicit JoinedRun(const Config& config) : run(join(config)) {}
 
@@ -86,7 +86,7 @@ struct JoinedRun {
   std::map<uint64_t, std::function<std::optional<uint64_t>()>> loops;  // the open ones, by number
 };
 
-// Thread safety: all methods need the GIL, and one thread at a time may be in a call.
+// Thread safety: all methods need the GIL, and one thread at a time may be in a call of the engine.
 class PythonWorker {
  public:
   // Joins the job. `fetch_checkpoint` is None, or a function without arguments that copies the
@@ -119,7 +119,9 @@ class PythonWorker {
     call([&](Run& run) { return work(run), true; });
   }
 
-  // Opens the loop that `make` returns, and returns its number. `value_of` converts its values.
+  // Creates a loop by calling `make` with the Run, and returns the loop's number. The loop is
+  // *open* until leave(). `value_of` converts each of its values to the integer that next()
+  // returns.
   template <class Make, class ValueOf>
   uint64_t open_loop(const Make& make, ValueOf value_of) {
     return call([&](Run& run) {
@@ -166,7 +168,7 @@ class PythonWorker {
   void declare_exact_steps(ExactModel model, nb::object save, nb::object load, nb::object hash);
   // The handle for these steps. Throws Error if they were not declared.
   ExactSteps& exact();
-  // REQUIRES: a call is in progress.
+  // REQUIRES: a call of the engine is in progress.
   std::vector<Table>& tables() { return joined_->tables; }
   std::vector<KeySampler>& samplers() { return joined_->samplers; }
   // An array that views the engine's memory holds this pointer to keep that memory alive.
@@ -215,7 +217,7 @@ class PythonWorker {
   void raise_callback_failure();
   void leave_all_loops();
 
-  std::list<nb::object> kept_;  // keeps the objects of such handles alive
+  std::list<nb::object> kept_;  // keeps alive the objects that were passed to keep()
   std::list<PythonArray<float>> replicas_;
   // The buffers that the `save` of declare_exact_steps() has returned, until the current call ends.
   std::list<PythonBuffer> saved_parts_;

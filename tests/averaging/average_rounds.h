@@ -17,11 +17,12 @@ using Vectors = std::vector<std::vector<double>>;  // the parameters of each wor
 
 class RoundsRecorder {
  public:
-  // Watches the whole trial (one simulated job), and must outlive it.
+  // Sets `trial.after_event` so as to observe the trial (one simulated job). The recorder must
+  // exist until that job has been run.
   explicit RoundsRecorder(Trial& trial);
 
-  // Called after every event of the simulator, such as the delivery of a message. The argument has
-  // each node's instance of the averaging protocol.
+  // A test may set this callback, which is called after every event of the simulator, such as the
+  // delivery of a message. The argument has each node's instance of the averaging protocol.
   std::function<void(const std::vector<const NeighbourRounds*>&)> on_event;
 
   // The records, by round and then by worker. A MixRecord has the neighbours with which the worker
@@ -37,7 +38,8 @@ class RoundsRecorder {
   // A *cycle* is a sequence of rounds that uses every edge of tree(), a spanning tree of graph().
   // Returns the rounds at which cycles begin. The last of these cycles is not finished.
   std::vector<uint32_t> cycles() const;
-  // The edges used in a round. Fails the test if the records at an edge's two ends disagree.
+  // The edges whose two workers averaged with each other in a round. Fails the test if the records
+  // at an edge's two ends disagree.
   std::vector<Edge> used(uint32_t round) const;
   // Returns `values` after averaging them as the records of this round say.
   Vectors mixed(const Vectors& values, uint32_t round) const;

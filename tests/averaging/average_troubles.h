@@ -26,7 +26,8 @@ void drop_links(Trial& trial, Random& random);
 // each epoch, the mean of all replicas must equal the sum of these numbers divided by the number of
 // workers. Returns the largest relative error of that mean, or 1e9 if the run does not end. The
 // error is relative to the sum of the numbers' absolute values, divided by the number of workers.
-// `result_out`, unless it is null, receives the run's result.
+// `result_out`, unless it is null, receives what the simulation has recorded, such as the final
+// replicas.
 double drift_of_the_mean(Trial& trial, Result* result_out = nullptr);
 
 // The largest distance, in any one value, of the replicas from the mean of their initial values
@@ -66,6 +67,7 @@ class ManualTwoNodeJob {
   Sends handle_event(uint32_t n, Event event);  // lets node n handle the event
 
   std::vector<std::unique_ptr<ReplicaSet>> sets_;  // each node's replica
+  // Each node's state machine for the averaging protocol.
   std::vector<std::unique_ptr<AverageStateMachine>> machines_;
   StepCall calls_[2];  // the request by which each worker tells its node that a step has ended
 };

@@ -40,7 +40,8 @@ struct Trial {
   uint32_t workers_per_node = 1;
   AverageOptions options;  // the scheme and its settings
   // The matrices of which a replica consists. Together they must have `floats` numbers, and their
-  // rows must need no padding. If this is empty, a replica is a single matrix.
+  // rows must have a length that the engine does not pad for alignment. If this is empty, a replica
+  // is a single matrix.
   std::vector<TableSpec> tables;
   uint32_t floats = 33;  // the length of a replica
   uint32_t passes = 1;   // like epochs
@@ -65,7 +66,8 @@ struct Trial {
   // get, and in Result::after_means.
   uint32_t statistics = 0;
   // Sets the initial values of a borrowed replica. Such replicas take their first mean before any
-  // step. If this is empty, all are zeros, and the engine is told that they are equal.
+  // step. If this is empty, all values are zero, and the engine is told that the replicas are
+  // equal.
   std::function<void(WorkerId, std::span<float>)> initialise;
   // A worker whose borrowed replica does not count in the first mean, as if it had just joined.
   WorkerId worker_without_model = kNoWorker;
@@ -108,7 +110,7 @@ struct Result {
   std::vector<DelayHistogram> delays;
   // The number of averaging rounds, summed over all nodes. The key says why a round stopped waiting
   // for more workers, such as "all that had work left were ready". A worker is *ready* when it has
-  // finished its steps and waits to average.
+  // finished computing and waits to average.
   std::map<std::string, uint64_t> reasons;
   uint64_t bytes_sent = 0, messages = 0;
   // In bytes. `max_in_flight` is the peak on any one connection, and is meaningful only without
@@ -119,9 +121,9 @@ struct Result {
   std::vector<std::vector<std::vector<float>>> after_means;
   std::vector<Checkpoint> checkpoints;  // by node; not filled in if replicas are borrowed
 
-  // The mean of element `at` over all workers' replicas.
+  // The mean of element `at` over all workers' final replicas.
   double mean(size_t at) const;
-  // The largest difference between any worker's numbers and `wanted`.
+  // The largest difference between an element of any final replica and that element of `wanted`.
   double max_distance_from(std::span<const double> wanted) const;
 };
 

@@ -1,14 +1,14 @@
-// A small training program that records what it sees, for the tests of this folder. It uses *exact
-// steps*: synchronous steps whose result does not depend on which nodes computed them. If the job
-// uses an averaging scheme, such as local SGD or gossip, the program takes *local steps* instead,
-// in which each node trains its own copy of the model. It then records only what must be equal on
-// all nodes.
+// A small training program that records its own state and results as it runs, for the tests of this
+// folder. It uses *exact steps*: synchronous steps whose result does not depend on which nodes
+// computed them. If the job uses an averaging scheme, such as local SGD or gossip, the program
+// takes *local steps* instead, in which each node trains its own copy of the model. It then records
+// only what must be equal on all nodes.
 //
 // The program deliberately does the difficult things that users' programs do: its state changes at
 // the start and the end of each epoch, a tensor is used only now and then, one step has huge
-// gradients, it evaluates in the middle of an epoch, one of its collective operations is
-// conditional on a variable that is saved in checkpoints, and it leaves its last loop of steps with
-// `break`.
+// gradients, it evaluates in the middle of an epoch, whether it calls one of its collective
+// operations depends on a variable that is saved in checkpoints, and it leaves its last loop of
+// steps with `break`.
 #pragma once
 
 #include <cstdint>

@@ -1,10 +1,11 @@
 // Two training programs for the *swarm* test, which simulates many training jobs (*trials*) whose
 // settings and faults are drawn from a seed. Both use the part of Hemiola's API that copies
 // parameters instead of giving pointers to them: pull() and push() on the rows of a parameter
-// table, or a replica of the model in the program's own array. They train within the loops epochs()
-// and blocks(); a *block* is a part of the training data that one worker processes.
+// table, or a replica of the model in the program's own array. They train within that API's loops,
+// epochs() and blocks(); a *block* is a part of the training data that one worker processes.
 //
-// Both programs report two kinds of error to the Watch, which checks the job's invariants:
+// Both programs report two kinds of error to the Watch, the test's object that checks the job's
+// invariants:
 //
 // - Their count of the examples trained on so far, which Hemiola must restore in a restarted
 //   process, is wrong at the start of an epoch.
@@ -31,10 +32,10 @@ struct ProgramContext {
 };
 
 // Adds 1 to rows of a table instead of learning, and records each addition in `ledger`
-// (swarm_count.h). If the trial has a table that promises to apply every push exactly once, it also
-// checks that promise, until a failure has destroyed rows or this process is no longer part of the
-// job. `hooks` are the test's callbacks, and hooks.trusts_rows() returns false from then on. `run`
-// is the worker's handle on Hemiola's API.
+// (swarm_count.h). If the trial has a table that promises to apply every push exactly once, the
+// program also checks that promise, until a failure has destroyed rows or this process is no longer
+// part of the job. `hooks` are the test's callbacks, and hooks.trusts_rows() returns false from
+// then on. `run` is the worker's handle on Hemiola's API.
 void count_by_copying(Run& run, const ProgramContext& context, Ledger& ledger,
                       const CountHooks& hooks);
 

@@ -2,7 +2,7 @@
 // simulated training jobs under random faults. Its parameters are one matrix (table) whose rows are
 // distributed over the nodes. A row has a cell for each process that ever works on the job,
 // including those that replace failed ones. In each step a process adds 1 to its own cell of some
-// rows. So each cell shows how many updates by which process have arrived. Whenever all workers
+// rows. So each cell shows how many updates of its process the row contains. Whenever all workers
 // stop training to evaluate the model, the cells are compared with a Ledger of the updates that
 // were made.
 #pragma once
@@ -69,8 +69,8 @@ struct CountHooks {
   std::function<bool()> trusts_rows;
 };
 
-// Makes the counting task. REQUIRES: the arguments outlive the task. If `ledger` is null, the task
-// can describe its table and how its data are divided, but must not train.
+// Makes the counting task. REQUIRES: `ledger` outlives the task. If `ledger` is null, the task can
+// describe its table and how its data are divided, but must not train.
 std::unique_ptr<Task> count_task(Ledger* ledger, CountHooks hooks);
 
 }  // namespace hemiola::swarm

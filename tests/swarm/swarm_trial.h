@@ -29,8 +29,7 @@ struct Trial {
   // allows it, and the other models do not support it.
   bool copying = false;
   std::string scheme = "bsp";  // how workers synchronise; "bsp" is bulk synchronous parallel
-  // How rows are cached and moved between nodes. Under "static" each stays with the node that owns
-  // it.
+  // How rows are cached and moved between nodes. Under "static" rows do not move.
   std::string placement = "static";
   std::string topology;           // who averages with whom; empty: the scheme's default
   std::string compress = "none";  // how the values that nodes exchange are compressed
@@ -56,11 +55,11 @@ struct Trial {
   // background (see has_large_tables()).
   uint32_t kills_during_migration = 0;
   // At this time all nodes are killed in quick succession and restarted, so no process has the
-  // job's state. Later the membership store (the service that records the job's nodes) loses its
-  // record, which allows the job to be started again.
+  // job's state. Later the membership store (the service that holds the membership) loses its data,
+  // which allows the job to be started again.
   std::optional<Instant> all_fail_at;
   uint32_t throwing_node = 0;  // its workers throw an exception
-  uint64_t throwing_step = 0;  // in this step; 0: never
+  uint64_t throwing_step = 0;  // in this training step; 0: never
   // A node that was killed, was removed from the job or has left is restarted after a random delay
   // of one to two times this. With 0 it is never restarted.
   Duration restart_delay = seconds(1);
@@ -74,17 +73,17 @@ struct Trial {
   // ordinary one.
   bool omits_exact = false;
   bool verbose = false;  // prints the nodes' log to standard output
-  bool traced = false;   // prints each event to standard error
+  bool traced = false;   // prints each simulator event to standard error
 
-  // Removes all faults.
+  // Removes all faults except kills_during_migration.
   void remove_faults();
-  // Sets `copying` and a suitable model, unless the placement is "rotate", under which whole groups
-  // of rows travel from node to node.
+  // Sets `copying`, and sets the model "regression" in a trial that is not counting. Does nothing
+  // if the placement is "rotate", under which whole groups of rows travel from node to node.
   void use_copying_level();
   void rotate();  // sets the placement "rotate", and the other fields to suit it
 
-  // Whether the size from which tables count as large is lowered, so that its tables' rows are
-  // copied between nodes in the background while training continues.
+  // The rows of a large table are copied between nodes in the background while training continues.
+  // Returns whether this trial lowers the size threshold so that its tables count as large.
   bool has_large_tables() const { return seed % 2 == 1; }
   bool has_many_nodes() const { return nodes > 16; }
   // The factor on the amount of data, which makes a job of many nodes last as long as a small one.
@@ -94,8 +93,8 @@ struct Trial {
   bool averages() const;  // whether workers average their own models and share no tables
 };
 
-// Decides at random whether the trial uses the copying level, and changes none of its other random
-// choices.
+// Decides at random whether the trial uses the copying level, without affecting what the seed gives
+// for the trial's other random choices.
 void draw_api_level(Trial& trial);
 // Draws a trial of any kind. For one seed in five it is a counting trial, whose model is "counts".
 // It has `nodes` nodes, or 2 to 5 if `nodes` is 0.

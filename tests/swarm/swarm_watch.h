@@ -28,7 +28,7 @@ struct WatchedProcess {
   NodeId node;
   uint64_t instance = 0;     // numbers all processes of the job, from 1
   Membership membership;     // latest membership that it knows
-  bool started = false;      // its workers have run
+  bool started = false;      // its workers have run (it "has trained")
   Generation started_under;  // the latest generation in which its workers have run
   // The process has joined a running job and has not received the model yet. If the training code
   // keeps the model in its own memory, the workers run before the model arrives, so `started` does
@@ -98,9 +98,9 @@ class Watch {
   void block_reported(const WatchedProcess& process, uint32_t pass, const BlockDone& done);
   void block_assigned(const WatchedProcess& process, uint32_t pass, uint32_t block);
 
-  // Called by training code that loops over Run::blocks() and works on its own copies of the
-  // parameters. A membership change never aborts a block of such code, so a block counts as done
-  // once it begins. `epoch` serves as the number of the pass.
+  // Called by training code that gets its blocks from the public API's Run::blocks() and works on
+  // its own copies of the parameters. A membership change never aborts a block of such code, so a
+  // block counts as done once it begins. `epoch` serves as the number of the pass.
   void block_begun(const WatchedProcess& process, uint32_t epoch, uint32_t block);
   // Receives the events of all processes, and checks those that end an epoch or the job.
   void on_event(const RunEvent& event);

@@ -43,7 +43,8 @@ class NumberedClient {
   Client* operator->() { return &client_; }
   const Client* operator->() const { return &client_; }
 
-  // Rows may be changed in place only if the table has no optimizer; adds() is then true.
+  // Rows may be changed in place only if the table has no optimizer. adds() tests for that: it says
+  // that updates are simply added to the rows.
   bool writes_in_place(TableId table) { return spec(table).optimizer.adds(); }
 
   // Copies the rows to `out`.
@@ -60,7 +61,8 @@ class NumberedClient {
   float* row(TableId table, Key number) {
     return client_.row(table, key_of(spec(table), number.value));
   }
-  // Announces that the worker will use these rows in the steps [first, last).
+  // Announces that the worker will use these rows in the steps [first, last). A Clock is a worker's
+  // count of its steps.
   void intend(TableId table, Numbers numbers, Clock first, Clock last) {
     client_.intend(table, keys(table, numbers), first, last);
   }

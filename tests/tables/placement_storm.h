@@ -2,8 +2,8 @@
 // over the nodes). Workers read and update rows both by copying them and through pointers. A
 // *clock* is one step of a worker. Workers also announce *intents*, which are hints that they will
 // use certain rows during a range of clocks; some of these hints are deliberately wrong. In every
-// read they check the invariants that must hold under any *placement*, the policy for which nodes
-// hold a row.
+// read the workers check the invariants that must hold under any *placement*, the policy for which
+// nodes hold a row.
 //
 // The invariants come from the stress tests of Renz-Wieland et al., "Good Intentions". (a) Values
 // agree with the updates made, even while rows move between nodes. (b) Values that only grow are
@@ -67,7 +67,7 @@ struct Storm {
 
 // Counters that all workers share. `added` holds what workers have added, by key and cell, and is
 // updated just before the row is. That needs all workers in one process, as in a simulated job, so
-// it is empty with real processes.
+// `added` is empty with real processes.
 struct Ledger {
   std::vector<float> added;
   uint64_t reads = 0;    // rows checked

@@ -53,8 +53,8 @@ struct Outcome {
 // These derive a job for the oracle (Plan) and the options of the simulator from a seed.
 // random_plan() has a few nodes, tables with the keys 0 to n - 1, and a large cache for other
 // nodes' rows. varied_plan() is the same job with further options varied by the seed, such as a
-// tiny cache or scattered keys, and with a `placement`, the policy for moving or replicating rows.
-// Under "static" each row stays on the node that owns it.
+// tiny cache or non-consecutive keys, and with a `placement`, the policy for moving or replicating
+// rows. Under "static" each row stays on the node that owns it.
 Plan random_plan(uint64_t seed, const std::string& scheme);
 Plan varied_plan(uint64_t seed, const std::string& scheme, const std::string& placement = "static");
 sim::WorldOptions random_world(uint64_t seed, uint32_t nodes);

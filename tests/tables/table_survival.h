@@ -42,7 +42,7 @@ struct Scenario {
   bool pauses_copying = false;
   // Updates that a node's workers made at least this long before it failed must survive.
   Duration lag = seconds(1e6);
-  TableOptions table;  // make_setup() fills in its shape
+  TableOptions table;  // make_setup() fills in the table's shape
   // Further options of the table. `copies` is the number of nodes that store each row.
   oracle::Variation variation = {.copies = 2};
 
@@ -117,7 +117,8 @@ class SimulatedCluster {
     return static_cast<uint32_t>(members_.size() + leavers_.size());
   }
   uint32_t generations() const { return generation_; }
-  // The number of rows that nodes have restored, but that may lack updates.
+  // The number of rows that nodes have reported as lost in a failure. Such rows are restored, but
+  // may lack updates.
   uint64_t rows_lost() const { return rows_lost_; }
   uint64_t reads() const { return reads_; }  // reads of rows that were checked
   // How much the table's state machines store besides rows, such as updates kept for resending: the
@@ -129,9 +130,9 @@ class SimulatedCluster {
   bool started() const { return progress_.started; }  // whether workers have run
   // Workers ran, but at the end not all partitions were at their homes with all their copies.
   bool cut_short() const { return progress_.started && !(replicated_ && progress_.balanced); }
-  // How many partitions with rows the member of this rank owned when the workers started. Counting
+  // How many non-empty partitions the member of this rank owned when the workers started. Counting
   // rows would be a poor measure of balance: where the test uses arbitrary 64-bit keys (a sparse
-  // table), a third of them fall into only five partitions.
+  // table), a third of the rows fall into only five partitions.
   uint32_t partitions_owned(uint32_t rank) const;
 
  private:
@@ -183,12 +184,14 @@ class SimulatedCluster {
   uint32_t next_name_ = 0;
   std::vector<ClusterNode> members_;
   std::vector<ClusterNode> leavers_;
-  std::vector<ClusterNode> departed_;         // their tables must outlive their state machines
+  // Nodes that have failed or left. They are kept because their tables must outlive their state
+  // machines.
+  std::vector<ClusterNode> departed_;
   std::vector<TableStateMachine*> machines_;  // of the running generation, by position
   Progress progress_;                         // of the last generation
   std::vector<uint32_t> owners_;              // by row: its owner's rank when the workers started
   bool replicated_ = true;                    // at the end of the last generation
-  // The members' names in each generation since all rows last had their copies.
+  // The members' names in each generation since all rows last had all their copies.
   std::vector<std::vector<uint32_t>> rings_;
   Instant failed_at_;                  // the last failure
   std::vector<Count> counts_;          // by cell and row

@@ -4,9 +4,9 @@
 //
 // They exercise rarely used code of the parameter tables (matrices whose rows are distributed over
 // the nodes): evictions from the cache of rows at every step, sparse tables, optimizers, and so
-// many nodes that the workers' step counts are combined along a tree. The seed determines the
-// choices through a random number generator of their own, so a failing job can be run again with
-// one of them turned off and everything else unchanged.
+// many nodes that they exchange their workers' progress (numbers of finished training steps) along
+// a tree. The seed determines the choices through a separate random number generator, so a failing
+// job can be run again with one choice turned off and everything else unchanged.
 #pragma once
 
 #include <cstdint>
@@ -33,7 +33,7 @@ struct Variation {
   // Returns the configuration for these tables, with the chosen cache size and replication factor.
   // `sampling` says how workers draw random keys, such as negative samples.
   TableSetup setup(std::vector<TableOptions> tables, Sampling sampling = {}) const;
-  // For the message of a failure: "tiny cache, sparse, 2 copies".
+  // Describes the choices for the message of a failed test: "tiny cache, sparse, 2 copies".
   std::string describe() const;
 };
 

@@ -38,12 +38,13 @@ struct Plan {
   bool sleeps = false;  // workers sleep in the pauses instead of computing
   // The probability that a worker announces in advance which rows it will use, truthfully or not.
   double intents = 0;
-  // The options of each table, such as its scheme. make_setup() fills in the shapes.
+  // The options of each table, such as its scheme. make_setup() fills in the numbers of rows and
+  // columns.
   std::vector<TableOptions> tables;
   Variation variation;  // further choices, such as a tiny cache or scattered 64-bit row keys
 
-  // A phase has ticks + 1 steps, because its last step ends with the barrier instead of a tick. The
-  // `clock` of a cell counts the steps from the start of the first phase.
+  // A phase has ticks + 1 steps, because its last step ends with the barrier instead of a tick. In
+  // the methods below, `clock` counts the steps from the start of the first phase.
   uint32_t clocks_in_phase() const { return ticks + 1; }
   uint32_t clocks() const { return phases * clocks_in_phase(); }
   uint32_t workers() const { return nodes * workers_per_node; }

@@ -28,10 +28,10 @@
 namespace hemiola {
 
 // A visitor for the fields of a data set. A data set is a struct that lists them in its method
-// fields(), which takes a DataFields& f, as in `f("user", user), f("names", names)`. Checksums are
-// normally verified when a cache is mapped, but not those of a large array that is listed with
-// f.verified_lazily("user", user). Its readers must instead call BigArray::check(), which verifies
-// the checksums, on each range before they read it.
+// fields(), which takes a DataFields& f, as in `f("user", user), f("names", names)`. A cache has
+// checksums of its arrays. They are normally verified when it is mapped, but not those of a large
+// array that is listed with f.verified_lazily("user", user). Its readers must instead call
+// BigArray::check(), which verifies the checksums, on each range before they read it.
 class DataFields {
  public:
   virtual ~DataFields() = default;
@@ -125,15 +125,15 @@ inline constexpr const char* kCachePageSums = "page-sums";
 
 // Maps the cache in `folder` into the data set and returns its digest. Large arrays that were
 // declared with verified_lazily() are verified only when they are read, unless `verify_all` is set.
-// Throws Error if the cache is missing or damaged, or if its folder is a copy of the one that
-// Hemiola wrote.
+// Throws Error if the cache is missing or damaged, or if its folder was copied from elsewhere,
+// because such a cache is not trusted (io/untrusted.h).
 uint64_t map_cache(const std::string& folder, const Runner& run, const VisitFields& visit,
                    bool verify_all = false);
 
 // Renames the complete cache in `unfinished` to `folder`, and removes the other versions of that
 // cache, whose paths consist of `prefix`, a hyphen and the version. If the caller holds the
-// CacheLock, the lock for building this cache, it also removes what killed processes have left
-// behind. Throws DiskError.
+// CacheLock, the lock for building this cache, it also removes the unfinished caches that killed
+// processes have left behind. Throws DiskError.
 void publish_cache(const std::string& unfinished, const std::string& folder,
                    const std::string& prefix, bool holds_lock);
 

@@ -1,12 +1,13 @@
-// Gets the training data to the nodes that cannot see its files.
+// Gets the training data to the nodes that cannot *see* its files, that is, cannot access them at
+// the configured paths.
 //
 // A node that sees the files parses them as usual and offers its cache, which holds the parsed
 // arrays (data_cache.h), to the other nodes. A node that does not see them downloads the whole
-// cache before it trains, verifies the checksum of every 4096 bytes of the arrays, and then
-// renames the folder of the download, so that an incomplete cache is never used. It then offers the
-// cache as well, and later runs reuse it as long as the peers' data have the same digest (hash).
-// Data sets that are derived from the training data, such as a transposed copy, are not
-// transferred, because every node can compute them.
+// cache before it trains, verifies the checksum of every 4096 bytes of the arrays, and then gives
+// the download's temporary folder its final name, so that an incomplete cache is never used. It
+// then offers the cache as well, and later runs reuse it as long as the peers' data have the same
+// digest (hash). Data sets that are derived from the training data, such as a transposed copy, are
+// not transferred, because every node can compute them.
 //
 // In this example, load() stands for the caller's function that loads the data with the given
 // CacheOptions. Data smaller than `min_bytes` are not cached, and `peers` is the object through
@@ -33,7 +34,8 @@
 
 namespace hemiola {
 
-// Whether this node can see all files of the data. This is true for generated data, which has none.
+// Whether this node can see all files of the data. This is true for synthetic data, which have no
+// files.
 bool sees_files(const DataOptions& data);
 
 class RemoteCache final : public CachePeers {
@@ -50,9 +52,9 @@ class RemoteCache final : public CachePeers {
   // its cache are told to wait.
   void finish_loading() { loaded_ = true; }
 
-  // Fills the data set from another node's cache and returns its digest. Returns nothing if this
-  // node has to read the files itself. `run` is a parallel for loop, and `visit` enumerates the
-  // fields of the data set.
+  // Fills the data set that is being loaded from another node's cache, and returns the digest of
+  // the data. Returns nothing if this node has to read the files itself. `run` is a parallel for
+  // loop, and `visit` enumerates the data set's fields (its arrays, numbers and strings).
   std::optional<uint64_t> fetch(const CacheOptions& options, const Runner& run,
                                 const VisitFields& visit) override;
   // Lets peers download the cache in `folder`.
@@ -65,7 +67,7 @@ class RemoteCache final : public CachePeers {
   };
 
   Offered offered();
-  // The local path of a file that a peer requests; empty if the peer has to wait.
+  // The local path of a file of the cache that a peer requests; empty if the peer has to wait.
   std::string locate(const std::string& name);
   void download(const std::string& folder, uint64_t digest, const Runner& run,
                 const VisitFields& visit);

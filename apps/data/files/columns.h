@@ -45,7 +45,7 @@ struct Columns {
   // For each role, its name in the header or else the role's name. It is empty if expected() should
   // omit the role, as for "rating" when the data are only clicks (pairs of user and item).
   std::vector<std::string> names;
-  bool by_name = false;  // all required columns were identified by their names
+  bool by_name = false;  // data.columns or header names identified all required columns
 
   // What the user would write in data.columns to select the column of this role: its name, or its
   // number from 1 if the file has no header.
@@ -55,10 +55,10 @@ struct Columns {
   std::string expected() const;
 };
 
-// `head` is the beginning of the file, `asked` is the setting data.columns, and `path` is used in
-// errors. `like` gives the columns of a related file, such as the training file; they are used if
-// that file has a header, this one has none, and both have equally many columns. Throws Error if
-// data.columns names a column that the file does not have.
+// Finds the column of each role. `head` is the beginning of the file, `asked` is the setting
+// data.columns, and `path` is used in errors. `like` gives the columns of a related file, such as
+// the training file; they are used if that file has a header, this one has none, and both have
+// equally many columns. Throws Error if data.columns names a column that the file does not have.
 Columns find_columns(std::string_view head, std::span<const ColumnRole> roles,
                      const ColumnNames& asked, const std::string& path,
                      const Columns* like = nullptr);
@@ -67,8 +67,8 @@ Columns find_columns(std::string_view head, std::span<const ColumnRole> roles,
 // the number of lines that were skipped.
 std::string_view skip_header(std::string_view file_begin, const Columns& columns, uint64_t& lines);
 
-// Finds the separator that best splits the first lines into `max_wanted` columns. If none fits most
-// lines, it tries fewer columns, down to `least_wanted`.
+// Finds the separator that best splits the first lines of `head` into at least `max_wanted`
+// columns. If none fits most lines, it tries fewer columns, down to `least_wanted`.
 RecordForm find_form(std::string_view head, size_t max_wanted, size_t least_wanted);
 
 // Normalises a column name, so that "User-ID" becomes "user".
@@ -91,8 +91,8 @@ size_t position_of_selected_column(const std::string& role, const std::string& c
 // Whether the whole text is a finite number.
 bool is_number(std::string_view text);
 
-// Advances to the next record that is not a comment, and returns false at the end. A comment starts
-// with `#` or `%`, followed by a space, a tab, `#`, `%` or nothing, so `#1,text` is not one.
+// Advances to the next record (line) that is not a comment, and returns false at the end. A comment
+// starts with `#` or `%`, followed by a space, a tab, `#`, `%` or nothing, so `#1,text` is not one.
 bool next_record(RecordReader& reader);
 
 }  // namespace hemiola

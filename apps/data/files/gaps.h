@@ -15,7 +15,7 @@ namespace hemiola {
 struct Gaps {
   std::vector<uint64_t> at;  // for each gap, the number of records before it
   uint64_t records = 0;      // the number of records (lines with data) in the text
-  // Whether the format has comments. Files of knowledge-graph triples have none.
+  // Whether the file's format allows comment lines. That of knowledge-graph triples does not.
   bool comments = true;
 
   void add(const Gaps& next);  // appends the gaps of the next piece of the same file

@@ -1,5 +1,5 @@
-// Presents a JSON Lines file as CSV, with the keys as its header, so that all code that reads
-// training data from CSV files accepts it too.
+// Presents a JSON Lines file as CSV, with the keys of its objects as the header line, so that all
+// code that reads training data from CSV files accepts it too.
 #pragma once
 
 #include <memory>

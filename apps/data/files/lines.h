@@ -34,8 +34,8 @@ struct LineError {
   std::string text;  // "expected `user item rating`, found `abc`"
 };
 
-// Formats the line that contains `at` for an error message. It is shortened, and unprintable
-// characters are escaped as in \x07.
+// Formats the line of `text` into which `at` points, for an error message. It is shortened, and
+// unprintable characters are escaped as in \x07.
 std::string shown_line(std::string_view text, const char* at);
 
 // "file.txt:17: expected ..."
@@ -48,7 +48,7 @@ inline constexpr std::string_view kSkipBad = "; data.skip_bad=true skips such li
 
 // The base class for the result of parsing one chunk, which is called a part.
 struct PartLines {
-  uint64_t lines_before = 0;       // parse_lines() sets it before `append`
+  uint64_t lines_before = 0;       // lines of the file before this part; parse_lines() sets it
   uint64_t lines = 0;              // lines in this part
   std::optional<LineError> error;  // the error at which parsing stopped
   uint64_t skipped = 0;            // malformed lines that were skipped

@@ -3,9 +3,9 @@
 // set is called the *floor*.
 //
 // Rows (examples) are independent; the last ones, a fraction `test_share` of all, are the test set.
-// The Runner (files/lines.h), which supplies threads, affects only the speed. The default one,
-// run_sequentially, uses only the calling thread. Logarithms and exponentials come from the C
-// library, so the last bits of the generated numbers may differ with another library.
+// The argument `run`, a Runner (files/lines.h) that supplies threads, affects only the speed. The
+// default one, run_sequentially, uses only the calling thread. Logarithms and exponentials come
+// from the C library, so the last bits of the generated numbers may differ with another library.
 #pragma once
 
 #include <cstdint>

@@ -22,13 +22,13 @@ struct WordnetSynset {
   std::string words;  // all its words, for display: "dog, domestic dog"
   std::string gloss;  // its definition
 
-  // The type whose file holds this synset.
+  // The `type` letter of the data file that holds this synset. All adjectives are in data.adj.
   char file() const { return type == 's' ? 'a' : type; }
 };
 
 // A relation from a synset, or one of its words, to another.
 struct WordnetPointer {
-  uint32_t from = 0;  // indices in `synsets`
+  uint32_t from = 0;  // `from` and `to` are indices in WordnetFiles::synsets
   uint32_t to = 0;
   std::array<char, 2> symbol{};  // the kind of relation, such as "@" for a more general term
 

@@ -18,7 +18,8 @@
 namespace hemiola {
 
 struct Triples {
-  // The ids of the entities and relations. Each array has one entry per triple, in file order.
+  // The ids of the entities and relations. Each array has one entry per triple, in file order. A
+  // BigArray is a growable array like std::vector.
   BigArray<uint32_t> head, relation, tail;
 
   size_t size() const { return head.size(); }
@@ -65,9 +66,8 @@ struct TripleOptions {
 std::span<const ColumnRole> triple_roles();
 
 // Reads the three files into `into`, which must be empty. A set whose path is empty stays empty.
-// `run` is the parallel for loop that is used for parsing. Throws an
-// Error that names the file and line if the data are invalid. A file without any triple is also an
-// error.
+// `run` executes the parsing tasks, possibly on several threads. Throws an Error that names the
+// file and line if the data are invalid. A file without any triple is also an error.
 void read_triples(const std::string& train, const std::string& valid, const std::string& test,
                   const Runner& run, const TripleOptions& options, TripleData& into);
 inline TripleData read_triples(const std::string& train, const std::string& valid,

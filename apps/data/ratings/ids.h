@@ -34,10 +34,11 @@ class IdColumn {
   void append(const IdColumn& part);
 
   // Call this after all parts have been appended. Renumbers the rows by how often their ids occur
-  // in `train` (order.h), and returns how many there are.
+  // in `train` (order.h), and returns the number of distinct ids in both sets.
   uint32_t finish();
 
  private:
+  // Whether the ids have been converted to names.
   bool named() const { return names_.size() > 0; }
   // Converts the integer ids that were stored as they are to entries of `names_`: in both sets, or
   // in one set from the index `from` on.

@@ -1,8 +1,9 @@
 // Reads ratings from text files in which each line has a user, an item and a rating.
 //
 // The files may be CSV, TSV or similar (files/records.h), and files/columns.h decides which columns
-// are read. Ids are arbitrary strings. Empty lines and comments, which begin with # or %, are
-// skipped. The same pair of user and item may occur more than once.
+// are read. The file identifies users and items by arbitrary strings, their *names*. Empty lines
+// and comments, which begin with # or %, are skipped. The same pair of user and item may occur more
+// than once.
 #pragma once
 
 #include <cstdint>
@@ -38,7 +39,7 @@ struct Ratings {
 // A training set and a test set. They have the same `users` and `items`, which cover both.
 struct RatingsSplit {
   Ratings train, test;
-  // For each user and item number, its id in the file. Both are empty for synthetic ratings.
+  // For each user and item number, its name in the file. Both are empty for synthetic ratings.
   Dictionary user_names, item_names;
   bool has_header = false;  // whether the last file that was read has a header line
   SkippedLines skipped;     // the malformed lines that RatingsOptions::skip_bad has skipped

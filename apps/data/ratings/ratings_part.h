@@ -18,7 +18,7 @@ struct RatingsForm {
   Columns columns;
   const RatingsOptions& options;  // the user's settings, such as whether to skip bad lines
   // The file is a test file, so its ratings go to the test set. If the options name a column with
-  // each line's cross-validation fold, the fold decides instead.
+  // each line's cross-validation fold, the lines of the fold options.test_fold go there instead.
   bool test = false;
 };
 
@@ -27,7 +27,9 @@ struct RatingsPart : PartLines {
   // The chunk's training and test ratings. The counts of users, items and skipped lines in `split`
   // are not set.
   RatingsSplit split;
-  std::vector<int32_t> folds;  // up to kMaxListedFolds distinct fold numbers, for an error message
+  // Up to kMaxListedFolds distinct fold numbers that occur in the chunk. An error message lists
+  // them if no line of the file has the test fold.
+  std::vector<int32_t> folds;
 };
 
 inline constexpr size_t kMaxListedFolds = 32;

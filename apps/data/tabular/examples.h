@@ -29,11 +29,12 @@ struct ExamplesForm {
 // A training set and a test set, which are in the base class, with the names of their features.
 // Both sets have the same number of features.
 struct NamedExamples : SparseSplit {
-  Dictionary names;  // by feature; empty if features are only numbered
+  Dictionary names;  // indexed by feature number; empty if features have no names
   // For numeric labels: the mean that was subtracted from them, and their standard deviation.
   double mean = 0, deviation = 1;
-  // A text that is appended to the description of the data that the user sees, such as the name of
-  // the label's column and its positive and negative class: "; the label is click, 1 against 0".
+  // A text that is appended to the description of the data that the user sees, such as "; the label
+  // is click, 1 against 0" for labels in the column "click" with the positive class 1 and the
+  // negative class 0.
   std::string description_suffix;
   std::string form;  // ExamplesForm::text()
 

@@ -104,9 +104,9 @@ struct LibsvmFile {
   SkippedLines skipped;
 };
 
-// Fills an empty split from a training file and an optional test file. `run` is the parallel for
-// loop that is used for parsing. Returns the classes if options.classify is set. Throws Error,
-// naming the file and line, for malformed input or a file without examples.
+// Fills `into`, which must be empty, from a training file and an optional test file. `run` executes
+// the parsing tasks, possibly on several threads. Returns the classes if options.classify is set.
+// Throws Error, naming the file and line, for malformed input or a file without examples.
 std::optional<Classes> read_libsvm(const std::string& train, const std::string& test,
                                    const LibsvmOptions& options, const Runner& run,
                                    SparseSplit& into);
@@ -126,7 +126,8 @@ struct LibsvmPart : PartLines {
   // Whether all values in the chunk are 1.
   bool all_ones = true;
   uint32_t features = 0;
-  // Up to three different labels, each with the line (from 1) where it first occurs.
+  // Up to three different labels, each with the line (from 1) where it first occurs. Three are
+  // enough to report a file that has more than two classes.
   std::vector<std::pair<float, uint64_t>> labels_seen;
 };
 void parse_libsvm(std::string_view chunk, const LibsvmOptions& options, LibsvmPart& part);

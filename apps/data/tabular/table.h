@@ -25,8 +25,8 @@ struct TableFileOptions {
   double hold_out = 0;
   // When training continues from an earlier model: its feature names, so that numeric columns are
   // encoded with the same knots. Otherwise null. Knots are chosen values of a column; each is a
-  // feature, and a number is split between the two nearest ones, so that 27 becomes 0.3 of "age 20"
-  // and 0.7 of "age 30" (table_plan.h).
+  // feature, and a number is split between the two nearest ones, so that the age 27 gives the
+  // feature "age 20" the value 0.3 and "age 30" the value 0.7 (table_plan.h).
   const Dictionary* previous_features = nullptr;
   // The file is read in order to *score* it, that is, to compute a saved model's predictions. Only
   // read_table_to_score() sets this.

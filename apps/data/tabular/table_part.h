@@ -27,16 +27,17 @@ struct TableForm {
 // the chunk's lines and holds any parse error. A "word" is a categorical value or a word of a text
 // column, and each word has a feature of its own.
 struct TablePart : PartLines {
-  // The feature numbers of all rows, unsorted within a row. A test file adds no features, so its
-  // new words are dropped (marked as Dictionary::kNone) when the chunk is appended to the examples.
+  // The feature numbers of all rows, unsorted within a row. A file of test data adds no features,
+  // so its new words are dropped (marked as Dictionary::kNone) when the chunk is appended to the
+  // data set.
   std::vector<uint32_t> index;
   std::vector<float> value;  // of these features
   std::vector<size_t> end;   // by row: where its features end
   std::vector<float> label;  // by row; for a class, its id in `classes`
-  // These assign ids, which are valid only in this chunk, to its new words and its class labels.
+  // These assign ids, which are valid only in this chunk, to its new words (those that are not in
+  // TableForm::names) and to its class labels.
   Dictionary words, classes;
-  // Positions in `index` that hold an id of `words`, in place of a feature, because the word is not
-  // yet in TableForm::names.
+  // The positions in `index` that hold the id of a new word instead of a feature number.
   std::vector<size_t> new_word_positions;
   std::vector<uint64_t> class_lines;  // the line, from 1, where each class first occurs
   // By row: a hash of its text, which decides whether the example is held out for testing. If most

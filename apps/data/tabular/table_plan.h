@@ -1,5 +1,5 @@
 // Infers from the beginning of a table of input data, such as a CSV file, which column is the label
-// and how each other column is encoded as features.
+// and how each other column is encoded as features. The result is called a *plan*.
 //
 // For a linear model, a numeric column is encoded by interpolating between a few fixed values,
 // called *knots*: 27 becomes 0.3 of the feature "age 20" and 0.7 of "age 30". The model thus learns
@@ -57,8 +57,8 @@ struct TableColumn {
   DateOrder order = DateOrder::year_first;
   std::vector<NumericEncoding> encodings;  // one for a number; one per component for a date
 
-  // Parses one value per encoding, and returns false if the text is invalid. REQUIRES: there are
-  // encodings.
+  // Parses the text of one cell into `values`, one number per encoding, and returns false if the
+  // text is invalid. REQUIRES: there are encodings.
   bool read(std::string_view text, float* values) const;
   // The text by which a saved model describes the column: its name and kind, separated by a tab
   // character, as in "age\tnumber".
@@ -84,9 +84,9 @@ struct TablePlan {
   std::string text() const;
 };
 
-// With the setting data.columns, the user says which column has which role. This function returns
-// the possible roles; for a table there is only "label". The setting also accepts the key kIgnored,
-// with a list of columns to leave out.
+// With the setting data.columns, the user says which column has which role, as in
+// data.columns.label = "price". This function returns the possible roles; for a table there is only
+// "label". The setting also accepts the key kIgnored, with a list of columns to leave out.
 std::span<const ColumnRole> table_roles();
 constexpr const char* kIgnored = "ignore";
 
@@ -99,9 +99,9 @@ TablePlan plan_table(std::string_view head, const ColumnNames& asked, const std:
                      TableUse use = TableUse::linear);
 TablePlan plan_table(const std::string& path, const ColumnNames& asked, TableUse use);
 
-// Reconstructs the plan of an earlier training run from the columns and feature names that were
-// saved with its model. Throws Error if they were saved by an incompatible earlier version of this
-// program.
+// Reconstructs the plan of an earlier training run from the descriptions of the columns (`form`)
+// and the feature names that were saved with its model. Throws Error if they were saved by an
+// incompatible earlier version of this program.
 TablePlan plan_from_saved_model(const ExamplesForm& form, const Dictionary& features, TableUse use);
 
 // Makes `plan` use the knots of an earlier run. `features` has that run's feature names, which

@@ -1,7 +1,8 @@
 // Reads documents as bags of words. The format is detected from the first lines of a file:
 //
-//   docword  the UCI format: three lines with the numbers of documents, words and further lines;
-//            then lines `document word count`, with ids from 1, sorted by document
+//   docword  the UCI format: three lines with the number of documents, the vocabulary size and the
+//            number of lines that follow; then lines `document word count`, with ids from 1, sorted
+//            by document
 //   libsvm   one document per line: `label word:count word:count`; the label may be missing
 //   text     one document per line; its words are lower-cased and lose their punctuation
 #pragma once

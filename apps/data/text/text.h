@@ -1,5 +1,5 @@
-// Reads running text as a sequence of words separated by white space. A line break ends a sentence,
-// but a text need not contain line breaks.
+// Reads natural-language text as a sequence of words separated by white space. A line break ends a
+// sentence, but a text need not contain line breaks.
 //
 // Words are kept as written or normalised (see Spelling). Rare words are dropped, as if the text
 // did not contain them.
@@ -22,8 +22,9 @@ struct Corpus {
   BigArray<uint64_t> sentence_ends;  // offsets in `tokens`, ascending, up to tokens.size()
   Dictionary words;           // most frequent first; equally frequent ones in order of appearance
   BigArray<uint64_t> counts;  // by word id: how often it occurs
-  uint64_t words_read = 0;    // including dropped ones
-  // The held-out sentences, in the same form as `tokens` and `sentence_ends`, which exclude them.
+  uint64_t words_read = 0;    // the length of the text in words, including dropped ones
+  // The sentences that are held out for evaluation, in the same form as `tokens` and
+  // `sentence_ends`, which exclude them.
   BigArray<uint32_t> held_tokens;
   BigArray<uint64_t> held_ends;
 
@@ -41,7 +42,7 @@ struct Corpus {
 
 enum class Spelling : uint8_t {
   as_is,
-  plain,  // converts ASCII letters to lower case, and strips punctuation from both ends
+  plain,  // converts ASCII letters to lower case, and strips punctuation from a word's ends
 };
 
 struct TextOptions {
@@ -71,7 +72,8 @@ struct TextPart : PartLines {
 // Splits a chunk of text into words and sentences.
 void parse_text(std::string_view chunk, TextPart& part, Spelling spelling = Spelling::as_is);
 
-// Returns the words of a text in Spelling::plain, separated by spaces. Bare punctuation is dropped.
+// Returns the words of a text in Spelling::plain, separated by spaces. Words that consist only of
+// punctuation are dropped.
 std::string plain_words(std::string_view text);
 
 }  // namespace hemiola

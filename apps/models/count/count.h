@@ -15,7 +15,7 @@ namespace hemiola {
 struct CountOptions {
   uint32_t examples = 100'000;
   uint32_t epochs = 1;    // each example is counted once in each epoch
-  uint32_t batch = 64;    // examples in a step
+  uint32_t batch = 64;    // examples in a training step
   uint32_t block = 1000;  // examples in a block
 };
 
@@ -31,7 +31,8 @@ class CountTask final : public Task {
   std::vector<TableSpec> tables() const override;
   // Divides the examples into blocks.
   BlockPlan plan(uint32_t workers) const override;
-  // Counts the examples of the block that `work` names. The loss is always 0.
+  // Counts the examples of the block that `work` names. `params` gives access to the tables. The
+  // loss is always 0.
   LossSum train(const Work& work, Parameters& params) const override;
 
   // There are two metrics: "missing" sums how far the counts of both tables are below their right

@@ -1,10 +1,11 @@
 // Neural network classifiers: softmax regression, multilayer perceptrons, and small convolutional
 // nets for images.
 //
-// There is one table (a matrix of parameters) for each layer: "conv1", "conv2", ..., "full1", ...,
-// "output". shape.h describes their rows. In each row the parameters are followed by the
-// optimiser's state for them, whose size dense_state_size() in kernels.h gives. `Dense` in a name
-// refers to this family of models.
+// There is one table (a matrix of parameters) for each layer: "conv1", "conv2", ... for the
+// convolutional layers, "full1", ... for the fully connected hidden layers, and "output". shape.h
+// describes their rows. In each row the parameters are followed by the optimiser's state for them,
+// whose size dense_state_size() in kernels.h gives. `Dense` in a name refers to this family of
+// models.
 #pragma once
 
 #include <map>
@@ -31,13 +32,14 @@ struct DenseOptions {
   RateSchedule schedule;
   float l2 = 0;       // weight decay, also for biases
   float clip = 0;     // the largest norm of a step's gradient; 0: no clipping
-  float dropout = 0;  // share of the outputs of hidden layers that a step leaves out
-  // The batch size for one process. Each worker's is derived from it (models/step_scaling.h).
+  float dropout = 0;  // the fraction of the hidden layers' outputs that a step drops
+  // The batch size if the job is a single process. Otherwise each worker's batch size is derived
+  // from it (models/step_scaling.h).
   uint32_t batch = 64;
   DenseAugmentation augmentation;
   // The examples are divided into *blocks*, the parts that are assigned to one worker at a time.
   uint32_t workers = 1;     // the threads on all nodes; determines the number of blocks
-  Parallelism parallelism;  // how they synchronise; used to scale `batch` and `rate`
+  Parallelism parallelism;  // how the workers synchronise; used to scale `batch` and `rate`
   uint64_t seed = 1;
 
   float default_rate() const {

@@ -1,6 +1,6 @@
 // Supplies the examples for a neural network (the built-in model that is called "dense") batch by
-// batch, in stored or in shuffled order. A batch is a pure function of seed, epoch and position, so
-// any worker can make it.
+// batch, in stored or in shuffled order. A batch is a pure function of the seed, the epoch and its
+// position in the epoch, so any worker can make it.
 #pragma once
 
 #include <cstdint>
@@ -23,7 +23,8 @@ class DenseExamples {
   // of a batch) and `labels`.
   void fill(size_t first, std::span<uint8_t> labels, const DensePlanes& to) const;
 
-  // The same in the epoch's shuffled order, with data augmentation (random changes of the inputs).
+  // Like fill(), but in the epoch's shuffled order, with data augmentation (random changes of the
+  // inputs).
   void fill_shuffled(uint64_t seed, uint32_t epoch, size_t first, std::span<uint8_t> labels,
                      const DensePlanes& to) const;
 

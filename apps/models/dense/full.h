@@ -37,9 +37,11 @@ class DenseFull : public DenseLayerOp {
   DenseLayer layer_;
   const DenseKernels& kernels_;
   size_t inputs_, outputs_;
-  std::vector<uint32_t> value_offsets_;             // 0, 1, 2, ...: offsets within one example
+  // The matrix routines find each element of their left operand by adding two offsets, in floats.
+  std::vector<uint32_t> value_offsets_;             // of each value in one example: 0, 1, 2, ...
   std::vector<uint32_t> in_offsets_, out_offsets_;  // of each example in `in` and `out`
-  // Scratch space for one operand of a matrix product, in the layout that the kernel needs.
+  // Scratch space for the right operand of a product, in the layout that the matrix routines need.
+  // An Arena is an aligned array.
   Arena<float> packed_;    // holds in turn the weights, their transpose and d_out
   Arena<float> gradient_;  // allocated when first needed
 };

@@ -4,8 +4,8 @@
 // In a matrix product the left factor may be scattered in memory (DenseCells), and the right one is
 // *packed*, which means copied into the order in which the product reads it. So a convolution
 // multiplies the image itself, without first copying its patches into a matrix (im2col). This
-// header must have no ordinary inline functions, because the linker might keep a version for an
-// instruction set that the processor lacks (kernels/vec_kernels.h).
+// header must have no inline functions without `always_inline`, because the linker might keep a
+// version for an instruction set that the processor lacks (kernels/vec_kernels.h).
 #pragma once
 
 #include <cstddef>
@@ -104,7 +104,8 @@ struct DenseKernels {
   void (*unpool)(const float* d, const uint8_t* which, size_t pixels, size_t n, float* top,
                  float* bottom);
 
-  // Changes one row: its values, and the optimiser's state.
+  // Takes an optimiser step on one row of a weight matrix, which changes its n values and their
+  // optimiser state.
   void (*update)(float* values, float* state, const float* gradient, size_t n,
                  const DenseStep& step);
 };

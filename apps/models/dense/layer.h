@@ -48,14 +48,15 @@ class DensePlanes {
   Arena<float> values_;  // an aligned array that starts as zeros
 };
 
-// The computation of one layer. In all methods, `n` is the number of examples in the batch.
+// The computation of one layer, including its ReLU and pooling, if it has them. In all methods, `n`
+// is the number of examples in the batch.
 class DenseLayerOp {
  public:
   virtual ~DenseLayerOp() = default;
 
   // `weights` locates the layer's rows of parameters: one for each input, then the biases. The
-  // inputs of a convolution are the values of one patch of the image. `in` has padding_of(layer)
-  // pixels of zeros.
+  // inputs of a convolution are the values of one patch of the image. The images of `in` are
+  // surrounded by as many pixels of zeros as padding_of() returns for this layer.
   virtual void forward(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
                        size_t n) = 0;
 

@@ -28,14 +28,15 @@ class DenseNet {
   DenseNet(const std::vector<DenseLayer>& layers, const DenseKernels& kernels, size_t batch);
 
   // The caller writes the batch's examples here before forward(). DensePlanes hold a batch of
-  // images, each stored as rows of pixels.
+  // images, each stored as rows of pixels. A flat vector is an image of one pixel with a channel
+  // for each value.
   const DensePlanes& input() const { return planes_.front(); }
 
   // Computes the scores of n examples. weights[l] has the addresses of the rows of layer l's weight
   // matrix. backward() applies the same dropout.
   void forward(std::span<const RowPlaces> weights, size_t n, const DenseDropout& dropout = {});
   // After forward(): the score of each class for example i. The last layer's output stores them as
-  // one image per example, and image() is the number of floats in an image.
+  // one image per example, and DensePlanes::image() is the number of floats in an image.
   std::span<const float> scores(size_t i) const {
     return {planes_.back().begin(i), planes_.back().image()};
   }
@@ -71,7 +72,8 @@ class DenseNet {
   DenseDropout dropout_;                            // of the last forward()
   std::vector<std::unique_ptr<DenseLayerOp>> ops_;  // the computation of each layer
   std::vector<DensePlanes> planes_;                 // the input, then the output of each layer
-  std::vector<Arena<float>> d_;  // gradients of planes_[1..]; allocated by backward()
+  // For each layer, an array with the gradient of its output. backward() allocates them.
+  std::vector<Arena<float>> d_;
 };
 
 }  // namespace hemiola

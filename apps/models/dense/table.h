@@ -1,7 +1,7 @@
 // Turns tabular data, such as CSV files, and sparse examples (LIBSVM's format) into inputs of
 // Hemiola's built-in neural network. The network is called `dense`, hence the prefix of the names
 // here. Each feature is one input, normalised to mean 0 and standard deviation 1 over the training
-// data.
+// data. A feature that hardly varies is scaled up less, so that its values do not become huge.
 #pragma once
 
 #include <string>
@@ -40,8 +40,9 @@ void read_sparse_to_score(const std::string& path, LibsvmOptions libsvm, const R
 
 // What predictions need in addition to the weights of the net.
 struct DenseColumns {
-  std::vector<std::string> classes;    // their names
-  std::vector<float> mean, deviation;  // by input, for normalising it
+  std::vector<std::string> classes;  // their names
+  // For each input, the mean and the standard deviation with which it is normalised.
+  std::vector<float> mean, deviation;
   // A serialised description of the labels and columns of the training file, so that other files
   // can be read in the same way.
   std::string form;
@@ -68,11 +69,11 @@ class DenseRecords final : public DenseExamples {
            const DensePlanes& to) const override;
 
   const SparseExamples& examples_;
-  // By input: its mean, 1 / its deviation, and the result of normalising the value 0.
+  // For each input: its mean, 1 / its standard deviation, and the normalised value of 0.
   std::vector<float> mean_, scale_, zeros_;
 };
 
-// Presents the table as the data on which a net is trained. `table` must outlive the result.
+// Presents the data set as the data on which a net is trained. `table` must outlive the result.
 DenseInput input_of(const DenseTable& table);
 
 }  // namespace hemiola

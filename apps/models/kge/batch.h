@@ -19,7 +19,8 @@ namespace hemiola {
 struct KgeBatch {
   std::span<const KgeTriple> triples;
   // The negative samples. For KgeSharedTrainer they are one set for the whole batch. For
-  // KgeOwnTrainer they are listed triple by triple: its wrong tails, and then its wrong heads.
+  // KgeOwnTrainer each triple has its own, and they are listed triple by triple: first the triple's
+  // wrong tails, and then its wrong heads.
   std::span<const Key> negatives;
   float rate = 0;     // the learning rate
   uint64_t seed = 0;  // for dropout
@@ -61,7 +62,7 @@ class KgeTrainer {
   void expand_relations(const KgeRows& relations);
   const float* relation(const KgeRows& relations, size_t slot) const;
   // A gradient step for the relations. `d` has their gradients by slot, in expanded form and `ld`
-  // floats apart. `latches` are the locks of single rows.
+  // floats apart. `latches` provides the lock that is held while a row is updated.
   void update_relations(const KgeRows& relations, const KgeBatch& batch, float* d, size_t ld,
                         Latches& latches);
 

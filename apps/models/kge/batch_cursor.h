@@ -1,8 +1,8 @@
 // Iterates over the batches of a block of (head, relation, tail) triples, for knowledge graph
 // embedding (KGE). A block is the part of the data that a worker is assigned at once. The cursor
-// prefetches the embedding rows and asks the sampler for the negatives (randomly drawn wrong
-// answers) of each batch several steps before they are needed, and near the end of a block it does
-// so for the worker's next block.
+// prefetches the embedding rows and requests the negatives (randomly drawn entities that replace a
+// head or a tail to make false triples) of each batch several batches before they are needed, and
+// near the end of a block it does so for the worker's next block.
 #pragma once
 
 #include <algorithm>
@@ -58,7 +58,7 @@ class KgeBatchCursor {
  private:
   // Takes over the negatives that the previous cursor requested, if they are for this block.
   void adopt_prepared_samples(const Work& work);
-  // Prefetches the rows and requests the negatives of a batch that is `distance` steps ahead.
+  // Prefetches the rows and requests the negatives of a batch that is `distance` batches ahead.
   void request_batch(uint32_t number, uint32_t distance);
   uint32_t draws(uint32_t triples) const;  // the number of negatives for so many triples
 

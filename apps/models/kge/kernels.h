@@ -2,10 +2,11 @@
 // not have inline functions, because the linker might keep a copy with instructions that the
 // machine lacks.
 //
-// A *question*, such as (head, relation, ?), is represented by a vector q, and an *answer* is an
-// entity, represented by its embedding e. A *row* is such a vector of floats, and RowPlaces gives
-// the addresses of several rows. The score of an answer e is q.e, or minus the distance of q and e.
-// Rows of complex numbers have all real parts first, then all imaginary parts.
+// A *question* is a triple with a missing entity, such as (head, relation, ?). It is represented by
+// a vector q, and an *answer* is an entity, represented by its embedding e. A *row* is such a
+// vector of floats, and RowPlaces gives the addresses of several rows. The score of an answer e is
+// q.e, or minus the distance of q and e. Rows of complex numbers have all real parts first, then
+// all imaginary parts.
 #pragma once
 
 #include "hemiola/kernels/row_places.h"
@@ -20,8 +21,8 @@ enum class KgeMatch : unsigned char {
   moduli,  // -sum |q - e|, where the elements of q and e are complex numbers
 };
 
-// The parameters of the loss self_adversarial, a logistic loss that stresses high-scoring wrong
-// answers (*negatives*). The other losses ignore them.
+// The parameters of KgeKernels::self_adversarial, a logistic loss that gives more weight to wrong
+// answers (*negatives*) with high scores. The other loss kernels ignore them.
 struct KgeLossStep {
   float margin = 0;       // is added to a score before the sigmoid
   float temperature = 0;  // the negatives are weighted by softmax(temperature * score)
@@ -66,8 +67,9 @@ struct KgeKernels {
   void (*distances)(KgeMatch match, const float* q, size_t ld_q, size_t m, size_t k,
                     const float* packed, size_t n, float* scores, size_t ld) = nullptr;
   // w(i, j) is the derivative of the loss with respect to the score of answer j to question i. Adds
-  // the gradients of the questions to dq, and those of the answers to de. Answers are rows, ld_e
-  // apart. dq is laid out like q, and de like e. For l1 and moduli only.
+  // the gradients of the questions to dq, and those of the answers to de. The answers are the rows
+  // of e, which are ld_e floats apart. dq is laid out like q, and de like e. For l1 and moduli
+  // only.
   void (*distance_gradients)(KgeMatch match, const float* q, size_t ld_q, size_t m, size_t k,
                              const float* e, size_t ld_e, size_t n, const float* w, size_t ld_w,
                              float* dq, float* de) = nullptr;

@@ -34,7 +34,7 @@
 namespace hemiola {
 
 class KgeFilter;        // the known true answers of questions
-struct KgeBlockLayout;  // how an epoch is divided into blocks and batches
+struct KgeBlockLayout;  // how an epoch is divided into batches and blocks (runs of batches)
 struct KgeKernels;      // the vectorised inner loops
 struct KgeShape;        // the sizes of the embeddings, and how they are scored
 
@@ -68,8 +68,8 @@ enum class KgeSharing : uint8_t {
   own      // a set for each question
 };
 
-// What AdaGrad stores. `value`: a sum of squared gradients for each value. `row`: only the mean of
-// these sums for each row, which needs half the memory and traffic.
+// What AdaGrad stores. `value`: a sum of squared gradients for each parameter. `row`: only the mean
+// of these sums for each row, which needs half the memory and traffic.
 enum class KgeAdagradState : uint8_t { value, row };
 
 struct KgeOptions {
@@ -77,8 +77,10 @@ struct KgeOptions {
   // The length of an embedding: in floats, or for the scorers complex and rotate in complex numbers
   // of 2 floats. A relation of rescal has dim * dim floats.
   uint32_t dim = 128;
-  uint32_t norm = 1;        // transe, rotate: the L1 norm (1) or the L2 norm (2)
-  bool reciprocal = false;  // (?, r, t) is asked as (t, r', ?), with a separate row for r'
+  uint32_t norm = 1;  // transe, rotate: the L1 norm (1) or the L2 norm (2)
+  // Replaces the question (?, r, t) with (t, r', ?), where the *reciprocal relation* r' is the
+  // inverse of r and has an embedding of its own.
+  bool reciprocal = false;
 
   KgeLoss loss = KgeLoss::softmax;
   float margin = 9;           // self_adversarial: added to every score
@@ -86,8 +88,8 @@ struct KgeOptions {
   uint32_t negatives = 1000;  // for each of the two questions of a triple; 0: all entities
   KgeSharing sharing = KgeSharing::shared;
 
-  float n3 = 0;       // penalty on the cubed absolute values in a triple's three embeddings
-  float l2 = 0;       // penalty on the squares of their values
+  float n3 = 0;       // weight of a penalty on the cubed absolute values in a triple's embeddings
+  float l2 = 0;       // weight of a penalty on the squares of the same values
   float dropout = 0;  // probability that a value of a question's vector is set to 0
 
   Optimizer optimizer = Optimizer::adagrad;
@@ -104,7 +106,7 @@ struct KgeOptions {
   Parallelism parallelism;  // the number of workers, and how they synchronise the model
   uint64_t seed = 1;
 
-  bool evaluate_test = true;    // metrics mrr, hits1, hits3, hits10
+  bool evaluate_test = true;    // reports mrr (mean reciprocal rank), hits1, hits3 and hits10
   bool evaluate_valid = false;  // metrics valid_mrr, valid_hits1, ...
 
   float default_rate() const { return optimizer == Optimizer::adagrad ? 0.1f : 0.01f; }
@@ -123,12 +125,12 @@ class KgeTask : public Task {
   std::vector<std::vector<RowKind>> row_kinds() const override;
   // The distributions from which negatives are drawn.
   std::vector<SamplerSpec> samplers() const override;
-  // Writes the triples of train, valid and test, which are saved with the model.
+  // Writes the known true triples, those of train, valid and test, which are saved with the model.
   void known(const std::function<void(std::string_view)>& write) const override;
   // A worker is told its next block in advance, so that it can prefetch rows.
   bool looks_ahead() const override { return true; }
-  // How the nodes combine their updates under `merge`, a variant of local SGD that synchronises
-  // frequently used rows more often than others.
+  // How the nodes combine their updates under the synchronisation scheme `merge`, a variant of
+  // local SGD that synchronises frequently used rows more often than others.
   MergePlan merge_plan() const override;
   // The blocks of an epoch. They are slices of a shuffled order of the triples, which depends only
   // on the seed and the epoch. The argument is not used.
@@ -150,10 +152,10 @@ class KgeTask : public Task {
   KgeBlockLayout block_layout() const;  // divides the training triples into blocks and batches
   // For each row of a table: `initial` plus the number of its occurrences in the training triples.
   std::vector<float> uses_of_rows(TableId table, float initial = 0) const;
-  // How many steps all workers together have taken when this worker ends a batch of its block, if
-  // all workers are equally fast.
+  // How many steps all workers together have taken when this worker ends batch number `batch` of
+  // the block `work`, if all workers are equally fast.
   uint64_t steps_until(const Work& work, uint32_t batch) const;
-  uint32_t parts_of(const TripleSpans& spans) const;  // how many evaluation parts they need
+  uint32_t parts_of(const TripleSpans& spans) const;  // the number of evaluation parts for `spans`
 
   KgeData data_;
   KgeOptions options_;

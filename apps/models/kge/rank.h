@@ -59,7 +59,8 @@ class KgeRanking {
   KgeRanking(const KgeShape& shape, const KgeKernels& kernels, const KgeFilter& filter)
       : shape_(shape), kernels_(kernels), questions_(shape, kernels), filter_(filter) {}
 
-  // Returns the ranks of all tails, then those of all heads. `params` gives access to the rows.
+  // Returns the ranks of the tails of all `triples`, and then the ranks of their heads. `params`
+  // gives access to the rows.
   std::vector<double> ranks(std::span<const KgeTriple> triples, Parameters& params);
   // The score of the true tail of a triple, given by its index in the last call of ranks().
   float score(size_t triple) const { return counts_[triple].score; }
@@ -89,7 +90,7 @@ class KgeRanking {
   const KgeKernels& kernels_;
   KgeQuestions questions_;  // computes the vectors of questions
   const KgeFilter& filter_;
-  size_t ld_ = 0, ld_scores_ = 0;  // floats between two rows of q_, and of scores_
+  size_t ld_ = 0, ld_scores_ = 0;  // the row strides of q_ and of scores_, in floats
   std::vector<Count> counts_;      // by question
   std::vector<float*> answers_;    // by question: the row of the true answer
   std::vector<float> squares_;     // squared norms of the packed entities, for the L2 distance

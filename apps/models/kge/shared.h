@@ -58,7 +58,7 @@ class KgeSharedTrainer : public KgeTrainer {
   // for the first chunk.
   void backward_by_distances(size_t questions);
   void backward_by_products(size_t questions, bool first);
-  // Computes the gradients of the question's own entities and relation.
+  // Computes the gradients of the head, the relation and the tail of the question's triple.
   void backward(const Question& question);
   // If scores are l2 distances, adds the term of the negatives' gradients that is not a matrix
   // product.
@@ -77,12 +77,12 @@ class KgeSharedTrainer : public KgeTrainer {
   // The batch's distinct rows from the table of entities and from the table of relations.
   KgeRows entities_{kKgeEntities}, relations_{kKgeRelations};
   std::vector<Slots> slots_;
-  // By question: the scores of the right answer and of the entity that the question gives (the
-  // *start*), which serves as one more negative. A *weight* is the loss's derivative with respect
-  // to a score.
+  // By question: the scores and weights of the right answer (positive_*), and those of the entity
+  // that the question gives (start_*), which serves as one more negative. A *weight* is the loss's
+  // derivative with respect to a score.
   std::vector<float> positive_scores_, positive_weights_, start_scores_, start_weights_;
-  // For each question of a chunk: its vector, that vector's gradient, and the negatives' scores,
-  // which are later replaced by their weights. packed_q_ is q_ in the layout for the matrix
+  // For each question of a chunk: its query vector, that vector's gradient, and the negatives'
+  // scores, which are later replaced by their weights. packed_q_ is q_ in the layout for the matrix
   // product.
   Arena<float> q_, dq_, scores_, packed_q_;
   // The negatives' embeddings, as the columns of one matrix and as the rows of another.

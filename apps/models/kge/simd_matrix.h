@@ -29,7 +29,7 @@ void pack_columns(const RowPlaces& rows, size_t n, size_t k, float* packed) {
 
 // The left operand of a matrix product. Its element (i, k) is at[i * row_step + k * k_step].
 struct Strided {
-  static constexpr size_t kDepth = 1024;  // rows of a panel that stay in the cache of a core
+  static constexpr size_t kDepth = 1024;  // panel rows used at a time, to fit a core's cache
   // How many rows of the result are computed at once; chosen so that their sums fill the registers.
   // The argument, the width of the panel in registers, is not used.
   static constexpr size_t rows(size_t) { return kWidth == 16 ? 12 : 6; }
@@ -46,8 +46,9 @@ struct Strided {
   HEMIOLA_INLINE void next() { at += k_step; }
 };
 
-// c = a b, or c += a b with `add`, where a is m x k and b is the k x n matrix in `packed`. It
-// writes whole panels of c.
+// c = a b, or c += a b with `add`, where a is m x k and b is the k x n matrix in `packed`.
+// `row_step` and `k_step` are the strides of a, as in Strided. The rows of c need room for n
+// rounded up to a multiple of kPanel, because that many columns are written.
 void multiply(const float* a, size_t row_step, size_t k_step, size_t m, size_t k,
               const float* packed, size_t n, float* c, size_t ld, bool add) {
   const size_t whole = (n + kPanel - 1) / kPanel * kPanel;
@@ -106,10 +107,10 @@ void distances(KgeMatch match, const float* q, size_t ld_q, size_t m, size_t k, 
   }
 }
 
-// Adds the gradients of R questions to dq and those of n answers to de. `w` holds the gradient of
-// the loss with respect to each score, and `half` is the offset of the imaginary parts. run()
-// handles the columns c .. c + W - 1, and sweep(columns, 0, ...) (kernels/vec_pack.h) calls it for
-// all columns from 0 on.
+// Adds the gradients with respect to R question vectors to dq, and those with respect to n answer
+// vectors to de. `w` holds the gradient of the loss with respect to each score, and `half` is the
+// offset of the imaginary parts. run() handles the columns c .. c + W - 1, and sweep(columns, 0,
+// ...) (kernels/vec_pack.h) calls it for all columns from 0 on.
 template <size_t R, bool kModuli>
 struct DistanceGradients {
   const float* q;

@@ -3,15 +3,16 @@
 //
 // Each struct ...Part is the body of a loop. sweep(n, first, part) (kernels/vec_pack.h) runs the
 // loop over the indices first .. n - 1 by calling run<W>(i), which handles W floats from index i
-// on. `q` is the vector of a query such as (head, relation, ?), `e` that of a candidate entity, and
-// `dq` and `de` are their gradients. A complex row has its real parts first, and its imaginary
-// parts from index `half` on.
+// on. `q` is the vector of a query such as (head, relation, ?), which asks for the missing entity
+// of a triple. `e` is that of a candidate entity, and `dq` and `de` are their gradients. A complex
+// row has its real parts first, and its imaginary parts from index `half` on.
 //
-// kWidth is the number of floats in a SIMD register, and Floats<W> is a vector of W floats. On such
-// vectors, root() is the square root, inverse_root() its reciprocal, magnitude() the absolute value
-// and larger() the maximum, and all() puts one number into every lane. A Total accumulates a sum.
-// HEMIOLA_LOAD(W, x, p) declares x and loads it from p exactly once, because other threads may
-// change the row meanwhile, and HEMIOLA_STORE(W, p, x) writes x to such a row.
+// kWidth is the number of floats in a SIMD register, Floats<W> is a vector of W floats, and Ints<W>
+// one of W integers. On vectors of floats, root() is the square root, inverse_root() its
+// reciprocal, magnitude() the absolute value and larger() the maximum, and all() puts one number
+// into every lane. A Total accumulates a sum. HEMIOLA_LOAD(W, x, p) declares x and loads it from p
+// exactly once, because other threads may change the row meanwhile, and HEMIOLA_STORE(W, p, x)
+// writes x to such a row.
 #pragma once
 
 #include "models/kge/simd_matrix.h"
@@ -111,8 +112,8 @@ struct GradientPart {
   }
 };
 
-// For one query and one entity with this score, adds w times the gradients of the score to dq and
-// de.
+// Adds w times the gradients of `score`, the score of entity e for query q, to dq and de. Both rows
+// have k floats.
 void match_gradient(KgeMatch match, const float* q, const float* e, size_t k, float score, float w,
                     float* dq, float* de) {
   const auto go = [&]<KgeMatch M>(size_t n, float by) {
@@ -306,8 +307,8 @@ struct AdagradPart {
 };
 
 // Adds the gradients of the penalties to g, and applies a step of SGD or AdaGrad to the row.
-// AdaGrad's sums of squared gradients follow the row's values: one for each value, or with `by_row`
-// a single one for the whole row.
+// AdaGrad's sums of squared gradients are stored after the row's `step.values` floats: one for each
+// float, or with `step.by_row` a single one for the whole row.
 void update(float* row, float* g, const KgeUpdate& step) {
   const size_t n = step.values;
   if (step.l2 != 0 || step.n3 != 0) {

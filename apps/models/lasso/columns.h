@@ -19,8 +19,8 @@ struct FeatureColumns {
   BigArray<uint64_t> first_value, first_example;
   BigArray<float> value;
   BigArray<uint32_t> example;
-  BigArray<double> mean, variance;    // by feature; the variance of a constant is exactly 0
-  BigArray<double> label_covariance;  // by feature
+  BigArray<double> mean, variance;    // by feature; a constant feature's variance is exactly 0
+  BigArray<double> label_covariance;  // by feature: its covariance with the label
 
   // Fills the columns by transposing `rows`, a sparse matrix with one row for each example. `run`
   // executes the parts of this work, possibly in parallel; the default executes them one after the

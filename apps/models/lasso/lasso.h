@@ -30,17 +30,17 @@ struct LassoOptions {
 
 class LassoTask : public Task {
  public:
-  // `data` must outlive the task; `columns` is its training set in column-major form.
+  // `data` must outlive the task; `columns` is the training set of `data` in column-major form.
   LassoTask(const NamedExamples& data, FeatureColumns columns, const LassoOptions& options);
 
   std::vector<TableSpec> tables() const override;
-  // Names each range of rows, so that a checkpoint's rows can be matched to those of the table if
-  // the data have grown.
+  // Gives the name and the length of each range of rows, so that a checkpoint's rows can be matched
+  // to those of the table if the data now have more features.
   std::vector<std::vector<RowKind>> row_kinds() const override {
     return {{{"feature", columns_.features()}, {"bias", 1}}};
   }
-  // Writes the text that is saved with the model: the names and kinds of the data's columns, and
-  // which column is the label, so that other files can be read in the same way.
+  // Writes the text that is saved with the model: the names and types (such as number) of the
+  // data's columns, and which column is the label, so that other files can be read in the same way.
   void known(const std::function<void(std::string_view)>& write) const override {
     write(data_.form);
   }
@@ -50,11 +50,11 @@ class LassoTask : public Task {
   BlockPlan plan(uint32_t workers) const override;
   LossSum train(const Work& work, Parameters& params) const override;
 
-  // The metrics are rmse, nonzeros, objective and to_gain. Each weight has a gain, the decrease of
-  // the objective if that weight alone took its best value. to_gain is the sum of these gains
-  // divided by the objective, and is 0 only at the solution. An evaluation is divided into parts,
-  // which workers compute separately. Each part adds its statistics to `sums`, which has
-  // metric_sums() entries, and metrics() gets the totals.
+  // The metrics are rmse, nonzeros (weights that are not 0), objective and to_gain. Each weight has
+  // a gain, the decrease of the objective if that weight alone took its best value. to_gain is the
+  // sum of these gains divided by the objective, and is 0 only at the solution. An evaluation is
+  // divided into parts, which workers compute separately. Each part adds its statistics to `sums`,
+  // which has metric_sums() entries, and metrics() gets the totals.
   uint32_t evaluation_parts() const override;
   size_t metric_sums() const override;
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
@@ -83,7 +83,7 @@ class LassoTask : public Task {
   Move best_move(const Fit& fit, uint32_t feature, float from, double l1, double damping) const;
   // Runs coordinate descent on the weights of one block.
   void descend(Fit& fit, std::span<const Key> block, double l1, std::span<float> weights) const;
-  // The examples on which the metrics are computed.
+  // The examples on which rmse is computed. The objective is always that of the training set.
   const SparseExamples& evaluation_set() const {
     return data_.test.rows() > 0 ? data_.test : data_.train;
   }

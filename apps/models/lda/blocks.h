@@ -1,8 +1,8 @@
 // Divides a corpus into blocks, the units of work that workers are assigned, for the topic model
-// LDA. A block is a range of documents with its tokens (occurrences of words) sorted by word, so
-// that only one training step of the block needs a given word's row of topic counts. All blocks go
-// through the words in the same cyclic order, but they start at different words, so workers seldom
-// use the same rows at the same time.
+// LDA. A block is a range of documents with its tokens (occurrences of words) sorted by word, and
+// it is processed in several training steps. Because of the sorting, only one of these steps needs
+// a given word's row of topic counts. All blocks go through the words in the same cyclic order, but
+// they start at different words, so workers seldom use the same rows at the same time.
 #pragma once
 
 #include <span>

@@ -45,8 +45,8 @@ class LdaCounts {
   // The number of tokens in each topic.
   std::vector<double> totals();
   // Adds `change` to the totals. They are the sum of several rows, because a float counts exactly
-  // only up to 2^24. `begin` is the first token of the documents whose topics have changed, and
-  // selects the row.
+  // only up to 2^24. `begin` is the number of the first token of the documents whose topics have
+  // changed, and determines to which of these rows the change is added.
   void add_totals(uint64_t begin, std::span<const float> change);
 
   LdaPriors priors();
@@ -57,8 +57,8 @@ class LdaCounts {
 
   // Hints that the rows of these words and of the totals will be used `step` steps from now.
   void prefetch(std::span<const uint32_t> words, uint32_t step);
-  // The row of each word, which is in the table "rare" or "words". The pointers are valid until the
-  // worker's next training step.
+  // The row of each word, which is in the table "rare" or "words". Several rare words may share a
+  // row. The pointers are valid until the worker's next training step.
   std::vector<float*> rows_of(std::span<const uint32_t> words, Access access);
   // counts() returns the number of the word's tokens in each topic. list() returns the topic of
   // each of its tokens, and is only for rare words. `row` is the word's row from rows_of(). The
@@ -72,7 +72,8 @@ class LdaCounts {
 
  private:
   // How many tokens' topics fit into one row of the table "tokens". Such a row has kTokenRow
-  // floats, and each float holds digits_per_float() topics as the digits of a whole number.
+  // floats, and each float holds a whole number whose digits_per_float() digits each encode one
+  // topic.
   uint64_t tokens_per_row() const {
     return uint64_t{LdaLayout::kTokenRow} * layout_.digits().digits_per_float();
   }

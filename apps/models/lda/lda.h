@@ -39,8 +39,8 @@ class LdaTask final : public Task {
   LdaTask(const DocumentSet& data, const LdaOptions& options);
 
   std::vector<TableSpec> tables() const override { return layout_.tables(); }
-  // For each table, what its rows stand for. The list is empty except for the table that has a row
-  // per word.
+  // For each table, a list of the kinds of things that its rows stand for. The table that has a row
+  // per word has the kind "word", and the lists of the others are empty.
   std::vector<std::vector<RowKind>> row_kinds() const override;
   // The list of blocks. The argument, a number of workers, is ignored.
   BlockPlan plan(uint32_t) const override;
@@ -48,22 +48,23 @@ class LdaTask final : public Task {
   // loss of a token is -log of its likelihood given all other tokens. The sum of these losses is
   // estimated from a subset of the tokens.
   LossSum train(const Work& work, Parameters& params) const override;
-  // The loss of a model that finds all words equally likely.
+  // The loss per token of a model that finds all words equally likely.
   double baseline_loss() const override;
 
   // Hooks run at the start of training, between epochs (to learn the priors), and before the model
   // is saved. A hook consists of hook_rounds() phases (*rounds*). In each, every worker calls
-  // run_hook(), and all finish it before the next begins. `hook` gives the occasion, the round and
-  // the worker's number, by which the workers divide the work.
+  // run_hook(), and all finish it before the next begins. `hook` says which of the three occasions
+  // and which round it is, and has the worker's number, by which the workers divide the work.
   uint32_t hook_rounds(Hook::When when) const override;
   void run_hook(const Hook& hook, Parameters& params) const override;
 
   // The metrics are `perplexity` and its logarithm `log_loss`, on held-out documents if there are
   // any, and `miscounted`. For the first two, a document's topic proportions are fitted to one half
-  // of it and predict the other (shares.h). A word's counts should add up to its number of tokens,
-  // and a topic's counts to its stored total; `miscounted` is the sum of the absolute differences.
-  // An evaluation is divided into parts that workers compute separately. Each part adds
-  // metric_sums() statistics to `sums`, and metrics() gets their totals.
+  // of its tokens and used to predict the other half (shares.h). A word's counts should add up to
+  // its number of tokens, and a topic's counts to its stored total; `miscounted` is the sum of the
+  // absolute differences. An evaluation is divided into parts that workers compute separately. Each
+  // part adds its results to `sums`, which has metric_sums() elements, and metrics() gets the
+  // totals over all parts.
   uint32_t evaluation_parts() const override { return kParts; }
   size_t metric_sums() const override { return 3; }
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
@@ -81,8 +82,9 @@ class LdaTask final : public Task {
   // Adds the topics of the block's tokens to the counts.
   void count_block(const LdaBlock& block, LdaCounts& counts) const;
   void learn_priors(LdaCounts& counts) const;
-  // In training, a rare word has a list of its tokens' topics instead of a row of counts. This
-  // converts the lists into rows for the saved model.
+  // In training, a rare word (one with no more tokens than there are topics) has a list of its
+  // tokens' topics instead of a row of counts. This converts the lists into rows for the saved
+  // model.
   void count_rare_words(const Hook& hook, LdaCounts& counts) const;
   double miscounted(LdaCounts& counts) const;
 

@@ -47,8 +47,9 @@ class LdaPriorStatistics {
   const double alpha_sum_;
   // Sums over documents: by topic k, of reciprocals(alpha[k], the document's tokens in k).
   std::vector<double> topics_;
-  // documents_ sums reciprocals(alpha_sum_, length) over the documents. words_ sums
-  // reciprocals(beta, count) over all pairs of word and topic. tokens_ counts the tokens.
+  // documents_ sums reciprocals(alpha_sum_, the document's number of tokens) over the documents.
+  // words_ sums reciprocals(beta, n) over all pairs of word and topic, where n is the pair's number
+  // of tokens. tokens_ counts the tokens.
   double documents_ = 0, words_ = 0, tokens_ = 0;
   std::vector<float> seen_;       // the current document's tokens by topic; zeros between documents
   std::vector<float> per_token_;  // by count n: reciprocals(beta, n) / n

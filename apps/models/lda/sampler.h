@@ -44,15 +44,15 @@ class LdaSampler {
              uint32_t words, uint64_t seed, const LdaKernels& kernels);
 
   // set_totals() sets total[k], and set_word() sets word[k] for the word whose tokens are sampled
-  // next, either from counts or from the topics of all its tokens. Both count over the whole
-  // corpus. Set the totals first, and then a word.
+  // next, either from its count for each topic or from the topics of all its tokens. The totals and
+  // the word's counts cover the whole corpus. Set the totals first, and then a word.
   void set_totals(std::span<const double> totals);
   void set_word(std::span<const float> counts);
   void set_word(std::span<const uint16_t> topics_of_its_tokens);
   std::span<const double> totals() const { return totals_; }
   std::span<const float> word() const { return {word_.data(), count_}; }
 
-  // Draws new topics for these tokens of the word. Call set_word() again before the next call.
+  // Draws new topics for these tokens of the word. Call set_word() again before the next sample().
   void sample(std::span<const LdaToken> tokens, Method method = Method::fastest);
   // The likelihood of this token of the current word, given all other tokens.
   double likelihood(LdaToken token);
@@ -94,7 +94,8 @@ class LdaSampler {
   Random random_;
   std::vector<float> documents_;  // for each document, a row with the count of each topic
 
-  // By topic.
+  // These are indexed by topic. totals_ is total[k], word_ is word[k], and weigh_all() defines
+  // weight_.
   std::vector<double> totals_;
   std::vector<float> alpha_, alpha_prefix_sums_, word_, weight_, scratch_;
   std::vector<float> per_token_;  // 1 / (total + words * beta)

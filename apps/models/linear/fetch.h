@@ -40,12 +40,12 @@ class LinearFetch {
   std::span<const Key> keys() const { return keys_; }
 
   // Fetches the rows of the keys that find() has collected. `params` is the worker's interface to
-  // all tables. `access` says whether they will only be read or also written. The results of at()
-  // and places() stay valid until the worker ends its training step, even if find() is called for
-  // the next batch meanwhile.
+  // all tables. `access` says whether the rows will only be read or also written. The results of
+  // at() and places() stay valid until the worker ends its training step, even if find() is called
+  // for the next batch meanwhile.
   void fetch(Parameters& params, Access access);
 
-  // For each entry of example i of the batch: the index of its row in at().
+  // For each entry of example i of the batch: the index of its weight row in at().
   const uint32_t* places(size_t i) const { return places_.data() + starts_[i]; }
   float* const* at() const { return rows_.data(); }  // the addresses of the fetched rows
   float* bias() const { return rows_.back(); }

@@ -31,9 +31,9 @@ struct LinearData {
   float unit = 1;                       // the typical size of a label, which scales AdaGrad's steps
 };
 
-// Statistics of the data, which take a pass over them and are therefore cached.
+// Statistics of the data. They are cached, because computing them takes a pass over the data.
 struct LinearCounts {
-  BigArray<uint32_t> uses;  // by feature: training examples that have it
+  BigArray<uint32_t> uses;  // for each feature, the number of training examples that have it
   uint64_t longest = 0;     // the largest number of features in one example
 
   template <class Fields>  // lists the fields that the disk cache stores (data_cache.h)

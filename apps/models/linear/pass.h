@@ -1,6 +1,7 @@
-// How one worker computes the scores (weights . features + bias) of sparse examples in a linear
-// model, and updates their weights, during a pass over the data. Each feature has a *row* of
-// parameters, which holds its weight and, with AdaGrad, the sum of its squared gradients.
+// How one worker computes the scores (the dot product of weights and features, plus a bias) of
+// sparse examples in a linear model, and updates their weights, during a pass over the data. Each
+// feature has a *row* of parameters, which holds its weight and, with AdaGrad, the sum of its
+// squared gradients.
 #pragma once
 
 #include <span>
@@ -26,8 +27,8 @@ class LinearPass {
     float* bias = nullptr;  // the row of the bias
   };
 
-  // For each entry of the example, `numbers` has the index of its weight row in `rows`. prefetch()
-  // loads these rows into the CPU cache.
+  // For each entry of the example, `numbers` has the index of that feature's row in `rows.places`.
+  // prefetch() loads these rows into the CPU cache.
   void prefetch(uint32_t example, const uint32_t* numbers, const Rows& rows) const;
   float score(uint32_t example, const uint32_t* numbers, const Rows& rows);
   // Updates the weights for the example last scored; `slope` is the derivative of its loss with

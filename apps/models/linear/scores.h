@@ -19,9 +19,9 @@ ScoredFile sparse_scores(LinearLoss loss, LibsvmOptions options, const ModelRead
 ScoredFile table_scores(LinearLoss loss, const ModelReader& model, const ScoreRequest& wanted);
 
 // A saved model includes named numbers, called *facts*. This is the name of the fact that holds the
-// mean of a numeric column in the training data; `feature` counts these columns from 0. The mean
-// replaces missing values. It is saved only for models that use the values of such columns as they
-// are, without rescaling them.
+// mean of a numeric feature (one that encodes a number or a date) in the training data. These
+// features come first, and `feature` is the index of one. The mean replaces missing values. It is
+// saved only for models that use the values of such features as they are, without rescaling them.
 inline std::string mean_fact(size_t feature) { return "mean_" + std::to_string(feature); }
 
 }  // namespace hemiola

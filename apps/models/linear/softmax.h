@@ -35,7 +35,7 @@ struct SoftmaxForm {
 
   static SoftmaxForm parse(const std::string& text, uint32_t features);
   std::string text() const;
-  // The number of weights in a row.
+  // The number of weights in a row of the model's table.
   size_t columns() const { return classes.size() == 2 ? 1 : classes.size(); }
   size_t class_of(float label) const;  // its index; classes.size() if the label is unknown
 };
@@ -103,10 +103,10 @@ class SoftmaxTask : public WeightsTask {
 
   void find_classes();
   void compute_feature_statistics();
-  // The examples on which the model is evaluated.
+  // The examples on which the model is evaluated: the test set, or without one the training set.
   const ExampleRows& evaluation_set() const { return test_.rows() > 0 ? test_ : train_; }
-  // Predicts each of the `examples` of `set`, and passes its class probabilities to `use`. `access`
-  // says whether the rows are only read or also changed.
+  // Predicts each example of `set` whose index is in `examples`, and passes its class probabilities
+  // to `use`. `access` says whether the table's rows are only read or also changed.
   template <class Use>
   void for_probabilities(const ExampleRows& set, std::span<const uint32_t> examples, Access access,
                          Parameters& params, Use use) const;
@@ -119,8 +119,8 @@ class SoftmaxTask : public WeightsTask {
   LinearOptions options_;
   // Which training examples belong to which block.
   const ExampleBlocks blocks_;
-  const float entries_per_example_;  // the mean, including the bias
-  float mean_weight_ = 1;            // of the training examples
+  const float entries_per_example_;  // the mean number of features of an example, plus 1 (the bias)
+  float mean_weight_ = 1;            // the mean of the training examples' weights
   SoftmaxForm form_;
   std::vector<Feature> feature_statistics_;  // for each feature, and then for the bias
   std::vector<Key> centred_;                 // features whose centre is not 0

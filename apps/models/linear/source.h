@@ -21,15 +21,16 @@ struct LoadedExamples {
   // the mean of the labels.
   std::map<std::string, double> facts;
 
-  // For tabular data under TableUse::plain, the number of features that encode numbers and dates,
-  // which come before all other features. In all other cases it is 0.
+  // For tabular data in which each number is one feature with a single weight (TableUse::plain),
+  // the number of features that encode numbers and dates, which come before all other features. In
+  // all other cases it is 0.
   uint32_t plain_numbers = 0;
 
   // Parsed data can be cached on disk, and that cache can also hold results that are computed from
   // the training set. Returns the cache key for the result that is called `name`.
   CacheSource derived_source(const std::string& name) const;
   // Bundles these examples with `task`, the model and its training code (models/task.h).
-  // REQUIRES: the task's first parameter table has a row for each feature, then one for the bias.
+  // REQUIRES: the task's first parameter matrix has a row for each feature, then one for the bias.
   LoadedTask with_task(std::unique_ptr<const Task> task) const;
 };
 
@@ -50,7 +51,8 @@ class ExampleSource {
   // `use` is the kind of model, which decides how the columns of tabular data become features.
   explicit ExampleSource(TableUse use = TableUse::linear) : use_(use) {}
 
-  // Tells the parser `s` which settings exist for the file format or generator that `data` selects.
+  // Tells `s`, the parser of the user's configuration, which settings exist for the file format or
+  // generator that `data` selects.
   void declare(Settings& s, const DataOptions& data);
   // `shape` has properties of the training run, such as its seed, and `run` is a parallel for loop.
   // Throws an Error that names the file and line if the data are invalid.
@@ -59,7 +61,7 @@ class ExampleSource {
   // The same for the softmax loss. It also reads arrays, from memory or from a safetensors file.
   LoadedClasses load_classes(const DataOptions& data, const RunShape& shape,
                              const Runner& run) const;
-  // Writes the predictions for the file that `wanted` names, and returns metrics and counts for it.
+  // Writes the predictions for the file that `wanted` names, and returns a summary with metrics.
   ScoredFile score(const DataOptions& data, LinearLoss loss, const ModelReader& model,
                    const ScoreRequest& wanted) const;
 

@@ -5,9 +5,9 @@
 // often than others.
 //
 // The only table, "weights", has a row for each feature and then one for the bias. A row has a
-// weight for each output, and with AdaGrad one sum of squared gradients for all of them. The
-// subclasses, LinearTask for one output and SoftmaxTask for many classes, differ in how they
-// compute a training step. options.h compares them.
+// weight for each output of the model. With AdaGrad it also has one sum of squared gradients, which
+// these weights share. The subclasses, LinearTask for one output and SoftmaxTask for many classes,
+// differ in how they compute a training step. options.h compares them.
 #pragma once
 
 #include <utility>
@@ -20,8 +20,9 @@ namespace hemiola {
 
 class WeightsTask : public Task {
  public:
-  // Names each range of rows and gives its length. When training resumes from a checkpoint on data
-  // with more features, this tells which saved row belongs to which new row.
+  // Says what each range of the table's rows stands for, and gives its length. When training
+  // resumes from a checkpoint on data with more features, this tells which saved row belongs to
+  // which new row.
   std::vector<std::vector<RowKind>> row_kinds() const final {
     return {{{"feature", features_}, {"bias", 1}}};
   }
@@ -42,8 +43,8 @@ class WeightsTask : public Task {
   }
 
   // Returns the plan for `merge`: the nodes' changes to a row are added up, and the sum is scaled
-  // down so that it does not overshoot. The scale is computed from AdaGrad's sums and from `rate`.
-  // That is the learning rate times the subclass's estimate of how many of an example's features
+  // down so that it does not overshoot. The scale is computed from AdaGrad's sums and from `rate`,
+  // which is the learning rate times the subclass's estimate of how many of an example's features
   // are redundant, so that their weights all correct the same error. `uses` says for each row how
   // many examples have its feature.
   //

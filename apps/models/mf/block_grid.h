@@ -1,5 +1,5 @@
-// Divides the ratings for matrix factorisation (Mf) into a grid of blocks, with one block
-// for each pair of a group of users and a group of items.
+// Divides the ratings for matrix factorisation (Mf) into a grid of blocks, with one block for each
+// pair of a group of users and a group of items.
 //
 // Blocks in different rows and different columns of the grid share no parameters, so workers can
 // train on them in parallel. With n groups, the user or item with id r is in group r mod n.
@@ -31,7 +31,7 @@ class MfBlockGrid {
   // REQUIRES: this object has no blocks yet.
   void build(const RatingSpans& ratings, uint32_t user_groups, uint32_t item_groups, uint64_t seed);
 
-  // Lists the members that are stored in the on-disk cache of parsed data.
+  // Calls f(name, member) for each member that is stored in the on-disk cache of parsed data.
   template <class Fields>  // DataFields (data/cache/data_cache.h)
   void fields(Fields& f) {
     f("user_groups", user_groups_), f("item_groups", item_groups_), f("mean", mean_);

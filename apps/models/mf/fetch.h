@@ -1,9 +1,9 @@
 // Matrix factorisation (mf) trains on blocks, each of which has the ratings of one group of users
 // for one group of items. Each user and each item has a vector of factors, which is a row in a
 // table of parameters and is addressed by an integer key. If that table is not entirely on this
-// node, MfFetch fetches the rows of a block, for one batch of ratings at a time. Ids within a block
-// are small indices into its group of users and its group of items, so duplicates are found with an
-// array and need no hashing. block_grid.h describes how the groups are formed.
+// node, MfFetch fetches the rows of a block, for one batch of ratings at a time. A rating in a
+// block identifies its user and its item by their indices within the two groups, so duplicates are
+// found with an array and need no hashing. block_grid.h describes how the groups are formed.
 #pragma once
 
 #include <span>

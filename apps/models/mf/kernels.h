@@ -29,8 +29,8 @@ struct MfStep {
 };
 
 struct MfKernels {
-  // The versions, of which kernels/vec.h selects one. `plain` is the scalar reference for tests,
-  // and `baseline` runs on any CPU.
+  // The kernels for each instruction set, of which kernels/vec.h selects one. `plain` is the scalar
+  // reference for tests, and `baseline` runs on any CPU.
   static const MfKernels plain, baseline, avx2, avx512;
 
   // A stochastic gradient step for each rating, in order and in place. `users` and `items` give the

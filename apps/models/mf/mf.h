@@ -4,14 +4,14 @@
 //
 // The parameters are one table (a matrix whose rows may be spread over the nodes), "factors", with
 // a row for each user and then one for each item. A row has the factors, the bias, and with AdaGrad
-// one sum of squared gradients for the whole row (simd.cc cites the paper). `mean` and `unit`
+// one sum of squared gradients for the whole row (Chin et al., PAKDD 2015). `mean` and `unit`
 // normalise the ratings (MfScale).
 //
 // The ratings are divided into a grid of blocks (block_grid.h). A block has the ratings
 // of one group of users for one group of items. Training reaches a block's rows in one of three
 // ways: directly if the whole table is on this node, by fetching them for each batch (fetch.h), or
-// as two whole *partitions*, the rows of its group of users and of its group of items. The last
-// applies if the job's *scheme*, its method of synchronising the model, is `rotate`. In that
+// as two whole *partitions*, the rows of its group of users and of its group of items. The third
+// way applies if the job's *scheme*, its method of synchronising the model, is `rotate`. In that
 // scheme, as in DSGD, partitions move to the node that needs them next.
 #pragma once
 
@@ -121,8 +121,8 @@ class MfTask : public Task {
   double baseline_loss() const override;
   // How the nodes' changes are combined under the scheme `merge`, a variant of local SGD: as their
   // mean, or with AdaGrad as a sum that is scaled down for each row according to the curvature of
-  // the loss. The plan has AdaGrad's epsilon, which is 1, and twice the learning rate, because the
-  // updates of the user's row and of the item's row both change a prediction.
+  // the loss. In the MergePlan, 1 is AdaGrad's epsilon, and the learning rate is doubled because
+  // the updates of the user's row and of the item's row both change a prediction.
   MergePlan merge_plan() const override {
     if (options_.optimizer != Optimizer::adagrad) return {};
     return {MergePlan::Rule::adagrad, 2 * options_.rate, 1};
@@ -131,7 +131,7 @@ class MfTask : public Task {
   // An evaluation is divided into parts, which the workers share out. Each group of the side that
   // stays (see items_stay()) makes one or more parts.
   uint32_t evaluation_parts() const override { return staying_groups() * parts_of_group_; }
-  // Under `rotate`: the staying partition that this part reads.
+  // Under `rotate`: the partition that this part reads on the side that stays.
   Key partition_for(uint32_t part) const override { return Key{part / parts_of_group_}; }
   // evaluate() adds to two sums: the squared error and the number of ratings.
   size_t metric_sums() const override { return 2; }
@@ -146,6 +146,7 @@ class MfTask : public Task {
   MfStep step_for(float rate) const;
   // Converts a squared error from normalised ratings back to the original scale.
   double squared_units(double sum) const { return sum * scale_.unit * scale_.unit; }
+  // The number of groups on the side that stays (see items_stay()).
   uint32_t staying_groups() const {
     return items_stay_ ? grid_.item_groups() : grid_.user_groups();
   }

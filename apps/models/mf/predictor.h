@@ -1,4 +1,4 @@
-// Predicts ratings with a saved matrix factorisation.
+// Predicts ratings with a matrix factorisation model that has been trained and saved to disk.
 #pragma once
 
 #include <memory>

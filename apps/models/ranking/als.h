@@ -28,8 +28,9 @@ class AlsTask final : public RankingTask {
   MergePlan merge_plan() const override {
     return {.rule = MergePlan::Rule::short_sum, .times = {std::vector<float>(users_ + items_)}};
   }
-  // Lists the blocks, the units of work that workers are assigned. A block is a range of clicks,
-  // which a worker processes in batches. A row is fitted in the batch that has its first click.
+  // Lists the blocks, the units of work that workers are assigned. A block is a range of the
+  // clicks, ordered by user or by item depending on the epoch. A worker processes it in batches. A
+  // row is fitted in the batch that has its first click.
   BlockPlan plan(uint32_t workers) const override;
   // Fits the rows of the block that `work` names, and returns their summed loss and the number of
   // clicks.
@@ -47,7 +48,7 @@ class AlsTask final : public RankingTask {
   // these too, or it would forget them. The division into blocks ignores them, because it must be
   // the same on all nodes, and a node may not have access to the earlier model.
   Clicks earlier_, earlier_by_item_;
-  // The weight of the L2 penalty: the setting l2 times the mean of sqrt(clicks per user) and
+  // The weight of the L2 penalty: options.l2 times the mean of sqrt(clicks per user) and
   // sqrt(clicks per item). The penalty suppresses the small singular values of the matrix of
   // clicks. It is scaled like this because the singular values of a matrix of random clicks grow
   // with these square roots.

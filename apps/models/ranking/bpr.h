@@ -27,7 +27,7 @@ class BprTask final : public RankingTask {
   // add up their changes to a row, and scale the total down according to the loss's curvature,
   // which is estimated from AdaGrad's sums of squared gradients. That scaling needs the learning
   // rate times the number of rows on which the loss of one pair depends, which is 3: a user and two
-  // items. The last argument is AdaGrad's epsilon.
+  // items. The last field of the result, 1, is AdaGrad's epsilon.
   MergePlan merge_plan() const override { return {MergePlan::Rule::adagrad, 3 * options_.rate, 1}; }
   // Divides the clicks into *blocks*, the units of work that are assigned to workers. A block has
   // all clicks of its users, so no other worker changes the rows of these users.

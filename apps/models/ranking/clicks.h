@@ -26,7 +26,7 @@ class Clicks {
  public:
   Clicks() {}
   // Makes a click of each rating (a user, an item and a value) whose value is at least
-  // `min_rating`, unless `excluded` already has that click.
+  // `min_rating`, unless `excluded` has a click of the same user on the same item.
   Clicks(const Ratings& ratings, float min_rating, const Clicks& excluded = {});
 
   // Like the constructor, but the value of each rating is the weight of its click, and the weights
@@ -59,8 +59,8 @@ class Clicks {
   float weight(uint32_t user, uint32_t item) const {
     return weights_.empty() ? 1 : weights_[place_of(user, item)];
   }
-  // The first user whose clicks begin at or after this position in the list of all clicks, which is
-  // ordered by user.
+  // The first user whose clicks begin at or after the position `click` in the list of all clicks,
+  // which is ordered by user.
   uint32_t user_from(size_t click) const {
     return static_cast<uint32_t>(std::ranges::lower_bound(first_, click) - first_.begin());
   }

@@ -1,7 +1,8 @@
 // Adds new users and items to a saved recommendation model, which was trained on ratings or on
 // clicks (implicit feedback), without retraining it. The model has one row (embedding vector) for
-// each user and item. Each new row minimises the model's loss while the old rows stay fixed. A
-// known user with a new click on a known item is refitted in the same way.
+// each user and item. Each new row minimises the model's loss while the old rows stay fixed. In a
+// model of clicks, the row of an existing user who has a new click on an existing item is fitted
+// again in the same way.
 #pragma once
 
 #include <string>
@@ -13,8 +14,8 @@ namespace hemiola {
 
 // Writes the extended model into `folder`, which must exist and be empty. `events.train` has the
 // new clicks or ratings, and `events.test` is ignored. The model lists the items that each user has
-// already seen, and the items of the new events are added to these lists. Throws Error if a model
-// of ratings gets events without ratings.
+// already seen, and the items of the new events are added to these lists. Throws Error if the model
+// was trained on ratings and a new event has none.
 void fold_in(const ModelReader& model, const RatingsSplit& events, const std::string& folder);
 
 }  // namespace hemiola

@@ -17,7 +17,7 @@ constexpr size_t kRankedAtOnce = 512;
 
 // The hyperparameters of a gradient step.
 struct RankingStep {
-  size_t factors = 0;      // a row has this many, then one sum of squared gradients for AdaGrad
+  size_t factors = 0;      // per row; they are followed by AdaGrad's sum of squared gradients
   float rate = 0, l2 = 0;  // the learning rate, and the weight of the L2 penalty
   float initial_adagrad_sum = 0;  // added to AdaGrad's sum before its square root is taken
 };

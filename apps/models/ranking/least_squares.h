@@ -35,7 +35,7 @@ class LeastSquares {
 
   struct Solution {
     std::span<const float> change;  // valid until the next call
-    float loss;                     // before the change, without the penalty
+    float loss;                     // the loss before the change, without the penalty
   };
   // Returns the change of `row` after `steps` conjugate gradient steps; it reaches the minimum if
   // `steps` equals `factors`. `clicked` holds the fixed rows of its clicks. The first
@@ -44,8 +44,8 @@ class LeastSquares {
   Solution solve(const float* row, Rows clicked, size_t steps, std::span<const float> weights = {});
 
  private:
-  // Sets `gradient` to half the gradient of the loss at `row`, with `wanted` as the target score of
-  // a click. Returns the weighted sum of the clicks' scores.
+  // Sets `gradient` to half the gradient of the loss at `row`, with `wanted` in place of 1 as the
+  // target score of a click. Returns the weighted sum of the clicks' scores.
   float gradient_at(const float* row, Rows clicked, std::span<const float> weights, float wanted,
                     std::vector<float>& gradient) const;
 

@@ -1,6 +1,6 @@
 // Recommendation from implicit feedback, which the code calls clicks. An item's score for a user
 // is the dot product of their vectors of factors, and clicked items should score higher than
-// others. RankingTask has the data, declares the parameters and evaluates them. Its subclasses
+// others. RankingTask holds the data, declares the parameters and evaluates them. Its subclasses
 // train them by alternating least squares (als.h) or by Bayesian personalised ranking (bpr.h).
 //
 // There is one table (matrix) of parameters, "factors". It has a row with the vector of each user,
@@ -20,7 +20,7 @@ namespace hemiola {
 
 // A comment that begins with "als" or "bpr" applies only to that method. The defaults suit als.
 struct RankingOptions {
-  uint32_t factors = 32;   // the length of a vector
+  uint32_t factors = 32;   // the length of a user's or an item's vector
   float min_rating = 0;    // a rating below this does not count as a click
   bool weighted = false;   // whether a rating is used as the weight of its click
   float unclicked = 0.1f;  // als: the weight of a user-item pair without a click
@@ -55,7 +55,7 @@ class RankingTask : public Task {
   std::vector<std::vector<RowKind>> row_kinds() const override {
     return {{{"user", users_}, {"item", items_}}};
   }
-  // Named numbers that are saved with the model because predictions need them.
+  // The numbers of users and items, which are saved with the model because predictions need them.
   std::map<std::string, double> facts() const override;
   // Writes the clicked items of each user, as lines "USER: ITEM ITEM ...". They are saved with the
   // model, so that it does not recommend items that a user has already seen.

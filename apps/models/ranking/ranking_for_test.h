@@ -44,9 +44,9 @@ Kind ranking_of(const RatingsSplit& split, const RankingOptions& options) {
   return {clicks, Clicks(split.test, options.min_rating, clicks), options};
 }
 
-// One worker that trains the task `of`, with all tables (matrices of parameters) in its own memory.
-// With `by_pointer` it asks for a pointer to each row by the row's key, as it would if rows were on
-// other nodes, instead of indexing one array.
+// One worker that trains the task passed as `of`, with all tables (matrices of parameters) in its
+// own memory. With `by_pointer` it asks for a pointer to each row by the row's key, as it would if
+// rows were on other nodes, instead of indexing one array.
 struct Learner {
   explicit Learner(const RankingTask& of, bool by_pointer = false)
       : task(of),

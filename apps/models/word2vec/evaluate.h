@@ -19,7 +19,7 @@
 
 namespace hemiola {
 
-// Pairs of words with scores that people gave them.
+// Pairs of words, with the scores that people gave for their similarity.
 struct SimilaritySet {
   std::string name;  // the name under which the result is reported, such as "ws353"
   std::span<const std::array<uint32_t, 2>> pairs;
@@ -58,7 +58,7 @@ class WordEvaluation {
   using Analogy = std::array<uint32_t, 4>;
   struct Targets;  // the results of compute_targets()
 
-  // Fills question_words_ and places_.
+  // Collects the words of the analogies in question_words_, and their indices there in places_.
   void find_places();
   // Computes b - a + c for each analogy, and its dot product with d.
   void compute_targets(Parameters& params, Targets& targets) const;

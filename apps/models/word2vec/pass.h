@@ -79,7 +79,7 @@ class Word2VecPass {
   // has counts_[g] neighbours if shape_.shared is set, and otherwise one.
   std::vector<uint32_t> inputs_, outputs_, counts_;
   size_t groups_ = 0;                             // the number of groups
-  std::vector<float*> input_rows_, output_rows_;  // of inputs_ and outputs_
+  std::vector<float*> input_rows_, output_rows_;  // the rows of the words in inputs_ and outputs_
   std::vector<float> before_, change_;            // an input row before its update, and the update
 };
 

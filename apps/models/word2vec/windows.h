@@ -1,7 +1,7 @@
 // Chooses the words of a text on which word2vec trains, and their windows. A *window* consists of
-// the neighbours with which a word, its *centre word*, is paired. This is a pure function of seed,
-// epoch and position in the text, however the text is cut into blocks (the parts that workers are
-// assigned).
+// the neighbours with which a word, its *centre word*, is paired. The choice is a pure function of
+// seed, epoch and position in the text, no matter how the text is cut into blocks (the parts that
+// workers are assigned).
 #pragma once
 
 #include <cstdint>
@@ -42,7 +42,8 @@ class Word2VecWindows {
   void fill(Block& block, uint32_t epoch, uint64_t begin, uint64_t end, uint32_t step) const;
 
  private:
-  // The random choices for one position of the text: whether its word is kept, and its window size.
+  // The random choices for the position `place` of the text: whether its word is kept, and its
+  // window size.
   struct RandomChoices {
     bool kept;
     uint8_t reach;

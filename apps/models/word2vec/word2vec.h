@@ -35,7 +35,7 @@ struct Word2VecOptions {
 
   uint32_t dim = 100;
   uint32_t window = 5;     // words on each side; each centre word draws a size from 1 .. window
-  uint32_t negatives = 5;  // for each pair of words, or each centre word
+  uint32_t negatives = 5;  // for each pair of words, or each centre word (see Sharing)
   Sharing sharing = Sharing::own;
   float power = 0.75f;  // words are drawn as negatives in proportion to count ^ power
   // Occurrences of words that make up more than this share of the text are skipped at random,
@@ -57,7 +57,7 @@ struct Word2VecOptions {
   uint64_t seed = 1;
 };
 
-// The data must outlive the task. Words are numbered by frequency; 0 is the most frequent.
+// The data must outlive the Word2VecTask. Words are numbered by frequency; 0 is the most frequent.
 struct Word2VecData {
   std::span<const uint32_t> tokens;            // the text
   std::span<const uint64_t> sentence_ends;     // positions in `tokens`, ascending. Windows do not
@@ -95,10 +95,10 @@ class Word2VecTask : public Task {
 
   // An evaluation is divided into parts, which are distributed among the workers. Each part adds
   // its results to `sums`, which has metric_sums() elements, and metrics() gets the totals over all
-  // parts. The metrics analogy, semantic and syntactic are the accuracy on all analogies, on the
-  // semantic ones and on the syntactic ones. Each data set of word similarities has one metric: the
-  // rank correlation between its scores and the similarities of the vectors. held_out_loss is the
-  // training loss on held-out sentences. A metric is left out if there are no data for it.
+  // parts. The metrics "analogy", "semantic" and "syntactic" are the accuracy on all analogies, on
+  // the semantic ones and on the syntactic ones. Each data set of word similarities has one metric:
+  // the rank correlation between its scores and the similarities of the vectors. "held_out_loss" is
+  // the training loss on held-out sentences. A metric is left out if there are no data for it.
   uint32_t evaluation_parts() const override {
     return evaluation_.parts() + (held_out_ ? held_out_->parts() : 0);
   }
@@ -106,7 +106,8 @@ class Word2VecTask : public Task {
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
   std::vector<Metric> metrics(std::span<const double> sums) const override;
 
-  // The rate of the step that begins at position `place` of the text, whichever worker does it.
+  // The learning rate of the step that begins at position `place` of the text, whichever worker
+  // does it.
   float rate_at(uint32_t epoch, uint64_t place) const;
 
  private:

@@ -13,7 +13,8 @@
 // The owner encodes the other members' deltas, and subtracts what they decode to from its own
 // values. The sum over the group is therefore preserved whatever the codec drops. What the codec
 // drops from a delta is not added to a later delta, so `groups` accepts only codecs with small
-// errors, namely bf16 and quantisation to 8 or 4 bits (require_codec_fits()).
+// errors, namely bf16 and quantisation to 8 or 4 bits (require_codec_fits() in
+// replicas/strategy.h).
 //
 // When two groups average with each other (a *trade*), the difference between the two groups' means
 // goes to all members of both. Each range of values has one owner in each of the two groups, and
@@ -40,7 +41,7 @@ class GroupCodec {
   using Message = std::vector<std::byte>;
 
   // Encodes `values` for their owner `to`, a worker of another node. `range` is their place in the
-  // model, which is one *chunk* (a piece that fits into a message) of a block.
+  // model, and is a part of a block that fits into one message.
   Message encode_block(WorkerId to, const Block& range, std::span<const float> values);
   // Decodes a message and returns the sender's values in `range`, as the bytes of floats.
   // Throws std::runtime_error if the message is invalid.
@@ -61,8 +62,9 @@ class GroupCodec {
   }
 
  private:
-  // The sums of the decoded differences for one other worker, by chunk of the model. Most chunks
-  // never travel between the two workers, and stay empty.
+  // The values that this worker and one other have both reconstructed from the decoded differences.
+  // They are stored by *chunk*, a fixed-size range of the model. Most chunks never travel between
+  // the two workers, and stay empty.
   using Known = std::vector<std::vector<float>>;
 
   // Calls f(known values, offset in `range`, count) for each contiguous part of the range.
@@ -71,6 +73,8 @@ class GroupCodec {
 
   LinkCodecContext* context_;
   Random random_;
+  // By other worker: what it knows of this worker's values, and what this worker knows of its
+  // values.
   std::map<WorkerId, Known> sent_copies_, received_copies_;
 };
 

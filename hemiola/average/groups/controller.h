@@ -6,12 +6,12 @@
 //
 // In a *round* the ready and the idle members average with each other. Each of them computes and
 // keeps one slice of the mean, and is called that slice's *owner*. In a *trade* two groups average
-// their latest means. Either ends with each participant adding corrections, its *deltas* (one per
-// slice), to its copy of the model. The controller decides when a round begins, who takes part, and
-// with which other group to trade. It also finds out when a round or trade is over: members send
-// `done` when they have added all deltas, the controller answers `close` when all have, and they
-// confirm that with `ended`. A group is *drained* when no round or trade is in progress and all
-// have been confirmed.
+// their latest means. A round or trade ends with each participant adding corrections, its *deltas*
+// (one per slice), to its copy of the model. The controller decides when a round begins, who takes
+// part, and with which other group to trade. It also finds out when a round or trade is over:
+// members send `done` when they have added all deltas, the controller answers `close` when all
+// have, and they confirm that with `ended`. A group is *drained* when no round or trade is in
+// progress and all have been confirmed.
 #pragma once
 
 #include <optional>
@@ -25,10 +25,11 @@
 namespace hemiola {
 
 struct GroupSettings {
-  // How many members must be ready or idle for a round to begin.
+  // How many members must be ready or idle for a round to begin without the others.
   uint32_t quorum = 1;
   uint32_t trade_every = 1;  // the number of rounds between proposals of a trade; 0: never
-  // Once a ready member has waited this long, two ready members suffice. 0 means no timeout.
+  // Once a ready member has waited this long, two ready members suffice for a round. 0 means no
+  // timeout.
   Duration patience{};
   uint64_t seed = 1;  // for the random choice of the group to trade with
   // A deliberate defect, which tests must detect: members that were not ready get the result of a
@@ -92,8 +93,9 @@ class GroupController {
     bool in_trade = false;               // a trade was running when this round began
   };
   // `proposed`: this group waits for the answer to its proposal. `wanted`: the other group has
-  // proposed a trade, but this one has no mean yet. `running`: deltas are being computed and added.
-  // `closed`: the controller has sent `close`, and waits for the confirmations.
+  // proposed a trade, but this one must first compute a mean in a round. `running`: deltas are
+  // being computed and added. `closed`: the controller has sent `close`, and waits for the
+  // confirmations.
   enum class TradeStage : uint8_t { proposed, wanted, running, closed };
   struct Trade {
     TradeStage stage{};

@@ -1,35 +1,35 @@
 // The synchronisation scheme groups(M, S): synchronous averaging within small groups of workers,
 // and asynchronous averaging between the groups.
 //
-// Each worker trains its own copy of the model, whose floats are its *values*. It is *ready* when
-// it has finished a step. Waiting for all workers is slow when some straggle, so workers form
-// groups of about M, and a group averages as soon as S of its members are ready. See Yan, Shao:
-// Asynchronous Distributed Data Parallelism for Machine Learning (LearningSys 2015). Each worker is
-// a GroupMember. The first worker of each group is also its *controller* (GroupController), which
-// coordinates it.
+// Each worker trains its own copy of the model, whose parameters are called its *values*. A worker
+// is *ready* when it has finished a training step. Waiting for all workers is slow when some
+// straggle, so workers form groups of about M, and a group averages as soon as S of its members are
+// ready. See Yan, Shao: Asynchronous Distributed Data Parallelism for Machine Learning (LearningSys
+// 2015). Each worker is a GroupMember. The first worker of each group is also its *controller*
+// (GroupController), which coordinates the group.
 //
-// A round within a group. Members report to the controller when they are ready, and it
-// announces who takes part. The model's values are cut into one slice per participant, as in US
-// patent 11,373,116, claim 1. The code calls a slice a *block*; it is unrelated to blocks of
+// A *round* is one averaging within a group. Members report to the controller when they are ready,
+// and it announces who takes part. The model's values are cut into one slice per participant, as in
+// US patent 11,373,116, claim 1. The code calls a slice a *block*; it is unrelated to blocks of
 // training data. Each participant owns one block. The others send it their values of that block, it
 // computes the mean, and it returns to each sender a delta: the mean minus what that sender sent.
-// The participants add the deltas to their values, and continue when all of them have. The values
-// of a member that was not ready in time are not touched.
+// The participants add the deltas to their values, and resume training when all participants have
+// done so. The values of a member that was not ready in time are not touched.
 //
-// An exchange between two groups, called a *trade*, for which nobody waits. Each group's latest
-// mean is still spread over the owners of its blocks, and the two groups may have cut it
-// differently. So each owner exchanges values with those owners in the other group whose blocks
-// overlap its own. It computes the mean of both groups, weighted by their sizes, and sends the
-// members of its own group the delta from their group's mean to this joint mean. All values travel
-// in chunks, which are pieces of limited size (member.h).
+// A *trade* is an averaging between two groups, for which no worker waits. Each group's latest mean
+// is still spread over the owners of its blocks, and the two groups may have cut it differently. So
+// each owner exchanges values with those owners in the other group whose blocks overlap its own. It
+// computes the mean of both groups, weighted by their sizes, and sends the members of its own group
+// the delta from their group's mean to this joint mean. All values travel in chunks, which are
+// pieces of limited size (member.h).
 //
 // The deltas of a round or a trade add up to zero over the workers that apply them, whatever else
 // has changed the values meanwhile. The mean over all workers is therefore preserved.
 //
-// Regrouping by speed. Controllers report their members' step times to worker 0, which sends them a
-// new *plan* (an assignment of workers to groups) if that promises to make the job sufficiently
-// faster. A controller lets its members change groups once nothing is in flight in its group.
-// Messages that belong to an older plan are ignored.
+// Workers are regrouped by speed. Controllers report their members' step times to worker 0, which
+// sends them a new *plan* (an assignment of workers to groups) if that promises to make the job
+// sufficiently faster. A controller lets its members change groups once no round or trade is in
+// progress in its group. Messages that belong to an older plan are ignored.
 #pragma once
 
 #include <memory>
@@ -76,9 +76,9 @@ class GroupRounds final : public Strategy {
   struct LocalWorker {
     GroupMember member;
     std::optional<GroupController> controller;
-    std::optional<GroupPlan> next;                // adopted once nothing is in flight in its group
-    uint32_t reported = 0;                        // the round of the last report of speeds
-    std::vector<GroupMessage> deferred_messages;  // of plans that it has not adopted yet
+    std::optional<GroupPlan> next;                // a controller's new plan, not yet in effect
+    uint32_t reported = 0;                        // the round in which it last called report()
+    std::vector<GroupMessage> deferred_messages;  // belong to plans that it has not adopted yet
   };
 
   LocalWorker& local_worker(WorkerId w) {
@@ -95,14 +95,14 @@ class GroupRounds final : public Strategy {
   // those that belong to the worker's current plan.
   void handle(LocalWorker& s, const GroupMessage& message, Instant now, Outbox& out);
   void handle_in_plan(LocalWorker& s, const GroupMessage& message, Instant now, Outbox& out);
-  // Called after a controller has handled an event. Sets a timer, reports speeds or regroups, if
-  // any of these is due.
+  // Called after a controller has handled an event. Sets a timer, reports step times or regroups,
+  // if any of these is due.
   void after_controller_event(LocalWorker& s, Instant now, Outbox& out);
   void report(LocalWorker& s, Instant now);  // sends its members' step times to worker 0
   void on_speeds(const GroupMessage& message);
   // Sends the plan `next`, in a message that belongs to the older plan with the number `plan`.
-  // `kind` is `regroup` from worker 0 to a controller, and `regrouped` from a controller to its
-  // members.
+  // The message type `kind` is `regroup` from worker 0 to a controller, and `regrouped` from a
+  // controller to its members.
   void send_plan(Kind kind, WorkerId from, WorkerId to, uint32_t plan, const GroupPlan& next);
   GroupPlan read_plan(const GroupMessage& message) const;
   // Adopts a new plan, and handles the messages that have waited for it.
@@ -112,7 +112,7 @@ class GroupRounds final : public Strategy {
   const std::unique_ptr<LinkCodecContext> context_;
   // Sends and parses the messages of this scheme.
   GroupSender sender_;
-  std::vector<LocalWorker> workers_;   // of the local workers
+  std::vector<LocalWorker> workers_;   // one for each worker of this node
   std::optional<GroupSpeeds> speeds_;  // only on worker 0's node: the reported step times
   uint32_t pass_ = 0;                  // how many passes over the data have ended
   uint64_t stale_ = 0;

@@ -2,11 +2,12 @@
 // This is the synchronisation scheme `groups` (groups.h), in which each worker trains its own copy
 // of the model.
 //
-// The model's values are cut into *blocks*, and each member that takes part in a round owns one. A
-// member sends the blocks of its values to their owners, averages the block that it owns, and adds
-// the *deltas* (corrections towards the mean) that the owners return. The *controller* is the
-// worker that coordinates the group, and a *plan* is an assignment of workers to groups, which may
-// be replaced during training. In a trade, two groups average the means of their last rounds.
+// The model's parameters, called its *values*, are cut into *blocks*. Each *participant*, which is
+// a member that the controller has included in the round, owns one block. A participant sends the
+// blocks of its values to their owners, averages the block that it owns, and adds the *deltas*
+// (corrections towards the mean) that the owners return. The *controller* is the worker that
+// coordinates the group, and a *plan* is an assignment of workers to groups, which may be replaced
+// during training. In a trade, two groups average the means of their last rounds.
 //
 // Everything travels in chunks, so that no buffer grows with the model. A *segment* is a range of
 // values whose chunks are sent in order: a block in a round, and in a trade the overlap of a block
@@ -15,7 +16,8 @@
 // order they are applied. A *window* is the fixed number of chunks that may be sent without an
 // answer.
 //
-// - In a round, a member sends an owner one window of chunks, and another chunk for each delta.
+// - In a round, a participant sends an owner one window of chunks, and another chunk for each
+//   delta that it gets back.
 // - In a trade, an owner sends the other group one window of its mean, and another chunk whenever
 //   all members of its own group have confirmed, with the message `chunk_taken`, that they have
 //   added a delta.
@@ -43,9 +45,10 @@ class GroupMember {
   // detected.
   static constexpr uint32_t kOverwritten = UINT32_MAX;
 
-  // `replica_group` gives access to the workers' copies of the model. `sender` sends messages, and
-  // `self` is this worker. `context` holds the codec, which compresses values, and its buffers. It
-  // must outlive this object, or be nullptr if values are not compressed.
+  // `replica_group` describes all workers of the job, not just this group, and gives access to this
+  // node's copies of the model. `sender` sends messages, and `self` is this worker. `context` holds
+  // the codec, which compresses values, and its buffers. It must outlive this object, or be nullptr
+  // if values are not compressed.
   GroupMember(ReplicaGroup& replica_group, GroupSender& sender, WorkerId self,
               std::shared_ptr<const GroupPlan> plan, LinkCodecContext* context);
 
@@ -73,7 +76,7 @@ class GroupMember {
   using WorkKey = std::tuple<GroupWork, uint32_t, uint32_t>;
 
   struct Segment {
-    Block range;
+    Block range;     // the type Block describes any range of values
     WorkerId owner;  // in this group
     WorkerId other;  // in a trade: its owner in the other group
     uint32_t chunks = 0;
@@ -94,15 +97,15 @@ class GroupMember {
     uint32_t index = kNotAnOwner;     // of this worker in `owners`; kNotAnOwner if it is not there
     std::vector<Segment> segments;    // in a round, one for each owner; some may be empty
     size_t deltas_left = 0;           // the number of chunks whose delta is still to be added
-    std::vector<float> mean;          // of this worker's block; only if it may be traded
+    std::vector<float> mean;          // of this worker's block; kept only if groups trade
     // Only in a round:
-    uint32_t sequence = 0;  // of this worker's report when the round began
+    uint32_t sequence = 0;  // of the report that made this worker a participant
     // By participant: its chunks of this worker's block that have not been averaged yet.
     std::vector<std::deque<Bytes>> parts;
     std::vector<WorkerId> overwritten;  // the members that are marked with kOverwritten
     // Only in a trade:
     double weight = 0;      // of the other group's mean: that group's size / the sum of both sizes
-    bool is_lower = false;  // this group has the lower number
+    bool is_lower = false;  // this group's index in the plan is lower than the other group's
   };
 
   // This worker's block of the mean of the last round, which is kept for a trade.
@@ -159,7 +162,7 @@ class GroupMember {
   std::optional<GroupCodec> codec_;
   std::shared_ptr<const GroupPlan> plan_;
   uint32_t group_ = 0;
-  ReadyTail last_report_;
+  ReadyTail last_report_;  // the contents of this worker's latest report to the controller
   // The controller answers an idle worker's report once all rounds and trades that the group began
   // are over. This is the sequence number of the last report that it has answered in this way.
   uint32_t drained_ = 0;

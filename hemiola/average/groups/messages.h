@@ -5,7 +5,7 @@
 // Members of a group average by cutting the model's parameters (its *values*) into slices, called
 // *blocks*. The member that owns a block computes its mean, and sends each participant a *delta*,
 // the correction that leads to that mean. The group's first worker, its *controller*, coordinates
-// this. A *plan* is a numbered assignment of workers to groups, which worker 0 may replace
+// the averaging. A *plan* is a numbered assignment of workers to groups, which worker 0 may replace
 // according to the workers' speeds.
 //
 // Values travel in *chunks* of bounded size. The range of values that is cut into chunks is called
@@ -64,7 +64,7 @@ struct GroupHead {
   GroupWork work{};
   uint32_t group = 0;               // the group that began the round or trade
   uint32_t id = 0;                  // the number of the round or trade, counted by that group
-  uint32_t segment = 0, chunk = 0;  // only in messages between members
+  uint32_t segment = 0, chunk = 0;  // their numbers; only in messages between members
 };
 
 // A member has finished a step or, if `idle` is not 0, all its work in this pass over the data.

@@ -20,7 +20,7 @@ using Groups = std::vector<std::vector<uint32_t>>;
 
 struct GroupPlan {
   uint32_t number = 0;  // how many regroupings came before it
-  Groups groups;        // each sorted; its first worker coordinates it (is its controller)
+  Groups groups;        // each is sorted; its first worker, the *controller*, coordinates it
 
   uint32_t group_of(WorkerId worker) const;
   WorkerId controller(uint32_t group) const { return WorkerId{groups[group][0]}; }
@@ -41,8 +41,8 @@ GroupPlan plan_by_speed(const GroupPlan& before, std::span<const double> step_se
 // Whether each of the n workers is in exactly one group. Used for plans received in messages.
 bool valid_plan(const GroupPlan& plan, uint32_t n);
 
-// The steps per second of all workers together, if after each step a worker waits until `quorum`
-// members of its group have finished theirs.
+// The training steps per second of all workers together, if after each step a worker waits until
+// `quorum` members of its group have finished a step.
 double steps_per_second(const GroupPlan& plan, uint32_t quorum,
                         std::span<const double> step_seconds);
 
@@ -58,7 +58,7 @@ inline constexpr double kMinRegroupingSpeedup = 1.1;
 Regrouping decide_regrouping(const GroupPlan& plan, uint32_t quorum,
                              std::span<const double> step_seconds, uint64_t seed);
 
-// What a controller knows of its group when it decides.
+// What a controller knows of its group when it decides whether to begin a round.
 struct GroupState {
   uint32_t members = 0;
   uint32_t ready = 0;   // members that have finished a step and wait for a round
@@ -77,7 +77,8 @@ struct CloseDecision {
 };
 
 // Decides whether to stop waiting for further members ("close") and begin a round. Idle members
-// take part in every round, but start one only when another group needs their mean.
+// take part in every round. If no member is ready, a round begins only when all are idle and
+// another group needs their mean.
 CloseDecision decide_close(const GroupState& state);
 
 // The group to trade with in this round, or `group` itself if there is none. `groups` is the number

@@ -41,8 +41,8 @@ struct IdleCall : AverageCall {
   IdleCall() : AverageCall(AverageOp::idle) {}
 };
 
-// All workers of the job call this after a pass. Completes when every node has the exact mean of
-// all replicas, in ReplicaSet::mean(); the replicas do not change. The scheme `merge`
+// All workers of the job call this after a pass over the data. Completes when every node has the
+// exact mean of all replicas, in ReplicaSet::mean(); the replicas do not change. The scheme `merge`
 // (schemes/merging.h) is an exception. Its nodes periodically combine their changes to some rows of
 // the model's matrices, and this call makes them combine their changes to all rows, which does
 // change the replicas.
@@ -53,7 +53,7 @@ struct IdleCall : AverageCall {
 // completed.
 struct MeanCall : AverageCall {
   MeanCall() : AverageCall(AverageOp::mean) {}
-  // In, for borrowed replicas: those of all workers are equal already, so they need not be sent.
+  // In, for borrowed replicas: all workers' replicas are equal already, so they need not be sent.
   bool are_equal = false;
   // In, for borrowed replicas: whether this worker's replica counts in the mean. That of a worker
   // that has just joined does not. Only the first mean after a change of the set of nodes may leave

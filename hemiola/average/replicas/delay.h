@@ -30,7 +30,7 @@ struct DelayRule {
   uint32_t max_delay = 0;  // R of drop(R): a step with a longer delay is thrown away
 
   // The weight, from 0 to 1, of a step with this delay. `expected` is the delay that a step has if
-  // all workers are equally fast.
+  // all workers are equally fast. Under `adaptive`, the weight is 1 up to that delay.
   float weight(uint32_t delay, double expected) const;
 
   std::string name() const;
@@ -41,7 +41,8 @@ struct DelayRule {
 DelayRule parse_delay(std::string_view text);
 
 // A histogram of delays. Delays up to 15 have a bucket each, and longer ones share buckets whose
-// width is an eighth of their value. A quantile is therefore at most an eighth too large.
+// width is at most an eighth of the delays in them. A quantile is therefore at most an eighth too
+// large.
 class DelayHistogram {
  public:
   static constexpr size_t kBuckets = 128;

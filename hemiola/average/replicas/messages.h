@@ -67,13 +67,13 @@ struct IdleHead {
   WorkerId worker;
 };
 
-// The all-reduces that can run at the same time.
+// Several all-reduces can run at the same time. Each uses its own *lane*, which its messages name.
 enum Lane : uint32_t {
   kLaneOfRounds,       // the scheme's averaging during training
   kLaneOfMean,         // the mean of all replicas after a pass over the data
   kLaneOfMeanAtStart,  // the mean of all replicas after the set of nodes has changed
-  // The last two may run alongside kLaneOfMean if the replicas are kept in the arrays of the user's
-  // own program (schemes/mean_in_place.h).
+  // The following two lanes may be in use at the same time as kLaneOfMean if the replicas are kept
+  // in the arrays of the user's own program (schemes/mean_in_place.h).
   kLaneOfStatistics,     // values that are not trained, such as batch normalisation's variances
   kLaneOfOuterMomentum,  // the momentum of the outer optimiser, as in DiLoCo
 };

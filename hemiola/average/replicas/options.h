@@ -6,7 +6,8 @@
 //   pushsum         workers send shares of their values and of a weight (the *mass*) to neighbours
 //   consensus       a worker averages with all its neighbours in the communication graph
 //   backup workers  a worker averages with those of its neighbours that are ready in time
-//   groups          a small group averages when enough members are ready, and with other groups
+//   groups          a small group averages once enough members are ready; groups also average
+//                   with each other
 //   outer           local SGD in which a second (outer) optimiser applies the workers' mean change
 //   diloco          like outer, but nobody waits for slow workers or for the exchange
 //   merge           local SGD in which frequently used parameters are synchronised more often
@@ -34,7 +35,7 @@ namespace hemiola {
 // Deliberate defects, used as negative controls: a test of an invariant must fail with them.
 enum class AverageSabotage : uint8_t {
   none,
-  pull_only,                // gossip: only the worker that proposes takes the mean
+  pull_only,                // gossip: only the worker that proposes adopts the mean
   hold_and_wait,            // gossip: a worker that awaits an answer answers nobody
   fastest_only,             // backup workers: each averages only with its fastest neighbour
   resets_mass,              // pushsum: the mass is reset to 1 after every step
@@ -79,7 +80,7 @@ struct AverageOptions {
   double outer_rate = 0.7;
   double outer_momentum = 0.9;
 
-  // diloco: whether the changes of all workers have the same weight, instead of weights in
+  // diloco: whether the model updates of all workers have the same weight, instead of weights in
   // proportion to the examples that they have trained on.
   bool equal_weights = false;
   // diloco: training begins with synchronous steps, in which all nodes sum their gradients, before
@@ -108,10 +109,10 @@ struct AverageOptions {
   bool correct_participation = false;
   double max_correction = 4;
 
-  // Whether workers that have no data left in the epoch still count when the mean of all workers is
-  // taken. If they do not, the steps of a worker that trains alone get the weight 1 instead of 1/n,
-  // for n workers. That harms a neural network, but helps rarely updated parameters, such as the
-  // embeddings of rare words.
+  // Whether workers that have no data left in the epoch, and have taken no step since the last
+  // round, still count when the mean of all workers is taken. If they do not, the steps of a worker
+  // that trains alone get the weight 1 instead of 1/n, for n workers. That harms a neural network,
+  // but helps rarely updated parameters, such as the embeddings of rare words.
   bool idle_workers_count = false;
 
   // merge: how the nodes combine their changes (schemes/merging.h).

@@ -29,7 +29,8 @@
 
 namespace hemiola {
 
-// Where each row of each table is, both in a replica and in the flat vector of values.
+// Where each row of each table is, both in the rows of a replica and in the flat vector of values.
+// In this class, "a replica" means the memory of its rows, and sizes and offsets count floats.
 class ReplicaLayout {
  public:
   // With `whole_rows` the optimiser state is averaged too.
@@ -112,6 +113,7 @@ class Replica {
 
   // Copies the rows into values(), which discards what exchanges have added to the values.
   void start_from_rows();
+  // Whether start_from_rows() has been called, and forget_values() not since then.
   bool has_started() const { return has_started_; }
   // Declares that values() are of no use until the next start_from_rows().
   void forget_values() { has_started_ = false; }
@@ -187,6 +189,7 @@ class ReplicaSet {
     momentum_.assign(values.begin(), values.end());
   }
 
+  // Whether the worker runs on this node.
   bool here(WorkerId worker) const { return place_.node_of(worker) == place_.self; }
   // Whether the workers of a node share one replica, as they do under the scheme `merge`, in which
   // the nodes periodically combine their changes (schemes/merging.h).

@@ -15,7 +15,7 @@ struct AverageRule {
   enum class Kind : uint8_t {
     allreduce,  // the exact mean of all workers, after every step
     local,      // the same after every `every` steps; for every = 0 see merges()
-    outer,      // like local, but a second (outer) optimiser applies the mean change
+    outer,      // like local, but a second (outer) optimiser applies the replicas' mean change
     diloco,     // like outer, but nobody waits for a slow worker or for the exchange
     groups,     // in a group of `members` workers, those that have finished a step (are *ready*)
                 // average once there are `quorum` of them; the groups average with each other
@@ -26,7 +26,7 @@ struct AverageRule {
     consensus,  // each worker takes the weighted mean with all its neighbours in a graph of the
                 // workers (D-PSGD, Lian et al. 2017)
     backup,     // like consensus, but only with the neighbours that have finished their step
-                // when a round of averaging stops waiting (schemes/close_rule.h); the setting
+                // when the wait for slow workers ends (schemes/close_rule.h); the setting
                 // calls it backup_workers (cb-DyBW, Xiong et al. 2021)
   };
 

@@ -44,8 +44,8 @@ class ReplicaGroup {
 
   const Place& place() const { return replicas_.place(); }  // which workers run on which node
   const AverageOptions& options() const { return replicas_.options(); }
-  uint32_t size() const { return place().workers(); }
-  bool here(WorkerId worker) const { return replicas_.here(worker); }
+  uint32_t size() const { return place().workers(); }  // the number of workers in the job
+  bool here(WorkerId worker) const { return replicas_.here(worker); }  // it runs on this node
   NodeId node_of(WorkerId worker) const { return place().node_of(worker); }
   // Workers of this node, in order.
   const std::vector<WorkerId>& local() const { return local_; }
@@ -92,8 +92,8 @@ class ReplicaGroup {
   // that step ends.
   void count_change_by_others(WorkerId worker) { ++state(worker).changes; }
 
-  // Lets the worker start its next step from its values. Only push-sum passes `masses`; see
-  // Strategy::masses() and update_rows(). If the step's changes were not *collected*, that is,
+  // Lets the worker start its next step from its values. Only the scheme push-sum passes `masses`;
+  // see Strategy::masses() and update_rows(). If the step's changes were not *collected*, that is,
   // transferred from the worker's rows to its values (Strategy::needs_values()), the worker
   // continues with its rows as they are.
   // REQUIRES: waits(worker).
@@ -126,7 +126,8 @@ class ReplicaGroup {
   void update_rows(WorkerId worker, std::span<const double> masses);
   // Computes the same model as update_rows(), but stores it in the values, whose mass is then 1.
   void fold_in_masses(WorkerId worker, std::span<const double> masses);
-  // The two weights with which these functions combine the values and the previous model.
+  // Returns, for each mass, the weights with which update_rows() and fold_in_masses() combine the
+  // values and the previous model.
   std::vector<Replica::Blend> blends_for(std::span<const double> masses) const;
 
   ReplicaSet& replicas_;
@@ -193,12 +194,12 @@ class Strategy {
   // borrowed replicas, because the user's program may be using their memory.
   virtual void prepare_handover() {}
 
-  // Lists the state that a checkpoint must hold in addition to the values. Called while all workers
-  // are idle. Most strategies have none.
+  // Passes each variable that a checkpoint must hold besides the values to the argument, which
+  // saves or restores it. Called while all workers are idle. Most strategies have none.
   virtual void state(StateFields&) {}
 
-  // For the statistics at the end of training: how many rounds ended for each reason, such as "all
-  // were ready" (to average).
+  // For the statistics at the end of training: how often the strategy has made each of its
+  // decisions, by reason. For example, "all were ready" counts rounds that no worker missed.
   const std::map<std::string, uint64_t>& reasons() const { return reasons_; }
 
  protected:

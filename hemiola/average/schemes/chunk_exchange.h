@@ -14,7 +14,7 @@
 // Invariants:
 // - If a worker and its partner use the same weight, one gains exactly what the other loses,
 //   whatever else changes the values in the meantime.
-// - For each partner, at most one window of sent chunks and two of received ones are kept.
+// - For each partner, at most one window of sent chunks and two windows of received ones are kept.
 // - There is no deadlock, because sending a chunk depends only on earlier chunks.
 #pragma once
 

@@ -57,7 +57,7 @@ class TreeRule {
   // in it; both ends of an edge get the same answer.
   void ended(uint32_t round, std::span<const uint8_t> used);
 
-  // Handles a message from another worker's rule. Returns false if it is invalid.
+  // Handles a message from the TreeRule of another worker. Returns false if it is invalid.
   bool on_tree_message(uint32_t from, Kind kind, uint32_t round, uint32_t extra);
 
   // The first round of the current cycle, as far as this worker knows.
@@ -85,7 +85,7 @@ class TreeRule {
   std::vector<TreeEdge> edges_;
   std::vector<TreeMessage> outgoing_;
   bool root_ = false;
-  uint32_t cycle_ = 0;
+  uint32_t cycle_ = 0;     // see cycle()
   bool reported_ = false;  // `subtree_used` has been sent in this cycle
 };
 

@@ -11,11 +11,12 @@
 // - Nobody waits for a slow worker. A round opens when the fastest worker has taken H steps. Each
 //   other worker contributes when its current step ends, however few steps it has taken, and its
 //   change is weighted by the number of examples that it was trained on. If its step does not end
-//   within about five steps of the fastest (at most 3/4 of the time between the last two rounds),
-//   the round goes ahead without it, and its change is left for the next round.
-// - Nobody waits for the link. The workers continue while the chunks of a round travel, and apply
-//   those that have arrived whenever a step ends (as in Streaming DiLoCo, 2025). A worker waits
-//   only if the next round is due before the last one is complete.
+//   within the time that the fastest worker needs for about five steps (at most 3/4 of the time
+//   between the last two rounds), the round goes ahead without it, and its change is left for the
+//   next round.
+// - Nobody waits for the network. The workers continue while the chunks of a round travel, and
+//   apply those that have arrived whenever a step ends (as in Streaming DiLoCo, 2025). A worker
+//   waits only if the next round is due before the last one is complete.
 // - Changes are compressed, by default to 4 bits.
 //
 // When the mean of a chunk has arrived, a worker computes
@@ -24,8 +25,8 @@
 //
 // Its replica thus keeps the steps that it has made since it contributed, and also the error of the
 // compression, which becomes a part of its next change. Workers therefore have error feedback
-// without a buffer. A node stores the shared model, the momentum, the compressed chunks of a round,
-// and the error of compressing the means that it computes.
+// without a separate buffer for the error. A node stores the shared model, the momentum, the
+// compressed chunks of a round, and the error of compressing the means that it computes.
 //
 // A round has three kinds of message. `begin_round` goes from the node that opens the round through
 // node 0 to all others. `chunk_part` carries a *part*, which is one chunk of one worker's change,
@@ -54,7 +55,8 @@ namespace hemiola {
 // methods append the messages that are to be sent to `out`.
 class Diloco final : public Strategy {
  public:
-  // `replica_group` gives access to the workers and their replicas.
+  // `replica_group` gives access to this node's workers and their replicas. The base class keeps it
+  // as replica_group_.
   explicit Diloco(ReplicaGroup& replica_group);
 
   // Whether the next stepped() will read or change the worker's replica.
@@ -93,7 +95,7 @@ class Diloco final : public Strategy {
     std::vector<Bytes> parts;
     std::vector<uint32_t> next_part;  // by owner: the first chunk that has not been sent
     std::vector<uint32_t> unapplied;  // chunks whose mean has arrived
-    bool is_outdated = false;         // it has missed the result of a round
+    bool is_outdated = false;         // it has missed a round's result and must be reset
   };
   // The parts that have arrived of a chunk that this node owns.
   struct Gathered {

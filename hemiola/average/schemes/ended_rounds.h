@@ -5,7 +5,7 @@
 // A pass over the data may end only when no exchange of models is in flight, but each worker sees
 // only its neighbours. A worker that runs out of data therefore sends a query, which names a round,
 // along a spanning tree. The receiver forwards it to its other tree neighbours. It answers when it
-// has finished all earlier rounds itself, and those neighbours have answered.
+// has itself finished all rounds before the named one, and those neighbours have answered.
 #pragma once
 
 #include <cstdint>
@@ -24,9 +24,9 @@ class EndedRounds {
 
   // This worker has finished all rounds before `round`, which never decreases.
   void reached(uint32_t round);
-  // Asks whether all have finished the rounds before `round`.
+  // Starts a query that asks whether all workers have finished the rounds before `round`.
   void ask(uint32_t round);
-  // Whether this worker knows that all have finished the rounds before `round`.
+  // Whether this worker knows that all workers have finished the rounds before `round`.
   bool all(uint32_t round) const;
 
   // Handles a query (Kind::ask_ended) or an answer (Kind::ended) from another worker. Returns false

@@ -13,8 +13,9 @@
 //   busy      the partner declines, and the proposer tries another worker later
 //   mix       each further chunk, in both directions (chunk_exchange.h)
 //
-// Each side adds half the difference between the two chunks that were sent. The updates of steps
-// made in the meantime are therefore kept, and the sum of both replicas does not change.
+// Each side adds (the chunk that it received - the chunk that it sent) / 2 to its current values.
+// The updates of steps made in the meantime are therefore kept, and the sum of both replicas does
+// not change.
 //
 // A worker is *engaged* while it waits for an answer or for further chunks. It then proposes
 // nothing, and replies `busy` instead of making a proposer wait, so there is no deadlock on any
@@ -48,9 +49,9 @@ class Gossip final : public Strategy {
   // `replica_group` holds the copies of the model that this node's workers train.
   explicit Gossip(ReplicaGroup& replica_group);
 
-  // A worker may train in memory that is separate from its values. This says whether its latest
-  // changes must be copied into its values before stepped(). That is needed only for a step after
-  // which it proposes. It answers proposals with the values last copied.
+  // A worker may train in memory that is separate from its values. This method says whether its
+  // latest changes must be copied into its values before stepped(). That is needed only for a step
+  // after which it proposes. The worker answers proposals with the values last copied.
   bool needs_values(WorkerId worker) const override;
   // Called when the worker has finished a step.
   void stepped(WorkerId worker, Instant now, Outbox& out) override;

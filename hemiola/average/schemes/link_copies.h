@@ -36,7 +36,8 @@
 
 namespace hemiola {
 
-// The codec and the buffers that all links of a node share. Used only by the event loop.
+// The codec and the buffers that all links of a node share. Only the node's event loop thread uses
+// them.
 struct LinkCodecContext {
   std::unique_ptr<const Codec> codec;
   std::span<const float> start;  // the initial public copy, which is the same for all workers
@@ -84,8 +85,8 @@ class LinkCopies {
   std::span<const float> theirs(uint32_t chunk) const { return chunks_[chunk].theirs; }
   // From 0 to 1: the share of the difference that the last encode() sent.
   float share_sent(uint32_t chunk) const { return chunks_[chunk].my_share; }
-  // The weight of a mix, from 0 to 1. It is equal at both ends once they have applied the same
-  // messages.
+  // The factor s^2 by which a mix is weighted, from 0 to 1. It is equal at both ends once they have
+  // applied the same messages.
   float agreement(uint32_t chunk) const {
     const float share = std::min(chunks_[chunk].my_share, chunks_[chunk].their_share);
     return share * share;
@@ -114,7 +115,7 @@ class ReplicaGroupLinks {
   explicit ReplicaGroupLinks(ReplicaGroup& replica_group)
       : replica_group_(replica_group), context_(make_link_codec_context(replica_group)) {}
 
-  LinkCopies* of(WorkerId own, WorkerId peer);  // nullptr: values travel as floats
+  LinkCopies* of(WorkerId own, WorkerId peer);  // nullptr: values are sent uncompressed
   // Builds a message of the header `head` and one chunk of the values of worker `head.from`.
   // `head.extra` is the number of that chunk.
   Bytes message(const PeerHead& head);

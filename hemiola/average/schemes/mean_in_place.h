@@ -59,11 +59,13 @@ class MeanInPlace {
   bool momentum_is_due_;  // the next mean must include the momentum
   // Whether this node had a momentum of its own when the all-reduce of the momentum began.
   bool had_momentum_ = false;
+  // The three all-reduces.
   Reduction values_reduction_, statistics_reduction_, momentum_reduction_;
 
   std::vector<Part> parts_;  // empty between two means
   bool are_equal_ = false;
   std::vector<float> sum_;  // of the values, if the node has several workers
+  // The mean statistics of this node's workers, which the all-reduce replaces by those of the job.
   std::vector<float> statistics_;
 };
 

@@ -21,8 +21,9 @@
 namespace hemiola {
 
 // Runs the scheme for the workers of one node, whose replicas are in `replica_group`. A worker is
-// *idle* when it has run out of training data in this epoch. The methods add the messages that they
-// send to `out`.
+// *idle* when it has run out of training data in this epoch. If it has also taken no step since the
+// last round, its replica counts in the mean only with the option `idle_workers_count`. The methods
+// add the messages that they send to `out`.
 class MeanRounds final : public Strategy {
  public:
   explicit MeanRounds(ReplicaGroup& replica_group);
@@ -38,7 +39,7 @@ class MeanRounds final : public Strategy {
   bool all_exchanges_complete() const override {
     return !reduction_.busy() && !reduction_.begun_by_others();
   }
-  // Whom the worker waits for, as text for a message: "node 2" or "worker 3".
+  // Whom the worker waits for, as text for a warning: "node 2" or "worker 3".
   std::string waits_for(WorkerId worker) const override;
   // Called before the set of nodes changes. Adds the compression errors that have not been sent yet
   // to the replicas, so that they are not lost.
@@ -47,7 +48,7 @@ class MeanRounds final : public Strategy {
   void state(StateFields& fields) override;
 
  private:
-  // local() lists this node's workers in order.
+  // Returns the worker's entry in steps_. ReplicaGroup::local() lists this node's workers in order.
   uint32_t& steps(WorkerId worker) {
     return steps_[worker.value - replica_group_.local()[0].value];
   }

@@ -9,14 +9,14 @@
 // - mean: the mean, weighted by each node's number of examples.
 // - adagrad: AdaGrad's sum of squared gradients S estimates the curvature. Suppose that a node's
 //   training steps added dS to S, and let c = rate * dS / sqrt(S + dS), where `rate` is
-//   proportional to the learning rate in MergePlan::rate. With a constant gradient these steps
+//   proportional to the learning rate (see MergePlan::rate). With a constant gradient these steps
 //   would cover about c times the distance to the optimum. Since the gradient shrinks on the way,
 //   they cover about c / (1 + c) of it. The sum of the changes is scaled to the distance that one
-//   process would have covered by taking the steps of all nodes. The sums S themselves are added.
-//   If each of a row's parameters has its own S, a node's change is weighted by sqrt(S + dS),
-//   because AdaGrad's first step is as long for a tiny gradient as for a large one. If the caller
-//   provides the curvature (the second derivative of an epoch's loss), that replaces dS in the
-//   numerator of c.
+//   process would have covered by taking the steps of all nodes. The nodes' dS are added unscaled.
+//   If a row has several parameters, each with its own S, a node's change is weighted by
+//   sqrt(S + dS), because AdaGrad's first step is as long for a tiny gradient as for a large one.
+//   If the caller provides the curvature (the second derivative of an epoch's loss), its product
+//   with the node's fraction of all examples replaces dS in the numerator of c.
 // - short_sum: for embeddings without AdaGrad's S. A row's changes add up while the Euclidean norm
 //   of their sum is at most 1.2. A larger sum is clipped to that norm, or to the largest norm of
 //   one node's change if that is more.
@@ -42,8 +42,8 @@ class MergeRule {
   explicit MergeRule(const MergePlan& plan) : plan_(plan) {}
 
   // `before` holds the rows without the changes. It must stay valid until end(), and only `adagrad`
-  // reads it. `curvature` has one element per row and is that of the loss over all nodes' examples;
-  // it requires rows of one value and one AdaGrad sum.
+  // reads it. `curvature` has, for each row, the second derivative of the loss over all nodes'
+  // examples. It may be given only for rows of one value and one AdaGrad sum.
   void begin(const TableSpec& table, std::span<const float> before,
              std::span<const float> curvature = {});
   // Adds one node's changes. `share` is its fraction of all nodes' examples.

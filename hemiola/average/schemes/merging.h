@@ -1,6 +1,6 @@
-// The synchronisation scheme `merge`, a variant of local SGD: the workers of a node share one copy
-// of the model, and the nodes periodically combine the changes that they have made to it. It suits
-// large sparse models, whose rows of parameters are used at very different rates.
+// The synchronisation scheme `merge`, a variant of local SGD: the workers (threads) of a node share
+// one copy of the model, and the nodes periodically combine the changes that they have made to it.
+// It suits large sparse models, whose rows of parameters are used at very different rates.
 //
 // The first node that has processed its quota of examples begins a *round*, which is one such
 // exchange, and the others join as soon as their current steps end. Nobody therefore waits for a
@@ -26,7 +26,8 @@
 // the sum of these changes would overshoot more in every round. A linear model prevents this by
 // supplying the mean of its inputs (MergePlan::mean_example). Each round then adjusts the
 // *intercept*, the bias term in the model's first table (matrix of parameters). As a result, the
-// average prediction changes by the weighted mean of the nodes' changes to it, not by their sum.
+// average prediction changes by the mean of the nodes' changes to it, weighted by their numbers of
+// examples, and not by their sum.
 #pragma once
 
 #include <map>
@@ -55,7 +56,8 @@ class Merging final : public Strategy {
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   // The worker has run out of data in this pass, which makes it *idle*.
   void became_idle(WorkerId, Instant, Outbox& out) override { try_round(out); }
-  // Begins the round that ends the pass. has_merged() says when that round is complete.
+  // Begins the round that ends the pass, and returns true. has_merged() says when that round is
+  // complete.
   bool merge_all(Outbox& out) override;
   bool has_merged() const override { return open_chunks_ == 0; }
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
@@ -81,15 +83,15 @@ class Merging final : public Strategy {
   // The rows of a round.
   struct List {
     std::vector<std::optional<std::vector<uint32_t>>> keys;  // by table; nullopt: all
-    uint32_t chunks = 0;
-    float times = 0;  // the least MergePlan::times of its rows
+    uint32_t chunks = 0;  // the number of chunks into which the rows are cut
+    float times = 0;      // it has the rows whose MergePlan::times is at least this
     // The fraction of a pass between the last merge of its rows and the next round.
     float since = 0;
   };
   // Some rows of one table within a chunk, few enough to fit in the processor's cache.
   struct Slice {
     TableId table;
-    const uint32_t* keys;       // nullptr: the rows from `first` on
+    const uint32_t* keys;       // if null, the rows are consecutive and begin at `first`
     size_t first, rows, width;  // `rows` is their number, and `width` the floats in each
     size_t at;                  // their offset in a message, in bytes
 
@@ -144,7 +146,7 @@ class Merging final : public Strategy {
   // itself, so a small model can be a single chunk, which one node merges.
   List final_list_;
   uint32_t round_ = kFinalRound;       // the one that is under way, or the next
-  uint32_t open_chunks_ = 0;           // its chunks that are not merged yet
+  uint32_t open_chunks_ = 0;           // how many of its chunks are not merged yet
   uint64_t examples_since_round_ = 0;  // on this node
   uint64_t quota_ = 0;                 // examples after which it begins a round
   uint32_t passes_ = 0;                // completed since the set of nodes last changed

@@ -22,13 +22,13 @@
 // that edge's weight to the weight of its own replica, so every round preserves the mean of all
 // replicas.
 //
-// With a codec (lossy compression), workers on different nodes mix approximate copies of their
-// values, which both ends know (link_copies.h).
+// With a codec (lossy compression), workers on different nodes mix approximations of their
+// replicas, which both ends of the edge know (link_copies.h).
 //
 // The replicas travel in chunks (chunk_exchange.h). A chunk is mixed only when it has arrived from
-// all neighbours whose edges are used, so a round multiplies every chunk by the same matrix. A
-// worker's *values* (the floats of its replica) are read and changed only while it is ready, and
-// thus blocked.
+// all neighbours whose edges are used, so a round multiplies every chunk by the same matrix of
+// weights. A worker's *values* (the floats of its replica) are read and changed only while it is
+// ready, because it then waits and does not compute.
 //
 // A worker is *idle* when it has no work left in the current pass over the data. It then starts no
 // round, but takes part in those of the others.
@@ -82,11 +82,11 @@ class NeighbourRounds final : public Strategy {
   // For a worker that became idle in round r: whether all workers have finished all rounds < r.
   bool exchanges_complete(WorkerId worker) const override;
   // Whether no worker of this node is in a round. An idle worker may have joined a round of the
-  // next pass, which must end before it computes.
+  // next pass, and must not compute until that round has ended.
   bool all_exchanges_complete() const override;
   // The factor by which the update of the worker's last step is multiplied. It is 1, unless the
-  // setting sync.participation is "corrected": then it is 1 plus the number of rounds just missed,
-  // up to a limit.
+  // setting sync.participation is "corrected", which compensates for missed rounds. Then it is 1
+  // plus the number of rounds that the worker has missed since it last took part, up to a limit.
   float step_weight(WorkerId worker) const override;
   // Whom the worker waits for, as text for a warning: "worker 3".
   std::string waits_for(WorkerId worker) const override;
@@ -110,7 +110,7 @@ class NeighbourRounds final : public Strategy {
 
   // The messages received from a neighbour for one round.
   struct PeerRound {
-    bool done = false, skips = false;  // it takes part; it has sent `skip`
+    bool done = false, skips = false;  // `done`: it takes part; `skips`: it has sent `skip`
   };
   struct Neighbour {
     WorkerId id;
@@ -123,13 +123,13 @@ class NeighbourRounds final : public Strategy {
   struct Member {
     WorkerId id;
     std::vector<Neighbour> neighbours;
-    std::map<uint32_t, ChunkExchange> exchanges;  // by round; chunks of the next may come early
+    std::map<uint32_t, ChunkExchange> exchanges;  // by round; later rounds' chunks may come early
     std::unique_ptr<TreeRule> rule;  // decides when to close a round; nullptr under consensus
     std::unique_ptr<EndedRounds> ended_rounds;  // finds out when all workers have finished a round
     uint32_t round = 0;                         // the round that it is in
     uint32_t closed = 0;
     uint32_t closed_by_self = 0;    // the round after the last that this worker closed
-    uint32_t idle_since_round = 0;  // all must finish the rounds before this one
+    uint32_t idle_since_round = 0;  // its round when it last became idle
     bool ready = false;             // takes part in its current round
     uint32_t missed = 0;            // rounds since it last took part
     Participation participation;
@@ -155,8 +155,8 @@ class NeighbourRounds final : public Strategy {
   // Closes the current round if the scheme allows that now.
   void try_close_round(Member& m, Outbox& out);
   // Records that the rounds before `closed` are closed, and passes that on to the neighbours other
-  // than `received_from`. A worker that is neither ready nor idle does not pass it on if the last
-  // of these rounds is its current one.
+  // than `received_from`. If the last of these rounds is the worker's current one and it is neither
+  // ready nor idle, it does not pass that on, because the `skip` that it will send implies it.
   void raise_closed(Member& m, uint32_t closed, WorkerId received_from, Outbox& out);
   void skip_round(Member& m, Outbox& out);
   // Sends and mixes the chunks that it can. Returns true once all are mixed.

@@ -18,9 +18,9 @@
 // Chunks. A push travels in *chunks*, which are ranges of the parameter values, and the worker may
 // take further steps meanwhile. Each chunk is split at the moment when it is sent, so it has a mass
 // of its own. A worker sends its pushes one after the other. The receiver answers the last chunk
-// with the push's acknowledgement, and each earlier chunk with the reply `chunk_taken`. Only a
-// fixed number of those earlier chunks, the *window*, may be unanswered on a link (from one worker
-// to another). Below, a *message* is a whole push, which has arrived when its last chunk has.
+// with the push's acknowledgement, and each earlier chunk with a reply of kind `chunk_taken`. Only
+// a fixed number of those earlier chunks, the *window*, may be unanswered on a link (from one
+// worker to another). Below, a *message* is a whole push, which arrives when its last chunk does.
 //
 // Bounded delay. A worker begins step t + 1 only when it has all messages of the steps up to t - N,
 // so it never sends much more mass than it receives. A worker that has no work left in the pass
@@ -41,8 +41,8 @@
 // Compression. With a codec (lossy compression), both ends of a link keep an approximate copy c of
 // the sender's model x / w (link_copies.h), and the sender transmits the difference x / w - c. If
 // the encoded chunk removes the fraction f of the squared norm of that difference, let m be f^2
-// times the usual share of the mass. Mass m and values m * c then move to the receiver. Both sums
-// are preserved, and the codec's error stays with the sender.
+// times the mass that an uncompressed share would carry. Mass m and values m * c then move to the
+// receiver. Both sums are preserved, and the codec's error stays with the sender.
 #pragma once
 
 #include <map>
@@ -96,7 +96,7 @@ class PushSum final : public Strategy {
     uint32_t chunk = 0;
     double mass = 0;
   };
-  // The chunks that this node's workers have sent and that have not been acknowledged.
+  // The chunks that this node's workers have sent and that have not been answered yet.
   std::vector<ShareHead> open() const;
   // Whether the receiver, which is a worker of this node, has added that chunk.
   bool has(const ShareHead& pushed) const;
@@ -112,9 +112,10 @@ class PushSum final : public Strategy {
     std::vector<double> masses;  // by chunk
     uint32_t steps = 0;          // see PushSum::steps()
     Position unsent;             // the first chunk that it has not sent
+    // The highest step number of any whole push that it has received; -1 if there was none.
     int64_t latest_received_step = -1;
     std::map<WorkerId, Position> next;  // by sender: the chunk that will arrive next
-    std::vector<ShareHead> open;        // chunks that are not yet acknowledged
+    std::vector<ShareHead> open;        // chunks that it has sent, not yet answered
     // A received push that the worker will acknowledge when its own pushes have been acknowledged.
     std::optional<ShareHead> deferred_ack;
 
@@ -138,6 +139,7 @@ class PushSum final : public Strategy {
   bool is_last(uint32_t chunk) const { return chunk + 1 == replica_group_.chunks(); }
   // Whether the window lets the worker send Member::unsent to all its receivers.
   bool may_send(const Member& m, WorkerId worker) const;
+  // Sends as many of the worker's unsent chunks as the window allows.
   void send_window(WorkerId worker, Outbox& out);
   // These three send the chunk Member::unsent: to all its receivers, to those that get it
   // uncompressed, and to those that get it compressed. `part` is the fraction of x in one share,
@@ -154,7 +156,7 @@ class PushSum final : public Strategy {
   void on_push(const ShareHead& head, const Bytes& tail, Outbox& out);
   void on_ack(const ShareHead& head, Outbox& out);
   void ack(const ShareHead& head, Outbox& out);
-  void release(WorkerId worker, Outbox& out);  // lets the worker continue
+  void release(WorkerId worker, Outbox& out);  // lets the worker begin its next step
 
   ReplicaGroupLinks links_;      // the approximate copies c of the links that use compression
   std::vector<Graph> graphs_;    // for steps 0, 1, ..., then again from the first

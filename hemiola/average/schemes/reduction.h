@@ -17,8 +17,8 @@
 //
 // With a codec (lossy compression), both the parts and the means are encoded, so a value is encoded
 // twice whatever the number of nodes. The owner also uses the decoded mean, so that all nodes stay
-// equal. The error of a biased codec is added to the next round's message (error feedback). Short
-// vectors are not encoded.
+// equal. If the codec is biased (its errors do not average to zero), its error is added to the next
+// round's message (error feedback). Short vectors are not encoded.
 #pragma once
 
 #include <map>
@@ -55,11 +55,11 @@ class Reduction {
   // mean. Returns true if it completes immediately.
   bool begin(std::span<float> values, double weight, Outbox& out);
   // Normally the values given to begin() are already multiplied by their weight. After this call
-  // they are not, and their weighted mean is computed in double precision. That is slower, but
-  // nothing can overflow, and a value that is equal on all nodes stays as it is. REQUIRES: there is
-  // no codec.
+  // they must be given unweighted, and their weighted mean is computed in double precision. That is
+  // slower, but nothing can overflow, and a value that is equal on all nodes stays as it is.
+  // REQUIRES: there is no codec.
   void combine_means_exactly() { combines_means_ = true; }
-  bool busy() const { return busy_; }
+  bool busy() const { return busy_; }  // whether this node has begun a round that is not complete
 
   // Whether others have begun a round that this node has not begun.
   bool begun_by_others() const { return !busy_ && rounds_.contains(round_); }
@@ -73,14 +73,14 @@ class Reduction {
   void state(StateFields& fields);
 
   // Called when no further round follows. Adds the residuals of a biased codec, which are the
-  // errors that it has not sent yet, to `sum`, which is laid out like the values. In this node's
-  // own block it has encoded means, so those residuals are first multiplied by weight(). The others
-  // are added unchanged. The messages of an incomplete round count as not sent. Returns false if
-  // there is no biased codec.
+  // errors that it has not sent yet, to `sum`, which is laid out like the values. The residuals of
+  // this node's own block are errors of means and not of parts, so they are first multiplied by
+  // weight(). The others are added unchanged. The messages of an incomplete round count as not
+  // sent. Returns false if there is no biased codec.
   bool drain_residual(std::span<float> sum);
 
   uint32_t round() const { return round_; }  // the current one, or the next
-  double weight() const { return weight_; }  // sum over all nodes in the last round
+  double weight() const { return weight_; }  // the sum of all weights in the last round
   std::optional<NodeId> waits_for() const;   // a node whose part or mean is missing
 
  private:
@@ -102,6 +102,7 @@ class Reduction {
     uint32_t next = 0;  // the first whose part has not been sent
   };
 
+  // Whether this node computes the chunk's mean.
   bool adds_up(const Chunk& chunk) const { return is_short_ || chunk.owner == place_.self.value; }
   // `head` is the header of a message: its lane, round, chunk and weight.
   Bytes make_message(const ChunkHead& head, std::span<const float> floats);
@@ -109,7 +110,8 @@ class Reduction {
   bool fits(const Chunk& chunk, const Bytes& body, double weight) const;
   void send_parts(Outbox& out);
   void send_next_part(NodeId to, Outbox& out);
-  // take_mean(), add_up() and end_chunk() return true if they complete the round.
+  // take_mean() stores a mean that has arrived, add_up() computes and sends one, and end_chunk()
+  // counts one as known. They return true if they complete the round.
   bool take_mean(const Envelope& message, const ChunkHead& head, Outbox& out);
   // Copies a message's values into `sum` if `first` is set, and otherwise adds them.
   void copy_or_add(const Bytes& body, bool first, std::span<float> sum) const;
@@ -130,8 +132,8 @@ class Reduction {
   const uint64_t seed_;
   std::vector<Chunk> chunks_;
   std::vector<Block> blocks_;         // by owner
-  std::vector<float> sum_;            // of a chunk, before it is encoded
-  std::map<uint32_t, Round> rounds_;  // begun by any node
+  std::vector<float> sum_;            // scratch space for a chunk's mean before it is encoded
+  std::map<uint32_t, Round> rounds_;  // by number: the incomplete rounds that any node has begun
   uint32_t round_ = 0;
   bool busy_ = false;
   bool combines_means_ = false;  // set by combine_means_exactly()

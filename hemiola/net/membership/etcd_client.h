@@ -48,7 +48,7 @@ class EtcdClient {
 
  private:
   class Http;
-  // Posts `request` to `path`, and returns read(the answer).
+  // Posts `request` to `path`, and returns the result of calling `read` on the JSON response.
   template <class Read>
   auto post(const char* path, const Json& request, Read&& read)
       -> std::optional<decltype(read(request))>;

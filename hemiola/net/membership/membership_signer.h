@@ -1,11 +1,11 @@
 // Authenticates the membership (the list of a job's nodes), which the job stores as the value of
 // one key in etcd or in a shared folder.
 //
-// Others may be able to write to the same place, and a forged membership could end the job or
-// remove its nodes. Each value therefore begins with an HMAC-SHA256 that only processes with the
-// job's secret (a password that its nodes share) can compute.
+// Processes outside the job may be able to write to that key, and a forged membership could end the
+// job or remove its nodes. Each value therefore begins with an HMAC-SHA256 that only processes with
+// the job's secret (a password that its nodes share) can compute.
 //
-// An HMAC of the content alone would still let a stranger write back an authentic old value, such
+// An HMAC of the content alone would still let an attacker write back an authentic old value, such
 // as "the job is over" from an earlier run (execution) of the same job. So the HMAC also covers the
 // key's name and the two numbers with which etcd identifies a write: the revision that created the
 // key, and the key's version, which counts the writes since then. Clients cannot choose these

@@ -1,6 +1,6 @@
 // A minimal request-response protocol between two processes on one machine. Each connection carries
-// one text in each direction, over a Unix socket. Clients are not authenticated, so the socket must
-// be in a folder that other users cannot access.
+// one string in each direction, over a Unix socket. Clients are not authenticated, so the socket
+// must be in a folder that other users cannot access.
 #pragma once
 
 #include <functional>

@@ -1,6 +1,7 @@
 // Posts one worker's *calls*, its requests to the parameter server (calls.h), and measures how long
-// the worker waits for them. A state machine in the node's event loop serves these calls. They
-// concern *tables*, which are matrices of parameters whose rows are distributed over the nodes.
+// the worker waits for them. To post a call is to pass it to the node's event loop, where a state
+// machine serves it. The calls concern *tables*, which are matrices of parameters whose rows are
+// distributed over the nodes.
 //
 // A worker need not wait for most calls, so a few of each kind may be in flight. The call objects
 // are reused, because they hold long lists that would be expensive to allocate.

@@ -18,7 +18,7 @@ class RotatedAccess final : public TableAccess {
 
   // A *pull* reads rows. This waits until the partitions are on this node, and copies them into the
   // array that `out` describes. It returns nullptr, which means that no request is left for the
-  // caller to wait for. `time`, here and below, has the number of steps that the worker has
+  // caller to wait for. `time.clock`, here and below, is the number of steps that the worker has
   // completed. `kind` is ignored.
   FetchCall* begin_pull(ReadTime time, ReadKind kind, std::span<const Key> keys,
                         RowTargets out) override;

@@ -7,8 +7,9 @@
 // applies its pushes (updates) to the node's own rows (those that it owns) itself, so the workers
 // of a node do all this in parallel.
 //
-// A ReadTime says how fresh the rows must be. A table is *local* (`is_local`) if all its rows are
-// permanently on this node. table_access.h describes the public methods in detail.
+// A ReadTime says how fresh the rows must be. A table is *local* (NodeTable::is_local) if this node
+// is the only one and its workers bypass the event loop. table_access.h describes the public
+// methods in detail.
 #pragma once
 
 #include "hemiola/table/access/table_access.h"
@@ -25,14 +26,17 @@ class RowAccess final : public TableAccess {
 
   // A *pull* copies rows into the array that `out` describes. These return nullptr when it is
   // complete, and otherwise a request that the event loop must serve before continue_pull() is
-  // called. `kind` says whether the node may subscribe to later changes of the rows.
+  // called. `kind` says whether the node may *subscribe* to the rows, so that their owners send it
+  // later changes.
   FetchCall* begin_pull(ReadTime time, ReadKind kind, std::span<const Key> keys,
                         RowTargets out) override;
   FetchCall* continue_pull() override;
-  // A push waits only in prepare_push(), which fetches the rows into the cache if all updates must
-  // go through it (NodeTable::uses_own_rows_in_place() is false). push() then takes the same keys,
-  // with the learning rate in `step`. If reports_pushes() is true, it leaves in `report` what the
-  // event loop has to do.
+  // A push waits only in prepare_push(), which fetches the rows into the cache if even own rows are
+  // used through it. That is so for a deterministic table with several workers, whose owners apply
+  // updates only at the end of a training step. push() then takes the same keys, with the learning
+  // rate in `step`. If reports_pushes() is true, it fills `report` for the event loop with the
+  // updates that it has not applied itself and, if reports_changes(), with the own rows that it has
+  // changed.
   void prepare_push(ReadTime time, std::span<const Key> keys) override;
   void push(std::span<const Key> keys, std::span<const float> updates, OptimizerStep step,
             TablePush* report) override;
@@ -49,6 +53,7 @@ class RowAccess final : public TableAccess {
   // Ends the use of the pointers from rows(), and moves the list of those rows into `uses`, which
   // must be empty.
   void release_rows(RowUses& uses) override { std::swap(uses, uses_); }
+  // Whether release_rows() has any rows to list.
   bool holds_rows() const override {
     return !uses_.owned.empty() || !uses_.written.empty() || !uses_.read.empty();
   }
@@ -73,14 +78,15 @@ class RowAccess final : public TableAccess {
   // Fills remote_keys_ and remote_positions_, and lists in `fetch_` the own rows that are leased
   // out (see missing_rows()).
   void list_remote_keys(ReadTime time, std::span<const Key> keys);
-  // Calls use(position, slot) for each remote key with a fresh copy, where `slot` is the copy's
-  // index in the cache. Lists the others in `fetch_`.
+  // Calls use(position, slot) for each key in remote_keys_ whose cached copy is fresh enough.
+  // `position` is the key's index in the caller's list, and `slot` is the copy's index in the
+  // cache. Lists the others in `fetch_`.
   template <class Use>
   void find_copies(ReadTime time, Use&& use);
   // The rows that the worker must wait for: those to fetch, and own rows that are *leased out*,
   // which means that another node may change them and must first give them back.
   size_t missing_rows() const { return fetch_.keys.size() + fetch_.leased_out.size(); }
-  // Adds those rows to stats_.
+  // Counts the missing rows in stats_, after they have arrived.
   void count_fetched(ReadTime time);
   // A long pull is done in parts. This reads parts of `pull_` until one has missing rows, and then
   // returns `fetch_`. It returns nullptr when the pull is complete.

@@ -1,6 +1,7 @@
-// The part of a worker's parameter server Client (client.h) that belongs to one table. It runs in
-// the worker's thread, and does as much as it can without the node's event loop. Its methods are
-// those of Client, with keys and lengths already checked.
+// A worker uses the parameter server through a Client (client.h), and a TableAccess is the part of
+// the Client that handles one table. It runs in the worker's thread, and does as much as it can
+// without the node's event loop, the thread that communicates with other nodes. Its methods
+// implement those of Client, which has already checked the keys and the sizes of the buffers.
 //
 // A table is a matrix of parameters whose rows are addressed by keys and spread over the nodes. A
 // *pull* copies rows to the worker, and a *push* sends updates to them.
@@ -28,18 +29,19 @@ class TableAccess {
   virtual ~TableAccess() = default;
 
   // A pull goes as far as it can without waiting, so that the worker can wait for the rows of
-  // several tables at once. These two return nullptr if all rows have been written to `out`.
-  // Otherwise they return a request for missing rows, which the event loop must complete before
-  // continue_pull() is called. `kind` says whether the node may subscribe to later changes of the
-  // rows, or takes only temporary copies.
+  // several tables at once. begin_pull() and continue_pull() return nullptr if all rows have been
+  // written to `out`. Otherwise they return a request for missing rows, which the event loop must
+  // complete before continue_pull() is called. `kind` says whether the node may subscribe to later
+  // changes of the rows, or takes only temporary copies.
   virtual FetchCall* begin_pull(ReadTime time, ReadKind kind, std::span<const Key> keys,
                                 RowTargets out) = 0;
   virtual FetchCall* continue_pull() = 0;
   // A push waits only in prepare_push(), which obtains any rows that the push needs on this node,
-  // and changes no values. push() then takes the same keys, and lists in `report`, for the event
-  // loop, the updates for other nodes and the rows of this node that it has changed. `report` is
-  // nullptr unless reports_pushes(), which says whether pushes to this table need the event loop at
-  // all. `step` has the current learning rate for the table's optimizer.
+  // and changes no values. push() is then called with the same keys. It fills `report` for the
+  // event loop with the updates that must go to other nodes, and with the rows of this node that it
+  // has changed. `report` is nullptr unless reports_pushes(), which says whether pushes to this
+  // table need the event loop at all. `step` has the current learning rate for the table's
+  // optimizer.
   virtual void prepare_push(ReadTime time, std::span<const Key> keys) = 0;
   virtual void push(std::span<const Key> keys, std::span<const float> updates, OptimizerStep step,
                     TablePush* report) = 0;

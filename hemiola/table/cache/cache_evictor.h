@@ -36,8 +36,9 @@ class CacheEvictor {
   // Keeps the temporary copy in this slot of the cache while each worker takes `clocks` more steps,
   // but at most 64.
   void keep_for(uint32_t slot, int64_t clocks);
-  // Checks whether the rules above still keep the copy, and if not, drops it as soon as it is no
-  // longer in use.
+  // Checks whether the rules at the top of this file still keep the copy. If not, drops it as soon
+  // as that is safe, which requires that no worker holds a pointer to it and no fetch of it is
+  // pending.
   void review(uint32_t slot);
   // The owner has refreshed a subscribed copy.
   void count_refresh(uint32_t slot);
@@ -47,7 +48,8 @@ class CacheEvictor {
   void note_unpinned() { size_of_next_search_ = 0; }
 
   // The owner wants these leases back. Sends their changes and makes them ordinary subscriptions.
-  // Drops those that can be dropped now, unless the node keeps using them (WantedRows::must_share).
+  // Drops those that can be dropped now, except rows that this node keeps using even when another
+  // node wants them (WantedRows::must_share).
   void end_leases(NodeId owner, std::span<const Key> keys);
 
   // Sends the changes of the copies that were dropped, and ends their subscriptions.
@@ -58,7 +60,7 @@ class CacheEvictor {
  private:
   // Whether the copy can be dropped safely at this moment.
   bool can_drop(const CacheEntry& copy) const;
-  // Whether the rules above no longer keep the copy.
+  // Whether the rules at the top of this file no longer keep the copy.
   bool is_useless(const CacheEntry& copy) const;
   // Arranges for the slot to be reviewed at that tick.
   void schedule(uint32_t slot, int64_t tick);

@@ -16,8 +16,8 @@
 //   replicate   every node keeps copies of all rows, or of its Placement::hot most used ones
 //   intent      a row is leased to the only node that wants it; several such nodes get copies
 //
-// The other placements, "relocate", "rotate" and "nups", lease a row to the node that announced it
-// last. "nups" also replicates the most used rows.
+// The other placements, "relocate", "rotate" and "nups" (from the parameter server NuPS), lease a
+// row to the node with the most recent intent for it. "nups" also replicates the most used rows.
 #pragma once
 
 #include "hemiola/table/messages.h"
@@ -54,8 +54,8 @@ class CachePolicy {
     return eager ? CopyMode::subscription : CopyMode::temporary;
   }
   // The kind of copy to request for an announced row. In a table that exceeds the cache most rows
-  // are evicted before their next use, so SSP (bounded staleness) fetches them for one step only,
-  // and their owners need not track subscribers.
+  // are evicted before their next use, so under the placement "static" a node fetches temporary
+  // copies of them unless is_eager_ is set, and their owners need not track subscribers.
   CopyMode mode_on_intent() const {
     if (leases()) return CopyMode::lease;
     const bool subscribes = placement_.adapts() || is_eager_ || (rule_.bound > 0 && fits_);

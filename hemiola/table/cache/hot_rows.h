@@ -5,7 +5,7 @@
 // Counting the uses of every key (the number of a row) would take memory in proportion to the
 // table. This class uses the frequent items algorithm of Misra and Gries instead: it has a fixed
 // number of counters, and when they are all taken, it lowers them and forgets those that reach
-// zero. Counts also decay with time.
+// zero. The counts also decay: they are halved whenever the hot rows are chosen anew.
 #pragma once
 
 #include <span>

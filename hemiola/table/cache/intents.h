@@ -8,9 +8,9 @@
 //
 // Time is measured by the worker's clock, the number of steps that it has completed. An intent is
 // *active*, which means that its rows are fetched and kept, from shortly before the worker first
-// uses them until it no longer does. This head start, the *lead*, is a number of steps that the
-// worker will not exceed during two network round trips, with 99.99 % confidence (Renz-Wieland et
-// al., CIKM 2023).
+// uses them until it has finished with them. This head start, the *lead*, is an upper bound, with
+// 99.99 % confidence, on the number of steps that the worker takes during two network round trips
+// (Renz-Wieland et al., CIKM 2023).
 #pragma once
 
 #include <map>
@@ -40,7 +40,8 @@ class Intents {
   explicit Intents(const Place& place, int32_t longest_lead = INT32_MAX);
 
   void add(WorkerId worker, Intent intent);
-  // The worker has reached `clock`. Removes and returns the intents that become active.
+  // The worker has reached `clock`. Removes and returns the intents that become active. Those that
+  // are already over are dropped.
   std::vector<Intent> activate(WorkerId worker, Clock clock, Instant now);
   // Stores an intent that activate() has returned, so that expire() returns it when it is over.
   void keep(WorkerId worker, Intent intent);
@@ -57,7 +58,7 @@ class Intents {
   struct Worker {
     Clock clock;
     Instant since;            // when its clock last advanced
-    bool has_ticked = false;  // it has reported a clock before
+    bool has_ticked = false;  // activate() has been called for it before
     double ns_per_tick = 0;   // the estimated duration of one of its steps
     ByClock future;           // by first clock
     ByClock active;           // by last clock

@@ -29,8 +29,8 @@ struct RecordRef {
 class PushLog {
  public:
   struct Push {
-    PushHead head;  // the header of its message, which includes its number
-    Bytes records;
+    PushHead head;                    // the header of its message, which includes its number
+    Bytes records;                    // encoded as in the message
     std::vector<RecordRef> previous;  // for each record: the one before it for the same row
     // How many owners have yet to report it received, and how many have yet to report it safe. A
     // push is first sent to one owner, but after a failure its rows may have several.
@@ -40,7 +40,8 @@ class PushLog {
 
   // Adds a push and gives it the next number. The reference is valid until the push is safe.
   Push& append(PushHead head);
-  // `bytes` of the push have been sent to this owner. Call it in ascending order of push number.
+  // Notes that the push, or a part of it, has been sent to `owner`. `bytes` is the size of what was
+  // sent. Call it in ascending order of push number.
   void sent(Push& push, NodeId owner, size_t bytes);
   // Records the numbers of the last pushes that `owner` has reported as received and as safe.
   void confirm(NodeId owner, PushStatus status);
@@ -56,11 +57,12 @@ class PushLog {
   // The owner to which most of those bytes were sent.
   NodeId slowest_owner() const;
 
-  // Called after a change of the membership. Forgets where the pushes were sent. The caller then
-  // reports each push with sent() again, and ends with trim().
+  // Called after a change of the membership, with the number of nodes. Forgets where the pushes
+  // were sent. The caller then resends pushes_to_resend(), calls sent() for each, and ends with
+  // trim().
   void begin_generation(uint32_t nodes);
   std::deque<Push>& pushes_to_resend() { return pushes_; }
-  // Drops pushes from the front of the log, up to the first that an owner still has to confirm.
+  // Drops pushes from the front of the log, up to the first that is not safe yet.
   void trim();
 
  private:

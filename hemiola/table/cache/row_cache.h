@@ -1,11 +1,12 @@
 // A node's cached copies of rows (vectors of parameters) that other nodes own. All workers of the
-// node share this cache, except in bitwise reproducible training ("bsp strict"), where each has its
-// own. Each copy has an *entry* with its metadata, and an index maps the keys of rows to entries.
+// node share this cache, except under the setting "bsp strict" (bitwise reproducible synchronous
+// training), where each has its own. Each copy has an *entry* with its metadata, and an index maps
+// the keys of rows to entries.
 //
 // A copy has a *value*, which workers read and change in place, and usually a *base*: the value
-// that its owner knows, or will know when our pushes (messages with updates) have arrived. The
-// difference between value and base is what has not been sent to the owner yet. A worker *pins* the
-// copies to which it holds pointers, and these are not evicted.
+// that its owner knows, or will know when this node's pushes (messages with updates) have arrived.
+// The difference between value and base is what has not been sent to the owner yet. A worker *pins*
+// the copies to which it holds pointers, and these are not evicted.
 //
 // Thread safety: only the node's event loop, which handles its messages, changes the index and the
 // entries, under the exclusive lock if the change concerns what workers read: the index, an entry's
@@ -14,7 +15,8 @@
 //
 // An entry is *temporary* (the owner keeps no record of the copy), *subscribed* (the owner
 // refreshes it, in batches called *rounds*), or *leased* (this node is the only subscriber, and may
-// delay sending its changes). A clock is a number of completed training steps.
+// delay sending its changes). A *clock* is a worker's number of completed training steps, and an
+// update belongs to the clock at which it was made.
 #pragma once
 
 #include <atomic>
@@ -41,21 +43,21 @@ struct alignas(16) CacheEntry {
   // Where the log of sent pushes (PushLog) has this node's last update of the row, if one was
   // pushed since the entry was made.
   RecordRef last_push;
-  // When CacheEvictor next checks whether to drop the copy. Time is measured by adding up the steps
-  // of the workers that use this cache.
+  // When the cache's eviction policy (CacheEvictor) next checks whether to drop the copy. Time is
+  // measured by adding up the steps of the workers that use this cache.
   int64_t next_review = 0;
   Clock complete;   // the copy contains all updates of clocks below this one
   Clock requested;  // the highest `complete` that an unanswered request has asked for
   NodeId owner;
   uint32_t pulls_in_flight = 0;  // unanswered requests to the owner for this row
   std::atomic<uint32_t> pins{0};
-  std::atomic<bool> used{false};  // since the last refresh, or the last check for eviction
+  std::atomic<bool> used{false};  // accessed since the last refresh or check for eviction
   State state = State::free;
   bool has_value = false;        // a value has arrived from the owner, even if it is now invalid
   bool dirty = false;            // it may have unsent changes, and is listed for sending
-  bool announced = false;        // it was requested ahead of use, and probably will be again
+  bool announced = false;        // it was prefetched, and probably will be prefetched again
   bool subscribing = false;      // a subscription or a lease has been requested
-  uint8_t unused_refreshes = 0;  // how many refreshes in a row no worker has used
+  uint8_t unused_refreshes = 0;  // how many consecutive refreshes no worker has used
   float residual = 0;  // the largest rounding error that lossy compression has left unsent
 
   bool is_subscribed() const { return state >= State::subscribed; }
@@ -70,7 +72,8 @@ class RowCache {
   // its owner's list of subscribers.
   static size_t bytes_per_row(uint32_t row_length, bool with_base);
 
-  // `row_length` is in floats and `capacity` in rows. `with_base` says whether copies have a base.
+  // `row_length` is in floats and `capacity` in rows. `with_base` says whether copies have a base,
+  // and `nodes` is the number of nodes in the job.
   RowCache(uint32_t row_length, bool with_base, size_t capacity, uint32_t nodes);
 
   size_t capacity() const { return capacity_; }

@@ -27,19 +27,20 @@ class RowFetcher {
   // this node's pushes, and `evictor` removes rows from the cache. `wanted` says which rows this
   // node's workers use most. `intents` decides how early to prefetch, and is told how long pulls
   // take. `table` is this node's state of the table, including its caches. `cache_number` selects
-  // one. It is 0, except in a table that must be bitwise reproducible, where each worker has a
-  // cache of its own.
+  // one of these caches. It is 0, except in a table that must be bitwise reproducible, where each
+  // worker has a cache of its own.
   RowFetcher(Context& context, NodeTable& table, uint32_t cache_number, UpdateSender& sender,
              CacheEvictor& evictor, const WantedRows& wanted, Intents& intents);
 
   // Handles a worker's request for rows, and pulls those that are absent or too stale. Pins the
-  // rows, which protects them from eviction, and counts those that the worker has to wait for in
-  // `call.missing`.
+  // rows, which protects them from eviction, and adds to `call.missing` the number of rows for
+  // which the worker has to wait.
   void fetch(FetchCall& call);
   // Requests other nodes' rows that will be used during the next `clocks` clocks. `mode` says
   // whether the owner keeps the copies fresh by sending their changes, which is called a
-  // *subscription*. Without one, the copies will contain all updates of clocks below `needed`. The
-  // function stops early if too much of the cache is reserved for rows that have not arrived yet.
+  // *subscription*. Without a subscription, the copies will contain all updates of clocks below
+  // `needed`. The function stops early if too much of the cache is reserved for rows that have not
+  // arrived yet.
   void prefetch(std::span<const Key> keys, CopyMode mode, Clock needed, int64_t clocks);
   // Called when a worker has ended a step. Gives the owners that keep copies fresh a *credit*: the
   // permission to send one more *round*, or batch, of refreshed rows.
@@ -74,8 +75,9 @@ class RowFetcher {
   void install(uint32_t slot, const RowsHead& head, const float* row);
   // Copies the row into the slot, and keeps the local changes that have not been sent yet.
   void set_values(uint32_t slot, const float* row);
+  // Subtracts the rows of `owner` that are now fresh enough from `missing` in the waiting requests.
   void wake_workers(NodeId owner);
-  void owe_credit(NodeId owner);
+  void owe_credit(NodeId owner);  // notes that send_credits() must send `owner` a credit
 
   Context& context_;
   NodeTable& table_;
@@ -90,8 +92,8 @@ class RowFetcher {
   std::vector<NodeId> drafted_;  // the owners that have a draft
   uint32_t last_request_ = 0;    // the number of the latest pull
   // Under the setting sync.placement = static, where rows are cached but never leased, one answer
-  // has all the rows of a pull, in order and without their keys. This holds the cache slots of each
-  // such pull, by its number.
+  // has all the rows of a pull, in order and without their keys. This map holds the cache slots of
+  // each such pull, by its number.
   std::unordered_map<uint32_t, std::vector<uint32_t>> pulls_;
   size_t rows_in_flight_ = 0;
   std::vector<std::vector<Waiting>> waiting_;  // by owner

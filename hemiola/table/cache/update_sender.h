@@ -35,11 +35,12 @@ class UpdateSender {
   UpdateSender(Context& context, NodeTable& table, RowCache& cache);
 
   // The following calls collect records (updates of single rows), and finish() sends them. Call it
-  // before any other message about these rows is sent, and before the tables' state machine, which
-  // calls this class, returns from its current event.
+  // before any other message about these rows is sent, and before the calling state machine has
+  // finished handling its current event.
 
-  // Names the worker and the clock (its step number) of the following updates. In the bit-for-bit
-  // reproducible mode (`bsp strict`), owners use them to apply updates in a fixed order.
+  // Names the worker and the clock (its step number) of the following updates. Under the
+  // bit-for-bit reproducible synchronisation scheme `bsp strict`, owners use them to apply updates
+  // in a fixed order.
   void set_author(WorkerId worker, Clock clock) { worker_ = worker, clock_ = clock; }
   // Takes the explicit updates of Client::push() for rows that other nodes own.
   void push(const RemoteUpdates& updates);
@@ -70,8 +71,8 @@ class UpdateSender {
 
   // Whether some copy may have changes that have not been sent.
   bool holds_changes() const { return !dirty_.empty() || !dirty_leases_.empty(); }
-  // `row` is a value of this copy's row that includes this node's pushes up to number `applied`.
-  // Applies the later ones to it.
+  // `row` holds values of the copy's row that include this node's pushes up to number `applied`.
+  // This applies the later pushes to it.
   void replay(const CacheEntry& copy, uint64_t applied, float* row);
 
  private:
@@ -109,7 +110,7 @@ class UpdateSender {
   // Slots of dirty copies. These lists may have repetitions, and slots that are clean again.
   std::vector<uint32_t> dirty_;         // not leased
   std::vector<uint32_t> dirty_leases_;  // leased
-  // A list of the same kind for copies with a compression error that has not been sent yet.
+  // Likewise, the slots of copies with a *residual*: what lossy compression has left out so far.
   std::vector<uint32_t> with_residuals_;
   // For send_due(): how often copies have been marked dirty since their changes were last sent, and
   // how many steps have ended since then.
@@ -121,7 +122,7 @@ class UpdateSender {
   std::vector<float> delta_;
   std::vector<std::byte> encoded_;
   std::vector<uint32_t> slots_;
-  std::vector<RecordRef> missing_;
+  std::vector<RecordRef> missing_;  // the records that replay() has to apply
 };
 
 }  // namespace hemiola::table

@@ -7,8 +7,8 @@
 //
 // Under *rotation* (as in DSGD, the distributed SGD of Gemulla et al.) Hemiola moves whole
 // partitions of a table to the node that needs them, instead of single rows. It does so by storing
-// each partition as one long row of a physical table, and TableOptions::rotated describes how such
-// a row maps to the rows of the model.
+// each partition of the model's table as one long row of a *rotated* table, and
+// TableOptions::rotated describes how such a row maps to the rows of the model.
 #pragma once
 
 #include <optional>
@@ -38,7 +38,7 @@ enum class Sabotage : uint8_t {
   recall_skipped,    // the owner serves a leased row, and leases it again, without recalling it
   write_back_lost,   // a holder gives up a row without sending its changes
   write_back_twice,  // a holder sends the changes of a recalled row twice
-  never_released,    // a node never evicts a copy to whose updates it has subscribed
+  never_released,    // a node never evicts a copy that the owner keeps refreshing
   // Recovery (a push is safe when the backups contain it):
   backup_skipped,        // pushes are reported safe without being sent to the backup
   resent_push_repeated,  // an owner applies resent pushes that it already has
@@ -85,9 +85,9 @@ struct TableOptions {
   // uses). Keep this time short: nodes that change a frequently used row without seeing each
   // other's changes all correct the same error of the model, and together move the row too far.
   Duration sync_interval = milliseconds(10);
-  // After a change of the membership (the set of nodes), workers wait until a table of up to this
-  // many bytes is spread evenly over the nodes and backed up. The partitions of a larger table are
-  // copied while the workers train.
+  // After a change of the membership (the set of nodes), the workers (training threads) wait until
+  // a table of up to this many bytes is spread evenly over the nodes and backed up. The partitions
+  // of a larger table are copied while the workers train.
   size_t large_bytes = size_t{16} << 20;
   Sabotage sabotage = Sabotage::none;
 
@@ -107,7 +107,8 @@ struct TableOptions {
     return rotated ? rotated->partitions.rows_in(static_cast<uint32_t>(key.value)) : 1;
   }
 
-  // Calls f(key in the model, span) for each row of the model that is in row `key` of this table.
+  // Calls f(its key in the model's table, its floats) for each row of the model that is in row
+  // `key` of this table. `row` points to the floats of row `key`.
   template <class Float, class F>
   void each_in(Key key, Float* row, F&& f) const {
     if (!rotated) return f(key, std::span(row, spec.row_length));
@@ -124,9 +125,9 @@ struct TableOptions {
 };
 
 // Returns the rotated tables that hold the model's table `whole`, one for each element of `ranges`.
-// If a range is divided into `count` partitions, its row r is in row r % count of its table, at
-// offset (r / count) * row_length.
-// Throws Error unless the ranges cover each row of `whole` once.
+// If a range is divided into `count` partitions, its row r (counted from the start of the range) is
+// in row r % count of its table, at offset (r / count) * row_length. Throws Error unless the ranges
+// cover each row of `whole` once.
 std::vector<TableOptions> in_partitions(const TableOptions& whole,
                                         const std::vector<RowPartitions>& ranges);
 

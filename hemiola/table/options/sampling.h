@@ -7,7 +7,7 @@
 //   rule          how it draws                                 what it preserves
 //   independent   every draw is independent                    conforming: everything
 //   pool(U, G)    G draws are fetched ahead and used U         bounded: the marginals; a draw
-//                 times, reshuffled for each pass              is used at most U times
+//                 times, each time in a new order              is used at most U times
 //   postponed     announced draws whose rows have not          long-term: all draws are used,
 //                 arrived are used last                        but in another order
 //   local         only from the rows on this node              none: exact among local rows
@@ -44,7 +44,8 @@ struct SamplingRule {
 // Reads "independent", "pool", "pool(U, G)", "postponed", "local"; throws Error.
 SamplingRule parse_sampling(std::string_view text);
 
-// What a job draws from, and how. Distributions are immutable: all workers share them.
+// The distributions from which a job draws keys, and the rule by which it draws them. Distributions
+// are immutable: all workers share them.
 struct Sampling {
   // A *sampler*, which is a named distribution over keys of one table.
   struct Source {

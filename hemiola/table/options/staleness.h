@@ -39,15 +39,15 @@ struct StalenessRule {
   bool fetches_ahead() const { return push || bound > 0; }
 
   // Returns the clock below which a copy must have all updates, if it is to be read at clock c.
-  // `floor` is the clock of the last barrier: everybody sees what came before it, whatever the
-  // bound.
+  // `floor` is the clock of the last barrier: every worker sees all updates from before that
+  // barrier, whatever the bound.
   Clock needed(Clock c, Clock floor) const {
     if (!bounded() || c.value - bound < floor.value) return floor;
     return Clock{c.value - bound};
   }
 
   // May a worker start clock c while the slowest is at `slowest`? A worker that waits at a barrier
-  // reports kClockNever, so that nobody waits for it.
+  // reports the clock kClockNever, which stands for infinity, so that nobody waits for it.
   bool may_start(Clock c, Clock slowest) const {
     return !bounded() || slowest == kClockNever || c.value - slowest.value <= bound;
   }

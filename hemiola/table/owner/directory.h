@@ -24,7 +24,7 @@ class Directory {
     Key key;       // the row's id
     OwnedRow row;  // where the row is in the owner's memory
     uint32_t subscribers = 0;
-    std::optional<NodeId> holder;  // of the lease; it is the only subscriber
+    std::optional<NodeId> holder;  // the node with the lease; it is the only subscriber
     bool recalling = false;        // until the holder has answered the recall
   };
 
@@ -57,7 +57,8 @@ class Directory {
     size_t subscriptions = 0;
     std::vector<EntryId> stale;  // some may have been unsubscribed since
   };
-  // A bit for each of 64 nodes.
+  // For one entry and 64 nodes, a bit for each node: whether it has subscribed, and whether its
+  // copy is stale.
   struct Bits {
     uint64_t subscribed = 0;
     uint64_t stale = 0;

@@ -3,10 +3,11 @@
 // pushes have arrived, and which are *safe*, that is, also contained in all backups of the rows on
 // other nodes.
 //
-// A sender's pushes arrive in the order of their numbers, so one number for each sender says which
-// of them the rows contain. After the set of nodes has changed, senders resend what was not safe,
-// and each partition (group of rows) skips the pushes that it contains already. For that, it keeps
-// such a number for each sender too, in CopyState::watermarks (store/partition.h).
+// Each sender numbers its pushes, and they arrive in that order, so the number of the last one
+// applied says which of them the rows contain. After the set of nodes has changed, senders resend
+// what was not safe, and each partition (group of rows) skips the pushes that it contains already.
+// For that, it keeps such a number for each sender too, in CopyState::watermarks
+// (store/partition.h).
 //
 // A strict (bitwise reproducible) table holds pushes back until all workers have finished the step
 // (also called the *clock*) that made them, and then applies them in the order of their workers, so

@@ -2,13 +2,14 @@
 // holds their authoritative values. It answers pulls (read requests), keeps other nodes' cached
 // copies of the rows fresh, and grants and recalls leases.
 //
-// A pull waits until the rows contain all updates of the clocks (training steps) that it needs. A
-// *subscriber* is a node that has asked for its copies to be kept fresh. It gets the rows that
-// others have changed in batches called *rounds*. A round ends by announcing a clock, which means
-// that the subscriber's copies now contain all updates of earlier clocks. If staleness is bounded,
-// as in SSP, a round is sent whenever that clock advances. One is also sent at each barrier. Any
-// other round needs a *credit*, a permission that the subscriber sends when one of its steps ends.
-// So a slow node is not flooded, and a row that changes often is sent once in each round.
+// A *clock* is the number of a training step. A pull names a clock, and waits until the rows
+// contain all updates of earlier clocks. A *subscriber* is a node that has asked for its copies to
+// be kept fresh. It gets the rows that others have changed in batches called *rounds*. A round ends
+// by announcing a clock, which means that the subscriber's copies now contain all updates of
+// earlier clocks. If staleness is bounded, as in SSP, a round is sent whenever that clock advances.
+// One is also sent at each barrier. Any other round needs a *credit*, a permission that the
+// subscriber sends when one of its steps ends. A slow node is therefore not flooded, and a row that
+// changes often is sent only once in each round.
 //
 // A *lease* lets one other node update its own copy of a row and delay sending the changes, even
 // beyond the staleness bound. Nobody can notice that, because the owner recalls the lease before
@@ -34,7 +35,7 @@ class RowServer {
  public:
   // `context` has the current time and the outgoing messages, and `table` has the rows that
   // this node stores. `applied[n]` is the sequence number of the last push of node n that the rows
-  // contain. `finders[n]` looks up the rows for the keys in node n's requests.
+  // contain. `finders[n]` looks up the rows for the keys (row ids) in node n's requests.
   RowServer(Context& context, NodeTable& table, const WantedRows& wanted,
             const std::vector<uint64_t>& applied, std::vector<RowFinder>& finders);
 
@@ -46,8 +47,8 @@ class RowServer {
   void on_released(NodeId from, std::span<const Key> keys);
   void on_credit(NodeId from);
 
-  // A row has changed, by a push of `author` or by this node's workers. If other nodes subscribe to
-  // it, this notes in `directory_` that their copies need a refresh.
+  // A row has changed, by a push of the node `author` or by this node's workers. If other nodes
+  // subscribe to it, this notes in `directory_` that their copies need a refresh.
   void note_change(const OwnedRow& row, NodeId author) {
     if (!row.has(OwnedRow::kInDirectory)) return;
     directory_.mark_stale(directory_.find(table_.store->key_of(row)), author);
@@ -84,8 +85,8 @@ class RowServer {
   };
   struct Subscriber {
     bool has_credit = false;
-    Clock announced_clock;  // by its last round
-    Instant next_round;     // the earliest time at which a credit may be used
+    Clock announced_clock;  // the clock that the last round to this node announced
+    Instant next_round;     // the earliest time for a round that needs a credit
   };
   // A row to send. If `values` is null, the row has not been created yet and has its initial
   // values.
@@ -100,7 +101,8 @@ class RowServer {
   void offer_lease(Directory::EntryId id);
   void send_collected();
   void send_rows(NodeId to, RowsHead head, std::span<const Outgoing> rows);
-  // What is sent for a row that is not stored. It is valid until the next call.
+  // Returns the initial values to send for a row that has not been created yet. They are valid
+  // until the next call.
   const float* missing_row(Key key);
   bool is_round_due(NodeId node);
   void send_round(NodeId to);
@@ -119,7 +121,7 @@ class RowServer {
   bool rounds_may_be_due_ = false;
 
   // send_collected() sends the contents of the next three members, in this order.
-  std::map<std::pair<NodeId, CopyMode>, std::vector<Outgoing>> answers_;
+  std::map<std::pair<NodeId, CopyMode>, std::vector<Outgoing>> answers_;  // the replies to pulls
   KeyLists grants_;   // by node: the rows whose leases it gets
   KeyLists recalls_;  // by node: the rows whose leases it must give up
 

@@ -23,7 +23,7 @@ class Handover {
   // Serialises this node's inventory for `table`, to be sent to all nodes.
   static void write_inventory(const NodeTable& table, Writer& writer);
 
-  // `context` gives this node's position in the membership, the current time and the means to send
+  // `context` gives this node's id, the set of nodes, the current time and the means to send
   // messages, and `table` is this node's part of one table.
   Handover(Context& context, NodeTable& table) : context_(context), table_(table) {}
 

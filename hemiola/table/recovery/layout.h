@@ -4,7 +4,7 @@
 // Every node must compute the same answer from the membership (the list of the job's nodes) alone,
 // and a change of the membership should move few partitions. Partitions are assigned round-robin to
 // the nodes with which the job began. Rendezvous hashing reassigns the partitions of a node that
-// has gone, and gives a fair share to nodes that have joined.
+// has failed or left, and gives a fair share to nodes that have joined.
 //
 // The nodes form a ring in the order of the membership. Backups go to the next node in that ring,
 // so two nodes may fail at once unless they are neighbours in it. The code that chooses which nodes

@@ -32,9 +32,9 @@ class LostRows {
   RowSource* source();
 
   // `rows` says how many rows of the table came from backups, from the checkpoint and from initial
-  // values. This adds them to the total that finish() warns about, and to the total in
-  // TableSet::unreported_recovery. The node reports the latter to the node that coordinates the job
-  // when it is ready to train again.
+  // values. This adds them to the total that finish() warns about, and to the node's total over all
+  // tables (TableSet::unreported_recovery), which the node reports to the node that coordinates the
+  // job when it is ready to train again.
   void count(TableId table, const RowsRecovered& rows);
   // Closes the source, and logs a warning for each table that has lost rows.
   void finish();

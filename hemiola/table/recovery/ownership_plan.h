@@ -4,11 +4,12 @@
 // of the partitions of which they have copies), so all nodes come to the same result without
 // further messages.
 //
-// The newest copy of a partition is its *source*. A partition goes to its *home*, the node that
-// owns it when the load is balanced (layout.h), if that is quick: because the table is small, or
-// the home has a copy that needs only the rows that the source lists as changed. Otherwise it goes
-// to a node that stays in the job and has the source or such a copy, if there is one, so that
-// workers need not wait. It is then copied to its home while they train.
+// The newest copy of a partition is its *source*. It lists its recently changed rows, and another
+// copy is *current* if these rows suffice to bring it up to date. A partition goes to its *home*,
+// the node that owns it when the load is balanced (layout.h), if the transfer is quick: because the
+// table is small, or the home has a current copy. Otherwise it goes to a node that stays in the job
+// and has the source or a current copy, if there is one, so that workers need not wait. It is then
+// copied to its home while they train.
 #pragma once
 
 #include <optional>
@@ -23,14 +24,14 @@ namespace hemiola::table {
 struct PartitionPlan {
   struct Copy {
     NodeId node;
-    CopyRecord record;  // its entry in that node's inventory, with its version
+    CopyRecord record;  // the copy's entry in that node's inventory, with its version
   };
 
   NodeId owner;
   std::optional<Copy> source;  // none: the partition is lost
-  // Other copies that are so recent that the source's changed rows bring them up to date.
+  // The current copies, without the source.
   std::vector<Copy> current;
-  // The nodes whose copies are too old for that.
+  // The nodes whose copies are too old to be current.
   std::vector<NodeId> stale;
   // None of the copies is that of the previous owner.
   bool lost_its_owner = false;
@@ -38,7 +39,7 @@ struct PartitionPlan {
 
 struct OwnershipPlan {
   std::vector<PartitionPlan> partitions;
-  uint64_t rows = 0;  // in all sources
+  uint64_t rows = 0;  // the total number of rows in the sources of all partitions
   // The table exceeds TableOptions::large_bytes. Otherwise it counts as small.
   bool is_large = false;
   bool is_balanced = true;  // every partition goes to its home

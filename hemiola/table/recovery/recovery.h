@@ -35,8 +35,8 @@ class Recovery {
 
   // Sends this node's inventory. Call it when the connections to all nodes are up.
   void begin();
-  // Handles any section (message) that arrives before the services have started. Returns false if
-  // it is malformed.
+  // Handles any message that arrives before the services have started. A message is called a
+  // *section*, because several can travel in one network frame. Returns false if it is malformed.
   bool handle(ReceivedSection section);
   // Advances the recovery as far as the messages so far allow. Returns true when it has started the
   // services, and has put the sections that it held back into the queue of incoming messages

@@ -17,7 +17,7 @@
 // log until the owner reports it *safe*, that is, contained in all copies. Invariant: a copy of a
 // partition lacks only pushes that are not safe yet, which their senders can resend. So a push is
 // safe only when all followers have acknowledged a sweep that began after the push was applied, and
-// not while a partition still has a *stale* copy: an outdated one on a node that is no follower.
+// not while a partition still has a *stale* copy: an outdated one on a node that is not a follower.
 #pragma once
 
 #include <deque>
@@ -46,7 +46,7 @@ class Replicator {
 
   // `copies` has an element for each partition of the table. With `repairs_may_pause`, repairs
   // pause while TableSet::pause_copying is set, which happens when the job is running out of
-  // memory. Pass true only if no worker waits for them.
+  // memory. Pass true only if no worker waits for the repairs.
   void set_copies(std::vector<OtherCopies> copies, bool repairs_may_pause);
   // Begins to send. REQUIRES: `applied` is accurate for all owned partitions.
   void start() { started_ = true; }
@@ -84,8 +84,9 @@ class Replicator {
   // Sends the sweeps and repairs that are due.
   void poll();
   // Call this when the set of nodes has changed, which ends a *generation*. For the recovery that
-  // follows, it records in each partition (CopyState in store/partition.h) which pushes it
-  // contains, and what its followers may lack. REQUIRES: set_copies() was called.
+  // follows, it records in each partition (CopyState in store/partition.h) which pushes the
+  // partition contains, and which changed rows its followers may lack. REQUIRES: set_copies() was
+  // called.
   void end_generation();
 
  private:
@@ -102,17 +103,19 @@ class Replicator {
     size_t bytes = 0;
     std::vector<SentSnapshot> snapshots;
     bool repairs = false;             // the batch belongs to a repair
-    std::vector<uint32_t> filled;     // partitions that have got new followers
-    size_t stale_copies = 0;          // how many stale copies it replaces or drops
+    std::vector<uint32_t> filled;     // partitions that it sends whole to new followers
+    size_t stale_copies = 0;          // how many stale copies the batch replaces or drops
     std::optional<Sweep> ends_sweep;  // the sweep of which this is the last batch
   };
 
+  // The nodes that should be the partition's followers.
   std::vector<NodeId> wanted_followers(uint32_t partition) const;
   // For each node, the number of its last push that has been applied.
   Watermarks watermarks() const;
   bool may_begin_sweep();
   void continue_sweep();
   void send_repairs();
+  // Adds the partition's stale copies, and those of followers that are not needed, to `drops_`.
   void collect_drops(uint32_t partition, Batch& batch);
   void send_snapshot(uint32_t partition, std::span<const NodeId> new_followers, Batch& batch);
   void append_to_section(NodeId to, const Bytes& snapshot, Batch& batch);
@@ -128,15 +131,16 @@ class Replicator {
   bool started_ = false;
 
   std::deque<uint32_t> changed_partitions_;  // some may have been sent by a repair since
-  std::optional<Sweep> sweep_;               // that is being sent
+  std::optional<Sweep> sweep_;               // the sweep that is being sent
   size_t left_in_sweep_ = 0;                 // how many of changed_partitions_ it has yet to send
-  Sweep begun_, arrived_, safe_;             // the last sweep that began, was acknowledged, is safe
+  // The last sweep that has begun, the last that all followers have acknowledged, and safe_sweep().
+  Sweep begun_, arrived_, safe_;
   // The last number that request_sweep() has returned, and the last that it returned with `urgent`.
   uint64_t requested_sweep_ = 0;
   uint64_t urgent_sweep_ = 0;
   Instant next_sweep_;  // the earliest start of a sweep without `urgent`
 
-  std::deque<uint32_t> repairs_;  // partitions whose copies are not the wanted ones
+  std::deque<uint32_t> repairs_;  // partitions that lack a follower or have a copy to drop
   size_t repairs_in_flight_ = 0;  // the number of unacknowledged batches of repairs
   size_t stale_copies_ = 0;
 

@@ -36,15 +36,15 @@ class Reservations {
  public:
   // Functions for the reservations that this node's workers make.
 
-  // Returns the partitions that the worker should reserve now, and records that it does. `wanted`
-  // has the numbers of the partitions that it still needs, in the order that it prefers.
+  // Returns the partitions that the worker should reserve now, and records them as reserved.
+  // `wanted` has the numbers of the partitions that it still needs, in the order that it prefers.
   std::vector<uint32_t> choose(WorkerId worker, std::span<const Key> wanted);
   // Records that the worker now holds the partition. Returns false if it has not reserved it.
   bool grant(WorkerId worker, uint32_t partition);
   // The worker begins to use the partition that it was granted first, if there is one.
   std::optional<uint32_t> begin_use(WorkerId worker);
-  // Releases the partition that the worker has used, if any. Returns the reservations that have
-  // waited for it, the oldest first.
+  // Releases the partition that begin_use() has returned for the worker, if any. Returns the
+  // reservations that have waited for it, the oldest first.
   std::vector<PartitionRequest> end_use(WorkerId worker);
 
   // A function for the reservations that arrive at this node as a partition's owner.

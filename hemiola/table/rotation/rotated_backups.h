@@ -6,7 +6,7 @@
 // *rounds*. The successive states of a partition have increasing version numbers, and for each
 // partition this class knows the version that will contain this node's last change. The change is
 // *safe*, which means that it survives the failure of one node, when any node announces that it has
-// backed up that version or a later one.
+// received a backup of that version or a later one.
 //
 // A round also backs up the partitions that the node has changed and then passed on to another
 // node. To save messages in a job with many nodes, such a backup is *quiet*: its receiver announces
@@ -54,7 +54,8 @@ class RotatedBackups {
   // How long to wait between rounds. It grows with the number of bytes that the last round covered.
   Duration time_between_rounds() const;
 
-  // Handles a message (`section`) with a backup from another node, quiet or not, and announces it.
+  // Handles a message (`section`) with a backup from another node, quiet or not, and announces that
+  // this version is backed up.
   void on_backup(const ReceivedSection& section, const PartitionHead& head, const float* values);
   // Handles the announcement that a version of a partition has been backed up.
   void on_safe(const PartitionHead& head);

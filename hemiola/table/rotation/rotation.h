@@ -68,9 +68,10 @@ class Rotation final : public TableService {
   void advance(Clock, bool) override {}
 
   // The requests of this node's workers. fetch() gets pointers to the partitions whose numbers are
-  // in `call.keys`. intend() announces which partitions a worker will use soon, flush() ends its
-  // use of those that it has fetched, and reserve() waits until it is granted one. flush() ignores
-  // `uses`, the list of single rows that the worker has used.
+  // in `call.keys`. intend() announces which partitions a worker will use soon, flush() ends the
+  // worker's use of those that it has fetched, and the request given to reserve() completes when
+  // the worker is granted one of the partitions that it wants. flush() ignores `uses`, the list of
+  // single rows that the worker has used.
   void fetch(FetchCall& call) override;
   void push(const TableCall&, TablePush&) override {}  // workers add to a partition themselves
   void intend(const TableCall& call, std::vector<Intent>& intents) override;
@@ -81,8 +82,8 @@ class Rotation final : public TableService {
   // residues up to that number have been added to their partitions.
   uint64_t flushed() const override { return last_residue_; }
   bool is_delivered(uint64_t flushed) const override;
-  // A Commit has the numbers of the last residue and of the round of backups that it waits for.
-  // `urgent` says that a worker is waiting for the commit, and is ignored here.
+  // A Commit says what a commit waits for: the number of the latest residue, and that of a round of
+  // backups. `urgent` says that a worker is waiting for the commit, and is ignored here.
   Commit begin_commit(bool urgent) override;
   bool is_committed(const Commit& commit) const override {
     return backups_.is_complete(commit.round);
@@ -142,6 +143,7 @@ class Rotation final : public TableService {
   void on_copy(const PartitionHead& head, const float* values);
   // Handles the notice that a partition has reached its new owner.
   void on_arrived(NodeId owner, const PartitionHead& head);
+  // Gives the fetching worker a pointer to the partition call.keys[index], which this node owns.
   void hand_to_worker(FetchCall& call, size_t index);
   // Requests the partition if this node has a residue to add to it.
   void request_if_residue(uint32_t number);
@@ -152,13 +154,13 @@ class Rotation final : public TableService {
   Intents intents_;  // which partitions the workers have announced they will use, and when
   RotatedBackups backups_;
   Reservations reservations_;
-  std::map<WorkerId, ReserveCall*> reserve_calls_;  // in which workers wait
+  std::map<WorkerId, ReserveCall*> reserve_calls_;  // the pending reserve() of each waiting worker
   // Partitions that a reservation has brought here while an ordinary request for them was under
-  // way. That request may still move them, so barriers wait for it.
+  // way. That request may still move them, so is_delivered() is false while this set is not empty.
   std::set<uint32_t> overtaken_requests_;
   // By partition and node: the copies that the nodes reported when the set of nodes last changed.
   std::vector<std::vector<RotatedRecord>> records_;
-  bool started_ = false;
+  bool started_ = false;                              // start() has been called
   std::vector<Location> locations_;                   // by partition
   std::vector<std::map<uint32_t, Held>> held_;        // by local worker
   std::map<uint32_t, std::vector<Waiting>> waiting_;  // by partition

@@ -48,18 +48,19 @@ struct Announcement {
   size_t next = 0;        // the first of `keys` that draw() has not looked at
   // draw() has skipped keys[0 .. postponed), whose rows had not arrived, and returns them last.
   size_t postponed = 0;
-  size_t used = 0;  // how many of the postponed keys have been drawn since
+  size_t used = 0;  // how many of the postponed keys draw() has returned so far
 };
 
 class Sampler {
  public:
   virtual ~Sampler() = default;
 
-  // REQUIRES: apart from `left` the announcement is empty.
+  // REQUIRES: `announcement.left` is the number of keys that will be drawn, and its other fields
+  // are empty or 0.
   virtual void prepare(Announcement& announcement, Clock first, Clock last) = 0;
 
-  // The next keys of the announcement. REQUIRES: keys.size() <= announcement.left; the caller
-  // counts `left` down.
+  // The next keys of the announcement. REQUIRES: keys.size() <= announcement.left; the caller then
+  // subtracts keys.size() from `left`.
   virtual void draw(Announcement& announcement, std::span<Key> keys) = 0;
 };
 

@@ -1,8 +1,8 @@
-// Two rules for drawing random keys, such as negative samples. A key identifies a row of a *table*,
-// a matrix of parameters that is distributed over the nodes. The rules are "independent" and
-// "postponed" (options/sampling.h). Both draw the keys as soon as the worker announces with
-// prepare() that it will need them, and prefetch their rows. An Announcement holds the keys of one
-// such call, and draw() hands them to the worker later.
+// Two *rules* (methods) for drawing random keys from a distribution, such as negative samples. A
+// key identifies a row of a *table*, a matrix of parameters that is distributed over the nodes. The
+// rules are "independent" and "postponed" (options/sampling.h). Both draw the keys as soon as the
+// worker announces with prepare() that it will need them, and prefetch their rows. An Announcement
+// holds the keys of one such call, and draw() hands them to the worker later.
 //
 // "independent" returns the keys in the order in which they were drawn. "postponed" checks each key
 // once, when its turn comes, and moves it behind the other keys of the announcement if its row has
@@ -40,8 +40,8 @@ class AheadSampler final : public Sampler {
   const Distribution& distribution_;
   SampledRows& rows_;
   Random random_;
-  std::array<uint8_t, kBatch>
-      available_{};  // for each key being checked: 1 if its row is available
+  // For each key being checked: 1 if its row is available.
+  std::array<uint8_t, kBatch> available_{};
 };
 
 }  // namespace hemiola

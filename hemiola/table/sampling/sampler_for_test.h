@@ -14,7 +14,8 @@ namespace hemiola {
 
 constexpr TableId kTable{0};  // the id of the table from which the tests draw
 
-// A fake table in which the test decides which rows are "available", that is, on this node.
+// A fake table in which the test decides which rows are "available", that is, can be accessed
+// without waiting for another node.
 class RowsForTest final : public SampledRows {
  public:
   explicit RowsForTest(uint32_t keys, bool available = true)
@@ -76,9 +77,10 @@ inline double deviation(double chi_square, double degrees) {
   return (std::cbrt(chi_square / degrees) - (1 - spread)) / std::sqrt(spread);
 }
 
-// The *misfit* is that deviation for observed `counts` per cell (category of the test), whose
-// expected proportions are `shares`. Infinite if a cell of which nothing is expected has a count.
-// The chi-square sum is divided by `weight`, for samplers that use each draw that many times.
+// The *misfit* is the deviation() of the chi-square sum for observed `counts` per cell (category of
+// the test), whose expected proportions are `shares`. Infinite if a cell of which nothing is
+// expected has a count. The chi-square sum is divided by `weight`, for samplers that use each draw
+// that many times.
 inline double misfit(const std::vector<double>& counts, const std::vector<double>& shares,
                      double weight = 1) {
   double total = 0, mass = 0, sum = 0;

@@ -6,10 +6,10 @@
 // Usually it uses rejection sampling: it draws until it finds a row that is available, which gives
 // exactly the restricted distribution. When that takes more than about kTries draws for a key, it
 // builds an index: an alias table over the keys that are available. A draw from the index is
-// rejected if its row is no longer available, and rows that have arrived since cannot be drawn
-// until the next index. The index is rebuilt when too many draws are rejected, and also after half
-// as many draws as the distribution has keys. Spread over those draws, rebuilding costs a few
-// nanoseconds each. When no row is available, it draws from the whole distribution.
+// rejected if its row is no longer available, and rows that have become available since cannot
+// be drawn until the index is rebuilt. That happens when too many draws are rejected, and also
+// after half as many draws as the distribution has keys. Spread over those draws, rebuilding costs
+// a few nanoseconds each. When no row is available, it draws from the whole distribution.
 #pragma once
 
 #include <array>
@@ -27,6 +27,7 @@ class LocalSampler final : public Sampler {
   // An Announcement is a worker's advance request for some draws, and the two Clocks are the range
   // of training steps for which they are meant. This sampler needs no preparation.
   void prepare(Announcement&, Clock, Clock) override {}
+  // Fills `keys` with random keys, and ignores `announcement`.
   void draw(Announcement& announcement, std::span<Key> keys) override;
 
   // The method by which keys are currently drawn: by rejection sampling, from the index, or from
@@ -64,7 +65,7 @@ class LocalSampler final : public Sampler {
   Random random_;
   DrawMethod method_ = DrawMethod::rejection;
   AcceptanceRate acceptance_;  // of recent draws since the last build
-  uint64_t rejected_ = 0;      // since the last build
+  uint64_t rejected_ = 0;      // draws rejected since the last build
   uint64_t index_uses_ = 0;    // draws that remain until the index is rebuilt
   uint64_t builds_ = 0;
   std::vector<Key> index_keys_;        // the keys that were available when the index was built

@@ -1,8 +1,8 @@
 // Draws random *keys*, such as negative samples, for one worker. A key is the id of a row in a
-// *table*, a matrix of parameters that is spread over the nodes. This sampler implements the rule
-// "pool(U, G)" (options/sampling.h), which reuses keys so that fewer rows must be fetched from
-// other nodes. A group of G drawn keys is used U times, each time in another random order; then the
-// next group is drawn.
+// *table*, a matrix of parameters that is spread over the nodes. This sampler implements the
+// sampling rule that is written "pool(U, G)" (options/sampling.h), which reuses keys so that fewer
+// rows must be fetched from other nodes. A group of G drawn keys is used U times, each time in
+// another random order; then the next group is drawn.
 //
 // When the worker announces with prepare() that it will need n keys, the sampler takes the next n
 // of the resulting sequence of keys and prefetches their rows. If the worker calls prepare() early

@@ -27,7 +27,7 @@ class DistinctKeys {
   void find_repetitions();
   // For each of keys(), the position of its first occurrence in the list.
   std::span<const uint32_t> first_positions() const { return first_positions_; }
-  // The other positions of the list, in ascending order.
+  // The positions in the list whose key has occurred before, in ascending order.
   std::span<const uint32_t> repetitions() const { return repetitions_; }
 
  private:

@@ -42,9 +42,9 @@ struct OwnedRow {
   }
 };
 
-// Nodes send their updates in numbered batches, called *pushes*. This maps the unique id of each
-// node's process (TableSet::identity()) to the number of its last push that has been applied to a
-// copy of a partition.
+// Nodes send their updates in numbered batches, called *pushes*. Watermarks maps the unique id of
+// each node's process (TableSet::identity()) to the number of its last push that has been applied
+// to a copy of a partition.
 using Watermarks = std::map<uint64_t, uint64_t>;
 
 // What the recovery from a node's failure needs to know about a copy of a partition.
@@ -80,7 +80,8 @@ struct PartitionShape {
 // everything except the rows' values, their flags and `state`. Only the event loop uses `state`.
 class Partition {
  public:
-  // A dense partition gets memory for its rows only in materialise().
+  // `number` is the partition's index in its table. A dense partition gets memory for its rows only
+  // in materialise().
   Partition(PartitionShape& shape, uint32_t number);
   // A dense partition whose rows lie in `table`, an array that holds the whole table.
   Partition(PartitionShape& shape, uint32_t number, float* table);
@@ -88,13 +89,13 @@ class Partition {
   Partition(const Partition&) = delete;
   Partition& operator=(const Partition&) = delete;
 
-  uint32_t size() const { return size_; }
+  uint32_t size() const { return size_; }  // the number of rows
   size_t bytes() const;
 
   // Gives the rows of a dense partition their memory and initial values, unless they have them.
   void materialise();
-  // Makes this node the owner. It builds the index if there is none, and resets the rows' flags
-  // (OwnedRow::flags). Without `with_flags`, the rows get no flags.
+  // Makes this node the owner. It builds a sparse partition's hash index if there is none, and
+  // resets the rows' flags (OwnedRow::flags). Without `with_flags`, the rows get no flags.
   void become_owned(bool with_flags);
   void become_backup();
   // Empties `state.changed`, and clears the flag kChanged of these rows.
@@ -152,14 +153,14 @@ class Partition {
   void insert_into_index(uint32_t slot, uint64_t hash);
   void rebuild_index();
   void free_index();
-  void add_flags();
+  void add_flags();  // allocates the rows' flags for one more chunk
 
   PartitionShape& shape_;
   const uint32_t number_;
   uint32_t size_;
   size_t stride_;
-  std::vector<float*> chunks_;  // the first row of each
-  std::span<uint32_t> index_;
+  std::vector<float*> chunks_;  // the address of each chunk's first row
+  std::span<uint32_t> index_;   // the hash index
   std::vector<std::unique_ptr<std::atomic<uint8_t>[]>> flags_;  // by chunk
   bool owned_ = false;
   bool has_flags_ = false;

@@ -25,8 +25,8 @@ struct PartitionView {
   std::vector<float*> chunks;  // the start of the first row in each contiguous chunk of memory
   table::ChunkLayout layout;   // maps a row's index to its chunk
   size_t stride = 0;           // floats from one row of a chunk to the next
-  // Row i has the key first_key + i * key_step. If key_step is 0, each row's key is instead stored
-  // in the 8 bytes before the row.
+  // Row i has the key (its id in the table) first_key + i * key_step. If key_step is 0, each row's
+  // key is instead stored in the 8 bytes before the row.
   uint64_t first_key = 0;
   uint64_t key_step = 0;
   // Keeps the rows allocated if the partition can move to another node while the view exists.

@@ -17,7 +17,8 @@
 
 namespace hemiola::table {
 
-// Checkpoints store sparse tables by partition, so changing this or the hash changes their format.
+// Checkpoints store sparse tables by partition, so changing this constant or hash_of() changes the
+// checkpoint format.
 inline constexpr uint32_t kPartitionBits = 10;
 inline constexpr uint32_t kMaxPartitions = 1U << kPartitionBits;
 

@@ -3,15 +3,15 @@
 // one node, its *owner*, and other nodes may cache copies of it. Workers change a row by sending
 // (*pushing*) updates to its owner.
 //
-// A table with GrowthLimits may *admit* (create) a row only after a number of pushes to its key,
-// dropping the earlier ones, and may remove rows that are no longer updated. The last float of each
-// row, its *growth column*, serves both purposes:
+// A table with GrowthLimits (options that limit its number of rows) may *admit* (create) a row only
+// after a number of pushes to its key, dropping the earlier ones, and may remove rows that are no
+// longer updated. The last float of each row, its *growth column*, serves both purposes:
 //
 // - It is negative in a cached copy of a row that is not admitted yet, where it is minus the number
 //   of pushes that the row still needs. The copy thus drops the same updates as the owner, and a
 //   worker sees its own pushes in the copy, beginning with the push that admits the row.
 // - Each update that is applied sets it to 0.
-// - A positive value in a stored row is the number of a training step. The row has had no update
+// - A positive value in the owner's row is the number of a training step. The row has had no update
 //   since that step (owner/row_expiry.h).
 #pragma once
 
@@ -57,7 +57,7 @@ class RowFormat {
   // A *sparse* table accepts any 64-bit key, and a *dense* one the keys 0 to rows - 1.
   bool is_valid(Key key) const { return spec_.sparse() || key.value < spec_.rows; }
 
-  // The kind and the length of the updates that workers pass to Client::push().
+  // The kind and the length of the updates that workers push.
   UpdateKind pushed_kind() const { return adds() ? UpdateKind::delta : UpdateKind::gradient; }
   uint32_t pushed_length() const { return adds() ? length() : values(); }
   bool accepts(UpdateKind kind) const {
@@ -87,8 +87,8 @@ class RowFormat {
     return Key{key};
   }
 
-  // `update` is decoded already, and `step` holds the learning rate. The caller holds the row's
-  // lock.
+  // Applies `update`, which is decoded already, to `row`. `step` holds the optimizer's learning
+  // rate. The caller holds the row's lock.
   void apply(UpdateKind kind, OptimizerStep step, float* row, const float* update) const {
     if (kind == UpdateKind::gradient) {
       if (has_growth_column_) return apply_if_admitted(step, row, update);

@@ -31,11 +31,12 @@ class RowStore {
   // Maps keys to partitions.
   const Partitioning& partitioning() const { return shape_.partitioning; }
 
-  // Any thread may call the following.
+  // Any thread may call the next five methods.
 
-  // Sets out[i] to the row of keys[i]. Its `values` are nullptr if the row has not been created, or
-  // if this node does not own its partition. If `copies` is given, the rows that are found are also
-  // copied into its array, while they are in the processor's cache; the table must then be sparse.
+  // Sets out[i] to the row of keys[i]. The pointer out[i].values is nullptr if the row has not been
+  // created, or if this node does not own its partition. If `copies` is given, the rows that are
+  // found are also copied into copies->array, while they are in the processor's cache; the table
+  // must then be sparse.
   void find(std::span<const Key> keys, std::span<OwnedRow> out,
             const RowTargets* copies = nullptr) const;
   // Completes a result of find(): creates the missing rows of owned partitions. If `admit_after` is
@@ -58,7 +59,7 @@ class RowStore {
   // The memory for counting pushes to missing rows. REQUIRES: lock() or lock_shared().
   size_t bytes_of_push_counts() const;
 
-  // nullptr if this node has no copy of the partition.
+  // Returns the partition with this number, or nullptr if this node has no copy of it.
   Partition* partition(uint32_t number) const { return partitions_[number].get(); }
   // reset() replaces this node's copy by one with initial values, and drop() deletes it.
   Partition& reset(uint32_t number);
@@ -73,7 +74,7 @@ class RowStore {
   // Removes the rows at these positions (`slots`) from an owned partition. REQUIRES: lock(), and no
   // worker uses the table.
   void remove_rows(uint32_t number, std::span<const uint32_t> slots);
-  // Grows with each removal, which makes all earlier results of find() invalid.
+  // The number of rows removed so far. Each removal makes all earlier results of find() invalid.
   uint64_t removals() const { return removals_; }
   // Allocates all partitions of a dense table in one array, which a model's inner loops can index
   // directly.

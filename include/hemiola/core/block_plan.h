@@ -59,8 +59,8 @@ struct BlockPlan {
   // others. It has no effect with `in_order`.
   bool stays = false;
 
-  // If each row group updates one partition: the rank of the node that holds each partition. If it
-  // is empty, the partitions are assigned to the nodes round-robin.
+  // If each row group updates one partition: for each partition, the rank of the node on which it
+  // should normally stay. If it is empty, the partitions are assigned to the nodes round-robin.
   std::vector<uint32_t> homes;
   // The cost, expressed in examples, of moving a row group's partition to another node to balance
   // the load. The scheduler weighs it against the number of examples in the row group, so

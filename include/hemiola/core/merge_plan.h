@@ -8,7 +8,7 @@
 // exchanged.
 //
 // The default plan works for any tables: it averages all rows, including their optimiser state, in
-// every round. All other fields are optional refinements. All nodes must use the same plan.
+// every round. Setting any of its fields is optional. All nodes must use the same plan.
 //
 //   // For rows that consist of their values followed by AdaGrad's sums of squared gradients:
 //   MergePlan plan{.rule = MergePlan::Rule::adagrad, .rate = 2 * learning_rate};
@@ -46,7 +46,7 @@ struct MergePlan {
   uint64_t examples = 0;
 
   // times[table][row] is how many times per epoch the row should be merged, so that rarely used
-  // rows travel less often. Every row is also merged at the end of an epoch. If `times` or the
+  // rows are sent less often. Every row is also merged at the end of an epoch. If `times` or the
   // vector of a table is empty, the rows take part in every round.
   std::vector<std::vector<float>> times;
 

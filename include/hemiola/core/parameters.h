@@ -61,16 +61,16 @@ class Parameters {
   virtual ~Parameters() = default;
 
   // Returns the whole table as an array if all its rows are on this node and never move. The
-  // training code may then index the rows without calling rows(). The answer is constant during a
-  // run.
+  // training code may then index the rows without calling rows(). The result does not change while
+  // the job runs.
   virtual std::optional<Direct> direct(TableId table) = 0;
 
   // Sets out[i] to the row of keys[i]; keys may repeat. Blocks until all these rows are on this
   // node and as fresh as the job's method of synchronisation (such as SSP) requires. The pointers
   // are valid until the next step() or release_rows(). With Access::write the rows may be changed
   // in place, and other workers receive the difference as an additive update. If a table has an
-  // optimizer of its own, to which workers send gradients with Table::push(), its rows can only be
-  // read here.
+  // optimizer of its own, to which workers send gradients with Table::push(), only Access::read is
+  // allowed.
   virtual void rows(TableId table, std::span<const Key> keys, Access access,
                     std::span<float*> out) = 0;
 
@@ -101,9 +101,10 @@ class Parameters {
   // blocks.
   virtual Samples prepare_sample(uint32_t sampler, uint32_t n, uint32_t first, uint32_t last) = 0;
 
-  // Fills `keys` with the next keys of a request; get their rows with rows(). The engine chooses
-  // the keys, which lets it prefer rows that are on this node already.
-  // REQUIRES: at most `n` keys are drawn in total. The request expires once all `n` are drawn.
+  // Fills `keys` with the next keys of a request from prepare_sample(); get their rows with rows().
+  // The engine chooses the keys, which lets it prefer rows that are on this node already.
+  // REQUIRES: at most the request's `n` keys are drawn in total. The request becomes invalid once
+  // all `n` are drawn.
   virtual void sample(Samples samples, std::span<Key> keys) = 0;
 
   // The workers of a node share its rows. Hold a LatchGuard on these latches while you change a
@@ -117,7 +118,8 @@ class Parameters {
   // The training code may use the following two fields to carry data into its next block; the
   // engine does not interpret them. They may be empty at the start of any block.
 
-  // The samples that have been requested for this worker's next block (Work::next in work.h).
+  // The samples that have been requested for this worker's next block (which Work::next in work.h
+  // names).
   std::optional<PreparedSamples> next_block_samples;
 
   // Buffers or intermediate results that would be expensive to make again for each block.

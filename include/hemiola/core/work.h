@@ -1,5 +1,5 @@
-// What a worker is asked to do: process a block of the training data, or take part in a round of
-// maintenance on the tables, the shared matrices of parameters.
+// What a worker (a training thread) is asked to do: process a block of the training data, or take
+// part in a round of maintenance on the tables, the shared matrices of parameters.
 //
 // The training data are divided into numbered blocks (core/block_plan.h). In each epoch the
 // scheduler assigns the blocks to the workers as they become free, so a fast worker processes more
@@ -43,7 +43,7 @@ struct Hook {
     start,
     // At the end of Run::for_each_block(). The hook also runs in any other collective operation (a
     // call that all workers make together), such as the end of Run::blocks(), if updates have been
-    // pushed to a table since the previous one.
+    // added to a table since the previous collective operation.
     epoch,
     // Before a model or a checkpoint is written.
     save,

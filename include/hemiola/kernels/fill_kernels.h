@@ -9,8 +9,8 @@
 namespace hemiola {
 
 // Each kernel works on a row (an array) of n floats, and `place` is the seed of that row. Value i
-// has 24 random bits, depends only on `place`, i and the parameters of the distribution, and is
-// bitwise equal on every machine. Rows with different seeds are independent.
+// is computed from 24 random bits, depends only on `place`, i and the parameters of the
+// distribution, and is bitwise equal on every machine. Rows with different seeds are independent.
 struct FillKernels {
   // `plain` is a scalar reference for tests, and `baseline` uses only the vector instructions that
   // every supported processor has (kernels/vec.h).

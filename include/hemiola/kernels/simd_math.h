@@ -1,6 +1,6 @@
 // Elementary functions on SIMD registers of W floats (Floats<W>), for compute kernels that are
-// compiled once per instruction set, as vec_pack.h explains. Unless noted otherwise, they work on
-// each lane separately.
+// compiled once per instruction set, as vec_pack.h explains. Unless noted otherwise, the functions
+// work on each lane separately. HEMIOLA_INLINE forces inlining.
 //
 // The standard library's functions are scalar and would dominate the time of a kernel. The
 // functions here reduce the argument to a small range, in which a Taylor polynomial is accurate to

@@ -1,8 +1,8 @@
 // Matrix multiplication for kernels that are compiled once per instruction set (vec_pack.h).
 //
-// A BLAS needs contiguous matrices, but the rows of a parameter table are scattered in memory
-// (RowPlaces gives the address of each). The code here follows Goto, van de Geijn: Anatomy of
-// High-Performance Matrix Multiplication (2008). The right factor is first *packed*, that is,
+// A BLAS needs contiguous matrices, but the rows of a model's parameter matrix are scattered in
+// memory (RowPlaces gives the address of each). The code here follows Goto, van de Geijn: Anatomy
+// of High-Performance Matrix Multiplication (2008). The right factor is first *packed*, that is,
 // copied into *panels*, each of which holds a few adjacent columns contiguously (Packed::pack_rows
 // or pack_columns). Packed::multiply then accumulates *tiles* (small rectangles) of the result in
 // registers, and reads the left factor in place. kWidth is the number of floats in a register, and
@@ -159,8 +159,8 @@ struct Packed {
   }
 
   // Computes c = scale * left * packed, or adds that to c if `add` is set. `left` is m x k, and
-  // `ld` is the row stride of c. If `apart` is not 0, the right factor is an ordinary matrix with
-  // that row stride, and kStep must divide n.
+  // `ld` is the row stride of c. If `apart` is not 0, `packed` is instead an ordinary row-major
+  // matrix with that row stride, and kStep must divide n.
   template <class Left>
   static HEMIOLA_INLINE void multiply(const Left& left, size_t m, size_t k, const float* packed,
                                       size_t n, float scale, float* c, size_t ld, bool add,

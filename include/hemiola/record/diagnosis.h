@@ -1,6 +1,6 @@
 // Says in plain words what has limited the speed of a training run. The evidence is the run's
-// *record* (record.h): measurements over time of how the workers spent their time and how much the
-// nodes sent.
+// *record* (record.h): measurements over time of how the workers (training threads) spent their
+// time and how much the nodes sent.
 //
 // Each possible cause is examined separately, and counts only if its effect is large enough to
 // matter. The findings are then ordered by the share of the workers' time that they cost, with a
@@ -25,10 +25,10 @@ namespace hemiola::record {
 enum class Bottleneck : uint8_t {
   none,          // the workers have mostly computed, or the run was too short to tell
   slow_node,     // one node takes much longer for the same work than the others
-  stalls,        // one node, or several, have repeatedly stopped for a while
+  stalls,        // one node, or several, have repeatedly paused for a while
   slow_link,     // too little bandwidth, or too much latency
   hot_row,       // workers were mostly waiting for one row of a distributed parameter matrix
-  small_steps,   // a step has too little work for what its synchronisation costs
+  small_steps,   // a training step has too little work for the cost of synchronising it
   uneven_work,   // workers wait for each other, although none is slower
   evaluation,    // evaluating the model has taken much of the time
   saving,        // writing checkpoints or the model has taken much of the time
@@ -40,7 +40,7 @@ inline constexpr std::array<std::string_view, 10> kBottleneckNames = {
 
 struct Finding {
   Bottleneck cause = Bottleneck::none;
-  std::optional<uint32_t> node = {};  // if a single one is to blame
+  std::optional<uint32_t> node = {};  // set if a single node is to blame
   double cost = 0;                    // the estimated time lost, as a share of all workers' time
   // Texts for the user. `sentence` states the finding in exactly one sentence. Each item of
   // `evidence`, and `advice`, has one or more complete sentences.

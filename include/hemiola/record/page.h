@@ -31,8 +31,8 @@ struct ReportedRun {
   bool is_alive = false;  // a process of the run is still running
 };
 
-// Returns "running", "finished", "stopped" or "failed" (kStateNames), or "killed" if the record
-// says `running` although no process is left.
+// Returns "running", "finished", "stopped" or "failed" as the record says, or "killed" if it says
+// "running" although no process is left.
 std::string_view state_of(const ReportedRun& run);
 
 // Returns the HTML of the page: the report of a single run, or a comparison of several.

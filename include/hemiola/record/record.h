@@ -4,7 +4,7 @@
 // The totals in summary.json, the file with the results of a run, cannot say who waited for whom,
 // or when. So each process of a job divides the run into intervals of equal length, and notes for
 // each interval what its workers (training threads) did. When there would be more than
-// kMaxIntervals, neighbouring intervals are joined, so the size of a record does not depend on the
+// kMaxIntervals, neighbouring intervals are merged, so the size of a record does not depend on the
 // length of the run. The leader, the process that coordinates the job, collects the measurements of
 // all processes and keeps them in the run's output folder as record.json.
 //
@@ -36,7 +36,7 @@ inline constexpr std::string_view kRecordOpening = "{\"hemiola_record\":";
 
 // The limits that bound the size of a record.
 inline constexpr size_t kMaxIntervals = 256;
-inline constexpr size_t kMaxProcessesPerNode = 8;  // a node's older processes are combined
+inline constexpr size_t kMaxProcessesPerNode = 8;  // older ones are summed into one ProcessRecord
 inline constexpr size_t kMaxMetrics = 64;          // different metric names in each process
 inline constexpr size_t kMaxIncidents = 512;       // in each process; the latest are kept
 
@@ -77,9 +77,11 @@ struct ProcessUsage {
   // Reads of the rows of parameter tables (matrices on the parameter server), by where the row was
   // found.
   double rows_local = 0;    // this node stores it
-  double rows_cached = 0;   // a cached copy was fresh enough
+  double rows_cached = 0;   // a cached copy was within the staleness bound
   double rows_fetched = 0;  // the worker had to wait for it
-  // staleness_sum / staleness_count is the mean age of the parameters that were used, in steps.
+  // staleness_sum / staleness_count is the mean number of steps by which the rows that were read
+  // lagged behind their reader. If the workers average their own copies of the model instead, it is
+  // the mean number of averaging operations that changed a copy during a step.
   double staleness_sum = 0;
   double staleness_count = 0;
 
@@ -112,8 +114,9 @@ struct Peer {
   double bytes_received = 0;
   double messages_received = 0;
   double latency = 0;  // the shortest time that a message has taken
-  // The time in transit, without the latency, and the total size of the messages of at least 1 KB.
-  // transfer_bytes / transfer_seconds is the rate that the link delivers.
+  // These two cover only that node's messages of at least 1 KB. They are the time during which at
+  // least one of them was in transit, without the latency, and their total size. transfer_bytes /
+  // transfer_seconds is the rate that the link delivers.
   double transfer_seconds = 0;
   double transfer_bytes = 0;
 
@@ -154,7 +157,7 @@ struct Incident {
   enum class Kind : uint8_t { failed, left, joined, checkpoint };
   Kind kind{};
   double time = 0;
-  uint32_t node = 0;         // the node that failed, left or joined
+  uint32_t node = 0;         // the node that failed, left gracefully or joined
   double pause_seconds = 0;  // how long that change of the set of nodes paused training
 };
 inline constexpr std::array<std::string_view, 4> kIncidentNames = {"failed", "left", "joined",
@@ -185,7 +188,7 @@ struct ProcessRecord {
   double transfer_bytes = 0;
   StepTimes step_times;
   std::vector<HotRow> hot_rows;
-  double fetch_seconds = 0;         // time blocked while fetching rows, hot or not
+  double fetch_seconds = 0;         // time blocked while fetching rows, in hot_rows or not
   std::vector<Incident> incidents;  // those that it has seen while it was the leader
 
   // The sums over all intervals, and over all workers.
@@ -193,7 +196,7 @@ struct ProcessRecord {
   ProcessUsage process_total() const;
   // The interval with this number on the time axis. It is added if it is not there yet.
   Interval& interval(uint32_t number);
-  // Joins neighbouring intervals until they are at least `seconds` long.
+  // Merges neighbouring intervals until they are at least `seconds` long.
   void coarsen(double seconds);
 };
 
@@ -225,18 +228,19 @@ struct RunFacts {
   State state = State::running;
   std::string failure;  // why it has failed
   uint32_t epochs = 0;  // complete ones
-  // These are known when the run has ended. `rows_lost` counts the rows of tables that have lost
-  // updates in a failure. `replicas_lost` counts replicas (workers' own copies of the model) whose
-  // node failed before their latest steps were averaged.
+  // These are known when the run has ended. `rows_lost` counts the table rows that were lost in
+  // failures, and so went back to a checkpoint, a backup or their initial values. `replicas_lost`
+  // counts replicas (workers' own copies of the model) whose node failed before their latest steps
+  // were averaged.
   uint64_t rows_lost = 0;
   uint32_t replicas_lost = 0;
   // The metrics of the resulting model. "loss" comes first, if there is one.
   std::vector<Metric> final_metrics;
 
   // `micro_batches` is true if the training program keeps the model in its own memory and trains it
-  // in micro-batches through ExactSteps (exact_steps.h), as PyTorch jobs do. `dense_values` is the
-  // number of parameters that every worker holds in full, and which are synchronised by summing
-  // gradients or averaging.
+  // in micro-batches whose gradients Hemiola sums over all workers (exact_steps.h), as PyTorch jobs
+  // do. `dense_values` is the number of parameters that every worker holds in full, and which are
+  // synchronised by summing gradients or averaging.
   bool micro_batches = false;
   uint64_t dense_values = 0;
   std::vector<TableFacts> tables;  // on the parameter server
@@ -252,7 +256,7 @@ struct RunRecord {
   std::vector<ProcessRecord> processes;  // ordered by node, and then by time
 
   double seconds() const;  // the time up to which it goes
-  // Those of all processes, in order of time.
+  // The incidents of all processes, in order of time.
   std::vector<Incident> incidents() const;
   // Adds a process, or replaces an older record of it. Adding the same one again changes nothing.
   void merge(ProcessRecord process);

@@ -1,7 +1,7 @@
 // A saved model or checkpoint is a folder of files that several nodes write independently, and any
 // of them may fail meanwhile. The manifest ties them together: it lists every file with its size
 // and checksum, and it is written last, so a folder without one is incomplete. A checkpoint's
-// manifest also records how far the run had progressed.
+// manifest also records how far the *run* (one execution of a training job) had progressed.
 //
 // A model consists of *tables*, which are matrices of parameters whose rows are addressed by keys.
 // In the names of the files, TABLE is a table's name and N the number of the node that wrote the
@@ -121,7 +121,7 @@ struct Manifest {
   uint32_t clock = 0;  // the slowest worker's count of steps
   uint32_t nodes = 1;
   uint32_t workers = 1;          // on each node
-  uint32_t planned_workers = 1;  // on all nodes at the job's first start, before any resume
+  uint32_t planned_workers = 1;  // the total number of workers when the job first started
   uint64_t examples = 0;         // the number of examples in an epoch
   uint64_t data = 0;             // a hash of the training data
   // Whether the files hold the workers' own copies of the model (replicas) instead of shards.
@@ -143,10 +143,12 @@ struct Manifest {
   // The number of blocks (parts of the training data) that were already done in the unfinished
   // epoch when the checkpoint was taken.
   size_t blocks_done_in_epoch() const;
+  // The number of finished epochs.
   uint32_t epoch() const { return static_cast<uint32_t>(epochs.size()); }
 };
 
-// Converts the descriptions of a job's tables in `data.tables`, leaving `shards` and `names` empty.
+// Makes a StoredTable for each of the job's tables in `data.tables`, leaving `shards` and `names`
+// empty.
 std::vector<StoredTable> stored_tables(const JobData& data);
 
 // The text ends with a checksum of itself.

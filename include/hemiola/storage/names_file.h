@@ -14,8 +14,8 @@
 
 namespace hemiola {
 
-// Files that are written and synced but not yet renamed to their final paths. Committing (renaming)
-// them needs no further disk space.
+// Temporary files that are written and synced but not yet renamed to their final paths. A Publisher
+// manages one such file. Committing (renaming) them needs no further disk space.
 using Drafts = std::vector<std::unique_ptr<Publisher>>;
 
 // Writes the file into `folder` through `store`, an interface to the file system, and returns the

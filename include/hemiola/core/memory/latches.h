@@ -3,7 +3,7 @@
 //
 // A lock in every row would cost memory and cache misses. A table instead has 256 latches, and the
 // address of a row selects one of them (lock striping). If latches are not needed, because there is
-// one writer or the table allows unsynchronised updates (as in Hogwild), a guard costs one
+// one writer or the table allows unsynchronised updates (as in Hogwild), a LatchGuard costs one
 // predictable branch. In this example, `params` is a worker's interface to all tables:
 //
 //   LatchGuard guard(params.latches(table), row);

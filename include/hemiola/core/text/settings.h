@@ -84,10 +84,11 @@ class Setting {
   // Stores the value; for a table, in its entry `entry`. Throws Error if a text cannot be parsed.
   // REQUIRES: allows(value).
   void set(const Written& value, const std::string& entry = {});
-  // The table entry that `key` names, such as "items" for "sync.tables.items". Returns "" for the
-  // setting's own key, and nullopt for the key of another setting.
+  // The table entry that `key` names, such as "items" for the key "sync.tables.items" if this
+  // setting is sync.tables. Returns "" for the setting's own key, and nullopt for the key of
+  // another setting.
   std::optional<std::string> entry_of(std::string_view key) const;
-  // Formats a value for a job file, that is, with quotes if it is a string.
+  // Formats the `text` of a value for a job file, that is, with quotes if it is a string.
   std::string written(const std::string& text) const;
   // The key and the text of the value. A table returns one pair for each entry.
   std::vector<std::pair<std::string, std::string>> values() const;
@@ -188,9 +189,9 @@ class Settings {
   Found find(std::string_view key);
 
   // Describes the first condition of Setting::only() that does not hold, giving the required and
-  // the actual value: `train.optimizer = "sgd", not "adagrad"`. Returns an empty text if
-  // all hold, so that the setting has an effect. In a condition, a word also matches that word with
-  // arguments, so `outer` matches the value outer(8).
+  // the actual value: `train.optimizer = "sgd", not "adagrad"`. Returns an empty text if all hold,
+  // so that the setting has an effect. In a condition, a word also matches that word with
+  // arguments, so `ssp` matches the value ssp(3).
   std::string unmet(const Setting& setting);
 
   std::vector<Setting>& all() { return all_; }
