@@ -2,7 +2,8 @@
 // clicks (implicit feedback), without retraining it. The model has one row (embedding vector) for
 // each user and item. Each new row minimises the model's loss while the old rows stay fixed. In a
 // model of clicks, the row of an existing user who has a new click on an existing item is fitted
-// again in the same way.
+// again in the same way. Every click has the weight 1, even if the model was trained with
+// model.weighted, because a saved model does not keep the weights of its clicks.
 #pragma once
 
 #include <string>
