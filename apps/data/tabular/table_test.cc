@@ -107,6 +107,19 @@ TEST_F(TableTest, A_number_is_split_between_two_knots_and_each_category_is_a_fea
   EXPECT_EQ(table.train.features, table.names.size());
 }
 
+TEST_F(TableTest, A_single_class_has_the_same_label_in_training_and_in_scoring) {
+  for (const auto& [name, label] : {std::pair{"0", -1}, {"-1", -1}, {"1", 1}, {"yes", 1}}) {
+    const std::string text = std::string("x,label\n1,") + name + "\n2," + name + "\n";
+    // A file with one class is refused, unless another one is on a line that is skipped.
+    const NamedExamples table = read(text + "3,other,too many\n", "", {.skip_bad = true});
+    EXPECT_EQ(table.train.label[0], label) << name;
+    NamedExamples file;
+    file.names = table.names, file.form = table.form;
+    read_table_to_score(folder_.write("score", text), run_sequentially, file);
+    EXPECT_EQ(file.test.label[0], label) << name;
+  }
+}
+
 TEST_F(TableTest, Repeating_integers_get_a_knot_each_and_values_out_of_range_are_clamped) {
   std::string text = "age,y\n";
   for (int i = 0; i < 3000; ++i)
