@@ -10,6 +10,9 @@
 namespace hemiola {
 namespace {
 
+// Longer durations are capped at this one, about 30 years, so that they fit into a Duration.
+constexpr double kMaxSeconds = 1e9;
+
 struct Unit {
   std::string_view name;
   double factor;
@@ -40,12 +43,13 @@ double parse_nanoseconds(const std::string& text, const std::string& flag) {
 }
 
 Duration parse_duration(const std::string& text, const std::string& flag) {
-  return nanoseconds(static_cast<int64_t>(parse_nanoseconds(text, flag)));
+  const double ns = std::min(parse_nanoseconds(text, flag), 1e9 * kMaxSeconds);
+  return nanoseconds(static_cast<int64_t>(ns));
 }
 
 Duration parse_long_duration(const std::string& text, const std::string& flag) {
   static constexpr Unit kUnits[] = {{"s", 1}, {"m", 60}, {"min", 60}, {"h", 3600}};
-  return seconds(std::min(parse_quantity(text, flag, kUnits, "10m"), 1e9));
+  return seconds(std::min(parse_quantity(text, flag, kUnits, "10m"), kMaxSeconds));
 }
 
 double parse_bandwidth(const std::string& text, const std::string& flag) {
