@@ -148,8 +148,8 @@ class RatingRecordParser {
     std::string_view texts[3];
     for (int r = 0; r < 3; ++r) {
       if (positions[r] >= columns.size() && r == 2 && form_.options.clicks) break;
-      if (form_.options.to_score && r == 2 && columns[positions[r]].empty()) break;
       if (positions[r] >= columns.size()) return expected();
+      if (form_.options.to_score && r == 2 && columns[positions[r]].empty()) break;
       texts[r] = columns[positions[r]];
       // Names are saved one per line, so they must not contain a line break.
       if (texts[r].empty() || texts[r].find('\n') != texts[r].npos) return expected();

@@ -72,17 +72,6 @@ TEST_F(RatingsTest, Line_ends_comments_and_headers_are_accepted) {
   EXPECT_EQ(read("\xEF\xBB\xBF\"user\",\"item\",\"rating\"\n0,7,5\n1,0,3.5\n4,2,-1\n"), three_);
 }
 
-TEST_F(RatingsTest, Clicks_need_no_third_column) {
-  const RatingsOptions clicks{.clicks = true};
-  const float kClick = std::numeric_limits<float>::infinity();
-  const std::string path = folder_.write("clicks", "user,item\n0,7\n1,0,3.5\n4,2 \r\n");
-  EXPECT_EQ(read_ratings(path, clicks).train,
-            (Ratings{{0, 1, 4}, {7, 0, 2}, {kClick, 3.5F, kClick}, 5, 8}));
-  EXPECT_EQ(error("1 2\n1\n", clicks), "FILE:2: expected `user item`, found `1`");
-  EXPECT_EQ(error("1 2\n", {.fold_column = 4, .test_fold = 1, .clicks = true}),
-            "FILE:1: expected a fold in column 4, found `1 2`");
-}
-
 TEST_F(RatingsTest, A_fold_column_splits_the_training_set_from_the_test_set) {
   RatingsOptions options{.fold_column = 4, .test_fold = 2};
   const std::string path = folder_.write("folds", "0 7 5 1\n1 0 3.5 2\n4 2 -1 3\n");
@@ -201,6 +190,11 @@ TEST_F(RatingsTest, A_file_of_clicks_is_rejected_when_ratings_are_expected) {
   EXPECT_EQ(error("1 2\n3 4\n"), "FILE:1: expected `user item rating`, found `1 2`");
   EXPECT_EQ(error("user_id,item_id,timestamp\n0,7,99\n"),
             "no column of FILE looks like ratings; name it with data.columns.rating");
+}
+
+TEST_F(RatingsTest, A_file_to_score_needs_the_column_of_ratings_unless_it_has_clicks) {
+  EXPECT_EQ(error("1,2,3\n1,2,\n1,2\n", {.to_score = true}),
+            "FILE:3: expected `user,item,rating`, found `1,2`");
 }
 
 TEST_F(RatingsTest, A_missing_value_is_an_error_or_is_skipped_and_counted) {
