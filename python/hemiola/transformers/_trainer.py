@@ -132,9 +132,10 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
             "it keeps a second model, which is not averaged; choose another optimizer")})
         self.run.state("trainer", StateAtEachStep(self._progress, self._restore_progress))
         self._attach_collectives(Collectives(self.run, self._on_writer_change))
+        seed = self.args.seed if self.args.data_seed is None else self.args.data_seed
         self._loop = StepLoop(self.run, loader, batches_per_epoch=len(loader),
                               accumulation=self.args.gradient_accumulation_steps,
-                              max_steps=max_steps, seed=self.args.data_seed or self.args.seed)
+                              max_steps=max_steps, seed=seed)
         return prepared
 
     def _run_epoch(self, *, epoch: int, **options: Any) -> None:
