@@ -39,6 +39,22 @@ def test_wrong_type_and_wrong_range(hemiola):
     assert "train.learning_rate" in hemiola.refused("train", hemiola.job, "train.learning_rate=-1")
 
 
+TEXT = ["model.kind=word2vec", "data.kind=text", "data.train=words.txt"]
+SPARSE = ["model.kind=linear", "data.kind=synthetic", "data.generator=sparse"]
+
+
+@pytest.mark.parametrize("data, setting, valid", [
+    (TEXT, "model.dim=4097", "from 1 to 4096"),
+    (TEXT, "model.negatives=0", "from 1 to 63"),
+    (TEXT, "model.negatives=64", "from 1 to 63"),
+    (TEXT, "model.window=256", "from 1 to 255"),
+    (SPARSE, "data.noise=0.6", "from 0 to 0.5")])
+def test_a_setting_is_refused_with_the_range_that_training_accepts(hemiola, data, setting, valid):
+    hemiola.write("words.txt", "a b c\n" * 10)
+    message = hemiola.refused("train", hemiola.write("a.toml", ""), *data, setting, "--quiet")
+    assert f"`{setting.partition('=')[0]}`" in message and message.endswith(valid)
+
+
 def test_broken_toml(hemiola):
     job = hemiola.write("a.toml", "[train]\nepochs =\n")
     assert hemiola.refused("train", job).startswith(f"{job}:2 is not TOML: ")

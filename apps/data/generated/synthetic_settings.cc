@@ -53,7 +53,7 @@ void declare(Settings& s, SyntheticLogistic& o) {
   generator.features(o);
   generator.nonzeros(o.nonzeros);
   generator.skew_and_signal(o.skew, o.signal);
-  generator.add("data.noise", o.noise, "share of flipped labels").from(0, 1);
+  generator.add("data.noise", o.noise, "share of flipped labels").from(0, 0.5);
 }
 
 void declare(Settings& s, SyntheticClicks& o) {

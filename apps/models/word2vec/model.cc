@@ -6,6 +6,7 @@
 #include "hemiola/core/text/human.h"
 #include "models/descent.h"
 #include "models/list.h"
+#include "models/word2vec/kernels.h"
 #include "models/word2vec/word2vec.h"
 
 namespace hemiola {
@@ -85,11 +86,13 @@ class Word2VecModel final : public Model {
           "files of `word word score`: a comma-separated list or a glob pattern")
         .only(text)
         .path(true);
-    s.add("model.dim", o.dim, "dimension of the word vectors").from(1, 65'536);
-    s.add("model.negatives", o.negatives, "negative samples per pair of words").from(0, 1e6);
+    s.add("model.dim", o.dim, "dimension of the word vectors").from(1, 4096);
+    s.add("model.negatives", o.negatives, "negative samples per pair of words")
+        .from(1, kWord2VecMaxWidth - 1);
     s.add("model.sharing", o.sharing, {{"own", Sharing::own}, {"window", Sharing::window}},
           "negative samples are drawn for each pair, or shared by a window");
-    s.add("model.window", o.window, "maximum number of context words on each side").from(1, 1000);
+    s.add("model.window", o.window, "maximum number of context words on each side")
+        .from(1, UINT8_MAX);
     s.add("model.power", o.power,
           "negatives are sampled in proportion to the word count raised to this power")
         .from(0, 4);
