@@ -152,7 +152,7 @@ class LibsvmParser {
     const std::string found(at, after);
     std::string text = fmt::format("index {} is out of range: indices go from {} to {}", found,
                                    options_.first_index, options_.max_index);
-    if (found == "0") text += " (set first_index = 0 if the file counts from 0)";
+    if (found == "0") text += " (set data.first_index = 0 if the file counts from 0)";
     return fail(std::move(text));
   }
 

@@ -67,7 +67,7 @@ TEST_F(LibsvmTest, Zero_based_indices_are_accepted_only_with_first_index_0) {
   EXPECT_EQ(read("+1 0:.5 3:1\n-1 8:-2\n", {.first_index = 0}), mixed_);
   EXPECT_EQ(error("1 0:1\n"),
             "FILE:1: index 0 is out of range: indices go from 1 to 4294967294 "
-            "(set first_index = 0 if the file counts from 0)");
+            "(set data.first_index = 0 if the file counts from 0)");
 }
 
 TEST_F(LibsvmTest, Three_spellings_of_two_classes_become_minus_and_plus_one) {

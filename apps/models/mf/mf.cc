@@ -35,8 +35,8 @@ void check(const MfOptions& o) {
   if (o.factors == 0 || o.factors > 4096) {
     throw Error(fmt::format("mf: model.dim must be between 1 and 4096, not {}", o.factors));
   }
-  if (!(o.rate >= 0) || !(o.bias_l2 >= 0))
-    throw Error("mf: train.learning_rate must not be negative");
+  if (!(o.rate >= 0)) throw Error("mf: train.learning_rate must not be negative");
+  if (!(o.bias_l2 >= 0)) throw Error("mf: MfOptions::bias_l2 must not be negative");
 }
 
 // Chooses the number of groups of users and of items as a compromise. With few groups, each block

@@ -303,6 +303,7 @@ TEST(Mf, Invalid_data_and_settings_are_rejected_with_an_error_that_names_the_pro
   EXPECT_NE(make({}, 5).find("user 8 is out of range: there are 5"), std::string::npos);
   EXPECT_NE(make({.factors = 0}, 9).find("model.dim"), std::string::npos);
   EXPECT_NE(make({.rate = -1}, 9).find("train.learning_rate"), std::string::npos);
+  EXPECT_NE(make({.bias_l2 = -1}, 9).find("bias_l2"), std::string::npos);
   train = {};
   EXPECT_NE(make({}, 9).find("no ratings"), std::string::npos);
 }

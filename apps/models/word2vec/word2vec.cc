@@ -34,7 +34,7 @@ void check_options(const Word2VecOptions& o) {
         "word2vec: train.learning_rate must be above 0, and train.final_rate_share between 0 and "
         "1");
   }
-  if (!(o.init_scale > 0)) throw Error("word2vec: model.init_scale must be above 0");
+  if (!(o.init_scale > 0)) throw Error("word2vec: Word2VecOptions::init_scale must be above 0");
   if (!(o.subsample >= 0) || !std::isfinite(o.power)) {
     throw Error("word2vec: model.subsample must not be negative, and model.power must be finite");
   }
