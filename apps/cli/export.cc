@@ -117,7 +117,10 @@ class Exporter {
         changed_names = write_word2vec(contents, path);
       }
       report(path, *table);
-      if (changed_names > 0) out_ << changed_names << " names have _ instead of blanks\n";
+      if (changed_names > 0) {
+        out_ << changed_names << (changed_names == 1 ? " name has" : " names have")
+             << " _ instead of blanks\n";
+      }
       if (format == "npy" && contents.labels.has_names()) {
         write_names(contents.labels, fs::path(path).replace_extension(".names.txt"));
       }

@@ -93,7 +93,7 @@ TEST_F(Export, The_sampler_state_of_lda_is_exported_only_if_its_table_is_named) 
 
 TEST_F(Export, Word2vec_formats_default_to_the_first_table_and_replace_spaces_in_names) {
   EXPECT_EQ(exported("word2vec"), folder.path("run/export/input.txt") +
-                                      ": 3 x 2 floats, 44 B\n1 names have _ instead of blanks\n");
+                                      ": 3 x 2 floats, 44 B\n1 name has _ instead of blanks\n");
   EXPECT_EQ(folder.read("run/export/input.txt"),
             "3 2\none 1 -0.5\nnew_york 0.1 1e-20\na\"b,c 3 4\n");
   exported("word2vec-binary");

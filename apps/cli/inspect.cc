@@ -60,7 +60,7 @@ void print_tables(const Manifest& m, std::ostream& out) {
         << " x " << table.columns;
     if (table.sparse()) out << ", sparse";
     if (!table.optimizer.empty()) out << ", optimizer " << shown(table.optimizer);
-    if (table.state_columns > 0) out << ", optimiser state " << table.state_columns;
+    if (table.state_columns > 0) out << ", optimizer state " << table.state_columns;
     out << (table.names.name.empty() ? "" : ", rows have names") << "\n";
   }
   for (const StoredFile& file : m.files()) {

@@ -22,7 +22,7 @@ TEST(Inspect, A_checkpoint_is_listed_with_its_files_and_whether_it_is_intact) {
   const std::string text = out.str();
   for (const char* part :
        {"ckpt-000001\n  job: mf, written", "  epoch 2", "seed 3", "2 nodes x 1 worker",
-        "words  23 x 3, optimiser state 2", "words.1.safetensors", "intact: all checksums match"}) {
+        "words  23 x 3, optimizer state 2", "words.1.safetensors", "intact: all checksums match"}) {
     EXPECT_NE(text.find(part), std::string::npos) << part << "\n" << text;
   }
 }

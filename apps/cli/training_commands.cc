@@ -236,9 +236,10 @@ int sim_command(const JobText& text, const Command& command) {
     if (!cost_is_guessed) return;
     EventStream(config.output)
         .log(Level::warning,
-             fmt::format("no run has measured this job, so an example is assumed to take 100 ns; a "
+             fmt::format("no run has measured this job, so an example is assumed to take {} ns; a "
                          "short `hemiola train {}{}` with the same model measures it",
-                         command.job_file, job.engine.nodes() > 1 ? " --nodes 2" : ""));
+                         kGuessedNsPerExample, command.job_file,
+                         job.engine.nodes() > 1 ? " --nodes 2" : ""));
   };
   return exit_code_of([&] { simulate(config, training_program(job)); });
 }
