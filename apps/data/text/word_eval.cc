@@ -69,10 +69,11 @@ std::string name_of(const std::string& path) {
   std::string name;
   for (const char c : std::filesystem::path(path).stem().string()) {
     const char s = ascii_to_lower(c);
-    if ((s >= 'a' && s <= 'z') || number::is_digit(s)) name += s;
+    name += (s >= 'a' && s <= 'z') || number::is_digit(s) ? s : '-';
   }
-  if (name.starts_with("en")) name.erase(0, 2);
-  if (name.ends_with("all")) name.resize(name.size() - 3);
+  if (name.starts_with("en-")) name.erase(0, 3);
+  if (name.ends_with("-all")) name.resize(name.size() - 4);
+  std::erase(name, '-');
   return name.empty() ? "similarity" : name;
 }
 

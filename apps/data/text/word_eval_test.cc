@@ -38,6 +38,8 @@ TEST(WordEval, Similarities_come_with_scores_and_a_name_for_the_metric) {
   EXPECT_EQ(set.unknown, 1u);
   const Similarities other = read_similarities(folder.write("my set.tsv", ""), Dictionary());
   EXPECT_EQ(other.name, "myset");
+  EXPECT_EQ(read_similarities(folder.write("english.txt", ""), Dictionary()).name, "english");
+  EXPECT_EQ(read_similarities(folder.write("small.txt", ""), Dictionary()).name, "small");
 }
 
 TEST(WordEval, A_malformed_line_is_reported_with_its_file_and_line_number) {
