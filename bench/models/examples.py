@@ -73,10 +73,14 @@ def main():
                 cells.append(scheme)
                 worse += 1
                 continue
-            baseline = baseline or value
+            if setup == setups[0]:
+                baseline = value
+            if setup == setups[0] or baseline is None:
+                cells.append(f"{value:.4f}")
+                continue
             change = value - baseline if metric == "accuracy" else value / baseline - 1
             worse += (-change if metric in HIGHER_IS_BETTER else change) > 0.01
-            cells.append(f"{value:.4f}" + (f" ({change:+.1%})" if cells else ""))
+            cells.append(f"{value:.4f} ({change:+.1%})")
         cells += ["-"] * (3 - len(cells))
         print(f"| {name} | {metric} | {' | '.join(cells)} | {scheme} |", flush=True)
     print(f"\n{worse} runs failed or are worse than one node by more than 1 % (accuracy: 1 point)")

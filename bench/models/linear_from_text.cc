@@ -1,6 +1,7 @@
 // How long does it take from a text file to a good log-loss? Writes a generated click log (900,000
 // training examples, 39 one-hot fields) as libsvm text and trains on it with the program like a
 // user, parsing included. Also runs LIBLINEAR, if it is installed (Debian: liblinear-tools).
+#include <cmath>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -15,19 +16,24 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// Returns the wall-clock seconds that a shell command takes, or -1 if it fails.
+// Returns the wall-clock seconds that a shell command takes, or NaN if it fails. NaN misses every
+// budget.
 double seconds_of(const std::string& command) {
   const double start = wall_seconds();
-  return std::system(command.c_str()) == 0 ? wall_seconds() - start : -1;
+  return std::system(command.c_str()) == 0 ? wall_seconds() - start : NAN;
 }
 
-// The number after the last `"name":` in the file.
+// The number after the last `"name":` in the file, or NaN if there is none.
 double last_number(const fs::path& file, const std::string& name) {
   std::stringstream text;
   text << std::ifstream(file).rdbuf();
   const std::string all = text.str();
   const size_t at = all.rfind("\"" + name + "\":");
-  return at == std::string::npos ? -1 : std::atof(all.c_str() + at + name.size() + 3);
+  if (at == std::string::npos) return NAN;
+  const char* const begin = all.c_str() + at + name.size() + 3;
+  char* end = nullptr;
+  const double number = std::strtod(begin, &end);
+  return end == begin ? NAN : number;
 }
 
 void run(const fs::path& program, const fs::path& folder) {
@@ -42,7 +48,7 @@ void run(const fs::path& program, const fs::path& folder) {
   const std::string out = (folder / "out").string();
   const double ours = seconds_of(program.string() + " train " + (folder / "job.toml").string() +
                                  " --quiet --out " + out);
-  if (ours < 0) std::exit(1);
+  if (std::isnan(ours)) std::exit(1);
   result("clicks_text_to_model", ours, "s", "<=3.3");
   result("clicks_text_log_loss", last_number(folder / "out" / "summary.json", "log_loss"),
          "log_loss", "<=0.436");

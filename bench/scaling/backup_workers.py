@@ -119,11 +119,11 @@ def main():
         if len(results) < 2:
             continue
         full, part = results["consensus"], results["backup_workers"]
-        print(f"RESULT backup_{job}_round_cut {1 - part['round'] / full['round']:.3g} >=0.55")
+        print(f"RESULT backup_{job}_round_cut {1 - part['round'] / full['round']:.3g} share >=0.55")
         if full["target"] and part["target"]:
             print(f"RESULT backup_{job}_to_target {full['target'] / part['target']:.3g} x >=1.5")
         print(f"RESULT backup_{job}_accuracy_off {abs(full['accuracy'] - part['accuracy']):.3g} "
-              "<=0.005", flush=True)
+              "accuracy <=0.005", flush=True)
     return 0
 
 

@@ -144,6 +144,7 @@ def speed_up(results, job, placement, nodes):
 
 
 def print_table(results, job, counts):
+    print(f"\n{job}: {JOBS[job]['says']}")
     print(f"\n| {job} | " + " | ".join(f"{n} nodes" for n in counts) +
           f" | missed accesses, bytes per example on {counts[-1]} nodes |")
     print("|---" * (len(counts) + 2) + "|")
