@@ -4,6 +4,7 @@ import os
 import pathlib
 import resource
 import shutil
+import subprocess
 
 import pytest
 
@@ -35,8 +36,7 @@ class MemoryLimit:
 def generate_data_set(tmp_path_factory, request, name, examples):
     program = pathlib.Path(request.config.getoption("--program")).resolve()
     folder = tmp_path_factory.mktemp(name)
-    os.spawnv(os.P_WAIT, program,
-              [program, "data", name, "--out", folder, f"--examples={examples}"])
+    subprocess.run([program, "data", name, "--out", folder, f"--examples={examples}"], check=True)
     yield folder
     shutil.rmtree(folder)
 

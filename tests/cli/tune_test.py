@@ -54,7 +54,7 @@ def test_the_output_lists_each_improving_trial_and_ends_with_the_next_command(he
         lines = done.stdout.splitlines()
         assert "tuning train.learning_rate, model.l2" in lines  # the job file fixes model.dim
         trials = [float(line.split()[3]) for line in lines if line.startswith("trial ")]
-        assert trials == sorted(trials, reverse=True)
+        assert trials and trials == sorted(trials, reverse=True)
         assert lines[-3].startswith("result:  rmse ")
         assert lines[-2:] == [f"job:     {name}", f"next:    hemiola train {name}"]
     assert files(hemiola) == ["job.toml", "small.toml", "small.tuned-2.toml", "small.tuned.toml"]

@@ -2,7 +2,9 @@
 
 #include <gtest/gtest.h>
 #include <sys/stat.h>
+#include <zstd.h>
 
+#include <memory>
 #include <thread>
 
 #include "hemiola/core/random.h"
@@ -25,6 +27,16 @@ std::string long_text() {
   std::string text;
   while (text.size() < 3'000'000) text += std::to_string(random.below(1000)) + "\n";
   return text;
+}
+
+// Adds a checksum, as the program zstd does. Without one, damage can go unnoticed.
+std::string zstd_with_checksum(const std::string& text) {
+  const std::unique_ptr<ZSTD_CCtx, size_t (*)(ZSTD_CCtx*)> context(ZSTD_createCCtx(),
+                                                                   ZSTD_freeCCtx);
+  ZSTD_CCtx_setParameter(context.get(), ZSTD_c_checksumFlag, 1);
+  std::string out(ZSTD_compressBound(text.size()), '\0');
+  out.resize(ZSTD_compress2(context.get(), out.data(), out.size(), text.data(), text.size()));
+  return out;
 }
 
 class CompressedSourceTest : public testing::TestWithParam<const char*> {
@@ -69,12 +81,12 @@ TEST_P(CompressedSourceTest, A_file_cut_off_anywhere_is_reported) {
 }
 
 TEST_P(CompressedSourceTest, A_flipped_bit_is_reported) {
-  std::string whole = compressed(long_text().substr(0, 200'000));
+  const std::string text = long_text().substr(0, 200'000);
+  std::string whole =
+      std::string("zstd") == GetParam() ? zstd_with_checksum(text) : compressed(text);
   whole[whole.size() / 2] = static_cast<char>(whole[whole.size() / 2] ^ 0x10);
   const std::string path = folder_.write("bent", whole);
   const std::string error = error_of([&] { read_in_steps(path); });
-  // Without a checksum, zstd may not notice the damage and give a wrong text.
-  if (std::string("zstd") == GetParam() && error == "no error") return;
   EXPECT_TRUE(error.starts_with(path + " is damaged: ") || error.find(" ends in") < 999) << error;
 }
 

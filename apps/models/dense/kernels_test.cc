@@ -43,7 +43,8 @@ Floats product(const DenseKernels& kernels, const Shape& s, bool by_pointer, boo
   Floats a = floats(s.m * s.k + 7, 1), b = floats(s.n * s.k, 2), c = floats(s.m * (s.n + 5), 3);
   std::vector<uint32_t> row, column;
   for (uint32_t i = 0; i < s.m; ++i) row.push_back(i % 3 + static_cast<uint32_t>(i * s.k));
-  for (uint32_t i = 0; i < s.k; ++i) column.push_back((i * 5 + 2) % static_cast<uint32_t>(s.k));
+  EXPECT_NE(s.k % 11, 0u) << "the columns would not be a permutation";
+  for (uint32_t i = 0; i < s.k; ++i) column.push_back((i * 11 + 2) % static_cast<uint32_t>(s.k));
   const size_t stride = transposed ? s.k : s.n, rows = transposed ? s.n : s.k;
   std::vector<float*> at;
   for (size_t i = 0; i < rows; ++i) at.push_back(b.data() + i * stride);

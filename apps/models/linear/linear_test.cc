@@ -278,17 +278,22 @@ std::string error_message_from(auto&& run) {
 }
 
 TEST(Linear, Divergence_on_huge_values_is_an_error_that_suggests_a_lower_learning_rate) {
-  LinearTestData train;
-  for (int i = 0; i < 100; ++i) train.row({{0, 1e18f}, {1, 3e19f}}, static_cast<float>(i));
-  for (const Optimizer optimizer : {Optimizer::adagrad, Optimizer::sgd}) {
-    LinearOptions options{.loss = LinearLoss::squared, .optimizer = optimizer};
+  const auto error_with = [](float value, LinearOptions options) {
+    LinearTestData train;
+    for (int i = 0; i < 100; ++i) train.row({{0, value}, {1, 30 * value}}, static_cast<float>(i));
+    options.loss = LinearLoss::squared;
     const LinearTask task({train.spans(), {}, 2}, options);
     LocalTables tables(task.tables(), false);
     LocalParameters params(tables);
-    const std::string what = error_message_from([&] {
-      for (uint32_t e = 0; e < 10; ++e) epoch_of(task, e, params);
+    return error_message_from([&] {
+      for (uint32_t e = 0; e < 10; ++e) EXPECT_TRUE(std::isfinite(epoch_of(task, e, params).sum));
     });
-    if (optimizer == Optimizer::adagrad && what == "nothing was thrown") continue;
+  };
+  // AdaGrad bounds its steps by the learning rate, so it diverges only if that is huge too.
+  EXPECT_EQ(error_with(1e18f, {.optimizer = Optimizer::adagrad}), "nothing was thrown");
+  for (const std::string& what :
+       {error_with(1e18f, {.optimizer = Optimizer::sgd}),
+        error_with(1e10f, {.optimizer = Optimizer::adagrad, .rate = 1e30f})}) {
     EXPECT_NE(what.find("lower train.learning_rate"), std::string::npos) << what;
   }
 }

@@ -98,8 +98,8 @@ TEST(Word2Vec, Two_topics_are_separated_with_every_kind_of_row_access_and_negati
     auto options = small_options();
     options.sharing = sharing;
     const Word2VecTask task(topics.data(), options);
-    std::map<std::string, std::vector<float>> results;
     for (const bool by_pointer : {false, true}) {
+      std::map<std::string, std::vector<float>> results;
       for (const bool latched : {false, true}) {
         LocalTables tables(task.tables(), latched);
         LocalParameters params(tables, task.samplers(), 3, by_pointer);
@@ -116,10 +116,10 @@ TEST(Word2Vec, Two_topics_are_separated_with_every_kind_of_row_access_and_negati
         EXPECT_EQ(params.examples(), 3 * topics.tokens.size());
         EXPECT_EQ(params.prefetched() > 0, by_pointer);
       }
-    }
-    // With or without latches the steps are the same, up to rounding.
-    for (size_t i = 0; i < results["free"].size(); ++i) {
-      ASSERT_NEAR(results["free"][i], results["latched"][i], 1e-2);
+      // With or without latches the steps are the same, up to rounding.
+      for (size_t i = 0; i < results["free"].size(); ++i) {
+        ASSERT_NEAR(results["free"][i], results["latched"][i], 1e-2) << "by_pointer " << by_pointer;
+      }
     }
   }
 }
