@@ -310,6 +310,33 @@ TEST(UserProgram, A_loop_that_only_reads_sees_the_mean_of_the_replicas_throughou
   });
 }
 
+// The end of an epoch takes several round trips, and the failure is moved through all of them. If
+// it comes after the replicas were averaged, the repeated operation finds no change in them.
+TEST(UserProgram, An_epoch_counts_its_examples_wherever_a_failure_interrupts_its_end) {
+  constexpr double kLatency = 1e-3;
+  double epoch_begins = 0, epoch_ends = 0;
+  const auto program = [&](hemiola::Run& run) {
+    std::vector<float> weights(4);
+    run.replica("weights", weights);
+    for (const int epoch : run.epochs(2)) {
+      if (epoch == 0) epoch_begins = run.now();
+      for (const Examples block : run.blocks(40, 10)) weights[0] += static_cast<float>(block[0]);
+      if (epoch == 0) epoch_ends = run.now();
+    }
+    for (const EpochRecord& record : run.history()) EXPECT_EQ(record.samples, 40u);
+    run.finish();
+  };
+  Config config = silent({.nodes = 3, .scheme = "local(4)", .simulation = {.latency = kLatency}});
+  simulate(config, program);
+  const double first = epoch_begins, last = epoch_ends;
+  ASSERT_GT(last - first, 10 * kLatency);
+  for (double at = first; at < last; at += kLatency / 2) {
+    SCOPED_TRACE(at);
+    config.simulation.kills = {{.node = 2, .at = at}};
+    EXPECT_EQ(simulate(config, program).nodes_lost, 1u);
+  }
+}
+
 // Node 2 computes a NaN in the middle of the work.
 TEST(UserProgram, A_value_that_is_not_finite_reaches_no_other_node_and_the_error_names_its_node) {
   const std::vector<std::vector<std::string>> variants = {{"bsp"},

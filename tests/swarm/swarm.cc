@@ -210,7 +210,7 @@ bool TrialRun::may_kill(NodeId victim) const {
 // A node may leave if another running member has the job's state and has not been asked to leave.
 bool TrialRun::may_leave(NodeId node) const {
   for (const Member& m : world_->membership_in_store().members) {
-    const WatchedProcess& process = const_cast<Watch&>(watch_).latest_process(m.node);
+    const WatchedProcess& process = watch_.latest_process(m.node);
     if (m.node == node || process.instance != m.instance || process.asked_to_leave) continue;
     if (world_->alive(m.node) && !process.over && process.started) return true;
   }
@@ -491,7 +491,6 @@ Outcome TrialRun::run() {
   if (!watch_.error().empty()) outcome_.error = watch_.error();
   outcome_.hours = static_cast<double>(world_->now().ns) * 1e-9 / 3600;
   outcome_.partitions = trial_.partition && trial_.partition->at < world_->now();
-  outcome_.first_loss = watch_.first_loss();
   outcome_.loss = watch_.loss();
   outcome_.rows_lost = watch_.rows_lost();
   outcome_.memberships = watch_.membership_count();
@@ -528,7 +527,9 @@ Outcome TrialRunner::run(const Trial& trial) {
 double TrialRunner::fault_free_loss(const Trial& trial) {
   Trial fault_free = trial;
   fault_free.remove_faults();
-  return run(fault_free).loss;
+  const Outcome outcome = run(fault_free);
+  if (outcome.error.empty()) return outcome.loss;
+  throw Error(to_string(fault_free) + " fails without faults: " + outcome.error);
 }
 
 }  // namespace hemiola::swarm

@@ -28,7 +28,6 @@ struct Outcome {
   // The job did not finish, for a reason that is not a bug: all nodes that had its model and
   // training progress were gone at once, or all that remained had been asked to leave.
   bool lost = false;
-  double first_loss = 0;   // the training loss of the first epoch
   double loss = 0;         // the training loss of the last epoch
   uint64_t rows_lost = 0;  // rows that were reset to earlier values because all their copies failed
   // Whether a node and the node with the backups of its rows both failed before new backups were
@@ -58,7 +57,8 @@ struct Outcome {
 class TrialRunner {
  public:
   Outcome run(const Trial& trial);
-  // Runs the same trial without faults, and returns the loss of its last epoch.
+  // Runs the same trial without faults, and returns the loss of its last epoch. Throws Error if
+  // that run fails a check.
   double fault_free_loss(const Trial& trial);
 
  private:

@@ -74,7 +74,6 @@ class CountTask : public Task {
 
 std::string Ledger::check(uint32_t process, Key row, float value, Presence presence,
                           Instant durable_before) {
-  ++checks_;
   Cell& c = cell(process, row);
   const auto found = static_cast<int64_t>(value);
   const auto made = static_cast<int64_t>(c.update_times.size());
@@ -93,12 +92,6 @@ std::string Ledger::check(uint32_t process, Key row, float value, Presence prese
   return "row " + std::to_string(row.value) + " holds " + std::to_string(value) +
          " updates of process " + std::to_string(process + 1) + ", which made " +
          std::to_string(made) + ", of which " + std::to_string(required) + " must be present";
-}
-
-uint64_t Ledger::additions() const {
-  uint64_t sum = 0;
-  for (const Cell& c : cells_) sum += c.update_times.size();
-  return sum;
 }
 
 std::unique_ptr<Task> count_task(Ledger* ledger, CountHooks hooks) {

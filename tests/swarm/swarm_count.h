@@ -42,9 +42,6 @@ class Ledger {
   std::string check(uint32_t process, Key row, float value, Presence presence,
                     Instant durable_before);
 
-  uint64_t checks() const { return checks_; }  // the number of calls of check()
-  uint64_t additions() const;                  // the number of calls of added()
-
  private:
   struct Cell {
     std::vector<Instant> update_times;  // the time of each update
@@ -55,7 +52,6 @@ class Ledger {
   }
 
   std::vector<Cell> cells_;
-  uint64_t checks_ = 0;
 };
 
 // What the task needs from the test, for one process.

@@ -26,6 +26,8 @@ namespace {
 constexpr uint64_t kPrintEvery = 5000;
 constexpr int kMaxFailures = 10;
 // The factor by which faults may raise the loss of the last epoch.
+// The small "mf" job leaves its initial plateau only in its last epochs. A fault in its very first
+// steps can delay that, as other initial values can, and seed 22213 exceeds the factor in this way.
 constexpr double kToleratedLossRatio = 1.75;
 
 class Stopwatch {
@@ -182,13 +184,6 @@ TEST(Swarm, The_last_node_continues_when_it_finds_that_the_others_were_replaced)
   const Outcome outcome = runner.run(random_trial(20532));
   EXPECT_EQ(outcome.error, "");
   EXPECT_FALSE(outcome.lost);
-}
-
-// The membership changes after the replicas were averaged at the end of an epoch, but before that
-// end is recorded. When the workers repeat the operation, their replicas no longer differ.
-TEST(Swarm, An_epoch_counts_its_examples_although_its_end_is_repeated) {
-  TrialRunner runner;
-  EXPECT_EQ(runner.run(random_trial(22186)).error, "");
 }
 
 TEST(SlowSwarm, A_large_job_is_done_right_whatever_happens_to_its_nodes) {
@@ -348,6 +343,13 @@ TEST(Swarm, A_node_that_leaves_without_handing_over_its_state_is_caught) {
   FAIL() << "no seed lost rows or failed a check";
 }
 
+Trial without_defects(Trial trial) {
+  trial.sabotage = ClusterSabotage::none;
+  trial.store_accepts_all = trial.omits_exact = false;
+  if (trial.is_counting()) trial.copies = 2;
+  return trial;
+}
+
 // Returns the first seed with which the deliberate defect is detected, or 0 if none of 300 is.
 uint64_t seeds_until_caught(const std::function<void(Trial&)>& sabotage) {
   TrialRunner runner;
@@ -358,6 +360,9 @@ uint64_t seeds_until_caught(const std::function<void(Trial&)>& sabotage) {
     const std::string error = outcome.error + lost_rows_error(trial, outcome);
     if (error.empty()) continue;
     std::printf("seed %llu: %s\n", static_cast<unsigned long long>(seed), error.c_str());
+    const Trial sound = without_defects(trial);
+    const Outcome control = runner.run(sound);
+    EXPECT_EQ(control.error + lost_rows_error(sound, control), "") << "without the defect";
     return seed;
   }
   return 0;

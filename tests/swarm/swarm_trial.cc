@@ -121,6 +121,7 @@ void Trial::remove_faults() {
   faults.clear();
   partition.reset();
   faults_during_changes = 0;
+  kills_during_migration = 0;
   all_fail_at.reset();
   throwing_step = 0;
 }

@@ -75,7 +75,7 @@ struct Trial {
   bool verbose = false;  // prints the nodes' log to standard output
   bool traced = false;   // prints each simulator event to standard error
 
-  // Removes all faults except kills_during_migration.
+  // Removes all faults.
   void remove_faults();
   // Sets `copying`, and sets the model "regression" in a trial that is not counting. Does nothing
   // if the placement is "rotate", under which whole groups of rows travel from node to node.

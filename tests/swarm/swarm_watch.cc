@@ -207,7 +207,6 @@ void Watch::check_epoch(const EpochRecord& record) {
   if (record.elapsed < epoch_end_times_[record.epoch - 1])
     report_error(label + " ended before the previous epoch");
   epoch_end_times_[record.epoch] = record.elapsed;
-  if (record.epoch == 1) first_loss_ = record.loss;
   if (record.epoch == epochs_) loss_ = record.loss;
 }
 

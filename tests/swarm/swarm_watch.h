@@ -75,8 +75,7 @@ class Watch {
   bool any_node_exited_for_good() const;
   // Whether any process that has trained is still running.
   bool any_trained_process_runs() const;
-  double first_loss() const { return first_loss_; }  // of the first epoch
-  double loss() const { return loss_; }              // of the last epoch
+  double loss() const { return loss_; }  // of the last epoch
   // The number of rows of parameters that nodes have set back to a checkpoint or to their initial
   // values, because all nodes that stored them had failed.
   uint64_t rows_lost() const { return rows_lost_; }
@@ -130,7 +129,6 @@ class Watch {
   bool given_up_ = false;
   std::map<uint32_t, double> epoch_end_times_;  // by epoch: when it ended, in seconds
   uint64_t rows_lost_ = 0;
-  double first_loss_ = 0;
   double loss_ = 0;
   std::string error_;
 };
