@@ -62,7 +62,7 @@ TEST(FileStore, A_crash_at_any_call_while_publishing_leaves_the_old_or_the_new_f
       const std::string path = folder.path("file");
       publish(path, "old", disk());
       FaultyDisk faulty({.at = at, .fault = test::Fault::crash, .seed = seed});
-      EXPECT_NE(test::error_of([&] { publish(path, "new text", faulty); }), "") << at;
+      EXPECT_NE(test::error_of([&] { publish(path, "new text", faulty); }), "no error") << at;
       faulty.lose_power();
       const std::string found = read_all(path);
       EXPECT_TRUE(found == "old" || found == "new text") << at << ": " << found;

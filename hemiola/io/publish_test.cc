@@ -75,7 +75,7 @@ TEST(PublishTest, A_pipe_or_device_is_refused) {
   fs::create_symlink("pipe", folder.path("link"));
   EXPECT_EQ(test::error_of([&] { Publisher file(path); }),
             "cannot write " + path + ": it is not a regular file");
-  EXPECT_NE(test::error_of([&] { Publisher file(folder.path("link")); }), "");
+  EXPECT_NE(test::error_of([&] { Publisher file(folder.path("link")); }), "no error");
 }
 
 TEST(PublishTest, The_error_for_a_missing_folder_names_the_path) {

@@ -20,7 +20,7 @@ TEST(Untrusted, Only_regular_files_are_opened_and_read) {
   for (const char* name : {"link", "dangling", "pipe"}) {
     EXPECT_EQ(read_regular_file(folder.path(name)), "") << name;
     EXPECT_EQ(open_regular_file(folder.path(name), O_RDWR | O_CREAT), -1) << name;
-    EXPECT_NE(test::error_of([&] { refuse_special_file(folder.path(name)); }), "") << name;
+    EXPECT_NE(test::error_of([&] { refuse_special_file(folder.path(name)); }), "no error") << name;
   }
   EXPECT_FALSE(folder.has("missing"));
 }
@@ -32,7 +32,7 @@ TEST(Untrusted, A_link_is_found_at_any_depth) {
   EXPECT_NO_THROW(refuse_special_files_below(folder.path("a")));
   EXPECT_NO_THROW(refuse_special_files_below(folder.path("missing")));
   fs::create_symlink("..", folder.path("a/b/link"));
-  EXPECT_NE(test::error_of([&] { refuse_special_files_below(folder.path("a")); }), "");
+  EXPECT_NE(test::error_of([&] { refuse_special_files_below(folder.path("a")); }), "no error");
 }
 
 TEST(Untrusted, The_made_here_marker_survives_a_rename_but_not_a_copy) {
