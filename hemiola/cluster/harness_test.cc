@@ -55,7 +55,9 @@ std::string describe(Kind kind, const Bytes& body) {
     }
     case Kind::failed: {
       const auto m = Failed::decode(body).value();
-      constexpr const char* kWhat[] = {"worker", "lost", "silent", "unreachable", "invalid"};
+      constexpr const char* kWhat[] = {"worker",      "lost",    "silent",
+                                       "unreachable", "invalid", "node_only"};
+      static_assert(std::size(kWhat) == static_cast<size_t>(Failed::What::node_only) + 1);
       return std::string("failed ") + kWhat[static_cast<size_t>(m.what)] + " " +
              (m.subject == kNoWorker.value ? "none" : number(m.subject)) + ": " + m.text;
     }
