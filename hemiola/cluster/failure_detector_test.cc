@@ -67,9 +67,14 @@ TEST(FailureDetector, The_limit_for_removing_a_peer_adapts_to_its_longest_heartb
   EXPECT_NEAR(limit(seconds(100)), 30, 0.15);
   FailureDetector detector(o);
   detector.watch(kPeer, at(0));
-  detector.heard(kPeer, at(1.5));  // one late heartbeat
-  detector.judge(at(1.5));
-  EXPECT_TRUE(detector.judge(at(1.75)).peers.empty());
+  detector.heard(kPeer, at(1.5));  // a late heartbeat raises the limit from 2 s to 6 s
+  for (double t = 1.5; t < 7.5; t += 0.25) {
+    const auto early = watch(detector, t, t);
+    EXPECT_TRUE(!early || early->verdict.what == Silence::warn) << t;
+  }
+  const auto found = watch(detector, 7.5, 7.5);
+  ASSERT_TRUE(found);
+  EXPECT_EQ(found->verdict.what, Silence::failed);
 }
 
 TEST(FailureDetector, The_return_of_a_silent_peer_is_logged_once) {

@@ -2,6 +2,9 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+#include <array>
+
 #include "hemiola/core/wire.h"
 
 namespace hemiola {
@@ -18,14 +21,15 @@ ProgressLog encode_and_decode_log(const ProgressLog& progress_log) {
 }
 
 TEST(ProgressLog, Blocks_are_added_up_in_order_of_block_whatever_order_they_came_in) {
-  ProgressLog in_order;
-  ProgressLog reversed;
+  // 1e16 + 1 rounds to 1e16, so the sum is 0 in the order of the blocks, but 1 if block 1 is last.
   const BlockDone blocks[] = {{0, {1e16}}, {1, {1}}, {2, {-1e16}}};
-  for (int i = 0; i < 3; ++i) {
-    in_order.add(0, blocks[i]);
-    reversed.add(0, blocks[2 - i]);
-  }
-  EXPECT_EQ(in_order.close({}, 1).blocks, reversed.close({}, 1).blocks);
+  std::array arrivals{0, 1, 2};
+  do {
+    ProgressLog progress_log;
+    for (const int block : arrivals) progress_log.add(0, blocks[block]);
+    EXPECT_EQ(progress_log.close({}, 1).blocks, std::vector<double>{0})
+        << testing::PrintToString(arrivals);
+  } while (std::ranges::next_permutation(arrivals).found);
 }
 
 TEST(ProgressLog, Only_the_first_report_of_a_block_counts) {
