@@ -181,7 +181,7 @@ TEST(Codec, A_message_of_the_wrong_size_is_refused_and_changes_nothing) {
 // The message is copied to an allocation of its own, so that the address sanitizer can detect reads
 // beyond it. The output is surrounded by guard values, so that every build detects stray writes.
 void expect_decoding_in_bounds(const Codec& codec, const Message& message, size_t n) {
-  const auto bytes = std::make_unique<std::byte[]>(message.size() + 1);
+  const auto bytes = std::make_unique<std::byte[]>(message.size());
   if (!message.empty()) std::memcpy(bytes.get(), message.data(), message.size());
   std::vector<float> out(n + 128, 5.0f);
   const std::span<float> inner(out.data() + 64, n);

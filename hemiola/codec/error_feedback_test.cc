@@ -113,7 +113,8 @@ TEST(ErrorFeedback, The_residual_stays_within_the_bound_of_the_theorem) {
 }
 
 // Counterexample 1 of Karimireddy et al.: the stochastic gradient of x / 4 is +4 with probability
-// 1/4 and -1 otherwise, so its sign is usually wrong.
+// 1/4 and -1 otherwise, so its sign is usually wrong. The codec is exact for a single number, so a
+// second coordinate shares its scale.
 TEST(ErrorFeedback, Sign_SGD_ascends_on_a_skewed_gradient_but_descends_with_feedback) {
   constexpr int kSteps = 20000;
   constexpr double kRate = 0.01;
@@ -123,13 +124,13 @@ TEST(ErrorFeedback, Sign_SGD_ascends_on_a_skewed_gradient_but_descends_with_feed
   for (int step = 0; step < kSteps; ++step) {
     const float gradient = random.chance(0.25) ? 4.0f : -1.0f;
     plain -= kRate * (gradient > 0 ? 1 : -1);
-    fed_back -= kRate * sender.send(std::span(&gradient, 1))[0];
+    fed_back -= kRate * sender.send(std::vector{gradient, 1.0f})[0];
   }
   EXPECT_GT(plain, 0.4 * kRate * kSteps);      // rises by kRate / 2 per step
   EXPECT_LT(fed_back, -0.2 * kRate * kSteps);  // falls by kRate / 4 per step
 }
 
-// Here many coordinates share one scale. For a single number, as above, the codec is exact.
+// Here many coordinates share one scale.
 TEST(ErrorFeedback, Signs_with_feedback_descend_along_every_coordinate) {
   constexpr size_t n = 50;
   constexpr int kSteps = 20000;

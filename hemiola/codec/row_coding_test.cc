@@ -71,15 +71,25 @@ TEST(RowCoding, No_value_is_further_off_than_half_a_step) {
   }
 }
 
-// The quantisation steps are powers of two, so these float additions are exact.
-TEST(RowCoding, The_decoded_row_plus_its_rounding_error_is_exactly_the_original) {
+// The quantisation steps are powers of two, so whole numbers stay whole, and the float additions of
+// the sender and the receiver are exact.
+TEST(RowCoding, Whole_numbers_arrive_exactly_if_their_rounding_errors_are_sent_later) {
+  constexpr int kMessages = 11;  // each halves a bound on the error, from 2^10 to below 1
   Random random(3);
   for (int trial = 0; trial < 1000; ++trial) {
     std::vector<float> row(9);
     for (float& x : row) x = static_cast<float>(random.below(2001)) - 1000;
     for (const char* text : kLossy) {
-      const auto back = encode_and_decode(RowForm(9, 9, parse_row_coding(text)), row);
-      for (uint32_t i = 0; i < 9; ++i) EXPECT_EQ(back[i] + (row[i] - back[i]), row[i]) << text;
+      std::vector<float> unsent = row, got(9);
+      for (int message = 0; message < kMessages; ++message) {
+        const auto sent = encode_and_decode(RowForm(9, 9, parse_row_coding(text)), unsent);
+        for (uint32_t i = 0; i < 9; ++i) {
+          ASSERT_EQ(sent[i], std::round(sent[i])) << text;
+          unsent[i] -= sent[i];
+          got[i] += sent[i];
+        }
+      }
+      ASSERT_EQ(got, row) << text;
     }
   }
 }

@@ -13,12 +13,14 @@ SamplerSpec weighted(std::vector<float> weights) {
   return spec;
 }
 
-// Draws `draws` keys and returns Pearson's chi-square statistic over the keys of nonzero weight.
-double chi_square(const Distribution& distribution, int draws, uint64_t seed) {
+// Draws `draws` keys from `drawn`, and returns Pearson's chi-square statistic against the
+// probabilities of `distribution`, over its keys of nonzero weight.
+double chi_square(const Distribution& drawn, const Distribution& distribution, int draws,
+                  uint64_t seed) {
   Random random(seed);
   std::vector<int> seen(distribution.count());
   for (int i = 0; i < draws; ++i) {
-    ++seen.at(distribution.draw(random).value - distribution.first().value);
+    ++seen.at(drawn.draw(random).value - distribution.first().value);
   }
   double sum = 0;
   for (uint32_t i = 0; i < seen.size(); ++i) {
@@ -36,25 +38,21 @@ TEST(DistributionTest, Keys_are_drawn_in_proportion_to_their_weights) {
   std::vector<float> weights;
   for (int i = 0; i < 100; ++i) weights.push_back(1.0F / static_cast<float>(1 + i));
   weights[7] = 0;
+  const Distribution skewed(weighted(weights));
   // With 98 degrees of freedom, the statistic exceeds 149 about once in a thousand times.
-  EXPECT_LT(chi_square(Distribution(weighted(weights)), 1'000'000, 3), 149);
+  EXPECT_LT(chi_square(skewed, skewed, 1'000'000, 3), 149);
 }
 
 TEST(DistributionTest, Without_weights_all_keys_are_equally_likely) {
   const Distribution uniform({"test", TableId{0}, Key{5}, 100, nullptr});
-  EXPECT_LT(chi_square(uniform, 1'000'000, 4), 149);
+  EXPECT_LT(chi_square(uniform, uniform, 1'000'000, 4), 149);
   EXPECT_EQ(uniform.probability(Key{4}), 0);
   EXPECT_EQ(uniform.probability(Key{5}), 0.01);
 }
 
 TEST(DistributionTest, Control_the_chi_square_statistic_detects_wrong_weights) {
   const Distribution drawn(weighted({1, 2, 3, 4}));
-  Random random(1);
-  double sum = 0;
-  std::vector<int> seen(4);
-  for (int i = 0; i < 10'000; ++i) ++seen[drawn.draw(random).value - 10];
-  for (const int n : seen) sum += (n - 2500.0) * (n - 2500.0) / 2500;  // against uniform
-  EXPECT_GT(sum, 100);
+  EXPECT_GT(chi_square(drawn, Distribution(weighted({1, 1, 1, 1})), 10'000, 1), 149);
 }
 
 TEST(DistributionTest, An_empty_range_and_all_zero_or_negative_weights_are_rejected) {
