@@ -19,10 +19,12 @@ NodeOrder example() {
   order.flags.quiet = true;
   order.flags.events_file = "events.jsonl";
   order.flags.faults.stall_chance = 0.25;
-  order.place.instance = uint64_t{1} << 63 | 5;
   order.flags.faults.throwing_node = 3, order.flags.faults.throwing_step = 40;
   order.flags.resume = {"runs/x/checkpoints/ckpt-000007", 6, 8, 7, 9};
   order.place = {NodeId{2}, "unix:/tmp/a", "here", "unix:/tmp/b", "secret"};
+  order.place.store_socket = "/tmp/store";
+  order.place.joins_later = true;
+  order.place.instance = uint64_t{1} << 63 | 5;
   return order;
 }
 
@@ -42,7 +44,6 @@ TEST(NodeOrder, Decoding_restores_every_field) {
   EXPECT_TRUE(decoded.flags.quiet);
   EXPECT_EQ(decoded.flags.events_file, "events.jsonl");
   EXPECT_EQ(decoded.flags.faults.stall_chance, 0.25);
-  EXPECT_EQ(decoded.place.instance, order.place.instance);
   EXPECT_EQ(decoded.flags.faults.throwing_node, 3u);
   EXPECT_EQ(decoded.flags.faults.throwing_step, 40u);
   EXPECT_EQ(decoded.flags.resume.path, "runs/x/checkpoints/ckpt-000007");
@@ -55,6 +56,9 @@ TEST(NodeOrder, Decoding_restores_every_field) {
   EXPECT_EQ(decoded.place.host, "here");
   EXPECT_EQ(decoded.place.rendezvous, "unix:/tmp/b");
   EXPECT_EQ(decoded.place.secret, "secret");
+  EXPECT_EQ(decoded.place.store_socket, "/tmp/store");
+  EXPECT_TRUE(decoded.place.joins_later);
+  EXPECT_EQ(decoded.place.instance, uint64_t{1} << 63 | 5);
 }
 
 TEST(NodeOrder, A_truncated_order_is_rejected) {
