@@ -278,12 +278,23 @@ TEST(Links, Garbage_connections_neither_exhaust_memory_nor_break_an_existing_lin
   EXPECT_LT(resident_bytes(), before + (16 << 20));
 }
 
+TEST(Links, The_oldest_strangers_are_disconnected_when_there_are_too_many) {
+  SingleNode single(Transport::unix_sockets, [](NodeOptions& o) {
+    o.max_strangers = 8;
+    o.hello_ms = 3'600'000;  // so that no handshake times out
+  });
+  std::vector<FakePeer> strangers;
+  for (int i = 0; i < 20; ++i) strangers.emplace_back(single.address);
+  // There is room for one more than max_strangers, because node 1 has no link yet.
+  for (size_t i = 0; i < 20 - 9; ++i) ASSERT_TRUE(strangers[i].closed()) << i;
+  EXPECT_TRUE(strangers[20 - 9].authenticate(node_1()));
+}
+
 TEST(Links, Idle_strangers_are_disconnected_and_a_peer_can_still_connect) {
   SingleNode single(Transport::unix_sockets, [](NodeOptions& o) { o.max_strangers = 8; });
   std::vector<FakePeer> strangers;
   for (int i = 0; i < 20; ++i) strangers.emplace_back(single.address);
-  EXPECT_TRUE(strangers.front().closed());  // at once: too many strangers
-  EXPECT_TRUE(strangers.back().closed());   // after hello_ms
+  for (FakePeer& stranger : strangers) ASSERT_TRUE(stranger.closed());  // the last after hello_ms
   EXPECT_NE(single.node_log.await("no answer within 300 ms"), "");
   FakePeer peer(single.address);
   EXPECT_TRUE(peer.authenticate(node_1()));
