@@ -2,7 +2,6 @@
 
 #include <gtest/gtest.h>
 
-#include <chrono>
 #include <set>
 #include <stdexcept>
 
@@ -265,17 +264,18 @@ TEST(World, A_slow_computer_takes_longer_and_the_trace_shows_it) {
   EXPECT_NE(text.find("      2000.000  n1    returned    w1\n"), std::string::npos) << text;
 }
 
-TEST(World, Many_worlds_run_to_completion_and_the_time_per_world_is_reported) {
-  const auto start = std::chrono::steady_clock::now();
+TEST(World, Every_worker_runs_to_completion_whatever_the_seed) {
   for (uint64_t seed = 0; seed < 200; ++seed) {
     WorldOptions options;
     options.seed = seed;
-    Toy toy(options, 5, 3, [](WorkerPort& port) { port.spend(milliseconds(1)); });
-    EXPECT_TRUE(toy.world.run().finished);
+    std::vector<int> completions(15);
+    Toy toy(options, 5, 3, [&](WorkerPort& port) {
+      port.spend(milliseconds(1));
+      ++completions.at(port.worker().value);
+    });
+    EXPECT_TRUE(toy.world.run().finished) << seed;
+    EXPECT_EQ(completions, std::vector(15, 1)) << seed;
   }
-  const std::chrono::duration<double, std::milli> taken = std::chrono::steady_clock::now() - start;
-  RecordProperty("microseconds_per_world", static_cast<int>(taken.count() * 1000 / 200));
-  std::printf("%.3f ms per world of 5 x 3 workers\n", taken.count() / 200);
 }
 
 }  // namespace
