@@ -179,9 +179,12 @@ TEST(RunFiles, A_resumed_run_survives_a_failure) {
     stop_counting(in_folder(folder, {.nodes = job.nodes, .workers = job.workers}), 100);
     Config config = resuming(in_folder(folder, job));
     config.simulation.checkpoints = false;
+    std::vector<NodesChanged> changes;
+    collect(config, changes);
     Counting counting{.epochs = 4};
     simulate(config, std::ref(counting));
     counting.expect_exact();
+    EXPECT_TRUE(std::ranges::any_of(changes, [](const auto& c) { return c.nodes_lost == 1; }));
   });
 }
 

@@ -21,6 +21,7 @@ struct Job {
   std::string scheme;
   size_t examples_per_step = 10;  // or per micro-batch, if the job has micro-batches
   size_t values = 4096;           // the size of a dense model
+  uint32_t micro_batches = 16;    // in each step of a dense model
   size_t keys_per_step = 16;
   double hot_share = 0;        // the share of the table accesses that go to row 7
   uint64_t own_rows = 20'000;  // the number of rows that a worker's other accesses go to
@@ -58,7 +59,7 @@ struct Job {
          .load = [&](auto bytes) { std::memcpy(model.data(), bytes.data(), bytes.size()); },
          .averaged = {model}});
     for ([[maybe_unused]] const uint64_t step : exact.steps(60)) {
-      for ([[maybe_unused]] const uint32_t index : exact.micro_batches(16)) {
+      for ([[maybe_unused]] const uint32_t index : exact.micro_batches(micro_batches)) {
         exact.contribute({{gradient}, examples_per_step});
       }
       model[0] += 1;
@@ -210,14 +211,22 @@ TEST(Record, Workers_wait_for_the_slow_node_and_for_no_other) {
     Job job{scheme};
     job.simulation.speeds = {1, 1, 1, 0.25};
     job.simulation.spread = 0;
+    if (scheme == "exact") {
+      // With more micro-batches or a slower node, the others would take over its work.
+      job.micro_batches = 4;
+      job.simulation.speeds[3] = 0.55;
+    }
     const record::RunRecord record = outcome_of(job).record;
+    int waiting_nodes = 0;
     for (size_t node = 0; node < 3; ++node) {
       record::WorkerUsage total = record.processes[node].total();
       const double blocked = total[Activity::waiting] + total[Activity::communicating];
       // A node that has taken over the slow node's work hardly waits.
       if (blocked < 0.3 * total.total_seconds()) continue;
       EXPECT_GT(total.waited_for[3], 0.85 * blocked) << scheme << ", node " << node;
+      ++waiting_nodes;
     }
+    EXPECT_GT(waiting_nodes, 0) << scheme;
   }
 }
 

@@ -261,6 +261,8 @@ TEST(StepFaults, Every_node_is_bit_identical_to_a_single_worker_whatever_fails) 
 TEST(StepFaults, A_failure_at_the_end_of_a_stopped_job_leaves_no_node_waiting_in_a_step) {
   Tally tally;
   EXPECT_EQ(FaultyJob(1658, Sabotage::none, false).run(train_alone({}), tally), "");
+  EXPECT_EQ(tally.stopped, 1u) << "this seed no longer stops the job";
+  EXPECT_GT(tally.kills, 0u);
 }
 
 TEST(StepFaults, Each_deliberate_defect_is_caught) {
