@@ -155,7 +155,9 @@ TEST_F(TransferProcesses, A_sender_that_fails_leaves_no_partial_file) {
     }
     ::pause();
   });
-  while (names_in(served_.path("")).size() < 3) ::usleep(1000);
+  const auto has_partial_file = [&] { return names_in(served_.path("")).size() == 3; };
+  for (int ms = 0; ms < 60'000 && !has_partial_file(); ++ms) ::usleep(1000);
+  EXPECT_TRUE(has_partial_file());
   ::kill(client, SIGKILL);
   status_of(client);
   EXPECT_EQ(status_of(server_), 0);
