@@ -169,7 +169,9 @@ TEST_P(AverageCodec, Compression_reduces_the_bytes_sent_by_the_expected_factor) 
 }
 
 TEST_P(AverageCodec, Messages_average_at_most_the_encoded_size_plus_a_header) {
-  if (std::string_view(GetParam()).starts_with("groups")) return;  // it sends blocks, not replicas
+  if (std::string_view(GetParam()).starts_with("groups")) {
+    GTEST_SKIP() << "this scheme sends blocks, not replicas";
+  }
   for (const char* codec : codecs_for(GetParam())) {
     Trial trial = codec_trial(GetParam(), codec, 2);
     trial.floats = 20'000;

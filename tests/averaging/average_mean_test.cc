@@ -52,9 +52,13 @@ TEST(AverageMean, Workers_with_unequal_work_finish_every_pass) {
     const Result result = run(trial);
     ASSERT_TRUE(result.outcome.finished) << seed << " " << result.outcome.stuck_reason;
     ASSERT_EQ(result.means.size(), 3u);
-    for (const auto& v : result.values) {
-      for (const float x : v) EXPECT_TRUE(std::isfinite(x));
+    std::vector<std::vector<float>> of_working;
+    for (WorkerId w{0}; w.value < trial.workers(); ++w.value) {
+      if (trial.steps_of(w) > 0) of_working.push_back(starts[w.value]);
     }
+    if (of_working.empty()) of_working.emplace_back(trial.floats);
+    EXPECT_LT(result.max_distance_from(mean_of(of_working)), 1e-4) << seed;
+    for (const auto& v : result.values) EXPECT_EQ(v, result.values[0]) << seed;
   }
 }
 
