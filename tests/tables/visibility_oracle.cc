@@ -212,9 +212,11 @@ void Worker::add(uint32_t table, Key key) {
   std::vector<float> delta(plan_.cells());
   delta[cell] = 1;
   if (!random_.chance(0.2)) return client_.push(id, {&key, 1}, delta);
-  // Passes the same key twice in one call. The second delta is zero and must not replace the first.
+  // Passes the same key twice in one call. The deltas add up to 1 only if each counts once.
   const std::vector<Key> twice = {key, key};
   delta.resize(2 * plan_.cells());
+  delta[cell] = 0.25F;
+  delta[plan_.cells() + cell] = 0.75F;
   client_.push(id, twice, delta);
 }
 
