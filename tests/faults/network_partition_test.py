@@ -1,6 +1,7 @@
 """Network partitions between real nodes in network namespaces: which side continues, which
 exits."""
 
+import os
 import shutil
 import subprocess
 
@@ -9,8 +10,9 @@ import pytest
 from conftest import STALL_1MS, kill_and_wait, wait_until
 from namespaces import ADDRESS, ip, three_machines
 
-NAMESPACES = [f"hemiola-cut-{n}" for n in range(3)]
-SWITCH = "hemiola-cut-switch"
+NAME = f"hemiola-cut-{os.getpid()}"  # a run that is killed leaves its namespaces behind
+NAMESPACES = [f"{NAME}-{n}" for n in range(3)]
+SWITCH = f"{NAME}-switch"
 JOB = ["data.kind=synthetic", "data.generator=numbers", "data.examples=40000", "model.kind=count",
        "train.evaluate_every=0", "sync.scheme=async", "sync.copies=2", "cluster.workers=1",
        *STALL_1MS]
@@ -18,7 +20,7 @@ JOB = ["data.kind=synthetic", "data.generator=numbers", "data.examples=40000", "
 
 @pytest.fixture(name="network")
 def network_of_three():
-    with three_machines("hemiola-cut"):
+    with three_machines(NAME):
         yield
 
 
