@@ -23,7 +23,8 @@ void ComputerModel::validate() const {
   require(spread >= 0 && spread < 1, "spread must be at least 0 and below 1");
   require(slow_chance >= 0 && slow_chance <= 1, "slow_chance must be between 0 and 1");
   require(stall_chance >= 0 && stall_chance <= 1, "stall_chance must be between 0 and 1");
-  require(slow_factor > 0 && stall.ns >= 0, "slow_factor and stall must be positive");
+  require(slow_factor > 0, "slow_factor must be above 0");
+  require(stall.ns >= 0, "stall must be at least 0");
 }
 
 }  // namespace hemiola::sim
