@@ -33,7 +33,6 @@ LeaveRequests::LeaveRequests(StartedBy started_by, int control)
 }
 
 LeaveRequests::~LeaveRequests() {
-  if (!thread_.joinable()) return;
   const uint64_t one = 1;
   [[maybe_unused]] const auto written = ::write(stop_.get(), &one, sizeof one);
   thread_.join();
@@ -85,12 +84,12 @@ void LeaveRequests::signalled(int signal) {
   request_leave(started_by_ == StartedBy::launcher && signal != SIGTERM);
 }
 
-bool LeaveRequests::request_leave(bool whole_job, bool may_wait) {
+void LeaveRequests::request_leave(bool whole_job, bool may_wait) {
   const std::lock_guard lock(mutex_);
   if (!listener_ && started_by_ == StartedBy::launcher) {
     waiting_ = {whole_job || (waiting_ && waiting_->whole_job),
                 may_wait && (!waiting_ || waiting_->may_wait)};
-    return false;
+    return;
   }
   if (!listener_) {
     print("\nhemiola: interrupted\n");
@@ -102,7 +101,6 @@ bool LeaveRequests::request_leave(bool whole_job, bool may_wait) {
         "immediately\n");
   }
   listener_({whole_job, may_wait});
-  return true;
 }
 
 }  // namespace hemiola::net

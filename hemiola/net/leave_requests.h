@@ -57,9 +57,6 @@ class LeaveRequests {
   // or 'e' (end the job). When it closes, the launcher is gone and this process ends at once. Pass
   // -1 if there is no launcher.
   explicit LeaveRequests(StartedBy started_by, int control = -1);
-  // For a node that is embedded in an application's process. The application handles the signals
-  // itself, and calls request_leave().
-  LeaveRequests() : started_by_(StartedBy::launcher), control_(-1) {}
   ~LeaveRequests();
   LeaveRequests(const LeaveRequests&) = delete;
   LeaveRequests& operator=(const LeaveRequests&) = delete;
@@ -69,10 +66,6 @@ class LeaveRequests {
   // StartedBy::user process at once, because there is nothing to shut down yet. A
   // StartedBy::launcher process keeps the request for the listener.
   void set_handler(std::function<void(LeaveAsked)> to);
-  // Makes a request that this node leaves, or that the whole job ends. With `may_wait` the node
-  // stays for as long as the job would have too few nodes without it. Returns false if there is no
-  // listener yet and the request is kept for it.
-  bool request_leave(bool whole_job, bool may_wait = false);
   // Call this when the node has seen the end of its job. The process is then shutting down anyway,
   // so later requests are ignored and the launcher is told to wait until the process exits.
   void finish();
@@ -82,6 +75,9 @@ class LeaveRequests {
   void watch();                    // the main loop of the thread
   void read_commands(bool& open);  // clears `open` if control_ should not be read again
   void signalled(int signal);
+  // Makes a request that this node leaves, or that the whole job ends. With `may_wait` the node
+  // stays for as long as the job would have too few nodes without it.
+  void request_leave(bool whole_job, bool may_wait = false);
 
   const StartedBy started_by_;
   const int control_;
