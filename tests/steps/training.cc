@@ -157,7 +157,8 @@ class Trainer {
 
   void evaluate() {
     for (const Examples block : run_.blocks(kWeights, 10)) {
-      observe(fmt::format("the model after {} steps", exact_.steps_done()), hash_of_common_state());
+      observe(fmt::format("the model that is evaluated after {} steps", exact_.steps_done()),
+              hash_of_common_state());
       for (const size_t i : block) run_.add(std::abs(model_.weights[i] - 1));
     }
     const double error = seen_.last_error = run_.totals()[0];
