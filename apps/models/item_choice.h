@@ -14,9 +14,10 @@ namespace hemiola {
 
 // A user-based nearest-neighbour estimate: each other user votes for the items that they have
 // chosen, and the weight of the vote is the cube of the cosine similarity between the two users'
-// sets of items. A small term proportional to the item's popularity is added to its share of the
-// votes. On large data it uses an evenly spaced sample of the users, so that a query takes about a
-// millisecond.
+// sets of items. An item's probability is the total weight of the users who voted for it, divided
+// by that of all voting users, plus a small term proportional to its popularity. A user chooses
+// many items, so these probabilities do not add up to 1. On large data the estimate uses an evenly
+// spaced sample of the users, so that a query takes about a millisecond.
 class ItemChoice {
  public:
   // `known` lists the items that each user has chosen. Items are numbered from 0 to `items` - 1.

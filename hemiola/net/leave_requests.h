@@ -52,10 +52,10 @@ class LeaveRequests {
     launcher
   };
 
-  // `control` is a file descriptor to which the launcher writes 'l' (leave as soon as the job has
-  // enough nodes without this one), 'p' (leave in any case, because the machine is being preempted)
-  // or 'e' (end the job). When it closes, the launcher is gone and this process ends at once. Pass
-  // -1 if there is no launcher.
+  // `control` is a file descriptor to which the launcher writes 'l' (leave as soon as at least
+  // `cluster.min_nodes` other nodes would remain), 'p' (leave in any case, because the machine is
+  // being preempted) or 'e' (end the job). When it closes, the launcher is gone and this process
+  // ends at once. Pass -1 if there is no launcher.
   explicit LeaveRequests(StartedBy started_by, int control = -1);
   ~LeaveRequests();
   LeaveRequests(const LeaveRequests&) = delete;
@@ -76,7 +76,7 @@ class LeaveRequests {
   void read_commands(bool& open);  // clears `open` if control_ should not be read again
   void signalled(int signal);
   // Makes a request that this node leaves, or that the whole job ends. With `may_wait` the node
-  // stays for as long as the job would have too few nodes without it.
+  // stays for as long as the job would have fewer than `cluster.min_nodes` nodes without it.
   void request_leave(bool whole_job, bool may_wait = false);
 
   const StartedBy started_by_;

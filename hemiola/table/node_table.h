@@ -33,7 +33,8 @@ struct NodeTable {
 
   // Whether each cached copy of a row also stores its *base*, which is its value before this node's
   // changes. The base is needed if workers change the copies themselves, which they do when updates
-  // are simply added to rows (adds()), or when rows may move to the nodes that use them (moves()).
+  // are simply added to rows (adds()), or when an owner may *lease* a row to another node
+  // (moves()), which then changes its copy as if the row were its own. The owner stays the same.
   // Otherwise each update is sent to the row's owner at once.
   static bool copies_have_bases(const TableOptions& options) {
     return RowFormat(options).adds() || options.placement.moves();

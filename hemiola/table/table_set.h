@@ -149,9 +149,10 @@ class TableSet {
   // The clock (count of steps) of the slowest worker. This node's rows contain all updates of
   // earlier clocks.
   std::atomic<int32_t> slowest{0};
-  // Whether there are partitions that have backups on other nodes, or that must still move to new
-  // owners. Only then does a worker have to wait when it calls Client::request_safe_point() to make
-  // its updates survive the failure of its node.
+  // Whether there are partitions that have backups on other nodes, or that are copied in the
+  // background to nodes that will become their owners in a later generation, to balance the load.
+  // Only then does a worker have to wait when it calls Client::request_safe_point() to make its
+  // updates survive the failure of its node.
   std::atomic<bool> has_backups{false};
   // Client::request_safe_point() returns increasing numbers. Once safe_point has reached one of
   // them, the changes that the worker made before that call are in the backups.

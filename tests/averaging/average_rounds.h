@@ -28,7 +28,8 @@ class RoundsRecorder {
   // The records, by round and then by worker. A MixRecord has the neighbours with which the worker
   // averaged, and the weights that it used.
   const std::map<uint32_t, std::map<uint32_t, MixRecord>>& rounds() const { return rounds_; }
-  // In how many rounds the worker has taken part, and how many it has missed.
+  // In how many rounds the worker has taken part, and how many it has missed because they closed
+  // before it had finished its step. Only the scheme `backup_workers` closes rounds that early.
   const NeighbourRounds::Participation& participation(uint32_t worker) const {
     return participation_[worker];
   }

@@ -13,7 +13,7 @@
 // These placements occur below:
 //
 //   static      rows stay with their owners, and are cached where they are used
-//   replicate   every node keeps copies of all rows, or of its Placement::hot most used ones
+//   replicate   every node keeps copies of all used rows, or of its Placement::hot most used ones
 //   intent      a row is leased to the only node that wants it; several such nodes get copies
 //
 // The other placements, "relocate", "rotate" and "nups" (from the parameter server NuPS), lease a
@@ -36,7 +36,7 @@ class CachePolicy {
         is_eager_(rule_.push && !options.growth.any()) {}
 
   bool fits() const { return fits_; }
-  // Every node keeps copies of all rows.
+  // Every node keeps copies of all used rows.
   bool replicates_all() const {
     return placement_.kind == Placement::Kind::replicate && placement_.hot == Placement::kAll;
   }

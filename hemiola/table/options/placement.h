@@ -11,7 +11,7 @@
 //
 //   static      rows stay with their owners; other nodes cache them while they use them
 //   relocate    a row moves to the node that announced it last (Lapse)
-//   replicate   rows stay; each node keeps copies of all rows, or of its N hottest
+//   replicate   rows stay; each node keeps copies of all rows it has used, or of its N hottest
 //   nups        each node keeps copies of its hottest rows; the other rows move (NuPS)
 //   intent      a row moves if only one node wants it, and is copied if several do (AdaPM)
 //   rotate      as relocate, but whole partitions (groups of rows) move (TableOptions::rotated)
@@ -36,14 +36,14 @@ struct Placement {
 
   Kind kind = Kind::fixed;
   // For `replicate` and `nups`: how many of its most used rows each node keeps copies of. With kAll
-  // it keeps all rows. With kByThreshold it counts its accesses, and keeps the rows that are used
-  // far more often than the others.
+  // it keeps every row from its first use on. With kByThreshold it counts its accesses, and keeps
+  // the rows that are used far more often than the others.
   uint32_t hot = kByThreshold;
 
   // Rows may move to the nodes that use them.
   bool moves() const { return adapts() && kind != Kind::replicate; }
   bool rotates() const { return kind == Kind::rotate; }
-  // Each node keeps copies of all rows or of its hottest ones.
+  // Each node keeps copies of all rows that it has used, or of its hottest ones.
   bool replicates() const { return kind == Kind::replicate || kind == Kind::nups; }
   // True for every placement but "static" (Kind::fixed).
   bool adapts() const { return kind != Kind::fixed; }
