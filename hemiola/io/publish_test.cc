@@ -1,11 +1,9 @@
 #include "hemiola/io/publish.h"
 
 #include <gtest/gtest.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 
-#include <csignal>
-
+#include "hemiola/io/file_size_limit_for_test.h"
 #include "hemiola/io/test_files.h"
 
 namespace hemiola {
@@ -88,20 +86,13 @@ TEST(PublishTest, The_error_for_a_missing_folder_names_the_path) {
 TEST(PublishTest, A_failed_write_is_reported_and_leaves_no_file) {
   const test::TempFolder folder;
   const std::string path = folder.path("file");
-  rlimit before{};
-  ASSERT_EQ(getrlimit(RLIMIT_FSIZE, &before), 0);
-  const auto handler = std::signal(SIGXFSZ, SIG_IGN);
-  rlimit small = before;
-  small.rlim_cur = 1000;
-  ASSERT_EQ(setrlimit(RLIMIT_FSIZE, &small), 0);
   const std::string error = test::error_of([&] {
+    const test::FileSizeLimit full_disk(1000);
     Publisher file(path);
     const std::string large_text(5000, 'x');
     file.write(large_text.data(), large_text.size());
     file.commit();
   });
-  setrlimit(RLIMIT_FSIZE, &before);
-  std::signal(SIGXFSZ, handler);
   EXPECT_EQ(error, "cannot write " + path + ": File too large");
   EXPECT_EQ(files_in(folder), 0u);
 }

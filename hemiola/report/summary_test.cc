@@ -1,14 +1,13 @@
 #include "hemiola/report/summary.h"
 
 #include <gtest/gtest.h>
-#include <sys/resource.h>
 
-#include <csignal>
 #include <filesystem>
 #include <fstream>
 #include <sstream>
 
 #include "hemiola/core/check.h"
+#include "hemiola/io/file_size_limit_for_test.h"
 #include "hemiola/io/temp_folder.h"
 #include "hemiola/report/json_text.h"
 #include "hemiola/report/summary_for_test.h"
@@ -21,24 +20,6 @@ std::string read(const std::string& path) {
   text << std::ifstream(path).rdbuf();
   return text.str();
 }
-
-// Imitates a full disk: while this exists, no file can grow beyond `bytes`.
-class FileSizeLimit {
- public:
-  explicit FileSizeLimit(size_t bytes) : previous_handler_(std::signal(SIGXFSZ, SIG_IGN)) {
-    EXPECT_EQ(::getrlimit(RLIMIT_FSIZE, &previous_limit_), 0);
-    const rlimit limit{bytes, previous_limit_.rlim_max};
-    EXPECT_EQ(::setrlimit(RLIMIT_FSIZE, &limit), 0);
-  }
-  ~FileSizeLimit() {
-    ::setrlimit(RLIMIT_FSIZE, &previous_limit_);
-    std::signal(SIGXFSZ, previous_handler_);
-  }
-
- private:
-  const sighandler_t previous_handler_;
-  rlimit previous_limit_{};
-};
 
 TEST(Summary, The_folder_is_created_and_gets_the_summary_and_the_metrics) {
   const test::TempFolder place;
@@ -56,7 +37,7 @@ TEST(Summary, A_full_disk_leaves_no_partial_line_and_the_line_is_written_later) 
   const test::TempFolder folder;
   const std::vector<EpochRecord> epochs = summary_for_test().epochs;
   const std::string first_line = to_json_line(epochs[0]), path = folder.path("metrics.jsonl");
-  std::optional<FileSizeLimit> full_disk(first_line.size() + 9);
+  std::optional<test::FileSizeLimit> full_disk(first_line.size() + 9);
   MetricsFile metrics(folder.path(""));
   EXPECT_EQ(metrics.add(epochs[0]), "");
   EXPECT_EQ(metrics.add(epochs[1]),
@@ -91,7 +72,7 @@ TEST(Summary, A_new_leader_that_cannot_copy_the_old_lines_writes_them_later) {
     MetricsFile(folder.path("")).add(epochs[0]);
     std::optional<MetricsFile> new_leader;
     {
-      const FileSizeLimit full_disk(9);
+      const test::FileSizeLimit full_disk(9);
       new_leader.emplace(folder.path(""));
     }
     if (adds_epochs) new_leader->add(epochs);
