@@ -210,7 +210,8 @@ void AverageStateMachine::on_message(const Envelope& message, Instant now, Outbo
     if (!strategy_) refuse("an exchange before the first mean");
     strategy_->on_message(message, now, out);
   } catch (const NonFiniteValue&) {
-    throw;  // It is in this node's own values, which the message has made it send.
+    // The message is valid. It made this node send its own values, and one of those is not finite.
+    throw;
   } catch (const std::runtime_error& e) {
     out.log(Level::warning,
             fmt::format("dropped a message from node {}: {}", message.from.value, e.what()));

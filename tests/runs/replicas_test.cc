@@ -215,7 +215,7 @@ TEST(Replicas, Schemes_on_a_graph_keep_the_sum_on_any_graph_and_with_any_codec) 
   const char* const codecs[] = {"bf16", "quantise(4)", "topk(0.25)", "quantise(2)"};
   for (Job job :
        jobs_of({"groups(2, 2)", "gossip", "pushsum", "consensus", "backup_workers"}, seeds(2, 8))) {
-    // This scheme needs a precise codec, and forms its own graph.
+    // The scheme "groups" needs a precise codec, and has no topology.
     const bool is_groups = job.scheme.starts_with("groups");
     job = job.with(fmt::format("sync.compress={}", codecs[job.seed % (is_groups ? 2 : 4)]));
     if (!is_groups) {

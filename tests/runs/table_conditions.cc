@@ -104,7 +104,7 @@ std::vector<float> TableConditions::values(const Table& table, uint32_t rows) co
 void TableConditions::simulate(Config config, const std::function<void(Run&)>& work) const {
   if (tiny_cache) config.settings.push_back("sync.cache_mb=0");
   if (faults) return simulate_with_faults(config, *this, work);
-  HEMIOLA_CHECK(leaves.empty());  // they require `faults`
+  HEMIOLA_CHECK(leaves.empty());  // only simulate_with_faults() can make nodes leave
   hemiola::simulate(config, work);
 }
 

@@ -309,6 +309,7 @@ class TableReader {
       for (float& label : set->label) label = (label == 1) != swapped ? 1.0F : -1.0F;
     }
     if (swapped) std::swap(positive, negative);
+    // The absent positive class needs its own name, or scoring would take the only class for it.
     if (classes_.size() == 1 && !only_positive) positive = "1";
     return ", " + positive + " against " + negative;
   }
