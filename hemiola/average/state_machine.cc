@@ -3,7 +3,6 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <stdexcept>
 #include <utility>
 
 #include "hemiola/core/check.h"
@@ -209,10 +208,7 @@ void AverageStateMachine::on_message(const Envelope& message, Instant now, Outbo
     }
     if (!strategy_) refuse("an exchange before the first mean");
     strategy_->on_message(message, now, out);
-  } catch (const NonFiniteValue&) {
-    // The message is valid. It made this node send its own values, and one of those is not finite.
-    throw;
-  } catch (const std::runtime_error& e) {
+  } catch (const InvalidMessage& e) {
     out.log(Level::warning,
             fmt::format("dropped a message from node {}: {}", message.from.value, e.what()));
   }
@@ -225,7 +221,7 @@ void AverageStateMachine::on_idle(const Envelope& message) {
   const bool is_for_one_worker = head.worker.value < replica_group_.size() &&
                                  replica_group_.node_of(head.worker) == message.from;
   if (!reader.finished() || !(is_for_all_workers || is_for_one_worker) || head.pass < pass_)
-    throw std::runtime_error("an invalid idle announcement");
+    refuse("an invalid idle announcement");
   idle_workers_[head.pass].insert(head.worker);
 }
 

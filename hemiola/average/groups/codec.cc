@@ -1,9 +1,9 @@
 #include "hemiola/average/groups/codec.h"
 
 #include <algorithm>
-#include <stdexcept>
 #include <string>
 
+#include "hemiola/average/replicas/messages.h"
 #include "hemiola/core/check.h"
 #include "hemiola/kernels/vec.h"
 
@@ -47,7 +47,7 @@ GroupCodec::Message GroupCodec::compress(std::span<float> x, Random& random) {
 
 void GroupCodec::decompress(std::span<const std::byte> message, std::span<float> x) const {
   const DecodeError refusal = context_->codec->decode(message, x);
-  if (!refusal.empty()) throw std::runtime_error("an invalid block: " + std::string(refusal));
+  if (!refusal.empty()) refuse("an invalid block: " + std::string(refusal));
 }
 
 GroupCodec::Message GroupCodec::encode_block(WorkerId to, const Block& range,

@@ -44,7 +44,7 @@ class GroupCodec {
   // model, and is a part of a block that fits into one message.
   Message encode_block(WorkerId to, const Block& range, std::span<const float> values);
   // Decodes a message and returns the sender's values in `range`, as the bytes of floats.
-  // Throws std::runtime_error if the message is invalid.
+  // Throws InvalidMessage if the message is invalid.
   Bytes decode_block(WorkerId from, const Block& range, std::span<const std::byte> message);
   // Forgets the sums of the decoded differences. Called when the group has changed.
   void forget();
@@ -53,7 +53,7 @@ class GroupCodec {
   // what the message decodes to.
   Message compress(std::span<float> x) { return compress(x, random_); }
   Message compress(std::span<float> x, Random& random);
-  // Throws std::runtime_error for an invalid message.
+  // Throws InvalidMessage for an invalid message.
   void decompress(std::span<const std::byte> message, std::span<float> x) const;
   // Random numbers for data that two workers must encode identically. `trade_id` identifies the
   // trade, and `range_id` the range of values. Equal arguments give equal numbers on every worker.

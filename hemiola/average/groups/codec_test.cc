@@ -3,7 +3,8 @@
 #include <gtest/gtest.h>
 
 #include <cmath>
-#include <stdexcept>
+
+#include "hemiola/average/replicas/messages.h"
 
 namespace hemiola {
 namespace {
@@ -85,8 +86,7 @@ TEST(GroupCodec, Two_workers_encode_equal_values_identically_with_equal_random_n
   std::vector<float> unpacked(kValues);
   b.decompress(first, unpacked);
   EXPECT_EQ(unpacked, x);
-  EXPECT_THROW(b.decompress(std::span(first).first(first.size() - 1), unpacked),
-               std::runtime_error);
+  EXPECT_THROW(b.decompress(std::span(first).first(first.size() - 1), unpacked), InvalidMessage);
 }
 
 }  // namespace

@@ -64,7 +64,7 @@ class GroupController {
   GroupController(GroupSender& sender, WorkerId self, GroupSettings settings, const GroupPlan& plan,
                   uint32_t group);
 
-  // Throws std::runtime_error for an invalid message. REQUIRES: it was sent under the plan that
+  // Throws InvalidMessage for an invalid message. REQUIRES: it was sent under the plan that
   // this controller has.
   void on_message(const GroupMessage& message, Instant now);
   // Declines a proposed trade. Even a proposal that was made before the workers were last assigned

@@ -2,8 +2,6 @@
 
 #include <fmt/core.h>
 
-#include <stdexcept>
-
 namespace hemiola {
 
 GroupRounds::GroupRounds(ReplicaGroup& replica_group)
@@ -93,18 +91,15 @@ void GroupRounds::handle_in_plan(LocalWorker& s, const GroupMessage& message, In
       s.member.on_message(message, out);
       return;
     case Kind::regrouped:
-      if (!is_from_controller)
-        throw std::runtime_error("a group plan from a worker that may not send one");
+      if (!is_from_controller) refuse("a group plan from a worker that may not send one");
       adopt_plan(s, read_plan(message), now, out);
       return;
     default:
       break;
   }
-  if (!s.controller)
-    throw std::runtime_error("a controller message for a worker that is not a controller");
+  if (!s.controller) refuse("a controller message for a worker that is not a controller");
   if (message.kind == Kind::regroup) {
-    if (message.head.from.value != 0)
-      throw std::runtime_error("a group plan from a worker that may not send one");
+    if (message.head.from.value != 0) refuse("a group plan from a worker that may not send one");
     s.next = read_plan(message);
     s.controller->freeze();
   } else {
@@ -148,7 +143,7 @@ void GroupRounds::on_speeds(const GroupMessage& message) {
   std::vector<StepTime> times(message.tail.size() / sizeof(StepTime));
   const bool is_valid = speeds_ && message.head.to.value == 0 && !times.empty() &&
                         message.tail.size() == times.size() * sizeof(StepTime);
-  if (!is_valid) throw std::runtime_error("invalid speeds");
+  if (!is_valid) refuse("invalid speeds");
   std::memcpy(times.data(), message.tail.data(), message.tail.size());
   const GroupPlan before = speeds_->plan();
   if (!speeds_->report(message.head.plan, times)) return;
@@ -175,8 +170,7 @@ GroupPlan GroupRounds::read_plan(const GroupMessage& message) const {
     plan.groups.push_back(reader.get_all<uint32_t>());
   }
   const bool is_valid = reader.finished() && plan.number == message.head.plan + 1;
-  if (!is_valid || !valid_plan(plan, replica_group_.size()))
-    throw std::runtime_error("an invalid plan");
+  if (!is_valid || !valid_plan(plan, replica_group_.size())) refuse("an invalid plan");
   return plan;
 }
 

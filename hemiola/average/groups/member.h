@@ -58,7 +58,7 @@ class GroupMember {
   // Joins its group in the next plan and repeats its last report to the new controller.
   // REQUIRES: no round or trade is in progress.
   void adopt_plan(std::shared_ptr<const GroupPlan> plan);
-  // Throws std::runtime_error for an invalid message. REQUIRES: the message was sent under this
+  // Throws InvalidMessage for an invalid message. REQUIRES: the message was sent under this
   // member's current plan.
   void on_message(const GroupMessage& message, Outbox& out);
 

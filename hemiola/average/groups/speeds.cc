@@ -2,8 +2,9 @@
 
 #include <algorithm>
 #include <cmath>
-#include <stdexcept>
 #include <utility>
+
+#include "hemiola/average/replicas/messages.h"
 
 namespace hemiola {
 
@@ -15,7 +16,7 @@ GroupSpeeds::GroupSpeeds(GroupPlan plan, uint32_t quorum, uint64_t seed)
 bool GroupSpeeds::report(uint32_t plan, std::span<const StepTime> times) {
   for (const StepTime& t : times) {
     const bool is_valid = t.worker.value < step_seconds_.size() && std::isfinite(t.seconds);
-    if (!is_valid || t.seconds < 0) throw std::runtime_error("an invalid worker speed");
+    if (!is_valid || t.seconds < 0) refuse("an invalid worker speed");
   }
   if (plan != plan_.number) return false;
   for (const StepTime& t : times) {

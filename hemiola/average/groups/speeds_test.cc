@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "hemiola/average/replicas/messages.h"
+
 namespace hemiola {
 namespace {
 
@@ -35,10 +37,10 @@ TEST(GroupSpeeds, A_report_of_an_older_plan_changes_nothing) {
 
 TEST(GroupSpeeds, An_invalid_step_time_or_an_unknown_worker_is_rejected) {
   GroupSpeeds speeds(first_plan(4, 2), 2, 1);
-  EXPECT_THROW(speeds.report(0, times({{4, 1}})), std::runtime_error);
-  EXPECT_THROW(speeds.report(0, times({{0, -1}})), std::runtime_error);
+  EXPECT_THROW(speeds.report(0, times({{4, 1}})), InvalidMessage);
+  EXPECT_THROW(speeds.report(0, times({{0, -1}})), InvalidMessage);
   EXPECT_THROW(speeds.report(0, times({{0, std::numeric_limits<float>::quiet_NaN()}})),
-               std::runtime_error);
+               InvalidMessage);
 }
 
 }  // namespace

@@ -12,11 +12,15 @@
 
 namespace hemiola {
 
-// Rejects an invalid message. The averaging protocol catches the exception, drops the message and
-// logs the reason.
-[[noreturn]] inline void refuse(std::string_view why) {
-  throw std::runtime_error(std::string(why));
-}
+// A message is malformed, or not expected in the receiver's state. The averaging protocol catches
+// this exception, drops the message and logs the reason. Any other exception that occurs while a
+// message is handled ends the node, because the message was valid and its sender relies on it.
+class InvalidMessage : public std::runtime_error {
+ public:
+  using std::runtime_error::runtime_error;
+};
+
+[[noreturn]] inline void refuse(std::string_view why) { throw InvalidMessage(std::string(why)); }
 
 inline std::span<const float> floats_of(const Bytes& bytes) {
   return {reinterpret_cast<const float*>(bytes.data()), bytes.size() / sizeof(float)};

@@ -12,10 +12,10 @@ TEST(WorkerMessage, A_truncated_or_misaddressed_message_is_rejected) {
                            Place{NodeId{1}, 2, 1});
   };
   EXPECT_EQ(floats_of(read(0, 1).tail)[0], 7);
-  EXPECT_THROW(read(0, 1, sizeof(PeerHead) - 1), std::runtime_error);
-  EXPECT_THROW(read(0, 5), std::runtime_error);  // to a worker that does not exist
-  EXPECT_THROW(read(0, 0), std::runtime_error);  // to a worker of another node
-  EXPECT_THROW(read(1, 1), std::runtime_error);  // not from a worker of the sender
+  EXPECT_THROW(read(0, 1, sizeof(PeerHead) - 1), InvalidMessage);
+  EXPECT_THROW(read(0, 5), InvalidMessage);  // to a worker that does not exist
+  EXPECT_THROW(read(0, 0), InvalidMessage);  // to a worker of another node
+  EXPECT_THROW(read(1, 1), InvalidMessage);  // not from a worker of the sender
 }
 
 }  // namespace

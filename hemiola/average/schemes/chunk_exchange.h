@@ -40,7 +40,7 @@ class ChunkExchange {
   // Sends all partners the chunks that the window allows, as messages of the type Kind::mix.
   void send_window(Outbox& out);
   // Keeps a chunk for mix(). It does not touch the values, and may precede begin(). Throws
-  // std::runtime_error unless the message is a valid next chunk.
+  // InvalidMessage unless the message is a valid next chunk.
   void receive(const PeerMessage& message);
   // Mixes the chunks that have arrived from all partners, and sends further ones. Returns whether
   // the exchange is complete. REQUIRES: begin() has been called for every partner.

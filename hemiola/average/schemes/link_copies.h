@@ -71,7 +71,7 @@ class LinkCopies {
   // `values` are those of the chunk.
   void encode(uint32_t chunk, std::span<const float> values, Writer& out);
 
-  // Decodes a message from the peer. Throws std::runtime_error if it is invalid.
+  // Decodes a message from the peer. Throws InvalidMessage if it is invalid.
   ReceivedChunk decode(uint32_t chunk, std::span<const std::byte> message) const;
   // Adds a decoded difference to theirs(), the peer's public copy. REQUIRES: the messages about a
   // chunk are passed to it in the order in which they were sent.
@@ -119,7 +119,7 @@ class ReplicaGroupLinks {
   // Builds a message of the header `head` and one chunk of the values of worker `head.from`.
   // `head.extra` is the number of that chunk.
   Bytes message(const PeerHead& head);
-  // Reads `tail`, the payload of a message from `peer`. Throws std::runtime_error unless it is a
+  // Reads `tail`, the payload of a message from `peer`. Throws InvalidMessage unless it is a
   // valid message about this chunk.
   ReceivedChunk read(WorkerId own, WorkerId peer, uint32_t chunk, const Bytes& tail);
 

@@ -108,14 +108,14 @@ TEST(LinkCopies, An_invalid_message_is_rejected_and_changes_nothing) {
     const auto x = normal_vector(900, 3);
     const Bytes message = pair.message(x);
     for (size_t size = 0; size < message.size(); size += 1 + size / 8) {
-      EXPECT_THROW(pair.receiver.decode(0, message.span().first(size)), std::runtime_error)
+      EXPECT_THROW(pair.receiver.decode(0, message.span().first(size)), InvalidMessage)
           << codec << " " << size;
     }
     for (const float bad : {std::numeric_limits<float>::quiet_NaN(), -1.0f, 1.5f}) {
       MutableBytes corrupted(message.size());
       std::memcpy(corrupted.data(), message.data(), message.size());
       std::memcpy(corrupted.data() + 4, &bad, sizeof bad);
-      EXPECT_THROW(pair.receiver.decode(0, corrupted.span()), std::runtime_error)
+      EXPECT_THROW(pair.receiver.decode(0, corrupted.span()), InvalidMessage)
           << codec << " " << bad;
     }
     pair.deliver(message);

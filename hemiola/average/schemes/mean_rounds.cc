@@ -3,7 +3,6 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <stdexcept>
 #include <utility>
 
 #include "hemiola/kernels/vec.h"
@@ -54,8 +53,8 @@ void MeanRounds::became_idle(WorkerId, Instant, Outbox& out) { try_round(out); }
 void MeanRounds::on_message(const Envelope& message, Instant, Outbox& out) {
   Reader reader(message.body);
   const uint32_t lane = reader.get<ChunkHead>().lane;
-  if (!reader.ok()) throw std::runtime_error("an invalid chunk of a mean");
-  if (lane != kLaneOfRounds) throw std::runtime_error("a chunk of an unknown mean");
+  if (!reader.ok()) refuse("an invalid chunk of a mean");
+  if (lane != kLaneOfRounds) refuse("a chunk of an unknown mean");
   if (reduction_.on_message(message, out)) end_round(out);
   try_round(out);
 }

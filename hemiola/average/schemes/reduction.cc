@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <cmath>
 #include <cstring>
-#include <stdexcept>
 #include <utility>
 
 #include "hemiola/core/check.h"
@@ -177,17 +176,17 @@ bool Reduction::on_message(const Envelope& message, Outbox& out) {
   Reader reader(message.body);
   const auto head = reader.get<ChunkHead>();
   if (!reader.ok() || head.chunk >= chunks_.size() || message.from.value >= place_.nodes) {
-    throw std::runtime_error("an invalid chunk of a mean");
+    refuse("an invalid chunk of a mean");
   }
   const Chunk& chunk = chunks_[head.chunk];
   if (!fits(chunk, message.body, head.weight)) {
-    throw std::runtime_error("a chunk of a mean with a wrong size or weight");
+    refuse("a chunk of a mean with a wrong size or weight");
   }
   if (message.kind == Kind::chunk_mean) return take_mean(message, head, out);
   const bool is_open =
       head.round == round_ ? !(busy_ && ended_[head.chunk]) : head.round == round_ + 1;
   if (!adds_up(chunk) || !is_open) {
-    throw std::runtime_error("an unexpected contribution to a mean");
+    refuse("an unexpected contribution to a mean");
   }
   Gathered& gathered = rounds_[head.round][head.chunk];
   gathered.parts.resize(place_.nodes);
@@ -201,7 +200,7 @@ bool Reduction::take_mean(const Envelope& message, const ChunkHead& head, Outbox
   const Chunk& chunk = chunks_[head.chunk];
   const bool is_owner = !is_short_ && chunk.owner == message.from.value;
   if (!is_owner || head.weight == 0 || head.round != round_ || !busy_ || ended_[head.chunk]) {
-    throw std::runtime_error("an unexpected mean");
+    refuse("an unexpected mean");
   }
   copy_or_add(message.body, true, values_.subspan(chunk.from, chunk.count));
   ended_[head.chunk] = true;
@@ -216,7 +215,7 @@ void Reduction::copy_or_add(const Bytes& body, bool first, std::span<float> sum)
     const auto message = payload_bytes(body);
     const DecodeError refusal =
         first ? codec_->decode(message, sum) : codec_->decode_add(message, 1, sum);
-    if (!refusal.empty()) throw std::runtime_error(std::string(refusal));
+    if (!refusal.empty()) refuse(refusal);
     return;
   }
   (first ? vec().copy : vec().add)(sum.data(), payload_floats(body), sum.size());

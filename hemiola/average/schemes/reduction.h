@@ -65,7 +65,7 @@ class Reduction {
   bool begun_by_others() const { return !busy_ && rounds_.contains(round_); }
 
   // Handles a `chunk_part` or `chunk_mean` message of this lane. Returns true if this ends the
-  // round that the node has begun. Throws std::runtime_error for an invalid message.
+  // round that the node has begun. Throws InvalidMessage for an invalid message.
   bool on_message(const Envelope& message, Outbox& out);
 
   // Registers the round number and the state of the codec in `fields`, the list of what a

@@ -5,7 +5,6 @@
 #include <cmath>
 #include <deque>
 #include <memory>
-#include <stdexcept>
 
 #include "hemiola/core/random.h"
 #include "hemiola/core/streams.h"
@@ -171,7 +170,7 @@ TEST(Reduction, Invalid_messages_are_rejected_and_change_nothing) {
     const Bytes body = with_floats(head, std::vector<float>(floats, 1));
     EXPECT_THROW(
         world.reductions[0]->on_message({NodeId{1}, NodeId{0}, Generation{1}, kind, body}, out),
-        std::runtime_error);
+        InvalidMessage);
     EXPECT_TRUE(out.sends.empty());
   };
   expect_rejected(Kind::chunk_part, {3, 0, 99, 0, 1}, 30'000);  // no such chunk
@@ -186,7 +185,7 @@ TEST(Reduction, Invalid_messages_are_rejected_and_change_nothing) {
   EXPECT_THROW(
       world.reductions[0]->on_message(
           {NodeId{1}, NodeId{0}, Generation{1}, Kind::chunk_part, Bytes::copy_of("short")}, out),
-      std::runtime_error);
+      InvalidMessage);
   // The refused messages have changed nothing.
   world.values[1].assign(60'000, 4);
   world.begin(1, 1);
