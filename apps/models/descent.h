@@ -22,8 +22,8 @@ inline Setting& declare_rate(Settings& s, float& rate) {
 }
 
 // How many steps ahead a worker prefetches the rows (parameter vectors) that it will use.
-inline void declare_lookahead(Settings& s, uint32_t& steps) {
-  s.add("train.lookahead", steps, "how many steps ahead rows are prefetched").from(0, 1e6);
+inline Setting& declare_lookahead(Settings& s, uint32_t& steps) {
+  return s.add("train.lookahead", steps, "how many steps ahead rows are prefetched").from(0, 1e6);
 }
 
 // The range of learning rates that the hyperparameter search (`hemiola tune`) tries for a model

@@ -86,7 +86,7 @@ class Word2VecModel final : public Model {
           "files of `word word score`: a comma-separated list or a glob pattern")
         .only(text)
         .path(true);
-    s.add("model.dim", o.dim, "dimension of the word vectors").from(1, 4096);
+    s.add("model.dim", o.dim, "dimension of the word vectors").from(1, Word2VecOptions::kMaxDim);
     s.add("model.negatives", o.negatives, "negative samples per pair of words")
         .from(1, kWord2VecMaxWidth - 1);
     s.add("model.sharing", o.sharing, {{"own", Sharing::own}, {"window", Sharing::window}},
@@ -102,12 +102,12 @@ class Word2VecModel final : public Model {
     s.add("model.analogy_words", o.analogy_words,
           "analogies are evaluated among this many of the most frequent words")
         .from(4);
-    declare_batch(s, o.batch);
+    declare_batch(s, o.batch).from(1, Word2VecOptions::kMaxBatch);
     declare_rate(s, o.rate);
     s.add("train.final_rate_share", o.rate_end,
           "the learning rate decays linearly to this fraction of its initial value")
         .from(0, 1);
-    declare_lookahead(s, o.lookahead);
+    declare_lookahead(s, o.lookahead).from(0, Word2VecOptions::kMaxLookahead);
   }
 
   std::vector<SearchRange> search_ranges() const override {

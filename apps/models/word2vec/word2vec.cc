@@ -23,12 +23,12 @@ void check_range(const char* setting, uint32_t value, uint32_t least, uint32_t m
 }
 
 void check_options(const Word2VecOptions& o) {
-  check_range("model.dim", o.dim, 1, 4096);
+  check_range("model.dim", o.dim, 1, Word2VecOptions::kMaxDim);
   check_range("model.window", o.window, 1, UINT8_MAX);
   check_range("model.negatives", o.negatives, 1, kWord2VecMaxWidth - 1);
   check_range("train.epochs", o.epochs, 1, UINT32_MAX);
-  check_range("train.batch_size", o.batch, 1, 1U << 24);
-  check_range("train.lookahead", o.lookahead, 0, 1U << 16);
+  check_range("train.batch_size", o.batch, 1, Word2VecOptions::kMaxBatch);
+  check_range("train.lookahead", o.lookahead, 0, Word2VecOptions::kMaxLookahead);
   if (!(o.rate > 0) || !(o.rate_end >= 0 && o.rate_end <= 1)) {
     throw Error(
         "word2vec: train.learning_rate must be above 0, and train.final_rate_share between 0 and "

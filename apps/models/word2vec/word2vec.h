@@ -33,6 +33,10 @@ struct Word2VecOptions {
   // rows.
   enum class Sharing : uint8_t { own, window };
 
+  static constexpr uint32_t kMaxDim = 4096;
+  static constexpr uint32_t kMaxBatch = 1U << 24;
+  static constexpr uint32_t kMaxLookahead = 1U << 16;
+
   uint32_t dim = 100;
   uint32_t window = 5;     // words on each side; each centre word draws a size from 1 .. window
   uint32_t negatives = 5;  // for each pair of words, or each centre word (see Sharing)
