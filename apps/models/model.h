@@ -34,8 +34,8 @@ namespace hemiola {
 // is empty for a new run.
 struct InheritedState {
   // For each table (matrix of parameters), the names of its rows, such as words or users' ids.
-  // These are added to the names in the new data (keep_names.h), so rows that no longer occur in
-  // the data stay in the model.
+  // Names that do not occur in the new data still get a row (keep_names.h), so they stay in the
+  // model.
   std::vector<Dictionary> names;
   // Named numbers that were saved with that run's model, such as the mean rating.
   std::map<std::string, double> facts;
@@ -65,18 +65,18 @@ struct LoadedTask {
   std::unique_ptr<const Task> task;
   std::string description;  // "900 k ratings to train on, 100 k to test; 6000 users, 4000 items"
   std::vector<RowNames> names;  // by table; empty where rows have only numbers
-  std::string evaluated_on;     // the data behind the metrics: "9.9 k held-out ratings"
+  std::string evaluated_on;     // the evaluation data: "9.9 k held-out ratings"
   uint64_t digest = 0;          // a hash of all examples, to check that nodes have the same data
-  // Called after each block (unit of work) of examples, so that the pages of memory-mapped data
-  // files can be released. May be empty.
+  // Called after a worker has trained on a range of examples, so that the pages of memory-mapped
+  // data files can be released. May be empty.
   std::function<void(uint64_t examples)> on_examples_read;
   // Named numbers that are saved with the model, in addition to those of Task::facts().
   std::map<std::string, double> facts = {};
   // Whether training solves an optimisation problem to convergence, as the Lasso does. The metrics
   // then include `to_gain`, an estimate of the fraction by which the objective can still fall, and
-  // the run ends when that is almost 0.
+  // the run ends when that is at most 1e-10.
   bool solves_to_convergence = false;
-  // By key, the values that load() has chosen for settings that were left on "auto". They are saved
+  // The settings that were left on "auto", with the values that load() has chosen. They are saved
   // with checkpoints and the model as if the user had set them.
   std::map<std::string, std::string> chosen_settings = {};
 
@@ -139,8 +139,8 @@ class Model {
 
   // Makes a predictor, which answers the kind of query that `question` describes, for a saved
   // model. `this` and `data` hold the settings that the saved model was trained with. The default
-  // implementation answers the queries that all models support: nearest neighbours and analogies.
-  // Throws Error for a query that this model does not support.
+  // implementation answers the queries that all models support: nearest neighbours and analogies (a
+  // is to b as c is to what?). Throws Error for a query that this model does not support.
   virtual std::unique_ptr<Predictor> predictor(const DataOptions& data,
                                                const PredictOptions& question,
                                                const ModelReader& model) const;

@@ -145,10 +145,11 @@ def main():
             print(f"  undisturbed {fault_free_seconds:.1f} s, {job.metric} "
                   f"{fault_free['final']['metrics'][job.metric]:.4g}")
             print(f"  {len(killed)} nodes killed: {chaos_seconds:.1f} s, {job.metric} "
-                  f"{chaos['final']['metrics'][job.metric]:.4g}, {chaos['view_changes']} "
+                  f"{chaos['final']['metrics'][job.metric]:.4g}, {chaos['membership_changes']} "
                   "membership changes, which paused all nodes for "
                   f"{survived['seconds_paused']:.1f} s, {survived['longest_pause']:.2f} s at most; "
-                  f"{survived['blocks_again']} blocks redone, {survived['rows_lost']} rows lost")
+                  f"{survived['blocks_reassigned']} blocks redone, "
+                  f"{survived['rows_lost']} rows lost")
             print(f"  goodput {fault_free_seconds / chaos_seconds:.3f}", end="")
             if found:
                 print(f", pause {statistics.median(found):.2f} s in the median, "

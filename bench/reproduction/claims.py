@@ -130,7 +130,7 @@ def final_loss(summary):
 
 def groups(lab):
     args = data.images(lab, "fashion")
-    scenarios = {"calm": [], "slow": ["--slow-node=5:6x"],
+    scenarios = {"fault_free": [], "slow": ["--slow-node=5:6x"],
                  "lost": ["--kill=5:1s", "--restart=5:2.5s", "train.epochs=24"]}
     runs = {scenario: {} for scenario in scenarios}
     for scheme in ("allreduce", "groups(4)", "groups(4, 3)"):

@@ -1,11 +1,11 @@
 // How the commands `hemiola join` and `hemiola leave`, which add nodes to a running job and remove
 // them, reach the job's *supervisor*: the process that starts and restarts the nodes.
 //
-// The supervisor listens on a Unix socket in a private folder, so only the user who started it can
-// connect. It writes the socket's path into the file `launcher` in the *run's folder*, the
-// directory that holds the checkpoints and other output of this execution of the job. A client
+// The supervisor listens on a Unix socket in a folder that only its own user can access, so other
+// users cannot connect. It writes the socket's path into the file `launcher` in the *run's folder*,
+// the directory that holds the checkpoints and other output of this execution of the job. A client
 // reads that file, sends one request and gets one response. This socket is separate from the
-// control connections between the supervisor and its nodes, which node_order.h describes.
+// control connections between the supervisor and its nodes, which startup_message.h describes.
 #pragma once
 
 #include <functional>

@@ -94,19 +94,20 @@ net::Fd intercept_stop_signals() {
   return signals;
 }
 
-NodeProcess::NodeProcess(const NodeOrder& order, const NodeCommand& command)
-    : node_(order.place.self.value),
-      instance_(order.place.instance),
-      joined_later_(order.place.joins_later),
-      user_program_(order.user_program),
+NodeProcess::NodeProcess(const StartupMessage& startup, const NodeCommand& command)
+    : node_(startup.place.self.value),
+      instance_(startup.place.instance),
+      joined_later_(startup.place.joins_later),
+      user_program_(startup.user_program),
       remote_(!command.host.empty()),
       host_(remote_ ? command.host : "here") {
   int ends[2];
   if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) throw_errno("start a node");
   control_ = net::Fd(ends[0]);
   net::Fd child_end(ends[1]);
-  // The size goes first, so that the process can tell without blocking whether an order is coming.
-  const Bytes bytes = encode(order);
+  // The size goes first, so that the process can tell without blocking whether a start-up message
+  // is coming.
+  const Bytes bytes = encode(startup);
   const auto size = static_cast<uint32_t>(bytes.size());
   send_on_control(control_.get(), &size, sizeof size);
   const pid_t parent = ::getpid();
@@ -115,7 +116,7 @@ NodeProcess::NodeProcess(const NodeOrder& order, const NodeCommand& command)
     throw Error("cannot start a node: there are too many processes; raise `ulimit -u`");
   }
   if (pid_ < 0) throw_errno("start a node");
-  if (pid_ == 0) exec_in_child(child_end.get(), parent, order, command);
+  if (pid_ == 0) exec_in_child(child_end.get(), parent, startup, command);
   if (has_own_group()) ::setpgid(pid_, pid_);  // the child does it too, but may not have run yet
   running_ = may_report_ = true;
   start_time_ = end_time_ = Clock::now();
@@ -134,7 +135,7 @@ NodeProcess::NodeProcess(const NodeOrder& order, const NodeCommand& command)
 
 // The child is killed when the supervisor ends; a remote wrapper then sees its input close. The ssh
 // client and built-in nodes inherit the blocked signals, so Ctrl-C cannot end them abruptly.
-void NodeProcess::exec_in_child(int control, pid_t parent, const NodeOrder& order,
+void NodeProcess::exec_in_child(int control, pid_t parent, const StartupMessage& startup,
                                 const NodeCommand& command) const {
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (::getppid() != parent) ::_exit(1);
@@ -147,7 +148,7 @@ void NodeProcess::exec_in_child(int control, pid_t parent, const NodeOrder& orde
   if (command.output >= 0) ::dup2(command.output, STDOUT_FILENO);
   ::fcntl(control, F_SETFD, 0);
   ::setenv(kControlFdVariable, std::to_string(control).c_str(), 1);
-  for (const auto& [name, value] : order.environment) ::setenv(name.c_str(), value.c_str(), 1);
+  for (const auto& [name, value] : startup.environment) ::setenv(name.c_str(), value.c_str(), 1);
   if (user_program_) prepare_user_program();
   exec_words(command.words);
   if (node_ == 0) {

@@ -1,16 +1,17 @@
-// One process of a node, as seen by the supervisor (supervisor.h), which starts and restarts the
-// nodes. The process is a child on this machine, or an ssh client that stands for a process on
-// another machine. On that other host, a *wrapper* process starts the node and relays its messages.
+// The process that runs a node of a training job, as seen by the supervisor (supervisor.h), which
+// starts and restarts such processes. The process is a child on this machine, or an ssh client that
+// stands for a process on another machine. On that other host, a *wrapper* process starts the node
+// and relays its messages.
 //
-// The class starts the process, sends it its order (the job's settings, node_order.h) and later
-// requests, and reads its reports. The last report is its *outcome*, such as that it has finished
-// the job, left it or failed (node_outcome.h). The class combines this with the exit status into
-// one answer to "how has this node ended?":
-//  - If it has reported an outcome, that counts, whatever its exit code is. The exception is a
-//    non-zero exit after a success, which counts as a failure.
+// The class starts the process, sends it its start-up message (the job's settings,
+// startup_message.h) and later requests, and reads its reports. The last report is its *outcome*,
+// such as that it has finished the job, left it or failed (node_outcome.h). The class combines this
+// with the exit status into one answer to "how has this node ended?":
+//  - If it has reported an outcome, the outcome decides, whatever the exit code is. The exception
+//    is a non-zero exit after it has reported that it finished the job, which counts as a failure.
 //  - Otherwise a *user program* (a user's own training code) has succeeded if it exits with 0 and
-//    has never joined the job. It was killed if SIGKILL or SIGTERM has ended it, and in all other
-//    cases it has failed.
+//    has never *joined* the job, that is, reported that it takes part in it. It was killed if
+//    SIGKILL or SIGTERM has ended it, and in all other cases it has failed.
 //  - A built-in node (the command `hemiola node`, which trains one of Hemiola's own models) counts
 //    as killed whenever a signal has ended it.
 //
@@ -27,9 +28,9 @@
 #include <utility>
 #include <vector>
 
-#include "hemiola/launch/node_order.h"
 #include "hemiola/launch/node_outcome.h"
 #include "hemiola/launch/remote_link.h"
+#include "hemiola/launch/startup_message.h"
 #include "hemiola/net/socket.h"
 
 namespace hemiola {
@@ -51,9 +52,9 @@ class NodeProcess {
   // or to stop the whole job. Each is sent as one byte (net/leave_requests.h).
   enum class Request : char { leave = 'l', end_job = 'e' };
 
-  // Starts the process, which is killed if this one ends. Throws Error.
+  // Starts the process, which is killed if the calling process ends. Throws Error.
   // REQUIRES: this process has no other thread.
-  NodeProcess(const NodeOrder& order, const NodeCommand& command);
+  NodeProcess(const StartupMessage& startup, const NodeCommand& command);
 
   uint32_t node() const { return node_; }
   // Distinguishes successive processes of the same node.
@@ -78,8 +79,9 @@ class NodeProcess {
   bool reap();
 
   // As of the last read_reports(). joined() means that the node has joined the job, and is always
-  // true for a built-in node. finishing() means that the node has seen the end of the job and is
-  // writing its results. Over ssh only the outcome is known, and only after the process has ended.
+  // true for a built-in node. finishing() means that the node has learnt that the job has ended and
+  // is writing its results. Over ssh only the outcome is known, and only after the process has
+  // ended.
   bool joined() const { return !user_program_ || reports_.joined(); }
   bool finishing() const { return reports_.finishing(); }
   const std::optional<NodeOutcome>& outcome() const { return reports_.outcome(); }
@@ -99,9 +101,9 @@ class NodeProcess {
   // These do nothing unless the process runs on another host. remote_link.h has the protocol with
   // the wrapper there. The first three return what read_reports() has collected: the node's
   // standard output, its events (lines of JSON that report progress), and its proposals to change
-  // the membership (the list of the job's nodes). Reading pauses when too much output waits
-  // for take_output(). The supervisor stores the membership, and send_membership() passes it to the
-  // node. keep_link_alive() sends heartbeats to the wrapper.
+  // the membership (the list of the job's nodes). Reading pauses while 64 KiB or more of output
+  // wait for take_output(). The supervisor stores the membership, and send_membership() passes it
+  // to the node. keep_link_alive() sends heartbeats to the wrapper.
   std::string take_output() { return std::exchange(output_, {}); }
   std::string take_events() { return std::exchange(events_, {}); }
   std::vector<Outbox::Proposal> take_proposals() { return std::exchange(proposals_, {}); }
@@ -133,10 +135,10 @@ class NodeProcess {
   std::string end_summary() const;  // a few words, for a list of how all processes ended
 
  private:
-  [[noreturn]] void exec_in_child(int control, pid_t parent, const NodeOrder& order,
+  [[noreturn]] void exec_in_child(int control, pid_t parent, const StartupMessage& startup,
                                   const NodeCommand& command) const;
   bool has_own_group() const { return user_program_ && !remote_; }
-  // Whether so many bytes of output have not been taken that reading pauses.
+  // Whether reading pauses until take_output() is called.
   bool has_output_backlog() const { return running_ && output_.size() >= WriteQueue::kCapacity; }
   // Reads what the wrapper on the remote host has sent.
   void read_link();
@@ -147,7 +149,7 @@ class NodeProcess {
   const bool joined_later_, user_program_, remote_;
   const std::string host_;
   pid_t pid_ = -1;
-  net::Fd control_;  // carries the order and requests out, and reports in
+  net::Fd control_;  // carries the start-up message and requests out, and reports in
   net::Fd pidfd_;
   NodeReports reports_;             // all that the node has reported so far
   std::optional<RemoteLink> link_;  // on control_, while a remote process runs

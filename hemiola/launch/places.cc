@@ -95,9 +95,9 @@ NodeCommand LaunchPlaces::command_for(uint32_t node) const {
           .folder = std::filesystem::current_path().string()};
 }
 
-NodeOrder LaunchPlaces::order_for(uint32_t node, bool later, uint32_t restarts) {
-  NodeOrder order = common_;
-  NodePlace& place = order.place;
+StartupMessage LaunchPlaces::startup_message_for(uint32_t node, bool later, uint32_t restarts) {
+  StartupMessage startup = common_;
+  NodePlace& place = startup.place;
   place.self = NodeId{node};
   place.joins_later = later;
   place.instance = random_value<uint64_t>() | 1;  // never 0, which means "not assigned"
@@ -107,27 +107,27 @@ NodeOrder LaunchPlaces::order_for(uint32_t node, bool later, uint32_t restarts) 
     const uint16_t port = at_rendezvous ? net::Address::parse(place.rendezvous).port : uint16_t{0};
     place.listen = fmt::format("tcp:{}:{}", hosts_are_local_ ? host(node) : "0.0.0.0", port);
     place.host = host(node);
-    order.flags.terminal = order.flags.terminal && node == 0;
+    startup.flags.terminal = startup.flags.terminal && node == 0;
   } else if (at_rendezvous) {
     place.listen = place.rendezvous;
   } else {
     place.listen = uses_tcp() ? "tcp:127.0.0.1:0" : next_unix_address(node);
   }
-  if (order.user_program) add_rank_variables(order, restarts);
-  return order;
+  if (startup.user_program) add_rank_variables(startup, restarts);
+  return startup;
 }
 
 // The variables of torchrun, so that the program can also choose a GPU or use torch.distributed.
-void LaunchPlaces::add_rank_variables(NodeOrder& order, uint32_t restarts) const {
-  const uint32_t node = order.place.self.value;
+void LaunchPlaces::add_rank_variables(StartupMessage& startup, uint32_t restarts) const {
+  const uint32_t node = startup.place.self.value;
   const auto is_local = [&](uint32_t n) { return options_.hosts.empty() || host(n) == host(node); };
   uint32_t local_rank = 0, local_size = 0;
   for (uint32_t n = 0; n < node; ++n) local_rank += is_local(n);
-  for (uint32_t n = 0; n < order.nodes; ++n) local_size += is_local(n);
-  order.environment["RANK"] = std::to_string(node);
-  order.environment["LOCAL_RANK"] = std::to_string(local_rank);
-  order.environment["LOCAL_WORLD_SIZE"] = std::to_string(local_size);
-  order.environment["HEMIOLA_RESTARTS"] = std::to_string(restarts);
+  for (uint32_t n = 0; n < startup.nodes; ++n) local_size += is_local(n);
+  startup.environment["RANK"] = std::to_string(node);
+  startup.environment["LOCAL_RANK"] = std::to_string(local_rank);
+  startup.environment["LOCAL_WORLD_SIZE"] = std::to_string(local_size);
+  startup.environment["HEMIOLA_RESTARTS"] = std::to_string(restarts);
 }
 
 bool LaunchPlaces::job_has_begun() const {

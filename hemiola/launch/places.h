@@ -5,9 +5,9 @@
 // membership, which is the list of the job's nodes. On several hosts they use TCP, and the
 // supervisor itself holds the membership, which the nodes reach over ssh (remote_link.h). In both
 // cases a job's settings may instead have the membership stored in etcd or in a folder on a shared
-// file system. LaunchPlaces hides these differences from the supervisor: it writes the *order* for
-// each new process, which tells it how to join (node_order.h), and it reads the membership wherever
-// that is stored.
+// file system. LaunchPlaces hides these differences from the supervisor: it writes the *start-up
+// message* for each new process, which tells it how to join (startup_message.h), and it reads the
+// membership wherever that is stored.
 #pragma once
 
 #include <cstdint>
@@ -18,8 +18,8 @@
 
 #include "hemiola/core/membership.h"
 #include "hemiola/launch.h"
-#include "hemiola/launch/node_order.h"
 #include "hemiola/launch/node_process.h"
+#include "hemiola/launch/startup_message.h"
 
 namespace hemiola {
 
@@ -50,17 +50,17 @@ class LaunchPlaces {
 
   // The command that starts a process of this node, and the host on which it runs.
   NodeCommand command_for(uint32_t node) const;
-  // The order for a new process of this node, which has been restarted `restarts` times. `later` is
-  // set if the process joins a job that has already begun. Each process gets a new address, because
-  // its predecessor may still be using the old one.
-  NodeOrder order_for(uint32_t node, bool later, uint32_t restarts);
+  // The start-up message for a new process of this node, which has been restarted `restarts` times.
+  // `later` is set if the process joins a job that has already begun. Each process gets a new
+  // address, because its predecessor may still be using the old one.
+  StartupMessage startup_message_for(uint32_t node, bool later, uint32_t restarts);
 
  private:
   const std::string& host(uint32_t node) const;
   bool uses_tcp() const { return !options_.hosts.empty() || config_.connections.tcp; }
   std::string next_unix_address(uint32_t node);
   // Adds environment variables that PyTorch's launcher torchrun would set, such as RANK.
-  void add_rank_variables(NodeOrder& order, uint32_t restarts) const;
+  void add_rank_variables(StartupMessage& startup, uint32_t restarts) const;
 
   const PrivateFolder folder_;
   const EngineConfig& config_;
@@ -68,7 +68,7 @@ class LaunchPlaces {
   std::vector<std::string> command_;  // the program that each node runs, and its arguments
   bool hosts_are_local_ = true;       // all of options_.hosts resolve to loopback addresses
   std::optional<Membership> held_membership_;
-  NodeOrder common_;                             // the fields of an order that all nodes share
+  StartupMessage common_;                        // the fields that all nodes share
   std::map<uint32_t, uint32_t> addresses_used_;  // by node: how many addresses it has had
 };
 

@@ -10,9 +10,9 @@
 //
 //   supervisor -- ssh -- wrapper -- Unix socket -- node
 //
-// ssh offers one stream in each direction. The supervisor first sends the node's *order*, a message
-// with the job's settings (node_order.h). After that, both streams carry frames: a byte for the
-// kind, the payload's size in four bytes, and the payload. Two kinds carry the node's standard
+// ssh offers one stream in each direction. The supervisor first sends the node's *start-up message*
+// with the job's settings (startup_message.h). After that, both streams carry frames: a byte for
+// the kind, the payload's size in four bytes, and the payload. Two kinds carry the node's standard
 // output and its *events*, which are lines of JSON that report the progress of the run. A login
 // script may print text before the wrapper starts, so the wrapper begins with a fixed text, the
 // *greeting*, and whatever precedes that counts as output.

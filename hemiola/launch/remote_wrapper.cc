@@ -1,10 +1,11 @@
 // The process that ssh starts on another host.
 //
 // ssh offers only the standard streams and an exit code, and a user program needs them for itself.
-// The wrapper therefore acts as a local supervisor for one process: it reads the order from its
-// input, starts the command with a control connection, relays requests and signals to it, and
-// translates its outcome into an exit code (node_outcome.h). It also stands in for the membership
-// store, which is the supervisor, and relays the node's standard output and events (remote_link.h).
+// The wrapper therefore acts as a local supervisor for one process: it reads the start-up message
+// from its input, starts the command with a control connection, relays requests and signals to it,
+// and translates its outcome into an exit code (node_outcome.h). It also stands in for the
+// membership store, which is the supervisor, and relays the node's standard output and events
+// (remote_link.h).
 //
 // When the input closes, the supervisor or the connection is gone, and the command is killed. When
 // the supervisor is only silent, the wrapper stops serving the membership. The node then continues
@@ -44,17 +45,18 @@ int exit_code_for_supervisor(const NodeProcess& process, bool user_program) {
 class RemoteWrapper {
  public:
   explicit RemoteWrapper(const std::vector<std::string>& command) {
-    if (!order_.place.store_socket.empty()) order_.place.store_socket = private_path("launcher");
-    if (!order_.flags.events_file.empty()) {
-      order_.flags.events_file = private_path("events");
-      events_.emplace(order_.flags.events_file);
+    if (!startup_.place.store_socket.empty())
+      startup_.place.store_socket = private_path("launcher");
+    if (!startup_.flags.events_file.empty()) {
+      startup_.flags.events_file = private_path("events");
+      events_.emplace(startup_.flags.events_file);
     }
     int ends[2];
     if (::pipe2(ends, O_CLOEXEC) != 0) throw Error("cannot start a node: " + errno_text(errno));
     output_ = net::Fd(ends[0]);
     const net::Fd node_end(ends[1]);
     ::fcntl(output_.get(), F_SETFL, O_NONBLOCK);
-    process_.emplace(order_, NodeCommand{.words = command, .output = node_end.get()});
+    process_.emplace(startup_, NodeCommand{.words = command, .output = node_end.get()});
   }
 
   int run() {
@@ -78,7 +80,7 @@ class RemoteWrapper {
     do {
       link_.outgoing().drain();
     } while (relay_output());
-    return exit_code_for_supervisor(*process_, order_.user_program);
+    return exit_code_for_supervisor(*process_, startup_.user_program);
   }
 
  private:
@@ -119,7 +121,7 @@ class RemoteWrapper {
   }
 
   void serve_membership() {
-    if (!membership_ || order_.place.store_socket.empty()) return;
+    if (!membership_ || startup_.place.store_socket.empty()) return;
     if (link_.silent()) {
       if (server_) {
         std::fprintf(stderr,
@@ -129,7 +131,7 @@ class RemoteWrapper {
       }
       return server_.reset();
     }
-    if (!server_) server_.emplace(order_.place.store_socket, *membership_);
+    if (!server_) server_.emplace(startup_.place.store_socket, *membership_);
     server_->serve(
         [this](const Outbox::Proposal& proposal, int) { link_.send(proposal_frame(proposal)); });
   }
@@ -153,7 +155,7 @@ class RemoteWrapper {
   }
 
   const net::Fd signals_ = intercept_stop_signals();
-  NodeOrder order_ = receive_order(STDIN_FILENO);
+  StartupMessage startup_ = receive_startup_message(STDIN_FILENO);
   RemoteLink link_{RemoteLink::End::wrapper, STDIN_FILENO, STDOUT_FILENO};
   std::optional<PrivateFolder> folder_;   // for the socket of server_, and for events_
   std::optional<Membership> membership_;  // the last one that the supervisor has sent

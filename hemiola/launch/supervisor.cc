@@ -91,8 +91,8 @@ class Supervisor {
   // ---- The processes
 
   NodeProcess& start_node(uint32_t node, bool later) {
-    const NodeOrder order = places_.order_for(node, later, starts_[node]++);
-    processes_.push_back(std::make_unique<NodeProcess>(order, places_.command_for(node)));
+    const StartupMessage startup = places_.startup_message_for(node, later, starts_[node]++);
+    processes_.push_back(std::make_unique<NodeProcess>(startup, places_.command_for(node)));
     if (const auto& held = places_.held_membership()) processes_.back()->send_membership(*held);
     return *processes_.back();
   }

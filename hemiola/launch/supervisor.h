@@ -4,11 +4,11 @@
 // The nodes of a job handle a lost node among themselves, but somebody has to start a replacement,
 // restart the job if all nodes are lost, and make sure that no process outlives the job. The
 // supervisor does that. It takes no part in training. It starts one process per node
-// (node_process.h), sends each a message with the job's settings and how to join it (node_order.h),
-// and then waits in a single-threaded loop for the nodes' status reports, their exits, signals and
-// the user's requests to add or remove nodes (control_socket.h). It also stores the *membership*,
-// which is the list of the job's nodes, so that the job survives the loss of any node. places.h
-// describes where the membership is kept.
+// (node_process.h), sends each a start-up message with the job's settings and how to join it
+// (startup_message.h), and then waits in a single-threaded loop for the nodes' status reports,
+// their exits, signals and the user's requests to add or remove nodes (control_socket.h). It also
+// stores the *membership*, which is the list of the job's nodes, so that the job survives the loss
+// of any node. places.h describes where the membership is kept.
 //
 // When a process ends, the supervisor acts on how it has ended:
 //

@@ -28,7 +28,8 @@ int inherited_control_fd() {
 std::unique_ptr<SupervisorLink> open_link() {
   const int fd = inherited_control_fd();
   if (fd < 0) return nullptr;
-  // The order's size is sent before the process starts. If it is missing, it will never come.
+  // The start-up message's size is sent before the process starts. If it is missing, it will never
+  // come.
   uint32_t size = 0;
   const ssize_t waiting = ::recv(fd, &size, sizeof size, MSG_PEEK | MSG_DONTWAIT);
   if (waiting == 0) throw Error("the launcher did not send its start-up message");
@@ -37,7 +38,7 @@ std::unique_ptr<SupervisorLink> open_link() {
         "another program has already taken this node's place in the job; start each job with a "
         "`hemiola run` of its own");
   }
-  auto link = std::make_unique<SupervisorLink>(fd, receive_order(fd));
+  auto link = std::make_unique<SupervisorLink>(fd, receive_startup_message(fd));
   // Programs that this process starts are not nodes.
   ::fcntl(fd, F_SETFD, FD_CLOEXEC);
   ::unsetenv(kControlFdVariable);
@@ -55,7 +56,7 @@ bool has_supervisor() { return cached_link() != nullptr; }
 
 const std::vector<NamedSetting>& launcher_settings() {
   static const std::vector<NamedSetting> none;
-  return has_supervisor() ? cached_link()->order().settings : none;
+  return has_supervisor() ? cached_link()->startup_message().settings : none;
 }
 
 SupervisorLink* SupervisorLink::of_this_process() {

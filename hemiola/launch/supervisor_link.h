@@ -8,27 +8,27 @@
 //
 //   if (SupervisorLink* link = SupervisorLink::of_this_process()) {
 //     net::LeaveRequests requests(net::LeaveRequests::StartedBy::launcher, link->fd());
-//     link->report(run_the_node(link->order(), requests));
+//     link->report(run_the_node(link->startup_message(), requests));
 //   }
 //
 // `StartedBy::launcher` says that a supervisor has started the process. Such a process takes part
-// in one job. It receives one *order*, the supervisor's message with the job's settings, and only
-// its first call of report() counts.
+// in one job. It receives one *start-up message*, which has the job's settings, and only its
+// first call of report() counts.
 #pragma once
 
 #include <exception>
 #include <utility>
 
 #include "hemiola/core/state_machine.h"
-#include "hemiola/launch/node_order.h"
+#include "hemiola/launch/startup_message.h"
 
 namespace hemiola {
 
 class SupervisorLink {
  public:
-  // Returns nullptr if no supervisor has started this process. Throws Error if the order cannot be
-  // read, for example because an earlier command in the same script has consumed it. It also throws
-  // on a second call, because a process takes part in only one job.
+  // Returns nullptr if no supervisor has started this process. Throws Error if the start-up message
+  // cannot be read, for example because an earlier command in the same script has consumed it. It
+  // also throws on a second call, because a process takes part in only one job.
   //
   // The call tells the supervisor that this process joins the job. From then until report(), the
   // supervisor sends requests on fd() instead of forwarding signals such as SIGINT to the process,
@@ -36,9 +36,9 @@ class SupervisorLink {
   // use launcher_settings() in hemiola/launch.h.
   static SupervisorLink* of_this_process();
 
-  SupervisorLink(int fd, NodeOrder order) : fd_(fd), order_(std::move(order)) {}
+  SupervisorLink(int fd, StartupMessage startup) : fd_(fd), startup_(std::move(startup)) {}
 
-  const NodeOrder& order() const { return order_; }
+  const StartupMessage& startup_message() const { return startup_; }
   // The connection's descriptor, for net::LeaveRequests. It stays open until the process ends.
   int fd() const { return fd_; }
 
@@ -52,7 +52,7 @@ class SupervisorLink {
  private:
   bool has_joined_ = false;  // of_this_process() has returned this object
   const int fd_;
-  const NodeOrder order_;
+  const StartupMessage startup_;
 };
 
 }  // namespace hemiola

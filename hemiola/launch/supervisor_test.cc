@@ -218,7 +218,7 @@ TEST_F(Supervise, A_signal_becomes_a_request_for_a_program_that_has_joined_the_j
   config_.cluster.nodes = 1;
   EXPECT_EQ(run_program(R"(
     size=$(dd bs=4 count=1 status=none <&$HEMIOLA_CONTROL_FD | od -An -tu4)
-    dd bs=1 count=$((size)) status=none of=order <&$HEMIOLA_CONTROL_FD
+    dd bs=1 count=$((size)) status=none of=startup <&$HEMIOLA_CONTROL_FD
     send joined; kill -TERM $PPID
     dd bs=1 count=1 status=none of=request <&$HEMIOLA_CONTROL_FD
     send stopped)"),

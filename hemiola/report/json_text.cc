@@ -26,7 +26,7 @@ Json::Object epoch_json(const EpochRecord& e) {
 Json::Object rows_json(const TableStats& stats) {
   return {{"local", stats.local_rows},   {"remote", stats.remote_rows},
           {"missed", stats.missed_rows}, {"moved", stats.moved_rows},
-          {"copies", stats.pulled_rows}, {"pushed", stats.pushed_rows}};
+          {"pulled", stats.pulled_rows}, {"pushed", stats.pushed_rows}};
 }
 
 Json::Object staleness_json(const StalenessHistogram& h) {
@@ -49,7 +49,7 @@ Json::Object table_json(const std::string& name, const TableStats& stats) {
 
 Json::Object checkpoints_json(const CheckpointTotals& c) {
   return {{"written", c.written},         {"failed", c.failed},
-          {"left_out", c.skipped},        {"bytes", c.bytes},
+          {"skipped", c.skipped},         {"bytes", c.bytes},
           {"seconds_blocked", c.blocked}, {"longest_blocked", c.longest_blocked}};
 }
 
@@ -60,7 +60,7 @@ Json::Object survived_json(const Summary& s) {
           {"nodes_joined", h.joined},
           {"seconds_paused", h.paused},
           {"longest_pause", h.longest_pause},
-          {"blocks_again", h.blocks_reassigned},
+          {"blocks_reassigned", h.blocks_reassigned},
           {"rows_from_backups", h.rows.from_backups},
           {"rows_from_checkpoint", h.rows.from_checkpoint},
           {"rows_reset", h.rows.initial},
@@ -215,7 +215,7 @@ std::string to_json(const Summary& s) {
   Json::Object json = {{"job", s.job},
                        {"model", s.model},
                        {"sync", s.sync},
-                       {"world", s.world},
+                       {"simulated", s.simulated},
                        {"seed", s.seed},
                        {"nodes", s.nodes},
                        {"workers", s.workers},
@@ -234,7 +234,7 @@ std::string to_json(const Summary& s) {
                        {"bytes_sent", s.totals.bytes_sent},
                        {"messages", s.totals.messages},
                        {"staleness", staleness_json(all.staleness)},
-                       {"view_changes", s.membership_changes}};
+                       {"membership_changes", s.membership_changes}};
   if (s.totals.history.changes > 0 || s.totals.history.rows.lost() > 0) {
     json.emplace_back("survived", survived_json(s));
   }
@@ -251,7 +251,7 @@ std::string to_json(const Summary& s) {
   json.emplace_back("tables", std::move(tables));
   json.emplace_back("epochs", std::move(epochs));
   json.emplace_back("final", final_json(s));
-  if (!s.evaluated_on.empty()) json.emplace_back("measured_on", s.evaluated_on);
+  if (!s.evaluated_on.empty()) json.emplace_back("evaluated_on", s.evaluated_on);
   if (s.checkpoints) json.emplace_back("checkpoints", checkpoints_json(*s.checkpoints));
   if (s.resumed) {
     json.emplace_back("resumed", Json::Object{{"checkpoint", s.resumed->checkpoint},

@@ -19,12 +19,15 @@ std::string without_whitespace(std::string text) {
 
 TEST(JsonText, The_summary_has_every_key_of_the_format) {
   const std::string json = to_json(summary_for_test());
-  for (const char* key :
-       {"job",     "model",      "sync",        "world",     "seed",    "nodes",     "workers",
-        "samples", "seconds",    "cpu_seconds", "time",      "compute", "wait_rows", "wait_clock",
-        "average", "idle",       "rows",        "local",     "remote",  "missed",    "moved",
-        "copies",  "bytes_sent", "messages",    "staleness", "mean",    "max",       "view_changes",
-        "epochs",  "epoch",      "loss",        "metrics",   "final"}) {
+  for (const char* key : {"job",       "model",       "sync",       "simulated",
+                          "seed",      "nodes",       "workers",    "samples",
+                          "seconds",   "cpu_seconds", "time",       "compute",
+                          "wait_rows", "wait_clock",  "average",    "idle",
+                          "rows",      "local",       "remote",     "missed",
+                          "moved",     "pulled",      "bytes_sent", "messages",
+                          "staleness", "mean",        "max",        "membership_changes",
+                          "epochs",    "epoch",       "loss",       "metrics",
+                          "final"}) {
     EXPECT_NE(json.find("\"" + std::string(key) + "\":"), std::string::npos) << key;
   }
   const std::string text = without_whitespace(json);

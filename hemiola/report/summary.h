@@ -44,11 +44,12 @@ struct WorkerTotals {
   // Its `wait_rows` and `wait_clock` are not filled in, because `tables` counts these waits.
   TimeSpent time;
   WorkerStats tables;  // accesses to each table (matrix) of parameters
-  // Under model averaging: how often others changed a worker's replica during one of its steps.
+  // Under model averaging: a histogram over steps of how many times averaging changed a worker's
+  // replica while the worker computed the step.
   DelayHistogram delays;
   // The number of averaging rounds (exchanges between workers) on this node. The key is a phrase
-  // that says why a round ended, such as "all that had work left were ready", where *ready* means
-  // that a worker has finished the steps that precede the round.
+  // that says why a round stopped waiting for more workers, such as "all that had work left were
+  // ready", where *ready* means that a worker has finished the steps that precede the round.
   std::map<std::string, uint64_t> rounds;
 
   // Adds the counters of an earlier generation. The breakdown of the waiting times in `tables` by
@@ -65,7 +66,7 @@ struct PartialEpoch {
   bool is_repeated_on_resume = false;
   // The saved model includes this work.
   bool saved = false;
-  // The metrics of the saved model; empty if evaluating it would have taken too long.
+  // The metrics of the saved model; empty if its evaluation was given up after 3 seconds.
   std::vector<Metric> metrics;
 };
 
@@ -74,10 +75,13 @@ struct RunTotals {
   uint64_t samples = 0;  // training examples that were processed
   double cpu_seconds = 0;
   TimeSpent time;
-  double ns_per_example = 0;  // a worker's computing time per example: the recent median
+  // Not a sum: one worker's computing time per example, as the median over the last 65,536 parts of
+  // the data that it has processed.
+  double ns_per_example = 0;
   uint64_t bytes_sent = 0;
   uint64_t messages = 0;
-  // How often the set of nodes has changed, or the tables' rows were redistributed among the nodes.
+  // How often nodes have joined, left or failed, or the same nodes have redistributed the tables'
+  // rows among themselves.
   uint64_t membership_changes = 0;
   History::Counts history;  // how many nodes and table rows were lost, and similar counts
   // The run was asked to stop and has shut down gracefully.
@@ -109,8 +113,8 @@ struct ResumedFrom {
 struct Summary {
   // `job` is the job's name, and `model` the kind of model, such as "word2vec". `sync` is the
   // method by which workers synchronise the model, such as "ssp(3)" for stale synchronous parallel.
-  // `world` is "net" for a real run, and "sim" for a simulation.
-  std::string job, model, sync, world = "net";
+  std::string job, model, sync;
+  bool simulated = false;  // the run took place in the simulator
   uint64_t seed = 0;
   uint32_t nodes = 1;
   uint32_t workers = 1;     // in the whole job
@@ -121,7 +125,8 @@ struct Summary {
   uint64_t membership_changes = 0;
   std::vector<std::string> table_names;  // in order of TableId
   std::vector<EpochRecord> epochs;
-  // The averaged replicas were arrays in the user's training program, and not in Hemiola's memory.
+  // The replicas of the model were arrays that the user's training program had allocated, and not
+  // Hemiola's tables.
   bool has_borrowed_replicas = false;
   // The epoch with the best model, if that model was kept instead of the last; otherwise 0.
   uint32_t kept_epoch = 0;

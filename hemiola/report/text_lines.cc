@@ -177,7 +177,7 @@ std::string result_lines(const Summary& s, const std::string& folder) {
   if (s.totals.ended_early) text += early_lines(s);
   const bool counts_samples = s.totals.samples > 0 || !s.epochs.empty();
   text += counts_samples ? "\n" + human_count(s.totals.samples) + " samples in " : "\nran for ";
-  text += human_seconds(s.seconds) + (s.world == "sim" ? " of virtual time" : "");
+  text += human_seconds(s.seconds) + (s.simulated ? " of virtual time" : "");
   text += fmt::format(", {} node{} x {} worker{}", s.nodes, s.nodes == 1 ? "" : "s",
                       s.workers / s.nodes, s.workers == s.nodes ? "" : "s");
   if (s.nodes > 1) text += ", " + human_count(s.totals.bytes_sent) + "B sent";

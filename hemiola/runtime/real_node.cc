@@ -77,7 +77,7 @@ std::string public_address(const NodePlace& place, const net::Listener& listener
 RealNode::RealNode(const Config& config) : cpu_before_(process_cpu_seconds()) {
   supervisor_ = SupervisorLink::of_this_process();
   try {
-    supervisor_ ? read_supervisor_instructions(config) : find_place(config);
+    supervisor_ ? read_startup_message(config) : find_place(config);
     node_.emplace(setup_, place_.self, driver_for_node());
     install_signal_handlers();
     connect();
@@ -116,22 +116,22 @@ Node::Driver RealNode::driver_for_node() {
           .unix_time = unix_time};
 }
 
-void RealNode::read_supervisor_instructions(const Config& config) {
-  const NodeOrder& instructions = supervisor_->order();
-  std::vector<NamedSetting> settings = instructions.settings;
-  settings.push_back({"cluster.nodes", std::to_string(instructions.nodes), "the launcher"});
+void RealNode::read_startup_message(const Config& config) {
+  const StartupMessage& startup = supervisor_->startup_message();
+  std::vector<NamedSetting> settings = startup.settings;
+  settings.push_back({"cluster.nodes", std::to_string(startup.nodes), "the launcher"});
   Config merged = config;
   Output& output = merged.output;
-  output.quiet = output.quiet || instructions.flags.quiet;
-  output.verbose = output.verbose || instructions.flags.verbose;
-  output.json = output.json || instructions.flags.json;
+  output.quiet = output.quiet || startup.flags.quiet;
+  output.verbose = output.verbose || startup.flags.verbose;
+  output.json = output.json || startup.flags.json;
   // A user's program prints lines of its own, which would run into a line that is being redrawn.
-  output.terminal = instructions.flags.terminal && (config.frontend || output.terminal);
-  output.colour = instructions.flags.colour;
-  if (!instructions.flags.events_file.empty()) output.events_file = instructions.flags.events_file;
+  output.terminal = startup.flags.terminal && (config.frontend || output.terminal);
+  output.colour = startup.flags.colour;
+  if (!startup.flags.events_file.empty()) output.events_file = startup.flags.events_file;
   setup_ = setup_of(merged, settings);
-  setup_.flags = instructions.flags;
-  place_ = instructions.place;
+  setup_.flags = startup.flags;
+  place_ = startup.place;
   if (!place_.joins_later) fetch_checkpoint(setup_, place_.self.value == 0);
 }
 

@@ -12,7 +12,8 @@
 // thread only when its program has declared its model and its *tables* (matrices of parameters).
 //
 // The code that real and simulated nodes have in common is in Node (runtime/node.h). The *driver*,
-// net::Node, provides the event loop, the sockets and the workers' threads.
+// net::Node, provides the event loop, the sockets and the threads of the *workers*, each of which
+// runs the program.
 #pragma once
 
 #include <memory>
@@ -45,7 +46,7 @@ class RealNode {
  public:
   // Throws Error for problems that show before the node has connected, such as invalid settings.
   explicit RealNode(const Config& config);
-  // Ends the node if it still runs.
+  // If the node still runs, ends the job on this node as failed.
   ~RealNode();
 
   // Implements hemiola::join(), with which the program's own thread becomes the node's one worker.
@@ -60,10 +61,10 @@ class RealNode {
   // The callbacks through which node_ uses the driver and this object.
   Node::Driver driver_for_node();
   // These two find this node's rank, addresses and settings. find_place() reads them from the
-  // environment of an external launcher such as Slurm. read_supervisor_instructions() gets them
+  // environment of an external launcher such as Slurm. read_startup_message() gets them
   // from the *supervisor*, Hemiola's own process for starting nodes.
   void find_place(const Config& config);
-  void read_supervisor_instructions(const Config& config);
+  void read_startup_message(const Config& config);
   // Makes termination signals, and the supervisor's requests, ask this node to leave gracefully.
   void install_signal_handlers();
   void connect();
@@ -73,7 +74,8 @@ class RealNode {
   void serve_files();
   void start_loop();
   void run_loop();
-  // Sets located_run_ to the run's folder and checkpoint, and asks node 0 for them if necessary.
+  // Sets located_run_ to the run's folder and checkpoint, by asking node 0 if this is another
+  // initial member (see is_initial_member()) that may be on a different machine.
   void locate_run();
   // Lets the program load its data. Returns false if that fails or the job ends meanwhile.
   bool prepare(const Program& program);
@@ -101,17 +103,17 @@ class RealNode {
 
   std::optional<Node> node_;
   std::unique_ptr<net::Node> driver_;
-  // The state machines that implement the node's protocols. The driver owns them and cluster_.
+  // The state machines that implement the node's protocols. The driver owns them.
   NodeCore* core_ = nullptr;
-  // The state machine that tracks which nodes are in the job.
+  // The state machine in core_ that tracks which nodes are in the job.
   WatchedCluster* cluster_ = nullptr;
   // The connection to the service that stores the membership; null if the nodes store it.
   std::unique_ptr<net::MembershipStore> membership_store_;
-  // Uploads this node's files of models and checkpoints to the node that coordinates the job.
+  // Uploads this node's files of models and checkpoints to the job's current leader node.
   std::shared_ptr<SendingStore> sending_store_;
   // Shares data files with other nodes.
   std::shared_ptr<NodeFileExchange> exchange_;
-  // On node 0: tells other nodes the run's folder, and lets them download its checkpoint.
+  // On node 0: offers other nodes the path of the run's folder and the checkpoint to resume from.
   std::optional<RunOffer> offer_;
   std::optional<RemoteRun> located_run_;
   bool has_trained_ = false;  // on_first_training() was called; used only by the first worker

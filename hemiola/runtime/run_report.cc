@@ -23,7 +23,7 @@ RunReport::RunReport(const NodeSetup& setup, const Flags& flags, const Declarati
     summary_.model = declared.description().kind;
   summary_.sync = scheme_text(config, declared);
   summary_.has_borrowed_replicas = declared.borrows_replicas();
-  summary_.world = simulated ? "sim" : "net";
+  summary_.simulated = simulated;
   summary_.seed = config.seed;
   summary_.nodes = config.cluster.nodes;
   summary_.workers = config.cluster.nodes * config.cluster.workers;

@@ -64,8 +64,8 @@ struct WorldOptions {
   size_t stack_bytes = 256 << 10;  // of each worker
   // Keep the trace (the log of all events) as text, not only as a hash.
   bool record_trace = false;
-  // Whether the trace's hash covers the contents of messages. With large messages that takes up to
-  // a tenth of the time.
+  // Whether the trace's hash covers the contents of messages. Hashing large messages takes up to a
+  // tenth of the simulator's running time.
   bool hashes_messages = true;
 
   // Simulates an external membership store, the service that records which nodes are in the job and
@@ -84,7 +84,9 @@ struct WorldOptions {
 
 struct Outcome {
   bool finished = false;  // the job is over on all nodes that have not been killed
-  JobOver over;           // how it ended: the first failure, or else success
+  // How it ended: the first failure, or else success. A result that ends only one node, such as
+  // its removal from the job, is used only if there is no other kind.
+  JobOver over;
   Instant end;
   uint64_t trace_hash = 0;
   uint64_t events = 0;       // handled by state machines
@@ -120,15 +122,15 @@ class World {
   // machines. Call it before run(). Each node gets the membership, a PeerUp (the link is
   // established) for every other node, and JobStarted, which starts its workers. The run ends when
   // all workers have returned. If `when_ready` is set, nodes first get Connected (all links are
-  // up), and JobStarted only after every node has sent StateReady, which says that its state
-  // machine for the model's parameters can begin work.
+  // up), and JobStarted only after every node has sent StateReady, which says that the state
+  // machine that holds its parameters is initialised.
   void start_without_cluster(Membership membership, bool when_ready = false);
 
-  // Starts each node with TimerFired{cluster, 0}, the start event of its cluster state machine, and
-  // runs until the job is over on all nodes, nothing more can happen, or a limit is reached. Once
-  // the job is over on a node, its state machines get no more events and its workers get JobEnded.
-  // All workers have ended when this returns. Rethrows what a worker's code threw, except for
-  // JobEnded. REQUIRES: it is called only once.
+  // Starts each node's cluster state machine by giving it a TimerFired with the tag 0, and runs
+  // until the job is over on all nodes, nothing more can happen, or a limit is reached. Once the
+  // job is over on a node, its state machines get no more events and its workers get JobEnded. All
+  // workers have ended when this returns. Rethrows what a worker's code threw, except for JobEnded.
+  // REQUIRES: it is called only once.
   Outcome run();
 
   // Adds a fault. It may also be called during the run.
@@ -148,7 +150,7 @@ class World {
  private:
   friend class Worker;
 
-  // The types of event. Those from `message` to `leave_asked` go to a node's event loop, and the
+  // The types of event. The first nine, up to `leave_asked`, go to a node's event loop, and the
   // World handles the others itself.
   enum class EventType : uint8_t {
     message,
@@ -164,8 +166,8 @@ class World {
     resume,           // a worker continues
     connect,          // a request for a connection reaches the peer
     fault,
-    release,         // a link delivers the messages that it has held back
-    ask_store,       // a proposal reaches the membership store, or the store reports to all nodes
+    release,         // a link delivers the messages that cut() has held back
+    ask_store,       // the membership store gets a proposal, or sends its content after a fault
     half_open_ends,  // see half_open()
     freeze_ends      // a suspended node continues
   };
@@ -173,7 +175,7 @@ class World {
   // A pending event. Its index in records_ is called its slot.
   struct Record {
     EventType type{};
-    bool admitted = false;  // message: has passed the receiver's network card
+    bool admitted = false;  // message: Network::admit() has added the time to receive it
     bool again = false;     // peer_up: the peer was connected before
     bool closed = false;    // peer_lost: the other end has closed the connection
     Kind kind{};
@@ -185,9 +187,10 @@ class World {
     //   Node::freeze_number  how often the node was suspended
     //   Worker::turn_        how often the worker has waited
     uint32_t number = 0;
-    // A second counter of that kind: Node::generation for calls and timers, and Node::incarnation
-    // for timers that survive a membership change. For events of a link it is Link::ended, the
-    // number of connections that one end of the link has closed itself.
+    // A copy of a second counter, whose change also makes the event outdated: Node::generation for
+    // calls and timers, but Node::incarnation for timers that a membership change does not cancel
+    // (keeps_timers()). For events of a connection it is Link::ended, which counts how often `node`
+    // has itself closed its connection to `peer`.
     uint32_t age = 0;
     std::shared_ptr<const Outbox::Proposal> proposal = nullptr;  // ask_store: the new membership
     Generation generation;  // message: the version of the membership under which it was sent
@@ -245,7 +248,7 @@ class World {
     return options_.modelled_size ? options_.modelled_size(kind, body.size()) : body.size();
   }
 
-  // The run.
+  // The steps of run().
   void start();
   void dispatch(uint32_t slot);  // handles an event whose time has come
   void arrive(uint32_t slot);    // a message reaches the receiver's end of its link
@@ -284,9 +287,10 @@ class World {
 
   // Connections and faults. A Link (network.h) is one direction of the path between two nodes, and
   // outlives the connections that use it.
+
   // Begins to connect. `has_listened` says that `to` is known to have listened for connections
-  // before. A refusal then shows that its process has ended, and is reported as a closed connection
-  // (Outbox::Dial).
+  // before. A refusal then shows that its process has ended, and is reported as a closed
+  // connection.
   void dial(NodeId from, NodeId to, Instant at, bool has_listened = false);
   void connect(const Record& record);
   void peer_up(uint32_t slot);
@@ -309,8 +313,8 @@ class World {
   void kill_node(NodeId id);
   void restart_node(NodeId id);
   void leave(NodeId id);  // closes the connections of a node whose job is over
-  // Closes the connection at `id`. The peer learns of it after all messages that were sent.
-  // `later` is added to the network's delay in telling the peer.
+  // Closes `id`'s end of the connection. The peer learns of it after `later` plus the network's
+  // latency, and not before it has received all messages that were sent.
   void close(NodeId id, NodeId peer, Duration later, const char* why);
 
   WorldOptions options_;
@@ -334,8 +338,8 @@ class World {
   size_t nodes_left_ = 0;  // live nodes on which the job is not over
   size_t workers_left_ = 0;                       // running workers on live nodes
   std::unique_ptr<Membership> fixed_membership_;  // the membership of start_without_cluster()
-  size_t not_ready_ = 0;        // without cluster: how many nodes must still send StateReady
-  size_t not_started_ = 0;      // without cluster: how many nodes have not had JobStarted
+  size_t not_ready_ = 0;        // for start_without_cluster(): nodes yet to send StateReady
+  size_t not_started_ = 0;      // for start_without_cluster(): nodes yet to get JobStarted
   bool any_over_ = false;       // the job has ended on some node
   JobOver over_;                // becomes Outcome::over
   std::string ended_;           // the reason that unwind_workers() gives to the workers

@@ -208,7 +208,7 @@ def has_supervisor() -> bool: ...
 def reclaim_signals() -> None:
     """Catches SIGINT and SIGTERM for the open run again, after a library has taken them."""
 
-class Order:
+class StartupMessage:
     node: int
     nodes: int  # at the start of the job
     environment: dict[str, str]  # the variables that a user program gets
@@ -224,7 +224,7 @@ class Order:
     def for_actor(self, place: dict[str, str], settings: dict[str, str], /) -> bytes: ...
 
 def job_name_of(command: Sequence[str], /) -> str: ...
-def read_order(text: bytes, /) -> Order: ...
+def read_startup_message(text: bytes, /) -> StartupMessage: ...
 def reported_status(sent: bytes, otherwise: int, /) -> int:
     """The status that a node has reported on its control connection, or else `otherwise`."""
 def failure_report(reason: str, /) -> bytes:

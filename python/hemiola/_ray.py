@@ -44,11 +44,11 @@ class Cancelled(Exception):
     """The supervisor no longer needs this node."""
 
 
-def workers_for(order):
+def workers_for(startup):
     """The workers per node: the setting, or else the most that the free CPUs allow on all nodes."""
-    if order.is_set("cluster.workers"):
-        return int(order.setting("cluster.workers"))
-    nodes = int(order.setting("cluster.nodes"))
+    if startup.is_set("cluster.workers"):
+        return int(startup.setting("cluster.workers"))
+    nodes = int(startup.setting("cluster.nodes"))
     free = [int(resources.get("CPU", 0))
             for resources in ray._private.state.available_resources_per_node().values()]
     return max((workers for workers in range(1, max(free, default=0) + 1)
@@ -61,7 +61,7 @@ class Node:
     def __init__(self, broker, stand_in):
         self.broker, self.stand_in = broker, stand_in
         self.fds = dict(zip(("control", "out", "err"), socket.recv_fds(stand_in, 1, 3)[1]))
-        self.actor = self.order = self.machine = self.address = None
+        self.actor = self.startup = self.machine = self.address = None
         self.running = self.preempted = False
         self.folder = ""  # the prefix by which the node's process reaches the actor's folder
         self.has_left = False  # whether the node has left the job gracefully
@@ -91,7 +91,7 @@ class Node:
             raise Cancelled
         control = socket.socket(fileno=os.dup(self.fds["control"]))
         size = int.from_bytes(control.recv(4, socket.MSG_WAITALL), "little")
-        self.order = order = _core.read_order(control.recv(size, socket.MSG_WAITALL))
+        self.startup = startup = _core.read_startup_message(control.recv(size, socket.MSG_WAITALL))
         workers = self.broker.register(self)
         program = self.broker.program
         options = {"num_cpus": workers, "scheduling_strategy": "SPREAD"}
@@ -100,41 +100,42 @@ class Node:
         placed = self.actor.place.remote()
         self.wait(lambda: ray.wait([placed], timeout=0)[0], f"an actor of {options}")
         self.machine, host, port, folder = ray.get(placed)
-        settings = send_inputs(self.actor, order)
+        settings = send_inputs(self.actor, startup)
         if program:
             program.send_files(self.actor)
             self.folder = f"{folder}/"  # a user program has a different working directory
         else:
             settings["cluster.workers"] = str(workers)
-            if order.is_set("data.cache") and order.setting("data.cache"):
+            if startup.is_set("data.cache") and startup.setting("data.cache"):
                 settings["data.cache"] = "cache"
-        if shared := order.setting("checkpoint.dir"):
+        if shared := startup.setting("checkpoint.dir"):
             settings["checkpoint.dir"] = os.path.abspath(shared)
         else:
             # A placeholder for the newest checkpoint makes the node continue the numbering.
             for last in self.broker.collector.checkpoints()[-1:]:
                 ray.get(self.actor.link.remote(f"run/checkpoints/{last.name}/.there", "", ()))
         self.address = f"tcp:{host}:{port}"
-        self.wait(lambda: self.broker.rendezvous(order))
+        self.wait(lambda: self.broker.rendezvous(startup))
         place = {"listen": f"tcp:0.0.0.0:{port}", "host": host, "out": f"{self.folder}run",
                  "resume": f"{self.folder}resume", "store_socket": f"{self.folder}membership",
-                 "events_file": f"{self.folder}events", "rendezvous": self.broker.rendezvous(order)}
+                 "events_file": f"{self.folder}events",
+                 "rendezvous": self.broker.rendezvous(startup)}
         self.open_events_file()
-        stores = self.broker.stores_for(order)
-        ray.get(self.actor.start.remote(order.for_actor(place, settings), stores,
-                                        program and program.start_for(order)))
+        stores = self.broker.stores_for(startup)
+        ray.get(self.actor.start.remote(startup.for_actor(place, settings), stores,
+                                        program and program.start_for(startup)))
         self.running = True
         in_thread(self.forward, control)
         status = self.relay()
         self.broker.collect()
         if program and status == 0:
-            program.fetch_result(self.actor, order)
+            program.fetch_result(self.actor, startup)
         return status
 
     def open_events_file(self):
         """Does nothing if the job has no such file, or if it is a FIFO whose reader has gone."""
         with contextlib.suppress(OSError):
-            fd = os.open(self.order.events_file, os.O_WRONLY | os.O_APPEND | os.O_NONBLOCK)
+            fd = os.open(self.startup.events_file, os.O_WRONLY | os.O_APPEND | os.O_NONBLOCK)
             os.set_blocking(fd, True)
             self.fds["events"] = fd
 
@@ -145,11 +146,11 @@ class Node:
             if select.select([self.stand_in, self.fds["control"]], [], [], 0.05)[0]:
                 raise Cancelled
             waited = time.monotonic() - start_time if need else 0
-            if waited > PLACEMENT_TIMEOUT_S and not self.order.joins_later:
-                raise Error(f"Ray has no free resources for node {self.order.node}, which needs "
+            if waited > PLACEMENT_TIMEOUT_S and not self.startup.joins_later:
+                raise Error(f"Ray has no free resources for node {self.startup.node}, which needs "
                             f"{need}; ask for fewer nodes or workers")
             if waited > 15 and not announced:
-                print(f"hemiola: node {self.order.node} waits for {need}", file=sys.stderr)
+                print(f"hemiola: node {self.startup.node} waits for {need}", file=sys.stderr)
                 announced = True
 
     def relay(self):
@@ -173,16 +174,16 @@ class Node:
 
     def text_for_driver(self, text):
         """Replaces the node's run folder in a message by the run folder on the driver."""
-        return text.replace(f" {self.folder}run/", f" {self.order.out}/")
+        return text.replace(f" {self.folder}run/", f" {self.startup.out}/")
 
     def event_for_driver(self, line):
         """The event as a whole line, with the driver's paths in place of the node's own."""
         event, node_folder = json.loads(os.fsdecode(line)), f"{self.folder}run"
         for field in event.keys() & {"folder", "path"}:
             if (path := Path(event[field])).is_relative_to(node_folder):
-                event[field] = str(Path(self.order.out, path.relative_to(node_folder)))
+                event[field] = str(Path(self.startup.out, path.relative_to(node_folder)))
         if event.get("resumed_from"):
-            event["resumed_from"] = self.order.resume
+            event["resumed_from"] = self.startup.resume
         if "text" in event:
             event["text"] = self.text_for_driver(event["text"])
         return json.dumps(event, separators=(",", ":")).encode() + b"\n"
@@ -205,7 +206,7 @@ class Node:
     def leave_if_draining(self, draining):
         if self.running and not self.preempted and self.machine in draining:
             self.preempted = True
-            self.write("err", f"hemiola: Ray is draining the machine of node {self.order.node}; "
+            self.write("err", f"hemiola: Ray is draining the machine of node {self.startup.node}; "
                               "the node leaves and restarts elsewhere\n".encode())
             self.send_control(b"p")  # preemption (hemiola/net/leave_requests.h)
 
@@ -271,37 +272,37 @@ class Broker:
         """Kills the actor of the node's previous process. Returns the number of workers."""
         with self.lock:
             for old in self.nodes:
-                if old.order.node == node.order.node and (actor := old.actor):
+                if old.startup.node == node.startup.node and (actor := old.actor):
                     ray.kill(actor)
             self.nodes.append(node)
-            self.collector = self.collector or Collector(node.order)
-            self.workers = self.workers or (1 if self.program else workers_for(node.order))
+            self.collector = self.collector or Collector(node.startup)
+            self.workers = self.workers or (1 if self.program else workers_for(node.startup))
         return self.workers
 
-    def stores_for(self, order):
+    def stores_for(self, startup):
         """The membership stores of this attempt, started on machines known to have Hemiola."""
         def write_for_supervisor(membership):
             with contextlib.suppress(OSError):
-                Path(f"{order.store_socket}.draft").write_bytes(membership)
-                os.replace(f"{order.store_socket}.draft", f"{order.store_socket}.view")
+                Path(f"{startup.store_socket}.draft").write_bytes(membership)
+                os.replace(f"{startup.store_socket}.draft", f"{startup.store_socket}.view")
 
         def store_on(machine):
             affinity = NodeAffinitySchedulingStrategy(machine, soft=True)
             return HemiolaMembershipStore.options(scheduling_strategy=affinity).remote(
                 f"{self.name}/{len(self.stores)}")
         with self.lock:
-            if order.store_socket and order.attempt not in self.stores:
+            if startup.store_socket and startup.attempt not in self.stores:
                 machines = list({node.machine for node in self.nodes if node.machine})
-                self.stores[order.attempt] = stores = [store_on(m) for m in machines[:2]]
+                self.stores[startup.attempt] = stores = [store_on(m) for m in machines[:2]]
                 ray.get([store.newer.remote(-1) for store in stores])
                 in_thread(watch, stores, write_for_supervisor)
-            return self.stores.get(order.attempt)
+            return self.stores.get(startup.attempt)
 
-    def rendezvous(self, order):
+    def rendezvous(self, startup):
         """The address of node 0, or None until all nodes have an actor and their data."""
-        ready = {node.order.node: node.address for node in self.nodes
-                 if node.address and node.order.attempt == order.attempt}
-        return ready.get(0) if len(ready) >= order.nodes else None
+        ready = {node.startup.node: node.address for node in self.nodes
+                 if node.address and node.startup.attempt == startup.attempt}
+        return ready.get(0) if len(ready) >= startup.nodes else None
 
     def every_second(self, work):
         while not self.closing.wait(1):

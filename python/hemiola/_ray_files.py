@@ -42,13 +42,13 @@ def send_checkpoint(actor, folder, name):
             send(actor, Path(folder, file), f"{name}/{file}")
 
 
-def send_inputs(actor, order):
+def send_inputs(actor, startup):
     """Sends the node's input files. Returns the settings that name them in the actor's folder."""
-    if order.resume and not order.joins_later:
-        send_checkpoint(actor, order.resume, "resume")
+    if startup.resume and not startup.joins_later:
+        send_checkpoint(actor, startup.resume, "resume")
     return {key: ",".join(send(actor, path, f"{key}/{n}/{Path(path).name}")
                           for n, path in enumerate(paths))
-            for key, paths in order.files().items()}
+            for key, paths in startup.files().items()}
 
 
 def results_of_live_actors(calls):
@@ -91,10 +91,10 @@ class RecordCopy:
 class Collector:
     """Fetches results. A model or a checkpoint appears completely or not at all. Thread-safe."""
 
-    def __init__(self, order):
-        self.out, self.keep = Path(order.out), int(order.setting("checkpoint.keep"))
+    def __init__(self, startup):
+        self.out, self.keep = Path(startup.out), int(startup.setting("checkpoint.keep"))
         self.patterns = ["metrics.jsonl", "model/manifest.json", "summary.json", RECORD]
-        if not order.setting("checkpoint.dir"):
+        if not startup.setting("checkpoint.dir"):
             if (self.out / "checkpoints").is_symlink():
                 raise Error(f"{self.out}/checkpoints is a symbolic link; if the checkpoints are "
                             "meant to be elsewhere, name that folder with checkpoint.dir")

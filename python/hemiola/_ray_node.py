@@ -109,18 +109,18 @@ class HemiolaNode:
         with open(name, "ab") as file:
             file.write(data)
 
-    def start(self, order, stores, program=None):
+    def start(self, startup, stores, program=None):
         """`program` is a user program's (command, working directory, environment variables)."""
         self.control, child_end = socket.socketpair()
         listener = socket.create_server("membership", family=socket.AF_UNIX)
         in_thread(self._serve_membership, listener, stores)
         self.port.close()
-        self.send_control(len(order).to_bytes(4, "little"))  # must be there when the node starts
+        self.send_control(len(startup).to_bytes(4, "little"))  # must be there when the node starts
         command, folder, variables = self._adapted(*program) if program else BUILT_IN_NODE
         started = concurrent.futures.Future()
         in_thread(self._run, command, folder, variables, child_end, started)
         started.result()
-        self.send_control(order)
+        self.send_control(startup)
 
     def _adapted(self, command, folder, variables):
         """The user program with this machine's Python and paths."""

@@ -31,17 +31,17 @@ class UserProgram:
         for private, path in self.files.items():
             send(actor, path, private.name)
 
-    def start_for(self, order):
+    def start_for(self, startup):
         """The argument of HemiolaNode.start()."""
-        variables = {name: text for name, text in order.environment.items()
+        variables = {name: text for name, text in startup.environment.items()
                      if not name.startswith("MASTER_")}  # that address is the driver's
         # An actor sees only the GPUs that Ray has reserved for it.
         variables |= {"LOCAL_RANK": "0", "LOCAL_WORLD_SIZE": "1", "OMP_NUM_THREADS": self.threads,
                       "PYTHONUNBUFFERED": "1"}
         return self.command, os.getcwd(), variables
 
-    def fetch_result(self, actor, order):
+    def fetch_result(self, actor, startup):
         """Prefers the result of a node that has taken part in the job from the start."""
         with self.lock:
-            if RESULT in self.command and (self.result is None or not order.joins_later):
+            if RESULT in self.command and (self.result is None or not startup.joins_later):
                 self.result = ray.get(actor.content.remote(RESULT.name)) or self.result

@@ -175,7 +175,7 @@ TEST(AverageGossip, No_topology_leads_to_a_deadlock) {
           << topology << " " << nodes << " " << result.outcome.stuck_reason;
       uint64_t completed = 0;
       for (const auto& [reason, times] : result.reasons) {
-        if (reason != "the partner was busy: another is asked") completed += times;
+        if (reason != "the partner was busy, so another was asked") completed += times;
       }
       EXPECT_GT(completed, nodes * 110u) << topology << " " << nodes;
       exchanges += completed;
@@ -250,7 +250,8 @@ TEST(AverageGossip, Each_partner_sends_its_values_once_per_exchange) {
   const auto times = [&](const char* reason) {
     return reasons.contains(reason) ? static_cast<double>(reasons.at(reason)) : 0.0;
   };
-  const double mixes = times("the partner was free") + times("two asked each other") / 2;
+  const double mixes =
+      times("the partner was free") + times("two workers chose each other as partners") / 2;
   const double sends_for_final_mean = 2;
   const double expected = (2 * mixes + sends_for_final_mean) * trial.floats * sizeof(float);
   EXPECT_GT(mixes, 30);

@@ -73,9 +73,10 @@ TEST(AverageGroups, The_mean_is_preserved_under_random_updates_and_speeds) {
   }
   EXPECT_GT(plans, 50u);
   EXPECT_GT(stale, 20u);
-  for (const char* reason : {"all were ready", "2 of 3 were ready", "3 of 4 were ready",
-                             "all that had work left were ready", "another group was free to trade",
-                             "another group was busy: one is asked after the next round"}) {
+  for (const char* reason :
+       {"all were ready", "2 of 3 were ready", "3 of 4 were ready",
+        "all that had work left were ready", "another group agreed to exchange means",
+        "another group was too busy to exchange means"}) {
     EXPECT_GT(reasons[reason], 0u) << reason;
   }
 }
@@ -93,7 +94,7 @@ TEST(AverageGroups, Workers_with_unequal_work_finish_without_losing_updates) {
         << seed << " " << result.outcome.stuck_reason;
     for (const auto& [reason, times] : result.reasons) reasons[reason] += times;
   }
-  EXPECT_GT(reasons["all were idle and another group asked"], 0u);
+  EXPECT_GT(reasons["all were idle and another group asked for their mean"], 0u);
 }
 
 TEST(AverageGroups, The_mean_is_preserved_despite_failed_links_and_repeated_messages) {
@@ -293,7 +294,7 @@ TEST(AverageGroups, Groups_of_one_worker_amount_to_pairwise_averaging) {
   const auto expected = mean_of(set_random_initial_values(trial));
   const Result result = run(trial);
   EXPECT_LT(result.max_distance_from(expected), 1e-5);
-  EXPECT_EQ(result.reasons.at("another group was free to trade"), 1u);
+  EXPECT_EQ(result.reasons.at("another group agreed to exchange means"), 1u);
 
   Trial many = groups_trial(4);
   many.options.rule = parse_average("groups(1)");

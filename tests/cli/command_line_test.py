@@ -53,12 +53,12 @@ def test_replicas_learn_and_agree_under_every_averaging_scheme(hemiola, scheme):
 def test_the_summary_has_every_key_and_the_history_a_line_per_epoch(hemiola):
     hemiola.train("--out", "here", "job.name=mine", "--workers", "2")
     summary = hemiola.summary("here")
-    for key in ["job", "model", "sync", "world", "seed", "nodes", "workers", "samples", "seconds",
-                "cpu_seconds", "time", "rows", "bytes_sent", "messages", "staleness",
-                "view_changes", "epochs", "final"]:
+    for key in ["job", "model", "sync", "simulated", "seed", "nodes", "workers", "samples",
+                "seconds", "cpu_seconds", "time", "rows", "bytes_sent", "messages", "staleness",
+                "membership_changes", "epochs", "final"]:
         assert key in summary
     assert set(summary["time"]) >= {"compute", "wait_rows", "wait_clock", "average", "idle"}
-    assert (summary["job"], summary["model"], summary["world"]) == ("mine", "mf", "net")
+    assert (summary["job"], summary["model"], summary["simulated"]) == ("mine", "mf", False)
     assert (summary["nodes"], summary["workers"]) == (1, 2)
     assert summary["samples"] == 4 * 54_000
     history = (hemiola.folder / "here" / "metrics.jsonl").read_text().splitlines()
@@ -177,7 +177,7 @@ def test_the_simulator_gives_the_same_run_for_the_same_seed(hemiola):
     for run in (once, again, other):
         del run["load_seconds"]
     assert once == again != other
-    assert once["world"] == "sim" and once["workers"] == 16
+    assert once["simulated"] and once["workers"] == 16
     assert once["seconds"] > 0 and once["time"]["idle"] > 0
 
 

@@ -461,7 +461,7 @@ def test_pods_of_the_manifest_fail_restart_and_change_in_number(hemiola):
         summary = hemiola.summary()
         assert [e["epoch"] for e in summary["epochs"]] == list(range(1, 81))
         # One failure, three joins and three leaves, some of them at the same time.
-        assert summary["view_changes"] >= 4
+        assert summary["membership_changes"] >= 4
         samples_per_epoch = summary["epochs"][0]["samples"]
         assert all(e["samples"] == samples_per_epoch for e in summary["epochs"])
         # Only the final leader reports the result.

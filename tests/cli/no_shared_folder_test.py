@@ -72,7 +72,7 @@ def test_nodes_train_write_checkpoints_survive_a_failure_and_resume(hemiola, clu
     kill_and_wait(nodes[2])
     cluster.finish(nodes[:2])
     assert not list((hemiola.folder / "1").glob("**/*.safetensors"))
-    assert json.loads((run / "summary.json").read_text())["view_changes"] > 0
+    assert json.loads((run / "summary.json").read_text())["membership_changes"] > 0
     cluster.start("--resume", "train.epochs=63")
     cluster.finish()
     assert len(list((run / "model").glob("factors.*.safetensors"))) == 3

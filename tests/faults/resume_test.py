@@ -299,7 +299,7 @@ def kill_all(run):
 def test_a_job_that_is_repeatedly_killed_and_resumed_matches_a_fault_free_run(
         hemiola, scheme):
     args = [*LONG, *scheme]
-    hemiola.train(*args, "--out", "calm")
+    hemiola.train(*args, "--out", "fault_free")
     rng = random.Random(scheme[0])
     run = None
     try:
@@ -320,11 +320,11 @@ def test_a_job_that_is_repeatedly_killed_and_resumed_matches_a_fault_free_run(
         assert run.returncode == 0, stderr
     finally:
         kill_and_wait(run)
-    killed, fault_free = hemiola.summary(), hemiola.summary("calm")
+    killed, fault_free = hemiola.summary(), hemiola.summary("fault_free")
     assert [e["epoch"] for e in killed["epochs"]] == list(range(1, 41))
     assert killed["samples"] == fault_free["samples"]
     if "sync.strict=true" in scheme:
-        assert model_of(hemiola, "runs/job") == model_of(hemiola, "calm")
+        assert model_of(hemiola, "runs/job") == model_of(hemiola, "fault_free")
     else:
         assert abs(rmse_of(killed) - rmse_of(fault_free)) < 0.02 * rmse_of(fault_free)
 
@@ -379,7 +379,7 @@ def test_inspect_describes_a_run_and_names_its_damaged_files(hemiola):
 def test_damaged_checkpoints_are_named_and_the_one_before_them_is_used(hemiola):
     args = ["--nodes", "2", "sync.scheme=bsp", "sync.strict=true", "checkpoint.every=1 epoch",
             "checkpoint.keep=4"]
-    hemiola.train(*args, "--out", "calm")
+    hemiola.train(*args, "--out", "fault_free")
     # Use one run per checkpoint, because a run skips a checkpoint that is due while the previous
     # one is still being written.
     for epochs in range(1, 5):
@@ -397,7 +397,7 @@ def test_damaged_checkpoints_are_named_and_the_one_before_them_is_used(hemiola):
         assert part in done.stderr, done.stderr
     assert hemiola.summary()["resumed"] == {"checkpoint": f"runs/job/1/checkpoints/{one.name}",
                                             "epoch": 1}
-    assert model_of(hemiola, "runs/job") == model_of(hemiola, "calm")
+    assert model_of(hemiola, "runs/job") == model_of(hemiola, "fault_free")
     # The damaged checkpoints have been deleted, and the one that was used is kept.
     names = [p.name for p in checkpoints_of(hemiola, "runs/job")]
     assert names[0] == one.name and names[1] == "ckpt-000005" and len(names) <= 4

@@ -43,7 +43,7 @@ def test_a_run_continues_when_any_node_is_killed_and_replaced(hemiola, scheme):
             wait_until(lambda: hemiola.epochs_done() >= 2 + 5 * victim)
             kill_and_await_replacement(run, nodes_of(run.pid)[victim])
         stderr, summary = finish(hemiola, run)
-        assert summary["view_changes"] >= 2
+        assert summary["membership_changes"] >= 2
         assert summary["survived"]["nodes_lost"] == 2, stderr
         assert 0 < summary["survived"]["longest_pause"] < 5, stderr
     finally:
@@ -173,7 +173,7 @@ def test_a_run_continues_while_nodes_leave_and_join(hemiola, scheme):
     run = hemiola.start("train", hemiola.job, *SLOW[2:], "--nodes=4", "--max-nodes=6", *scheme,
                         "sync.copies=1", EVENTS)
     fault_free = hemiola.start("train", hemiola.job, *SLOW[2:], "--nodes=4", *scheme,
-                               "--out", "calm")
+                               "--out", "fault_free")
     try:
         wait_until(lambda: hemiola.epochs_done() >= 2)
         assert "asked node 1 to leave" in run_on_job(hemiola, "leave", "--node", "1")
@@ -192,7 +192,7 @@ def test_a_run_continues_while_nodes_leave_and_join(hemiola, scheme):
         assert survived["rows_lost"] == 0, stderr
         assert re.search(r"^ +1 +\d+ +here +[\d.]+ s +0 +left$", stderr, re.M), stderr
         assert fault_free.wait(timeout=120) == 0
-        loss, reference = summary["final"]["loss"], hemiola.summary("calm")["final"]["loss"]
+        loss, reference = summary["final"]["loss"], hemiola.summary("fault_free")["final"]["loss"]
         assert loss < reference * 1.1 + 0.001, (loss, reference)
     finally:
         kill_and_wait(fault_free)

@@ -98,7 +98,8 @@ TEST(ResumeMerging, Restored_AdaGrad_sums_count_once_and_not_once_for_each_node)
     return sum;
   };
   sums("resumed", 3);
-  EXPECT_NEAR(sums("resumed", 4) / sums("calm", 4), 1, 0.25) << "blocks come in another order";
+  EXPECT_NEAR(sums("resumed", 4) / sums("fault_free", 4), 1, 0.25)
+      << "blocks come in another order";
 }
 
 class Resume : public testing::TestWithParam<std::vector<std::string>> {};
@@ -106,8 +107,8 @@ class Resume : public testing::TestWithParam<std::vector<std::string>> {};
 TEST_P(Resume, The_result_is_bit_identical_after_power_cuts_at_random_times) {
   const TempFolder folder;
   Trial fault_free{.settings = GetParam()};
-  ASSERT_TRUE(run_attempt(fault_free, folder.path("calm")));
-  const auto expected = state_of(fault_free, folder.path("calm"));
+  ASSERT_TRUE(run_attempt(fault_free, folder.path("fault_free")));
+  const auto expected = state_of(fault_free, folder.path("fault_free"));
   uint32_t total_attempts = 0;
   for (uint64_t seed = 1; seed <= 12; ++seed) {
     const std::string run_path = folder.path("run" + std::to_string(seed));

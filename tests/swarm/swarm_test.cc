@@ -375,7 +375,7 @@ TEST(SlowSwarm, A_leader_that_assigns_finished_blocks_again_is_caught) {
       0u);
 }
 
-TEST(SlowSwarm, A_deputy_that_ignores_reports_of_finished_blocks_is_caught) {
+TEST(SlowSwarm, A_successor_that_ignores_reports_of_finished_blocks_is_caught) {
   EXPECT_GT(
       seeds_until_caught([](Trial& t) { t.sabotage = ClusterSabotage::successor_ignores_blocks; }),
       0u);

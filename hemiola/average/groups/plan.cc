@@ -101,7 +101,7 @@ CloseDecision decide_close(const GroupState& s) {
   const uint32_t quorum = std::min(s.quorum, s.members);
   if (s.ready == 0) {
     if (s.idle < s.members || !s.mean_requested) return {false, "nobody is ready"};
-    return {true, "all were idle and another group asked"};
+    return {true, "all were idle and another group asked for their mean"};
   }
   if (s.ready == s.members) return {true, "all were ready"};
   if (s.ready + s.idle == s.members) return {true, "all that had work left were ready"};

@@ -106,7 +106,7 @@ TEST(GroupPlan, The_decision_to_close_a_round_and_its_reason_follow_from_the_gro
       {{.members = 4, .idle = 4, .quorum = 2}, false, "nobody is ready"},
       {{.members = 4, .idle = 4, .quorum = 2, .mean_requested = true},
        true,
-       "all were idle and another group asked"},
+       "all were idle and another group asked for their mean"},
       {{.members = 4, .idle = 3, .quorum = 2, .mean_requested = true}, false, "nobody is ready"},
       {{.members = 2, .ready = 2, .quorum = 3}, true, "all were ready"},
       {{.members = 4, .ready = 2, .quorum = 2, .is_split = true},

@@ -50,7 +50,7 @@ void GroupController::on_other_controller(const GroupMessage& message, Instant n
       trade_ && trade_->other == other && trade_->initiator == head.group && trade_->id == head.id;
   const bool is_proposer = is_current_trade && trade_->initiator == group_;
   if (message.kind == Kind::busy && is_proposer && trade_->stage == TradeStage::proposed) {
-    reasons_.push_back("another group was busy: one is asked after the next round");
+    reasons_.push_back("another group was too busy to exchange means");
     trade_.reset();
   } else if (message.kind == Kind::accept && is_proposer && trade_->stage == TradeStage::proposed) {
     read_owners(message, *trade_);
@@ -109,7 +109,7 @@ void GroupController::run_trade() {
   rounds_since_trade_ = 0;
   trade_->stage = TradeStage::running;
   trade_->left = size();
-  if (trade_->initiator == group_) reasons_.push_back("another group was free to trade");
+  if (trade_->initiator == group_) reasons_.push_back("another group agreed to exchange means");
   const TradeTail sizes{mean_->round, size(), trade_->other_size};
   Writer tail;
   tail.put(sizes).put_all(std::span<const WorkerId>(mean_->owners));

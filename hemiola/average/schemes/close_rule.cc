@@ -27,7 +27,8 @@ std::string_view TreeRule::closes(std::span<const uint8_t> ready) const {
   if (std::none_of(edges_.begin(), edges_.end(), closes_round)) return {};
   const bool all_are_ready =
       std::all_of(ready.begin(), ready.end(), [](uint8_t r) { return r != 0; });
-  return all_are_ready ? "all neighbours were ready" : "one more edge of the tree was ready";
+  return all_are_ready ? "all neighbours were ready"
+                       : "one more edge of the spanning tree was ready";
 }
 
 void TreeRule::ended(uint32_t round, std::span<const uint8_t> used) {

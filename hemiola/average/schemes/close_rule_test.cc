@@ -63,7 +63,7 @@ TEST(TreeRule, An_edge_closes_at_most_one_round_per_cycle) {
   EXPECT_TRUE(rules.closes({true, true, false}));
   EXPECT_EQ(rules.rules[0].closes(std::vector<uint8_t>{1}), "all neighbours were ready");
   EXPECT_EQ(rules.rules[1].closes(std::vector<uint8_t>{1, 0}),
-            "one more edge of the tree was ready");
+            "one more edge of the spanning tree was ready");
   rules.end(0, {true, true, false});
   EXPECT_FALSE(rules.closes({true, true, false}));
   EXPECT_TRUE(rules.closes({false, true, true}));

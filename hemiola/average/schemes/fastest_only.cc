@@ -31,7 +31,7 @@ void FastestOnly::on_message(const Envelope& message, Instant, Outbox& out) {
   const auto theirs = floats_of(tail);
   const auto own = replica_group_.values(head.to);
   for (size_t i = 0; i < own.size(); ++i) own[i] = (own[i] + theirs[i]) / 2;
-  count_reason("the first neighbour was there");
+  count_reason("the first replica of a neighbour had arrived");
   replica_group_.release(head.to, out);
 }
 

@@ -106,7 +106,8 @@ void Gossip::on_answer(const PeerMessage& answer, Outbox& out) {
   const WorkerId worker = answer.head.to;
   Member& m = member(worker);
   m.exchange->receive(answer);
-  count_reason(answer.kind == Kind::accept ? "the partner was free" : "two asked each other");
+  count_reason(answer.kind == Kind::accept ? "the partner was free"
+                                           : "two workers chose each other as partners");
   m.busy_in_a_row = 0;
   m.awaits_answer = false;
   const std::span<const float> first_chunk = replica_group_.values(worker, 0);
@@ -135,7 +136,7 @@ void Gossip::on_busy(Member& m) {
   m.exchange.reset();
   m.steps_until_proposal =
       1 + static_cast<uint32_t>(m.random.below(1u << std::min(m.busy_in_a_row++, kMaxDoublings)));
-  count_reason("the partner was busy: another is asked");
+  count_reason("the partner was busy, so another was asked");
 }
 
 }  // namespace hemiola

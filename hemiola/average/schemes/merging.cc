@@ -157,7 +157,7 @@ void Merging::try_round(Outbox& out) {
   size_t idle = 0;
   for (const WorkerId w : replica_group_.local()) idle += replica_group_.is_idle(w);
   if (waiting_workers_.size() + idle < replica_group_.local().size()) return;
-  count_reason("a node had done its share");
+  count_reason("a node had processed its quota of examples");
   begin_round(out);
 }
 

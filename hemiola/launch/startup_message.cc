@@ -1,4 +1,4 @@
-#include "hemiola/launch/node_order.h"
+#include "hemiola/launch/startup_message.h"
 
 #include <unistd.h>
 
@@ -11,8 +11,8 @@
 namespace hemiola {
 namespace {
 
-constexpr uint32_t kMaxOrderBytes = 1 << 24;
-constexpr const char* kMalformedOrder = "the launcher's start-up message is malformed";
+constexpr uint32_t kMaxMessageBytes = 1 << 24;
+constexpr const char* kMalformedMessage = "the launcher's start-up message is malformed";
 
 void read_exactly(int fd, void* into, size_t size) {
   char* at = static_cast<char*>(into);
@@ -27,34 +27,34 @@ void read_exactly(int fd, void* into, size_t size) {
 
 }  // namespace
 
-Bytes encode(const NodeOrder& order) {
+Bytes encode(const StartupMessage& startup) {
   Writer w;
-  w.put(static_cast<uint32_t>(order.settings.size()));
-  for (const auto& s : order.settings) w.put_text(s.key).put_text(s.text).put_text(s.where);
-  const Flags& f = order.flags;
+  w.put(static_cast<uint32_t>(startup.settings.size()));
+  for (const auto& s : startup.settings) w.put_text(s.key).put_text(s.text).put_text(s.where);
+  const Flags& f = startup.flags;
   w.put_text(encode_run_identity(f));
   w.put(f.json).put(f.quiet).put(f.verbose).put(f.terminal).put(f.colour);
   w.put_text(f.events_file);
   w.put(f.faults);
-  const NodePlace& p = order.place;
+  const NodePlace& p = startup.place;
   w.put(p.self).put_text(p.listen).put_text(p.host).put_text(p.rendezvous).put_text(p.secret);
   w.put_text(p.store_socket).put(p.joins_later).put(p.instance);
-  w.put_text(order.name).put(order.nodes).put(order.user_program);
-  w.put(static_cast<uint32_t>(order.environment.size()));
-  for (const auto& [name, value] : order.environment) w.put_text(name).put_text(value);
+  w.put_text(startup.name).put(startup.nodes).put(startup.user_program);
+  w.put(static_cast<uint32_t>(startup.environment.size()));
+  for (const auto& [name, value] : startup.environment) w.put_text(name).put_text(value);
   return std::move(w).take();
 }
 
-NodeOrder decode_order(const Bytes& bytes) {
-  NodeOrder order;
+StartupMessage decode_startup_message(const Bytes& bytes) {
+  StartupMessage startup;
   Reader r(bytes);
   for (auto left = r.get<uint32_t>(); left > 0 && r.ok(); --left) {
-    EngineConfig::Named& setting = order.settings.emplace_back();
+    EngineConfig::Named& setting = startup.settings.emplace_back();
     setting.key = r.get_text();
     setting.text = r.get_text();
     setting.where = r.get_text();
   }
-  Flags& f = order.flags;
+  Flags& f = startup.flags;
   const bool has_run = decode_run_identity(r.get_text(), f);
   f.json = r.get<bool>();
   f.quiet = r.get<bool>();
@@ -63,32 +63,32 @@ NodeOrder decode_order(const Bytes& bytes) {
   f.colour = r.get<bool>();
   f.events_file = r.get_text();
   f.faults = r.get<Faults>();
-  order.place.self = r.get<NodeId>();
-  order.place.listen = r.get_text();
-  order.place.host = r.get_text();
-  order.place.rendezvous = r.get_text();
-  order.place.secret = r.get_text();
-  order.place.store_socket = r.get_text();
-  order.place.joins_later = r.get<bool>();
-  order.place.instance = r.get<uint64_t>();
-  order.name = r.get_text();
-  order.nodes = r.get<uint32_t>();
-  order.user_program = r.get<bool>();
+  startup.place.self = r.get<NodeId>();
+  startup.place.listen = r.get_text();
+  startup.place.host = r.get_text();
+  startup.place.rendezvous = r.get_text();
+  startup.place.secret = r.get_text();
+  startup.place.store_socket = r.get_text();
+  startup.place.joins_later = r.get<bool>();
+  startup.place.instance = r.get<uint64_t>();
+  startup.name = r.get_text();
+  startup.nodes = r.get<uint32_t>();
+  startup.user_program = r.get<bool>();
   for (auto left = r.get<uint32_t>(); left > 0 && r.ok(); --left) {
     const std::string name = r.get_text();
-    order.environment[name] = r.get_text();
+    startup.environment[name] = r.get_text();
   }
-  if (!has_run || !r.finished()) throw Error(kMalformedOrder);
-  return order;
+  if (!has_run || !r.finished()) throw Error(kMalformedMessage);
+  return startup;
 }
 
-NodeOrder receive_order(int fd) {
+StartupMessage receive_startup_message(int fd) {
   uint32_t size = 0;
   read_exactly(fd, &size, sizeof size);
-  if (size > kMaxOrderBytes) throw Error(kMalformedOrder);
+  if (size > kMaxMessageBytes) throw Error(kMalformedMessage);
   MutableBytes bytes(size);
   read_exactly(fd, bytes.data(), size);
-  return decode_order(std::move(bytes).freeze());
+  return decode_startup_message(std::move(bytes).freeze());
 }
 
 }  // namespace hemiola

@@ -1,4 +1,4 @@
-#include "hemiola/launch/node_order.h"
+#include "hemiola/launch/startup_message.h"
 
 #include <gtest/gtest.h>
 
@@ -7,30 +7,30 @@
 namespace hemiola {
 namespace {
 
-NodeOrder example() {
-  NodeOrder order;
-  order.settings = {{"sync.scheme", "ssp(3)", "job.toml:3"}, {"cluster.nodes", "3", "--nodes"}};
-  order.name = "ratings";
-  order.nodes = 3;
-  order.user_program = true;
-  order.environment = {{"RANK", "2"}, {"WORLD_SIZE", "3"}};
-  order.flags.run_folder = "runs/x";
-  order.flags.run_id = "0a1b2c3d";
-  order.flags.quiet = true;
-  order.flags.events_file = "events.jsonl";
-  order.flags.faults.stall_chance = 0.25;
-  order.flags.faults.throwing_node = 3, order.flags.faults.throwing_step = 40;
-  order.flags.resume = {"runs/x/checkpoints/ckpt-000007", 6, 8, 7, 9};
-  order.place = {NodeId{2}, "unix:/tmp/a", "here", "unix:/tmp/b", "secret"};
-  order.place.store_socket = "/tmp/store";
-  order.place.joins_later = true;
-  order.place.instance = uint64_t{1} << 63 | 5;
-  return order;
+StartupMessage example() {
+  StartupMessage startup;
+  startup.settings = {{"sync.scheme", "ssp(3)", "job.toml:3"}, {"cluster.nodes", "3", "--nodes"}};
+  startup.name = "ratings";
+  startup.nodes = 3;
+  startup.user_program = true;
+  startup.environment = {{"RANK", "2"}, {"WORLD_SIZE", "3"}};
+  startup.flags.run_folder = "runs/x";
+  startup.flags.run_id = "0a1b2c3d";
+  startup.flags.quiet = true;
+  startup.flags.events_file = "events.jsonl";
+  startup.flags.faults.stall_chance = 0.25;
+  startup.flags.faults.throwing_node = 3, startup.flags.faults.throwing_step = 40;
+  startup.flags.resume = {"runs/x/checkpoints/ckpt-000007", 6, 8, 7, 9};
+  startup.place = {NodeId{2}, "unix:/tmp/a", "here", "unix:/tmp/b", "secret"};
+  startup.place.store_socket = "/tmp/store";
+  startup.place.joins_later = true;
+  startup.place.instance = uint64_t{1} << 63 | 5;
+  return startup;
 }
 
-TEST(NodeOrder, Decoding_restores_every_field) {
-  const NodeOrder order = example();
-  const NodeOrder decoded = decode_order(encode(order));
+TEST(StartupMessage, Decoding_restores_every_field) {
+  const StartupMessage startup = example();
+  const StartupMessage decoded = decode_startup_message(encode(startup));
   ASSERT_EQ(decoded.settings.size(), 2U);
   EXPECT_EQ(decoded.settings[0].key, "sync.scheme");
   EXPECT_EQ(decoded.settings[0].text, "ssp(3)");
@@ -38,7 +38,7 @@ TEST(NodeOrder, Decoding_restores_every_field) {
   EXPECT_EQ(decoded.name, "ratings");
   EXPECT_EQ(decoded.nodes, 3U);
   EXPECT_TRUE(decoded.user_program);
-  EXPECT_EQ(decoded.environment, order.environment);
+  EXPECT_EQ(decoded.environment, startup.environment);
   EXPECT_EQ(decoded.flags.run_folder, "runs/x");
   EXPECT_EQ(decoded.flags.run_id, "0a1b2c3d");
   EXPECT_TRUE(decoded.flags.quiet);
@@ -61,10 +61,10 @@ TEST(NodeOrder, Decoding_restores_every_field) {
   EXPECT_EQ(decoded.place.instance, uint64_t{1} << 63 | 5);
 }
 
-TEST(NodeOrder, A_truncated_order_is_rejected) {
+TEST(StartupMessage, A_truncated_message_is_rejected) {
   const Bytes whole = encode(example());
   for (size_t size = 0; size < whole.size(); ++size) {
-    EXPECT_THROW(decode_order(whole.slice(0, size)), Error) << size;
+    EXPECT_THROW(decode_startup_message(whole.slice(0, size)), Error) << size;
   }
 }
 
