@@ -14,7 +14,7 @@ struct DataSetOptions {
   std::string name;  // empty: list the data sets
   std::string out;   // the folder; empty: runs/NAME
   uint64_t seed = 1;
-  double examples = 1e6;  // how many to generate; only for synthetic sets
+  double examples = 1e6;  // the number of examples to generate; only for synthetic sets
 };
 
 // Writes the data set to its folder and returns a text that tells the user what was written. Throws

@@ -12,8 +12,9 @@ struct InspectOptions {
   bool fast = false;  // do not verify checksums
 };
 
-// Writes a paragraph for each checkpoint and for the model. Returns 0 if the newest checkpoint and
-// the model are intact, and 1 otherwise. Throws Error if the folder has neither.
+// Writes a paragraph for each checkpoint and for the model. Returns 1 if the newest checkpoint or
+// the model cannot be read or has a wrong checksum, and 0 otherwise. Throws Error if the folder has
+// no checkpoint and no model.
 int inspect(const InspectOptions& options, std::ostream& out);
 
 }  // namespace hemiola

@@ -3,7 +3,8 @@
 
 namespace hemiola {
 
-// Returns the exit code. It takes over the process's signals and terminal, so call it once.
+// Returns the exit code. It changes how the whole process handles signals and uncaught exceptions,
+// so call it once.
 int main(int argc, char** argv);
 
 }  // namespace hemiola

@@ -1,7 +1,7 @@
-// The command `hemiola runs`, which lists training runs with their sizes on disk and their results,
-// or deletes some of them. A *run* is one execution of a training job. Its model, checkpoints and
-// metrics are in the folder runs/NAME/NUMBER, where NAME is the job's name and NUMBER counts its
-// runs.
+// The command `hemiola runs`, which lists training runs with their sizes on disk and their loss and
+// other metrics, or deletes some of them. A *run* is one execution of a training job. Its model,
+// checkpoints and metrics are in the folder runs/NAME/NUMBER, where NAME is the job's name and
+// NUMBER counts its runs.
 #pragma once
 
 #include <iosfwd>

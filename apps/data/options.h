@@ -1,5 +1,5 @@
 // The settings in the [data] section of a job's configuration file, which say what the job trains
-// on. Settings that apply to only one format are declared next to its reader.
+// on. Settings that apply to only one format are declared next to the code that parses that format.
 #pragma once
 
 #include <cstdint>
@@ -37,7 +37,7 @@ struct DataOptions {
   bool skip_bad = false;               // skip malformed lines instead of failing
   double hold_out = 0.1;               // the fraction held out for testing if there is no test file
   std::string cache = "runs/.packed";  // where parsed data are cached; empty disables caching
-  uint32_t memory_mb = 0;              // how much of the cached data may be in RAM; 0: no limit
+  uint32_t memory_mb = 0;              // MiB of cached data in RAM per node; 0: no limit
 };
 
 // Registers the fields of `o` as settings that the user can set by name.

@@ -1,6 +1,6 @@
-// Renumbers the names that occur in a data set, such as those of users or items, by frequency. Each
-// number is the index of a row in the model's parameter matrix. Frequent rows then lie next to each
-// other in memory, and a range of row numbers corresponds to a range of frequencies.
+// Renumbers the names that occur in a data set, such as those of users or items, by frequency. A
+// name's number is the index of a row in the model's parameter matrix. Frequent rows then lie next
+// to each other in memory, and a range of row numbers corresponds to a range of frequencies.
 #pragma once
 
 #include <cstdint>

@@ -51,26 +51,25 @@ struct Job {
 // The message says where the setting was written and what would be right.
 // `replicas_fit` says whether a node has the memory for complete copies (replicas) of the model.
 Job make_job(const JobText& text, bool replicas_fit = true);
-// The same job for a model whose replicas do not fit into a node. Unless the user has named a
-// synchronisation scheme, the result has a scheme under which each node stores only a part of the
-// model's parameters.
+// Returns `job` as make_job() would have built it with `replicas_fit` false. Unless the user has
+// chosen how the nodes synchronise, each node then stores only a part of the model's parameters.
 Job without_replicas(const Job& job);
 
 // The settings that decide which data are read and how, as lines "key = value".
 std::string data_settings(const Job& job);
 
 // Reads or generates the data and sets up the task, which is the model's training code for these
-// data. `run` executes the parts of the loading, possibly in parallel. Parsed data are cached on
-// disk, and `cache` supplies the cache's options, except those that the job's settings determine.
+// data. `run` executes independent parts of this work, possibly in parallel. Parsed data are cached
+// on disk with the options in `cache`, but `job` overrides its `folder`, `settings` and `memory`.
 // `inherited` is what a resumed run inherits from the earlier one, such as the names of the users
 // or words that its model knows. Throws Error.
 LoadedTask load_task(const Job& job, const Runner& run, CacheOptions cache = {},
                      InheritedState inherited = {});
 
-// Returns the declarations of all settings that a job with this model has. Each points to the field
-// of `job` or `model` that holds its value, so these must outlive the result. REQUIRES:
-// job.data.kind (the type of data) and job.data.generator (which synthetic data to make, if any)
-// are set.
+// Returns all settings that a job with this model has, each with its key, its allowed values and a
+// description. Each points to the field of `job` or `model` that holds its value, so these must
+// outlive the result. REQUIRES: job.data.kind (the type of data) and job.data.generator (which
+// synthetic data to make, if any) are set.
 Settings settings_of(Job& job, Model& model);
 
 }  // namespace hemiola

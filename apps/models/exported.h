@@ -12,9 +12,9 @@ namespace hemiola {
 // weights for each feature and the bias as its last row.
 //
 // A linear model is trained on centred data: under the squared loss the mean label is subtracted
-// from the labels, and under the softmax loss some features have their mean subtracted. Other
-// programs expect to compute weights * features + bias from the raw data, so the means are folded
-// into the bias here.
+// from the labels, and under the softmax loss each feature that occurs in all training examples has
+// its mean subtracted. Other programs expect to compute weights * features + bias from the raw
+// data, so the means are folded into the bias here.
 inline Matrix exported_values(const ModelReader& model, const StoredTable& table) {
   Matrix values = model.values(table);
   const uint32_t bias = values.rows - 1;

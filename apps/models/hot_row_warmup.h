@@ -1,17 +1,17 @@
 // A warm-up of the learning rate for those rows of a table (a matrix of parameters, such as
 // embeddings) that many workers change at the same time.
 //
-// AdaGrad's first steps on a row are its longest. A single process sees the result of each step and
-// corrects it with the next. Workers that share a table do not see each other's latest steps, so a
-// row that is in most batches takes the same long step many times over, and the model may never
-// recover. It does not suffice to let the node that stores the row run AdaGrad, because the
-// gradients are just as stale.
+// AdaGrad's first updates to a row are its largest. A single process sees the result of each update
+// and corrects it with the next. Workers that share a table do not see each other's latest updates,
+// so a row that is in most batches gets the same large update many times over, and the model may
+// never recover. It does not suffice to let the node that stores the row run AdaGrad, because the
+// workers still compute their gradients from stale values.
 //
 // Suppose that a row has had t updates, and that c more are under way which a worker cannot see.
-// Its learning rate is then multiplied by t / (t + c^2). AdaGrad's steps shrink as 1 / sqrt(t), so
-// the c steps together are at most half as long as the first step of a single process. Both t and c
-// are estimated from how often the row occurs in the data, so that nodes need not communicate. The
-// rows that this affects are called *hot*. Rows with c < 1, which are nearly all rows of a large
+// Its learning rate is then multiplied by t / (t + c^2). AdaGrad's updates shrink as 1 / sqrt(t),
+// so the c updates together are at most half as large as the first update of a single process. Both
+// t and c are estimated from how often the row occurs in the data, so that nodes need not
+// communicate. Rows with c >= 1 are called *hot*. The others, which are nearly all rows of a large
 // table, keep the full rate.
 #pragma once
 

@@ -1,7 +1,7 @@
 // Estimates how likely a user is to choose each item, that is, to rate or click it. A model of
 // ratings predicts only how much a user would like an item after choosing it, so recommendations by
-// that alone favour obscure items. Recommendations (user_items.h) therefore combine the predicted
-// rating with this estimate.
+// the predicted rating alone favour obscure items. Recommendations (user_items.h) therefore combine
+// the predicted rating with this estimate.
 #pragma once
 
 #include <cstdint>
@@ -15,9 +15,10 @@ namespace hemiola {
 // A user-based nearest-neighbour estimate: each other user votes for the items that they have
 // chosen, and the weight of the vote is the cube of the cosine similarity between the two users'
 // sets of items. An item's probability is the total weight of the users who voted for it, divided
-// by that of all voting users, plus a small term proportional to its popularity. A user chooses
-// many items, so these probabilities do not add up to 1. On large data the estimate uses an evenly
-// spaced sample of the users, so that a query takes about a millisecond.
+// by that of all voting users, plus 0.01 times its popularity, the share of all users who chose it.
+// A user chooses many items, so these probabilities do not add up to 1. With 200,000 (user, item)
+// pairs or more, only every k-th user votes, with k such that fewer than about 200,000 pairs
+// remain. A query then takes about a millisecond.
 class ItemChoice {
  public:
   // `known` lists the items that each user has chosen. Items are numbered from 0 to `items` - 1.

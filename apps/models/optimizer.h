@@ -11,7 +11,7 @@ enum class Optimizer : uint8_t {
   // rate / sqrt(1 + sum of its squared gradients).
   adagrad,
   sgd,  // all parameters use `rate` itself
-  adam  // a step is rate * running mean of gradients / sqrt(running mean of their squares)
+  adam  // the update is rate * running mean of gradients / sqrt(running mean of their squares)
 };
 
 }  // namespace hemiola

@@ -67,9 +67,9 @@ class SummedParameters : public Parameters {
     common_.barrier.arrive_and_wait();
   }
 
-  // Trains `tables` on `task`, a model with its training data, which are divided into parts called
-  // blocks. In each epoch e, worker w trains on the blocks b = w, w + workers, ..., even if others
-  // change the same rows.
+  // Trains `tables` on `task`, a model with its training data. The data are divided into parts
+  // called blocks. In each epoch e, worker w trains on the blocks b = w, w + workers, ..., even if
+  // other workers change the same rows at that time.
   static void train(const Task& task, LocalTables& tables, uint32_t workers, uint32_t epochs) {
     const BlockPlan plan = task.plan(workers);
     const auto specs = task.tables();

@@ -6,7 +6,7 @@
 //
 // A user or an item that the training data did not have gets the baseline prediction. For ratings
 // that is the mean rating plus the bias of whichever of the two is known. For clicks (implicit
-// feedback) it is the item's popularity, which is 0 for an unknown item.
+// feedback) it is the item's popularity, the share of the users who clicked it.
 #pragma once
 
 #include <limits>
@@ -28,7 +28,7 @@ inline constexpr const char* kLowestRating = "lowest_rating";
 inline constexpr const char* kHighestRating = "highest_rating";
 
 // The model's number of users, and the items that each user rated or clicked in the training data.
-// Both throw Error if the stored number of users does not fit the matrix.
+// Both functions throw Error unless the matrix has rows for that many users and at least one item.
 uint32_t users_of(const ModelReader& model);
 KnownItems known_items_of(const ModelReader& model);
 
@@ -47,9 +47,10 @@ struct ItemFilter {
 class UserItems : public Predictor {
  public:
   // How a model predicts a rating, such as a number of stars: rating = mean + unit * (the dot
-  // product of the user's and the item's factors + their biases). A rating does not say whether a
-  // user would choose the item at all, so recommendations are ordered by both the rating and the
-  // estimated probability of that choice (item_choice.h).
+  // product of the user's and the item's factors + their biases), where `unit` is roughly the
+  // standard deviation of the ratings. A rating does not say whether a user would choose the item
+  // at all, so recommendations are ordered by both the rating and the estimated probability of that
+  // choice (item_choice.h).
   struct RatingScale {
     double mean = 0, unit = 1;
     bool biases = false;  // whether each row has a bias after its factors
@@ -74,17 +75,18 @@ class UserItems : public Predictor {
   // a person who asks a single question has probably mistyped.
   std::vector<Answer> answer(std::span<const std::string> parts, uint32_t top) override;
 
-  // Returns the best items of each user, several times faster than one query after another. An
-  // unknown user gets the popular items.
+  // Returns the best items of each user, several times faster than one query after another. For an
+  // unknown user, items are ranked by their popularity and, in a model of ratings, also by their
+  // baseline prediction.
   std::vector<std::vector<Answer>> recommend(std::span<const std::string> users, uint32_t top,
                                              const ItemFilter& filter = {});
   float score(const std::string& user, const std::string& item) const;
 
-  // Writes the score of each line of a file; `wanted` names the file and receives the output.
-  // Evaluates the scores as predictions of the file's ratings, and puts the metrics into `scored`.
-  // `columns` says which columns held the user, the item and the rating in the training data.
-  // Returns the file's ratings with this model's ids; the ids of unknown users start at users(),
-  // and those of unknown items at items().
+  // Writes the score of each line of a file; `wanted` has the file's path and the function that
+  // writes the output. Evaluates the scores as predictions of the file's ratings, and puts the
+  // metrics into `scored`. `columns` says which columns held the user, the item and the rating in
+  // the training data. Returns the file's ratings with this model's ids; the ids of unknown users
+  // start at users(), and those of unknown items at items().
   Ratings score(const ColumnNames& columns, const ScoreRequest& wanted, ScoredFile& scored) const;
 
   const KnownItems& known() const { return known_; }  // what each user rated or clicked
@@ -96,8 +98,8 @@ class UserItems : public Predictor {
 
  private:
   // Whether anything was learnt about the user or item, either in the training run that saved the
-  // model or in an earlier one that it continued. Always true if the model was saved without the
-  // list of what each user rated or clicked.
+  // model or in an earlier run from whose model it started. Always true if the model was saved
+  // without the list of what each user rated or clicked.
   bool knows_user(uint32_t user) const {
     return !known_.available() || known_.has_user(user) || user >= first_kept_user_;
   }
@@ -123,7 +125,8 @@ class UserItems : public Predictor {
   // Whether the user and the item with this name are taken to be the same person. That is assumed
   // for every name that is not a number.
   bool is_same_person(const std::string& name);
-  // Guesses whether a numeric name, such as "7", means the same person as a user and as an item.
+  // Guesses whether a numeric name, such as "7", means the same person as a user and as an item. It
+  // assumes so if users chose the item with their own number far less often than by chance.
   bool users_are_items() const;
   // The length of a row without its bias.
   size_t factors() const { return rows_.columns - (rating_scale_ && rating_scale_->biases); }

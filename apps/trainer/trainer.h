@@ -2,9 +2,9 @@
 // model with its data (models/task.h). A LoadedTask is a Task whose data have been loaded, and a
 // Run is a worker's handle on the running job.
 //
-// The trainer uses only the public API, as a user's program would. It declares the task's tables
-// (matrices of parameters), and then trains and evaluates in a loop over Run::epochs(), with
-// optional early stopping.
+// The trainer uses only the public API, as a user's program would. It *declares* the task's tables
+// (matrices of parameters), which asks the Run to create them, and then trains and evaluates in a
+// loop over Run::epochs(), with optional early stopping.
 #pragma once
 
 #include <cstdint>
@@ -37,16 +37,16 @@ Config config_for(const Job& job, Config config = {});
 // Details that the trainer needs only for its messages to the user.
 struct TrainerNotes {
   double load_seconds = 0;      // how long it took to load the data
-  bool on_one_machine = false;  // all nodes share a machine, so one process would be faster
+  bool on_one_machine = false;  // the job has several nodes (processes), all on one machine
   // A clause that tells the user why the tables' rows are distributed over the nodes, instead of
   // each node having a replica of the whole model.
   std::string why_sharded = {};  // empty unless the model was too large for replicas
 };
 
-// Declares the task's tables, and gives `run` a description of the model and the data for its
-// output. Returns how an epoch is divided into blocks, the parts of the data that are assigned to
-// workers. This function is the first part of train(), for callers that have a training loop of
-// their own.
+// Declares the task's tables, and gives `run` a description of the model and the data, for the
+// messages and files that the run writes. Returns how an epoch is divided into blocks, the parts of
+// the data that are assigned to workers. This function is the first part of train(), for callers
+// that have a training loop of their own.
 BlockPlan declare_training(Run& run, const Job& job, const LoadedTask& loaded,
                            const TrainerNotes& notes = {});
 
@@ -59,8 +59,8 @@ Program training_program(const Job& job);
 
 // Returns a text for the user that names the data on which the metrics were computed. Use it
 // instead of the usual text, LoadedTask::evaluated_on, when the metrics were also used for model
-// selection. `chosen` says what was selected, for example "the best epoch". The user's test data
-// are then no longer held out, and the text says so.
+// selection. `chosen` says what was selected, for example "the best epoch". If the data are the
+// user's test set, the text warns that the metrics are therefore optimistic.
 std::string evaluated_and_chosen_on(const Job& job, const LoadedTask& loaded,
                                     const std::string& chosen);
 

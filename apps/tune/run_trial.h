@@ -1,5 +1,5 @@
-// One trial of a search for hyperparameters (tune.h): trains a job in this process, without leaving
-// any file, to see how well its settings learn.
+// One trial of a search for hyperparameters (tune.h): trains a model with the settings of a Job, to
+// see how well it learns. It runs in this process and leaves no file.
 #pragma once
 
 #include <functional>
@@ -27,7 +27,7 @@ using ShouldContinue = std::function<bool(std::span<const EpochRecord>)>;
 
 // `loaded` holds the job's data and its model's training code. Of the events that training emits,
 // only Progress (the periodic update on the current epoch) is forwarded to `events`.
-// REQUIRES: the job has one node.
+// REQUIRES: the job is configured for one node (process).
 TrialRun run_trial(const Job& job, const LoadedTask& loaded, const ShouldContinue& should_continue,
                    EventStream& events);
 

@@ -2,8 +2,9 @@
 // error of a model as a function of its hyperparameters.
 //
 // It is a coordinate search. For one coordinate after the other it tries a step forward, a step
-// back, and, if neither is better, the minimum of the parabola through the three values. A step
-// size grows after a success and shrinks after a failure; the search ends when all are too small.
+// back, and, if neither is better, the minimum of the parabola through the three values. Each
+// coordinate has its own step size, which starts at 0.2. It grows if the step forward or back was
+// better, and shrinks otherwise. The search ends when all step sizes are below 0.04.
 //
 // Source: Hooke, Jeeves: "Direct Search" Solution of Numerical and Statistical Problems (JACM
 // 1961), the exploratory moves.
@@ -19,7 +20,7 @@ namespace hemiola {
 // Every coordinate is between 0 and 1.
 using Point = std::vector<double>;
 
-// Worse than any real value. To end the search early, the function being minimised returns this
+// Worse than any finite value. To end the search early, the function being minimised returns this
 // value from all further calls.
 inline constexpr double kNoValue = std::numeric_limits<double>::infinity();
 

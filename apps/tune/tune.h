@@ -1,7 +1,8 @@
 // `hemiola tune`: hyperparameter search. Each built-in model lists the settings worth searching and
 // their ranges (Model::search_ranges). A coordinate search (search.h) varies one setting at a time
-// on a logarithmic scale, and each trial trains the model and evaluates it on held-out data. Trials
-// that fall far behind the best one are stopped early.
+// on a logarithmic scale, and each trial trains the model and evaluates it on held-out data. From
+// its third epoch on, a trial is stopped if it is worse than the best trial was after half as many
+// epochs.
 #pragma once
 
 #include <cstdint>
@@ -32,14 +33,15 @@ struct TuningResult {
   std::string evaluated_on;
 };
 
-// Returns the fraction of the time budget that has been used. The search ends at 1.
+// Returns the used fraction of the time budget, the time that the whole search may take. The search
+// ends at 1.
 using BudgetFractionUsed = std::function<double()>;
 
 // `text` describes the training job as the user wrote it, as a list of settings. This searches the
 // settings that the user has not set. Trials run in this process, even if the job is configured for
-// several nodes. They write no files. Each emits a TrialFinished event to `events`, and each new
-// best result prints a line. Throws Error if there is nothing to search, no held-out data, or no
-// trial that succeeded.
+// several nodes. They write no files. Each trial emits a TrialFinished event to `events`, and each
+// new best result prints a line. Throws Error if there is nothing to search, no held-out data, or
+// no trial that succeeded.
 TuningResult tune(const JobText& text, const BudgetFractionUsed& budget_used, EventStream& events);
 
 // The job that `text` describes, with the settings of the best trial added.

@@ -26,7 +26,7 @@ namespace hemiola::whatif {
 inline constexpr size_t kExamplesPerStep = 10;
 inline constexpr uint32_t kMicroBatchesPerBatch = 6;
 // The size of the dense model. For a model of this size, a prediction simulates a smaller model and
-// charges for each of its floats the time of several floats (Simulation::Miniature), so the tests
+// counts each of its floats as several when it computes times (Simulation::Miniature), so the tests
 // cover that mechanism too.
 inline constexpr size_t kParameters = 70'000;
 inline constexpr double kOptimizerSeconds = 3e-3;  // for one update of the dense model
@@ -43,7 +43,8 @@ inline void train_and_finish(Run& run, int epochs, const std::function<void()>& 
 }
 
 // Stands for a worker's update of its own copy of the model. The change depends on the worker's
-// number, run.id(), because the engine does not spend time on averaging copies that are equal.
+// number, run.id(), so that the copies differ. Otherwise the engine could skip sending them, and
+// the run would be faster than real training.
 inline void update_own_copy(const Run& run, std::vector<float>& weights) {
   weights[0] += static_cast<float>(1 + run.id());
 }

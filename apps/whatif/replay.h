@@ -6,14 +6,16 @@
 // as the real training. In its place the simulator runs a program that makes the same calls to
 // Hemiola's library, and advances the simulated time by the recorded amount wherever the original
 // computed. The protocols are the real ones. The model is small, but the simulated network and
-// processors charge for each of its floats as if it were several (Simulation::Miniature), so the
-// real model's size costs neither memory nor time. The simulation ends as soon as it has measured a
-// few *cycles* of the steady state, in each of which the workers synchronise once.
+// processors charge for each of the model's floats as if it were several (Simulation::Miniature),
+// so the real model's size costs neither memory nor time. A *cycle* is a period in which the
+// workers synchronise once. A replay without epochs ends when it has measured n cycles after a
+// warm-up, where n is between 3 and 64.
 //
 // At the end of an epoch all workers wait for each other, and average their models if they differ.
-// So the simulated program has epochs of the recorded length, if that is known. A long epoch would
-// take too long to simulate. Its duration is therefore estimated as that of a short epoch plus that
-// of the remaining steps, which are taken to run as fast as in a replay without epochs.
+// So the simulated program has epochs of the recorded length, if that is known. To save time, an
+// epoch with more than 2n cycles is not simulated in full. Its duration is estimated as that of an
+// epoch of n cycles plus that of the remaining steps, which are taken to run as fast as in a replay
+// without epochs.
 #pragma once
 
 #include <vector>
@@ -46,8 +48,8 @@ struct Machines {
 
 // Predicts the examples per second of the whole job, the fraction of the time in which workers
 // compute, and the bytes sent per example. Equal arguments give equal results. Throws Error if the
-// job cannot use the scheme, or if its cycles are so long that the simulation would take too many
-// steps.
+// job cannot use the scheme, or if its cycles are so long that the simulation would need more than
+// a million training steps of all workers together.
 Throughput replay(const RunProfile& job, const Scheme& scheme, const Machines& machines,
                   const Costs& costs);
 

@@ -28,8 +28,8 @@ namespace hemiola::whatif {
 // steps, unless its scheme averages copies of the model.
 inline constexpr std::string_view kExact = "exact";
 
-// A replay simulates every micro-batch of many batches, so simulating batches with more
-// micro-batches than this would take too long.
+// The most micro-batches that a batch may have. This bounds the running time of a replay, which
+// simulates every micro-batch.
 inline constexpr uint32_t kMaxMicroBatches = 4096;
 
 // A synchronisation scheme, and its further settings (the section [sync] of the configuration) as
@@ -44,9 +44,10 @@ struct Scheme {
   uint32_t period() const;
 };
 
-// The speed of one worker of a node. As in the record, a micro-batch counts as a step.
+// The speed of one worker (training thread) of a node. As in the record, a micro-batch counts as a
+// step.
 struct NodeSpeed {
-  double step_seconds = 0;       // the mean, including unusually long pauses
+  double step_seconds = 0;       // the mean, including outliers
   double optimizer_seconds = 0;  // the optimizer's update after the last micro-batch of a batch
   // Samples of the duration of a step, divided by their mean. There is at least one.
   std::vector<double> variation = {1};
@@ -80,8 +81,8 @@ struct RunProfile {
   // The job ends if a node fails (cluster.on_loss = "end"), so rows have no backups on other nodes.
   bool ends_on_failure = false;
   bool had_fixed_nodes = true;  // no node has failed, left or joined
-  // Every node was in the job for nearly all of the steady part, so any that failed was soon
-  // replaced.
+  // Either `had_fixed_nodes` is true, or the nodes were in the job for at least 95 % of the steady
+  // part on average.
   bool had_all_nodes = true;
 
   uint32_t workers = 1;        // in each node
@@ -111,14 +112,15 @@ struct RunProfile {
 
   // Whether the steady part includes the end of an epoch, which it does not in a run of one epoch.
   bool has_measured_epoch_ends() const { return epochs >= 2; }
-  // The node with the median speed; of two, the faster one.
+  // The node with the median speed. For an even number of nodes, it is the faster of the middle
+  // two.
   const NodeSpeed& typical_node() const;
   // Whether the profile says how much a step sends, which the stand-in program of replay.h must
   // know.
   bool has_traffic() const { return dense_values > 0 || tables.rows_per_step > 0; }
 };
 
-// Throws Error if the record has too few steps, or more than kMaxMicroBatches in a batch.
+// Throws Error if the record has fewer than four steps, or more than kMaxMicroBatches in a batch.
 RunProfile profile_of(const record::RunRecord& run);
 
 }  // namespace hemiola::whatif

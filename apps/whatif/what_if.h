@@ -5,8 +5,8 @@
 // The record has the computing times and the size of the model, but not the CPU time that a message
 // costs. So the run is first *replayed* as it was, that is, simulated with a stand-in program whose
 // steps last as long as the recorded ones (replay.h). The cost of a message is chosen such that the
-// replay has the measured throughput. Then every scheme that the job can use is replayed on the
-// machines that the caller asks about:
+// replay has the measured throughput. Then the recorded scheme and a built-in list of alternatives
+// are replayed on the machines that the caller asks about:
 //
 //   const Answer answer = what_if(record::read_record("runs/train/3"), {.nodes = 16});
 //   print(answer.ranking[0].scheme.name, answer.ranking[0].throughput.examples_per_second);
@@ -43,8 +43,8 @@ struct Question {
   // of median speed (RunProfile::typical_node()).
   std::map<uint32_t, double> slow_nodes = {};
   // Settings of the configuration's section [sync], as "key=value". Each "sync.scheme=..." adds a
-  // scheme to the comparison; if there is none, the recorded scheme is added. All other settings
-  // apply only to the added schemes.
+  // scheme to the comparison; all other settings apply only to the schemes that are added in this
+  // way. If no scheme is named, they apply to an additional copy of the recorded scheme.
   std::vector<std::string> settings = {};
 };
 
@@ -71,7 +71,8 @@ struct Answer {
 // A callback that gets a progress message before each part of the work that may take seconds.
 using Progress = std::function<void(const std::string&)>;
 
-// Throws Error if the question is invalid, or if the record allows no prediction.
+// Throws Error if the question is invalid, or if the run cannot be simulated, for example because
+// its record has no step times.
 Answer what_if(
     const record::RunRecord& run, const Question& question,
     const Progress& progress = [](const std::string&) {});

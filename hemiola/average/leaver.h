@@ -2,9 +2,9 @@
 // trains a *replica*, which is its own copy of the whole model, and the workers synchronise by
 // averaging their replicas.
 //
-// A leaving node no longer trains, but its progress should not be lost. It therefore contributes
-// its replicas to the mean of all replicas that is computed when the set of nodes has changed
-// (schemes/mean_at_start.h).
+// A leaving node no longer trains, but its progress should not be lost. Whenever the set of nodes
+// has changed, the nodes compute the mean of all replicas, and the leaving node contributes its
+// replicas to that mean (schemes/mean_at_start.h).
 #pragma once
 
 #include "hemiola/average/schemes/mean_at_start.h"
@@ -22,9 +22,9 @@ class AverageLeaver : public StateMachine {
         mean_(replicas) {}
 
   // Handles an event, and adds the resulting messages to `out`. When this node has the mean, it
-  // emits StateReady. The protocol that manages the set of nodes learns from this that the replicas
-  // have been handed over. This object must keep running until all nodes have the mean, because
-  // they may need retransmissions.
+  // adds the event StateReady to `out`, which tells the protocol that manages the set of nodes that
+  // the replicas have been handed over. This object must keep running until all nodes have the
+  // mean, because they may need retransmissions.
   void on(Event& event, Instant now, Outbox& out) override;
 
  private:

@@ -18,14 +18,15 @@
 // created. It computes the mean of all replicas before any worker continues, and nodes that have
 // joined start from that mean. Under schemes that keep all replicas equal, every node starts from
 // it, because the interrupted round of averaging may have reached only some of them. Under the
-// other schemes the replicas stay as they are, unless a node leaves: then all are shifted by the
-// same amount, so that their mean does not change (schemes/mean_at_start.h).
+// other schemes the replicas stay as they are, unless a node leaves: then the remaining ones are
+// all shifted by the same amount, so that their mean equals the mean from before it left
+// (schemes/mean_at_start.h).
 //
 // A replica is *borrowed* if it is kept in the arrays of the user's own training program. Such
-// replicas cannot be read when the membership changes, because the program may be computing in
-// them. For these, a new state machine starts without a strategy: steps exchange nothing, and an
-// IdleCall completes at once. The first MeanCall makes the replicas equal
-// (schemes/mean_in_place.h), and then the strategy begins.
+// replicas cannot be read when the membership changes, because the program may be using the arrays.
+// For these, a new state machine starts without a strategy: steps exchange nothing, and an IdleCall
+// completes at once. The first MeanCall makes the replicas equal (schemes/mean_in_place.h), and
+// then the strategy begins.
 #pragma once
 
 #include <map>
@@ -47,7 +48,8 @@ class AverageStateMachine : public StateMachine {
  public:
   // `replicas` is shared with the workers of this node and must outlive this object.
   // `membership_changed` says that this state machine follows a membership change. Throws Error if
-  // the options in `replicas` are inconsistent.
+  // the options in `replicas` do not fit together, such as a compression method that the scheme
+  // does not support.
   explicit AverageStateMachine(ReplicaSet& replicas, bool membership_changed = false);
 
   // Folds the state that only the strategy knows into the replicas, so that the next state machine
@@ -64,7 +66,7 @@ class AverageStateMachine : public StateMachine {
   // loaded into the memory in which they train (Replica::rows()). `fields` is the state that the
   // strategy saved with the same settings and number of nodes, or nullptr to start the strategy
   // afresh.
-  // REQUIRES: the stored mean of the replicas, ReplicaSet::mean(), is bitwise equal on all nodes.
+  // REQUIRES: ReplicaSet::mean(), the buffer for the exact mean, is bitwise equal on all nodes.
   void resume(StateFields* fields);
 
   const Strategy& strategy() const { return *strategy_; }
@@ -76,7 +78,7 @@ class AverageStateMachine : public StateMachine {
   static constexpr uint64_t kWarningTag = 0;
 
   void prepare_borrowed_handover();  // prepare_handover() for borrowed replicas
-  // Dispatches an event for on(), which adds the reliable delivery.
+  // Does the work of on(), except for the reliable delivery of messages.
   void handle(Event& event, Instant now, Outbox& out);
   void on_call(AverageCall& call, Instant now, Outbox& out);
   void on_step(StepCall& call, Instant now, Outbox& out);
@@ -105,7 +107,7 @@ class AverageStateMachine : public StateMachine {
   void warn_of_long_waits(Instant now, Outbox& out);
 
   ReplicaSet& replicas_;
-  // The workers of the job, as the strategy sees them.
+  // The strategy's interface to the workers and their replicas.
   ReplicaGroup replica_group_;
   Streams streams_;
   std::unique_ptr<Strategy> strategy_;  // null until borrowed replicas have had their first mean

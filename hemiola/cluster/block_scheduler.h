@@ -5,8 +5,9 @@
 // slow workers do fewer blocks. Which block it gets depends on the plan:
 //
 //  - The blocks may form a grid in which those of the same row or column update the same
-//    parameters, as in matrix factorisation. The class Grid (grid.h) then chooses the block. Only
-//    with a grid can a worker be refused a block while some are left.
+//    parameters, as in matrix factorisation. The class Grid (grid.h) then chooses the block, so
+//    that workers avoid updating the same parameters at once. Only with a grid can a worker be
+//    refused a block while some are left.
 //  - If a block should go to the same node in every pass (BlockPlan::stays), block b belongs to
 //    node b mod N of the N nodes. A node that has finished its own blocks takes the last ones of
 //    another node.
@@ -62,14 +63,14 @@ class BlockScheduler {
   std::optional<uint32_t> next(WorkerId worker, uint32_t pass, uint64_t seed,
                                uint32_t unfinished = 0);
   // Calls next() up to `max_blocks` times. It returns fewer blocks towards the end of the pass, so
-  // that all workers finish at about the same time. If the workers agree among themselves on who
-  // uses which column of a grid (BlockPlan::workers_reserve_columns), it returns a *stripe*
-  // instead: the blocks in several columns of those grid rows that are assigned to the worker
-  // (grid.h). A stripe may be longer than `max_blocks`.
+  // that all workers finish at about the same time. With BlockPlan::workers_reserve_columns, the
+  // scheduler only divides the rows of the grid among the workers, which agree among themselves on
+  // who trains on which column when. This function then returns a *stripe*: the blocks in the
+  // worker's rows and in several columns (grid.h). A stripe may be longer than `max_blocks`.
   std::vector<uint32_t> assign_blocks(WorkerId worker, uint32_t pass, uint64_t seed,
                                       uint32_t unfinished, uint32_t max_blocks);
-  // Whether the pass has unassigned blocks. REQUIRES: not all workers have moved on to later
-  // passes.
+  // Whether the pass has unassigned blocks. REQUIRES: at least one worker has not yet asked for a
+  // block of a later pass.
   bool any_left(uint32_t pass) const;
 
  private:
@@ -104,7 +105,10 @@ class BlockScheduler {
   std::shared_ptr<const BlockPlan> plan_;
   uint64_t plan_hash_;
   uint32_t workers_per_node_, nodes_;
-  size_t active_workers_ = 0;  // only this many workers get blocks; all of them if there is no grid
+  // Only workers with a number below this get blocks. With a grid on several nodes, it is the
+  // number of columns, but at least 4, because training can diverge when workers share a column.
+  // Otherwise it is the number of workers.
+  size_t active_workers_ = 0;
   ProgressLog progress_log_;
   std::optional<Grid> grid_;
   std::vector<WorkerState> workers_;           // by worker

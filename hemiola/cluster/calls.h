@@ -33,8 +33,8 @@ struct ClusterCall : Call {
 // Asks how far the job has come.
 struct Begin : ClusterCall {
   Begin() : ClusterCall(ClusterOp::begin) {}
-  // Out: a copy of this node's record of finished work. On nodes other than the leader, which
-  // coordinates the job, it may lack some finished blocks.
+  // Out: a copy of this node's record of the finished passes and blocks. On nodes other than the
+  // leader, which coordinates the job, it may lack some finished blocks.
   ProgressLog log;
   Duration elapsed;  // out, on the leader: how long the job has run
 };
@@ -80,10 +80,11 @@ struct Reduce : ClusterCall {
   bool blocks_withheld = false;    // this worker was refused a block of the pass
   std::vector<BlockDone> done;     // as in NextBlock
   std::vector<double> values;      // in: this worker's values; out: the sum
-  // The restart points made since the previous pass. A restart point holds the variables of a loop
-  // in the user's training program, from which a process that replaces a failed one can continue
-  // that loop (progress_log.h). The points are recorded only if the call closes a pass, and only
-  // those of worker 0 are sent to other nodes, because all workers make the same ones.
+  // The restart points made since the previous pass was closed. A restart point holds the variables
+  // of a loop in the user's training program, from which a process that replaces a failed one can
+  // continue that loop (progress_log.h). The points are recorded only if the call closes a pass,
+  // and only those of the job's first worker are sent to other nodes, because all workers make the
+  // same ones.
   std::vector<RestartPoint> restart_points;
 
   PassTotals totals;  // out, if a pass is closed
@@ -117,7 +118,8 @@ struct Finish : ClusterCall {
 struct Fail : ClusterCall {
   Fail() : ClusterCall(ClusterOp::fail) {}
   std::string text;
-  // If this is set and the other nodes can continue, only this node leaves the job.
+  // If this is set, only this node leaves the job, provided that the job is set up to survive its
+  // failure and at least `cluster.min_nodes` nodes (a setting) remain.
   bool node_only = false;
   ErrorCode code = ErrorCode::job_failed;  // the error code with which the job ends on all nodes
 };

@@ -14,7 +14,7 @@
 //               it has the connections that it needs, and its part of the model
 //   running     the workers train; each new membership leads back to connecting
 //   ending      the other nodes have been told why the job ends; waits for their confirmations
-//   over        its own node is told last, so that nobody mistakes its exit for a failure
+//   over        the leader's node is told last, so that nobody takes its exit for a failure
 //
 // A node that is asked to leave is listed as leaving in the next membership, and may exit when the
 // members no longer need its *state*, such as the parameters that it holds. A job that is asked to
@@ -57,17 +57,18 @@ class Coordinator {
   void take_over(const Membership& membership, Duration elapsed, Instant now);
   // When links between nodes fail, a *roll call* asks all members which of their links work
   // (roll_call.h). Call this when a roll call begins. Also call it if the nodes that the roll call
-  // would keep lack a quorum, which is at least half of the members that may still be running. No
-  // membership is proposed until exclude() is called, because a minority must not gain a quorum by
-  // admitting new nodes or by removing old ones after a timeout.
+  // would keep lack a quorum, which is at least half of the members, not counting those that have
+  // closed or refused their connections. No membership is proposed until exclude() is called,
+  // because a minority must not gain a quorum by admitting new nodes or by removing old ones after
+  // a timeout.
   void hold_membership() { planner_.set_held(true); }
   // Takes the result of a roll call: the nodes to remove, and why. This node may be among them. The
   // result replaces earlier ones that are not yet part of a stored membership.
   void exclude(const std::map<NodeId, std::string>& nodes, Instant now, Outbox& out);
   // Proposes a membership with the same members, so that the model's parameters can be
   // redistributed among the nodes. Does nothing if the job is ending, members still need the state
-  // of leaving nodes, or another change is under way. The caller repeats this until the membership
-  // changes.
+  // of leaving nodes, another membership has been proposed, or hold_membership() is in effect. The
+  // caller repeats the call until the membership changes.
   void rebalance(Instant now, Outbox& out);
   // Ends the job because machines or links have failed. `reason` describes the error for people,
   // and `code` classifies it for programs.
@@ -132,8 +133,8 @@ class Coordinator {
   // succeed.
   enum class Result : uint8_t { succeeded, failed, retryable };
 
-  // A node has failed while others have not yet asked to join. The job waits briefly, so that it
-  // can tell them why it ends.
+  // A node has failed while others have not yet asked to join. The job waits up to 5 seconds for
+  // them, so that it can tell them why it ends.
   struct EarlyFailure {
     NodeId from;
     std::string reason;
@@ -163,8 +164,8 @@ class Coordinator {
   void remove(NodeId node, const std::string& reason, Instant now, Outbox& out,
               Result otherwise = Result::retryable, ErrorCode code = ErrorCode::job_failed);
   void propose_membership(Instant now, Outbox& out);
-  // Before nodes may leave, every member must have sent a heartbeat since the first of them asked,
-  // so that no state is handed to a node that has failed. `all_heard` is as in on_tick().
+  // Before nodes may leave, every member must have sent a heartbeat since the earliest request to
+  // leave, so that no state is handed to a node that has failed. `all_heard` is as in on_tick().
   void let_nodes_leave(Instant all_heard, Instant now, Outbox& out);
   void end_after_early_failure(Instant now, Outbox& out);
   // These two periodically log the nodes for which the job waits; see absent() and unready().

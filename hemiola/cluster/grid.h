@@ -6,25 +6,25 @@
 //
 // There are two goals. Workers should not update the same parameters at the same time, so two
 // workers get blocks with a group in common only if there is no other choice. And parameters should
-// rarely move between nodes, so each group is taken to be at the node that used it last. A
-// node's *own* blocks are those in the rows that are at that node.
+// rarely move between nodes, so this class records which node used each group last, and the group
+// is said to be *at* that node. A node's *own* blocks are those in the rows that are at that node.
 //
 // With several nodes, a worker stays in one column and works through the node's own blocks in
 // that column. The BlockPlan, which describes the blocks, should give a column fewer parameters
-// than a row, so that it is cheaper to move. Rows therefore stay where they are, and a column
+// than a row, so that columns are cheaper to move. Rows therefore stay where they are, and a column
 // visits each node once per pass. With one node, a worker stays in one row instead, whose
 // parameters then remain in the CPU caches.
 //
-// To balance the load, a node that runs out of blocks takes rows from one that has many left, and
-// before the next pass the rows are redistributed in proportion to the measured speeds. A node that
-// is so slow that this leaves it without a row gets no work for 1, 2, 4 and then 8 passes, and is
-// tried again in between.
+// To balance the load, a node that runs out of blocks takes rows from another (see rows_to_take()),
+// and before the next pass the rows are redistributed in proportion to the measured speeds. A node
+// that is too slow to be given any row pauses for 1, 2, 4 and then 8 passes. After each pause it
+// may take rows again, so that its speed is measured anew.
 //
-// In a job with many nodes, one central scheduler cannot keep up with all moves of columns between
-// nodes. The workers then agree among themselves on who uses which column
-// (BlockPlan::workers_reserve_columns), and this class only distributes the rows. It treats each
-// worker as a node of its own, and gives it a *stripe* at a time: its own blocks in several
-// columns.
+// In a job with 64 or more nodes, one central scheduler cannot keep up with all moves of columns
+// between nodes. The workers may then agree among themselves on who uses which column
+// (BlockPlan::workers_reserve_columns), in which case this class only distributes the rows. It
+// treats each worker as a node of its own, and gives it a *stripe* at a time: its own blocks in
+// several columns.
 #pragma once
 
 #include <array>
@@ -94,17 +94,20 @@ class Grid {
   // Begins a pass in which these blocks are to be assigned. `seed` is for breaking ties.
   UnassignedBlocks begin(const std::vector<uint32_t>& blocks, uint64_t seed);
 
-  // Takes the best block for a worker of `node` whose previous block was `last`. Returns nullopt if
-  // no blocks are left, or only a few that are the own blocks of another node, which will reach
-  // them soon. `away` holds the nodes that will take no more blocks in this pass.
+  // Takes the next block for a worker of `node` whose previous block was `last`. Returns nullopt if
+  // the node has no own blocks left and may not take a row from another node (see rows_to_take()).
+  // `away` holds the nodes that will take no more blocks in this pass.
   std::optional<uint32_t> take(UnassignedBlocks& left, NodeId node, std::optional<uint32_t> last,
                                const NumberSet& away);
-  // The same for a stripe, whose columns other workers may be using. It has about `blocks` blocks,
-  // within limits on its number of columns. The result lists them column by column.
+  // Like take(), but takes a stripe, even if other workers are using its columns. The stripe has
+  // about `blocks` blocks, but its number of columns is first capped at 1/16 of all columns and
+  // then raised to at least 3, as far as blocks are left. The result lists the blocks column by
+  // column.
   std::vector<uint32_t> take_stripe(UnassignedBlocks& left, NodeId node, uint32_t blocks,
                                     const NumberSet& away);
 
-  // A worker of the node begins or ceases to use the groups of the block.
+  // A worker of the node begins or ceases to use the groups of the block. A group that no worker
+  // uses is *free*.
   void use(uint32_t block, NodeId node);
   void end_use(uint32_t block);
 
@@ -145,10 +148,11 @@ class Grid {
   // Looks for a block whose groups are both free.
   std::optional<Cell> choose_free(const UnassignedBlocks& left, NodeId node, const NumberSet& near,
                                   std::optional<uint32_t> last) const;
-  // The rows that a node may take from other nodes: from those in `away`, and from those that have
-  // much left and whose speed (see taken_by_node_) is below `slower_than`. `own` is the speed of
-  // the taking node. A row is worth taking only if it has enough examples left, and that threshold
-  // is lower if its node is slower than the taking one.
+  // The rows that a node may take from other nodes: all rows of the nodes in `away`, and rows of
+  // nodes that have more than 1/16 of an average node's examples per pass left and whose speed (see
+  // taken_by_node_) is below `slower_than`. In the second case a row must have at least
+  // min_examples_to_move_ examples left. If its node is k times slower than the taking node, whose
+  // speed is `own`, that minimum is divided by k (by 16 if `own` is 0).
   NumberSet rows_to_take(const UnassignedBlocks& left, const NumberSet& away, double own,
                          double slower_than) const;
   // Looks for a block although one or both of its groups are in use. Here `near` holds the rows

@@ -2,26 +2,28 @@
 // nodes does not need n² of them. The job's current nodes are its *members*, and their ordered list
 // is the *membership*.
 //
-// In a small job every node sends heartbeats to every other. In a large one that is done only while
-// something is wrong. The job is then *on alert*, and otherwise *calm*:
+// In a small job every node sends heartbeats to every other. In a large one (see is_large()), the
+// nodes do so only while something is wrong. The job is then *on alert*, and otherwise *calm*:
 //
 //  - The leader, the node that coordinates the job, always exchanges heartbeats with all members.
-//    So it notices any node that stops, and all notice if it stops itself.
-//  - In a calm job each other node *probes* a few members with each heartbeat, in turn: it asks
+//    So it notices any node that stops, and all members notice if the leader stops.
+//  - In a calm job each other node *probes* up to two members with each heartbeat, in turn: it asks
 //    them for an answer. So every open link is tested in both directions from time to time.
 //  - An unanswered probe does not count as a failure, as it may wait behind data on a slow link.
-//    The node only reports the link to the leader as overdue.
+//    After at least three heartbeat periods, the node only reports the link to the leader as
+//    *overdue*.
 //  - If any link is overdue or has failed, the leader's heartbeats put the job on alert. A node
-//    that misses the leader's heartbeats goes on alert by itself.
+//    whose link to the leader is overdue or has failed goes on alert by itself.
 //  - In a large job, two nodes other than the leader connect only when they need to. A link is *in
 //    doubt* while a node reports it as overdue, failed, or still being opened. If some link is in
 //    doubt at two of the leader's heartbeats in a row, the nodes also open the links that they have
 //    not needed yet (peer_connections.h).
 //
 // A node therefore judges a link as failed only while all nodes send heartbeats on all links, and
-// nodes are removed (roll_call.h) on the same evidence as in a small job. What differs is the delay
-// until a silent link between two healthy nodes is noticed: up to the time in which every link is
-// probed once, which is a second for each 16 members.
+// the decision to remove a node (roll_call.h) uses the same reports of failed links as in a small
+// job. What differs is the delay until a silent link between two healthy nodes is noticed: up to
+// the time in which every link is probed once, which at the default heartbeat period is one second
+// per 16 members.
 #pragma once
 
 #include <algorithm>
@@ -38,16 +40,17 @@ class HeartbeatPlan {
   // `options` must outlive this.
   explicit HeartbeatPlan(const ClusterOptions& options) : options_(options) {}
 
-  // Whether a job with this membership is ever calm. Membership::participants() counts the members
-  // and the nodes that are in the process of leaving the job. A job that is not configured to
-  // survive failures of nodes is always on alert.
+  // Whether a job with this membership is large, and so can be calm. Membership::participants()
+  // counts the members and the nodes that are in the process of leaving the job. A job that is not
+  // configured to survive failures of nodes is always on alert.
   bool is_large(const Membership& membership) const {
     return options_.survives_failures &&
            membership.participants() > options_.max_nodes_always_alert;
   }
 
-  // On the leader: some link is overdue or has failed. The alert outlasts that, because a node that
-  // has just begun to expect heartbeats on a link needs some heartbeat periods to find it overdue.
+  // On the leader: some link is overdue or has failed. The alert continues after the last such
+  // call, because a node that has just begun to expect heartbeats on a link needs at least three
+  // heartbeat periods to find the link overdue.
   void note_trouble(Instant now) {
     alert_until_ = now + Duration{kHeartbeatsOfAlert * options_.heartbeat.ns};
   }

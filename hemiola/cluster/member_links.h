@@ -3,9 +3,9 @@
 //
 // A link can fail in one direction only, and the end that still receives messages (that *hears* the
 // other) cannot notice that by itself. So every heartbeat carries the sender's LinkReport, which
-// lists its bad links, and this class combines the node's own observations with what each peer last
-// said. It only keeps this information; roll_call.h uses it to decide which nodes are removed from
-// the job.
+// lists the links with which it has a problem, and this class combines the node's own observations
+// with what each peer last said. It only keeps this information; roll_call.h uses it to decide
+// which nodes are removed from the job.
 #pragma once
 
 #include <map>
@@ -21,8 +21,8 @@
 namespace hemiola {
 
 // How the report rates the link to `peer`. A LinkState has a Reception for each direction, which
-// ranges from good through overdue (some heartbeats are missing) to failed. Links that it does not
-// list are good.
+// ranges from good through overdue (nothing has come for three heartbeat periods) to failed. Links
+// that the report does not list are good.
 LinkState state_in(const LinkReport& report, NodeId peer);
 
 // Whether the link between two members is opened only when it is needed. In a large job, which by
@@ -38,7 +38,7 @@ class MemberLinks {
     not_opened,  // the link is being opened on demand; the member may well be running
     // The link was to be opened when the membership changed, but no connection has been made yet.
     never_connected,
-    silent,   // the member has sent nothing for too long
+    silent,   // the FailureDetector has judged the member's silence to be a failure
     broken,   // the connection timed out or failed at this end
     closed,   // by the other end: its process has ended, unless a firewall closed it
     replaced  // another process answers in its place, so it has certainly ended
@@ -65,12 +65,13 @@ class MemberLinks {
   // Call this when this node begins to connect to a member in unopened().
   void begin_opening(NodeId member, Instant now);
   void forget(NodeId member);  // drops its Loss, its report and its entry in unopened()
-  // Call this when the members begin to train. From then on, this membership determines which node
-  // holds each row of the model, and which holds the row's backup (a second copy).
+  // Call this when the members begin to train, and when they resume after a change of membership.
+  // From then on, this membership determines which node holds each row of the model, and which
+  // holds the row's backup (a second copy).
   void begin_work(const Membership& membership) { recent_rings_ = {membership.members}; }
-  // The lists of members of all memberships since training last began. Each list is treated as a
-  // ring, in which a node's rows may have their backups on the next node; see
-  // Connectivity::recent_rings in survivors.h.
+  // The lists of members of all memberships since the last begin_work(). Each list is treated as a
+  // ring, in which backups go to the next node. A row and its backup may still be on nodes that are
+  // neighbours in any of these rings; see Connectivity::recent_rings in survivors.h.
   const std::vector<std::vector<Member>>& recent_rings() const { return recent_rings_; }
 
   // Notes that this node does not hear the member, unless stronger evidence is known already.
@@ -93,7 +94,7 @@ class MemberLinks {
   }
   // The member with the lowest id among those that this node does not hear.
   std::optional<NodeId> first_lost() const;
-  // True if this node has lost no member, and no peer reports a bad link. Heartbeats that are
+  // True if this node has lost no member, and all peers' reports are empty. Heartbeats that are
   // merely overdue at this node do not count.
   bool all_good() const { return losses_.empty() && reports_.empty(); }
   // True if this node or any peer reports a link as overdue, failed, or being opened. `own` is the

@@ -1,6 +1,6 @@
 // Collects the changes that the next membership (the list of the job's nodes) should make, and
 // proposes that membership. A proposal takes effect only if the membership store, the service that
-// holds the current list, accepts it, which it does by compare-and-swap. In a job without such a
+// holds the current list, accepts it in a compare-and-swap operation. In a job without such a
 // service, the proposal is sent directly to the nodes.
 //
 // Nodes ask to join, ask to leave, or are removed after a failure. At most one proposal is pending
@@ -27,7 +27,7 @@ class MembershipPlanner {
   // connect to each other, or train.
   enum class Stage : uint8_t { gathering, connecting, running };
 
-  // Both arguments must outlive this. `membership` is always the coordinator's current one.
+  // Both arguments must outlive the planner. `membership` is always the coordinator's current one.
   MembershipPlanner(const ClusterOptions& options, const Membership& membership)
       : options_(options), membership_(membership) {}
 
@@ -45,8 +45,8 @@ class MembershipPlanner {
   // While `held` is true, nothing is proposed. After a failure, the coordinator keeps it true until
   // it has been decided which nodes to remove.
   void set_held(bool held) { held_ = held; }
-  // Forgets a proposal that has been pending for so long that the membership store may have missed
-  // it. Returns true if there was one.
+  // Forgets a proposal that has been pending for a second, because the membership store may have
+  // missed it. Returns true if there was one.
   bool expire_proposal(Instant now);
 
   // The nodes that have asked to join, and are not members yet, each with its request.
@@ -78,8 +78,8 @@ class MembershipPlanner {
   bool ignores(NodeId node) const { return removed_.contains(node) || interrupted_.contains(node); }
 
   // Records that the node wants to leave. With `may_wait`, its departure is postponed while it
-  // would leave the job with fewer than the minimum number of nodes. Returns true for the node's
-  // first request.
+  // would leave the job with fewer than ClusterOptions::min_nodes nodes. Returns true for the
+  // node's first request.
   bool request_leave(NodeId node, bool may_wait, Instant now);
   struct Departure {
     std::vector<NodeId> leaving;
@@ -87,7 +87,7 @@ class MembershipPlanner {
     Instant first_request;  // when the oldest pending request to leave was made
   };
   // The nodes that have asked to leave and need not wait any longer, if there are any. Requests are
-  // collected for a short time, so that nodes leave together. They leave only after approve().
+  // collected for 200 ms, so that nodes leave together. They leave only after approve().
   std::optional<Departure> next_departure(Instant now, Outbox& out);
   void approve(const Departure& departure) {
     approved_to_leave_.insert(departure.leaving.begin(), departure.leaving.end());

@@ -30,8 +30,9 @@
 
 namespace hemiola {
 
-// Identifies the data that a node has loaded. `digest` is a hash of the data and of what the
-// training program has declared, such as its model. It is 0 if these are not known.
+// Identifies the data that a node has loaded. `digest` is a hash of the data and of the training
+// program's description of its model, such as the shapes of its parameters. It is 0 if these are
+// not known.
 struct DataFingerprint {
   uint64_t digest = 0;
   uint64_t examples = 0;  // training examples in one epoch
@@ -48,7 +49,7 @@ struct DataFingerprint {
 struct Join {
   uint16_t version = kWireVersion;
   NodeId rank;           // the sender's number
-  uint32_t nodes = 0;    // how many nodes the job has
+  uint32_t nodes = 0;    // how many nodes the job starts with, in the sender's settings
   uint32_t workers = 0;  // how many workers the sender has
   uint64_t instance = 0;
   // Nodes work together only if their `job_hash` and `job_summary` match. The summary lists
@@ -57,7 +58,7 @@ struct Join {
   uint64_t job_hash = 0;
   std::string address;  // where other nodes can connect to the sender
   std::string job_summary;
-  // The sender is still loading its data, and will ask again afterwards.
+  // The sender is still loading its data, and will send another Join afterwards.
   bool is_loading_data = false;
   DataFingerprint data;
 
@@ -93,8 +94,8 @@ enum class Reception : uint16_t {
   good,
   opening,     // the link is opened on demand (peer_connections.h), and is not open yet
   connecting,  // the first connection between the two is still being made
-  overdue,     // some heartbeats are missing
-  failed       // the connection broke, could not be made, or has been silent for too long
+  overdue,     // the other node has been silent for at least three heartbeat periods
+  failed       // the connection broke or could not be made, or its silence has timed out
 };
 
 // What a node knows about its link to another member.
@@ -120,7 +121,7 @@ struct Heartbeat {
   std::string reduce_waits_for;
   std::string finish_waits_for;
   uint64_t instance = 0;
-  bool shutting_down = false;    // the job is shutting down, so no more blocks are assigned
+  bool shutting_down = false;    // the job is stopping early, so no more blocks are assigned
   bool is_loading_data = false;  // the sender is still loading its data
   // How long a worker of the sender has been blocked so far in total, for example waiting for
   // other workers. It is the mean over the sender's workers.
@@ -128,19 +129,20 @@ struct Heartbeat {
   LinkReport links;
   bool roll_call = false;  // asks the receiver for a heartbeat at once (roll_call.h)
   uint64_t answers = 0;    // the number of the heartbeat that asked for this one; 0: none did
-  // From the leader of a large job: all links must carry heartbeats, because some link is overdue
-  // or has failed, or the job is starting or is changing its membership. Otherwise only some do
-  // (heartbeat_plan.h).
+  // From the leader of a job with more than 8 nodes (by default): all links must carry heartbeats,
+  // because some link is overdue or has failed, or the job is starting or is changing its
+  // membership. Otherwise only some do (heartbeat_plan.h).
   bool alert = false;
   bool opens_all_links = false;  // from the leader: open the links that are not open yet
-  // The round of Reduce calls in which all workers of the sender are waiting, if there is one.
+  // If all workers of the sender are waiting for the result of the same round of Reduce calls, this
+  // is that round.
   std::optional<uint32_t> awaited_sum;
 
   Bytes encode() const;
   static std::optional<Heartbeat> decode(const Bytes& body);
 };
 
-// node → leader: a failure that may end the job.
+// node → leader: reports that a worker, a node or a link has failed, which may end the job.
 struct Failed {
   enum class What : uint8_t {
     worker,           // subject: the failed worker, or kNoWorker for the node as a whole
@@ -170,9 +172,10 @@ struct Finished {
   static std::optional<Finished> decode(const Bytes& body);
 };
 
-// leader → node: the job is over; or, if instance is not 0, that instance may not join.
+// leader → node: the job is over. If `instance` is not 0, the message instead refuses the Join of
+// that process.
 struct End {
-  bool ok = false;
+  bool ok = false;  // the job has ended without an error
   uint64_t instance = 0;
   std::string reason;
   bool early = false;                      // the job is unfinished, but can be resumed
@@ -192,10 +195,11 @@ struct BlocksDone {
   static std::optional<BlocksDone> decode(const Bytes& body);
 };
 
-// node → leader: the node has been asked to leave, or to end the whole job.
+// node → leader: a signal such as SIGTERM, or the process that started the node, has asked it to
+// leave the job or to end the whole job.
 struct AskLeave {
   bool whole_job = false;
-  bool may_wait = false;  // the node stays while the job would have too few nodes without it
+  bool may_wait = false;  // the node stays if fewer than ClusterOptions::min_nodes would be left
 
   Bytes encode() const;
   static std::optional<AskLeave> decode(const Bytes& body);
@@ -221,7 +225,7 @@ struct GiveBlock {
   WorkerId worker;
   uint32_t pass = 0;
   std::vector<uint32_t> blocks;
-  // No block is given although some are left, because the job is shutting down, or is pausing, for
+  // No block is given although some are left, because the job is stopping early, or is pausing, for
   // example to write a checkpoint.
   bool blocks_withheld = false;
 
@@ -244,8 +248,8 @@ struct ReducePart {
   std::vector<RestartPoint> restart_points;  // only from worker 0, and only if `closes` is set
   uint32_t workers = 1;                      // how many have contributed to `values`
   // How many BlocksDone messages the nodes of these workers have sent since their previous
-  // ReducePart. Those messages go directly to the leader, which waits for them because this one may
-  // overtake them.
+  // ReducePart. Those messages go directly to the leader, which waits for them because this
+  // ReducePart may overtake them.
   uint32_t block_reports = 0;
   bool resent = false;  // a link has broken, so the receiver may have this part already
 
@@ -260,7 +264,7 @@ struct ReduceSum {
   // totals.blocks holds the summed results of the blocks of that pass, such as their losses.
   // totals.reduced holds the sum of the workers' values, even if no pass has ended.
   PassTotals totals;
-  bool shutting_down = false;  // the job is shutting down, so no further pass may begin
+  bool shutting_down = false;  // the job is stopping early, so no further pass may begin
 
   Bytes encode() const;
   static std::optional<ReduceSum> decode(const Bytes& body);

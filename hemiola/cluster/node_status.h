@@ -1,4 +1,4 @@
-// The status that nodes share in their heartbeats: which of them are still loading their data, and
+// The status that nodes share in their heartbeats: which nodes are still loading their data, and
 // how long their workers have waited for others. The heartbeats of the leader, which coordinates
 // the job, add the *leader status*: how long the job has run, what the workers are waiting for (as
 // text for the user), and whether the job is shutting down.
@@ -51,8 +51,10 @@ class NodeStatus {
   //   links            the state of this node's connections
   //   roll_call        asks the receiver to reply at once with a heartbeat of its own
   //   answers          in such a reply, the number of the heartbeat that asked for it
-  //   alert            the leader wants heartbeats on all connections, not only on some
-  //   opens_all_links  the leader tells the nodes to open the connections that they lack
+  //   alert            the leader wants heartbeats on all connections (in a large job, nodes
+  //                    otherwise send them only to the leader and to a few others in turn)
+  //   opens_all_links  the leader tells every node to connect to all others (in a large job, nodes
+  //                    otherwise connect only when they need to)
   Heartbeat next_heartbeat(bool with_leader_status) {
     Heartbeat heartbeat = with_leader_status ? leader_status_ : Heartbeat{};
     heartbeat.links.clear();

@@ -2,19 +2,19 @@
 // is the connection between two nodes of the job. MemberLinks (member_links.h) tracks the links
 // that this node has not needed yet.
 //
-// In a small job all nodes connect to each other before training begins. In a large one, which by
-// default has more than eight nodes (heartbeat_plan.h), they connect only to the *leader*, the node
+// In a small job all nodes connect to each other before training begins. In a large one (by
+// default, above eight nodes; see heartbeat_plan.h), they connect only to the *leader*, the node
 // that coordinates the job. The other links are *unopened* until they are needed. Either end opens
-// such a link when it has a first message for the other (core/unopened_links.h), and all of them
-// are opened when heartbeats are overdue on some link or the leader has failed. The state of all
-// links is thus available for deciding which unreachable nodes to remove from the job
-// (roll_call.h).
+// such a link when it has a first message for the other (core/unopened_links.h). All links are
+// opened when three or more heartbeats in a row are missing on some link, or the leader has failed.
+// The state of all links is thus available for deciding which unreachable nodes to remove from the
+// job (roll_call.h).
 //
-// An attempt that fails is repeated after a pause, which doubles each time. This class only tracks
-// the attempts and asks the network layer, real or simulated, to *dial*, which means to open a
-// connection. Its caller, the state machine that manages the job's set of nodes, decides when to
-// give up. Methods put their effects (requests to dial, timers and log messages) into the Outbox
-// `out`.
+// An attempt that fails is repeated after a pause, which doubles each time, up to 500 ms. This
+// class only tracks the attempts and asks the network layer, real or simulated, to *dial*, which
+// means to open a connection. Its caller, the state machine that manages the job's set of nodes,
+// decides when to give up. Methods put their effects (requests to dial, timers and log messages)
+// into the Outbox `out`.
 #pragma once
 
 #include <map>
@@ -42,8 +42,8 @@ class PeerConnections {
   // True if an attempt is under way. The network layer reports a broken or failed connection with a
   // PeerLost event. During an attempt, such an event means that the attempt has failed.
   bool awaits_result(NodeId peer) const;
-  // True while an unopened link is being opened. Its peer is dialled with `has_listened`; see
-  // dial().
+  // True while an unopened link is being opened. The caller passes `has_listened` to dial() for
+  // such links.
   bool is_opening_on_demand(NodeId peer) const {
     return is_dialling(peer) && dials_.at(peer).has_listened;
   }
@@ -67,7 +67,8 @@ class PeerConnections {
   // Repeats the attempts whose pause is over.
   void retry_due(Instant now, Outbox& out);
   // Returns a failure if the current attempt has outlasted ClusterOptions::join_timeout. Otherwise
-  // logs a long wait from time to time. REQUIRES: is_dialling(peer).
+  // logs a warning, by default after 3 s of waiting and then every 10 s.
+  // REQUIRES: is_dialling(peer).
   std::optional<PeerLost> check_timeout(NodeId peer, Instant now, Outbox& out);
 
  private:

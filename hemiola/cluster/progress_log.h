@@ -2,8 +2,8 @@
 //
 // When a node fails or joins, the job must continue where it was: no block (part) of the training
 // data may be skipped, and none that is finished should be trained again. Work is organised in
-// passes, which run one after another, and each pass covers each of its blocks once. Any other call
-// that all workers make together, such as a barrier, is a pass without blocks. A pass is *closed*
+// passes, which run one after another, and each pass covers each of its blocks once. A collective
+// operation of all workers, such as a barrier, counts as a pass without blocks. A pass is *closed*
 // when all its blocks are finished and their results are summed. The log holds the results of the
 // closed passes and the finished blocks of the current one. Every node keeps a copy, so that
 // whichever node is the next *leader*, which coordinates the job, can merge the copies and resume
@@ -36,8 +36,8 @@ struct BlockDone {
 
 // The state from which a replacement process continues a loop of the user's program.
 struct RestartPoint {
-  // Numbers from this one up identify inner loops, which run inside another loop. An inner loop's
-  // restart point is dropped when the outer loop records a later one.
+  // Values of `loop` from this one up identify inner loops, which run inside another loop. An inner
+  // loop's restart point is dropped when the outer loop records a later one.
   static constexpr uint32_t kFirstInnerLoop = 3u << 30;
 
   uint32_t loop = 0;  // the number that identifies the loop
@@ -54,7 +54,7 @@ struct RestartPoint {
 // The results of a pass.
 struct PassTotals {
   std::vector<double> blocks;   // the values of its blocks, summed in order of block number
-  std::vector<double> reduced;  // the sums of the values that all workers contribute at its end
+  std::vector<double> reduced;  // the result of the workers' all-reduce (sum) that ends the pass
   double ended = 0;             // when the pass ended, in seconds since the job began
   // The restart points recorded since the previous pass. Empty in the totals that a ProgressLog
   // stores.
@@ -64,8 +64,8 @@ struct PassTotals {
 class ProgressLog {
  public:
   ProgressLog() = default;
-  // Restores a log from a checkpoint. It has no finished blocks yet, and its history() of changes
-  // in the set of nodes is empty.
+  // Restores a log from a checkpoint. The current pass has no finished blocks yet, and the
+  // history() of changes in the set of nodes is empty.
   ProgressLog(uint32_t pass, double last_pass_ended, std::map<uint32_t, PassTotals> totals,
               const std::vector<RestartPoint>& restart_points);
 
@@ -83,10 +83,11 @@ class ProgressLog {
   // The counts of failures and of other changes in the set of nodes.
   History& history() { return history_; }
   const History& history() const { return history_; }
-  // In seconds since the job began. It stays known when the totals of that pass are forgotten.
+  // When the last closed pass ended, in seconds since the job began. This time is kept even if the
+  // totals of that pass are forgotten.
   double last_pass_ended() const { return last_pass_ended_; }
-  // A lower bound on how long the job has run. It is the later of the end of its last pass and the
-  // time of the checkpoint from which it resumed (History::resumed_at).
+  // A lower bound on how long the job has run. It is the larger of last_pass_ended() and the job's
+  // running time at the checkpoint from which it resumed (History::resumed_at).
   Duration elapsed() const { return std::max(history_.resumed_at, seconds(last_pass_ended_)); }
 
   // Records a finished block, unless `pass` is not the current one or the block is known already.
@@ -95,8 +96,8 @@ class ProgressLog {
   // old.records in front of its own. For the passes in [old.pass, point.pass), the log then forgets
   // the totals and the restart points of inner loops.
   void add(const RestartPoint& point);
-  // Adds what another node knows. The log at the later pass wins; if both are at the same pass, the
-  // result has the finished blocks of both.
+  // Adds what another node knows. If the logs are at different passes, the one that is further
+  // ahead is kept; if both are at the same pass, the result has the finished blocks of both.
   void merge(const ProgressLog& other);
   // Closes the current pass on the leader, with arguments as in PassTotals, and returns the totals
   // that the other nodes need.

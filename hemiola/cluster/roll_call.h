@@ -16,24 +16,25 @@
 //  - The caller decides at once only if nobody, itself included, hears from the nodes to be
 //    removed. If some members cannot tell yet, because they are still opening their link to such a
 //    node (large jobs open links on demand), a member besides the caller must also have lost
-//    contact with it. If these conditions do not hold, the caller waits until no link has failed or
-//    recovered for the time ClusterOptions::link_recovery_timeout.
+//    contact with that node. If these conditions do not hold, the caller waits until no link has
+//    failed or recovered for the time ClusterOptions::link_recovery_timeout.
 //  - Each node's share of the model is backed up on the next node in the membership, so removing
 //    two *neighbours* in that list loses parameters. The caller therefore also waits for that time
-//    before it removes a node whose former neighbour has left the membership since the nodes last
-//    trained. Other members may still reach the node to be removed, although their answers do not
-//    show it if they were sent under the previous membership.
-//  - It does not choose between the two ends of a failed link while other links are still being
-//    opened (peer_connections.h), because those may fail too and show which end is at fault.
+//    before it removes a node whose neighbour has left the membership since the nodes last trained,
+//    because the node may now hold the only copy of some parameters. The wait gives other members
+//    time to report that they still reach it.
+//  - The caller does not choose between the two ends of a failed link while other links are still
+//    being opened (peer_connections.h), because those may fail too and show which end is at fault.
 //  - Before it removes both a node and the holder of its backups, it gives them 10 seconds to
-//    return. It waits equally long if two remaining nodes have not answered and removing either
-//    would lose parameters, because the link between them may have failed too.
+//    return. It waits equally long if its choice keeps two nodes that only other members can reach,
+//    and removing either would lose parameters. It cannot see whether the link between these two
+//    has failed too.
 //  - One side of a network partition may continue only with a quorum: at least half of the members
 //    that may be running. Members that closed or refused their connections count as not running,
 //    but a firewall can cause the same symptoms. A side that has a quorum only because it leaves
-//    out such members therefore waits 3 seconds, so that the true majority can be the first to
-//    propose its membership to the membership store, an external service that accepts only the
-//    first of several competing proposals.
+//    out such members therefore waits 3 seconds, so that those members, if they are running after
+//    all, can be the first to propose a membership to the membership store, an external service
+//    that accepts only the first of several competing proposals.
 //  - A caller that has just joined and does not have the model yet waits 3 seconds too, so that a
 //    node that has the model can propose first. Otherwise it might remove the model's only holder.
 //
@@ -59,13 +60,13 @@ class RollCall {
 
   // Starts the roll call, or starts it again and discards the earlier answers. Only answers to the
   // heartbeat with this number, or to later ones, count. `recovered`: a link that had failed works
-  // again, so others may follow in a moment.
+  // again, so other failed links may soon recover too.
   void begin_round(uint64_t heartbeat, bool recovered, Instant now);
   void take_answer(NodeId from, uint64_t heartbeat);
 
   // Returns which members to remove, or nullopt if it is too early to decide. The remaining members
   // may lack a quorum. `own` is the current LinkReport of this node, the caller. `has_state`: the
-  // caller has the model and the record of finished work, or training has not begun.
+  // caller has the model and knows how far the job has trained, or training has not begun.
   std::optional<Survivors> decide(const LinkReport& own, bool has_state, Instant now);
 
  private:
@@ -87,7 +88,8 @@ class RollCall {
   std::optional<std::pair<Connectivity, Survivors>> last_choice_;
 };
 
-// True if the node's own links leave it with fewer than half of the members that may be running.
+// True if this node and the members to which its links have not failed are fewer than half of the
+// members that may be running.
 bool is_in_minority(const Membership& membership, const MemberLinks& links, const LinkReport& own);
 
 }  // namespace hemiola

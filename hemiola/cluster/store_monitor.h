@@ -29,10 +29,10 @@ class StoreMonitor {
   void on_membership_present();
   void on_membership_absent(Instant now);
   bool has_seen_membership() const { return has_seen_membership_; }
-  // Running nodes write a lost membership back to the store. This is true if the membership has
-  // been absent for longer than that should take.
+  // Running nodes write a lost membership back to the store. This returns true if none has done so
+  // although the membership has been absent for 3 seconds.
   bool is_membership_gone(Instant now) const;
-  // Forgets since when the membership has been absent.
+  // Resets the timer that measures how long the membership has been absent.
   void clear_absence() { absent_since_.reset(); }
 
   bool belongs_to_other_run() const { return belongs_to_other_run_; }
@@ -42,7 +42,7 @@ class StoreMonitor {
   // membership again. `last` is the latest generation that the node knows. The result is a multiple
   // of 1000 and exceeds `last` by more than 500, in order to skip generations that the store may
   // have held without the node noticing. No other node chooses the same result, because the
-  // multiples are divided among the `max_nodes` nodes that the job may have.
+  // multiples are assigned round-robin to the `max_nodes` nodes that the job may have.
   Generation next_restore_generation(NodeId self, uint32_t max_nodes, Generation last);
 
  private:

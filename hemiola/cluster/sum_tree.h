@@ -4,18 +4,19 @@
 // If every worker sent its contribution to the *leader*, the node that coordinates the job, the
 // leader would handle two messages for each worker. Instead each node adds up the contributions
 // (*parts*) of its own workers and of up to kFanOut children, and sends one part to its parent. The
-// leader is the root. It completes the sum (work_coordinator.h), which then travels back down.
+// leader is the root. It adds up the parts that reach it (work_coordinator.h), and the sum then
+// travels back down.
 //
 // A subtree consists of nodes that are consecutive in the *membership* (the ordered list of the
 // job's nodes, or *members*), the first of which is its root. With 256 nodes, the leader's children
-// are the members 1, 32, 64, ..., and no node is more than three links away. With up to kFanOut + 1
-// nodes, all are children of the leader. The tree depends only on the number of nodes, and so does
-// the order of the additions.
+// are at positions 1, 32, 64, ..., and no node is more than three links away. If there are at most
+// kFanOut other nodes, all are children of the leader. The tree depends only on the number of
+// nodes, and so does the order of the additions.
 //
 // Messages are lost when a link (the connection between two nodes) breaks. A broken link of the
-// leader leads to a new membership, under which the sum begins again. When any other link is
-// restored, the child resends the parts for which it has not received the sum yet, and the parent
-// resends the latest sum.
+// leader leads to a new membership, under which the workers contribute again. When any other link
+// is restored, the child resends the parts for which it has not received the sum yet, and the
+// parent resends the latest sum.
 #pragma once
 
 #include <cstdint>
@@ -40,8 +41,8 @@ struct TreePosition {
   uint32_t subtree_end = 0;  // the first rank after the node's subtree
 };
 
-// What one node does in the tree. An object serves for one membership. Its methods put the messages
-// to send into `out`.
+// What one node does in the tree. Each new membership needs a new object. Its methods put the
+// messages to send into `out`.
 class SumTree {
  public:
   // A node that is not a member is outside of the tree.

@@ -31,18 +31,18 @@ struct Verdict {
 };
 
 // The node `from` reports the failure in the message `failed`, and the node `judge` decides. If a
-// link broke, or a node was silent for too long or sent an invalid message, the reason names `from`
-// as the observer, unless `from` equals `judge`.
+// link broke, or a node was silent beyond its timeout or sent an invalid message, the reason names
+// `from` as the observer, unless `from` equals `judge`.
 Verdict judge_failure(const Failed& failed, NodeId from, NodeId judge);
 
 // True if a link broke or a node was silent or unreachable, so that the job may succeed when
 // restarted. False if a worker or a node reported an error of its own, or a message was invalid.
 bool is_retryable(const Failed& failed);
 
-// Describes how the training data of `node` differ from those of `self`, given their fingerprints
-// (hashes and sizes) `there` and `here`. It also reports nodes that have the same data but have
-// chosen different methods of synchronising the model. The result is empty if no difference is
-// known.
+// Describes how the training data of `node` differ from those of the node `self`, given their
+// fingerprints (hashes and sizes) `there` and `here`. It also reports nodes that have the same data
+// but have chosen different methods of synchronising the model. The result is empty if there is no
+// difference, or if either hash is unknown (0).
 std::string judge_data(NodeId node, const DataFingerprint& there, NodeId self,
                        const DataFingerprint& here);
 

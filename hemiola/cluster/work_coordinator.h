@@ -1,7 +1,7 @@
 // What the leader, the node that coordinates the job, does to organise the training itself, as
 // opposed to managing the set of nodes. It assigns blocks (parts of the training data) to workers,
 // computes sums of numbers that all workers contribute (an all-reduce), ends each pass over the
-// data, notices when all workers have finished, and measures how long the job has run.
+// data, notices when all workers have finished training, and measures how long the job has run.
 //
 // Its state is rebuilt whenever the set of nodes changes. Each node then reports in a Ready message
 // that it can work again, and includes its *progress log*, a record of the finished blocks and
@@ -33,8 +33,7 @@ class WorkCoordinator {
       : options_(options), membership_(membership) {}
 
   const ProgressLog& log() const { return log_; }
-  // How many of the failed nodes' rows of the parameter matrices the current members have
-  // recovered.
+  // How many rows of parameters the current members have recovered after nodes failed.
   const RowsRecovered& rows_recovered() const { return rows_recovered_; }
 
   // How long the job has run.
@@ -61,7 +60,7 @@ class WorkCoordinator {
   [[nodiscard]] std::string on_want_block(const WantBlock& want, Outbox& out);
   [[nodiscard]] std::string on_reduce_part(ReducePart part, Instant now, Outbox& out);
 
-  // Whether all workers that `part` claims to come from exist.
+  // Whether all workers whose numbers `part` names exist.
   bool covers(const ReducePart& part) const { return reducer_.covers(part); }
   // Notes the sum for which all workers of the node are waiting, if any, according to its latest
   // heartbeat. Sums are numbered consecutively, and `round` is that number.
@@ -73,14 +72,14 @@ class WorkCoordinator {
 
   // Interrupts the current pass, for example for a checkpoint, by refusing requests for blocks. A
   // worker that gets no block contributes to the sum that normally ends a pass. The pause lasts
-  // until that sum is complete. If a worker was refused while blocks were left, that sum does not
-  // end the pass.
+  // until that sum is complete. If a worker was refused while blocks were left, the pass continues
+  // after that sum.
   void pause() { paused_ = true; }
   // Assigns no more blocks, under this membership or a later one, so that the workers finish.
   void stop(Outbox& out);
 
-  // Adds texts to the leader's heartbeat that name the nodes or workers for which the others have
-  // been waiting.
+  // Adds texts to the leader's heartbeat that name the nodes or workers that hold up a plan, a sum
+  // or the end of the job.
   void describe_waits(Heartbeat& heartbeat, Instant now) const;
 
  private:
@@ -89,7 +88,8 @@ class WorkCoordinator {
   void refuse_block(const WantBlock& want, Outbox& out);
   // Sends out the result of a complete sum, unless reports of finished blocks are still missing.
   void announce_sum_if_due(Instant now, Outbox& out);
-  // The workers that seem not to have contributed to this sum yet.
+  // The workers whose contributions to this sum have not arrived. Those whose node is already
+  // waiting for the result (note_awaited_sum()) are left out, unless that would leave none.
   std::vector<WorkerId> late_workers(const Reducer::Waiting& sum) const;
 
   const ClusterOptions& options_;
@@ -121,9 +121,9 @@ class WorkCoordinator {
   // workers until it is replaced by one for the current membership.
   Reducer reducer_{0};
   std::optional<ReducePart> complete_sum_;  // while it waits for reports of finished blocks
-  // Each contribution to a sum says how many BlocksDone messages (reports of finished blocks) its
-  // nodes have sent since their previous contribution. This is the total of those counts, minus the
-  // messages that have arrived.
+  // Each contribution to a sum says how many BlocksDone messages (reports of finished blocks) the
+  // contributing nodes have sent since their previous contribution. This is the total of those
+  // counts, minus the messages that have arrived.
   int64_t block_reports_missing_ = 0;
   std::map<NodeId, std::optional<uint32_t>> awaited_sums_;
 

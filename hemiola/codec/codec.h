@@ -6,11 +6,12 @@
 //
 //   none       the floats as they are
 //   bf16       each value as a bfloat16
-//   quantise   each value rounded at random to a few bits, with one scale per *bucket*, a range
-//              of consecutive values
+//   quantise   each value rounded at random to 2, 4 or 8 bits, with one scale per *bucket*, a
+//              range of consecutive values
 //   topk       only the values of largest magnitude
 //   sign       one bit per value, times the mean magnitude of its bucket
-//   lowrank    two low-rank factors of each matrix in the vector (PowerSGD)
+//   lowrank    the vector is cut into matrices, and each is approximated by the product P Q^T of
+//              two low-rank factors (PowerSGD)
 //
 // For example, with 4 bits per value:
 //
@@ -41,10 +42,10 @@
 
 namespace hemiola {
 
-// What an encoder remembers from one message to the next: each sequence of messages needs its own,
-// and its vectors must all have the same length. It is saved in checkpoints.
+// What an encoder remembers from one message to the next. It is saved in checkpoints. Each sequence
+// of messages needs its own CodecMemory, and all vectors of a sequence must have the same length.
 struct CodecMemory {
-  std::vector<float> warm;  // lowrank: the last message's right factors, as a warm start
+  std::vector<float> warm;  // lowrank: the last message's factors Q, as a warm start
 };
 
 // Why a message was refused; empty when it was not.
@@ -95,7 +96,8 @@ class Codec {
 
   // The largest size in bytes of a message for a vector of n values.
   virtual size_t bytes_for(size_t n) const = 0;
-  // For vectors of n values, an upper bound on |error|^2 / |x|^2 (in expectation, if unbiased).
+  // For vectors of n values, an upper bound on |error|^2 / |x|^2. For an unbiased codec, it bounds
+  // the expected value.
   virtual double error_bound(size_t n) const = 0;
   // Whether the expected decoded vector differs from the input, so that error feedback (adding the
   // error of each message to the next vector) is needed.

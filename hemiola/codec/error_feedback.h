@@ -15,9 +15,9 @@
 namespace hemiola {
 
 // Invariant, up to rounding: the sum of all decoded vectors plus residual() equals the sum of all
-// inputs. Losing the residual would lose progress, so it is saved in checkpoints, and when the
-// job's set of nodes changes, the caller adds it to the model's parameters by means of
-// drain_residual().
+// inputs. The inputs are updates of the model, so losing the residual would lose progress. It is
+// therefore saved in checkpoints, and when the job's set of nodes changes, the caller adds it to
+// the model's parameters by means of drain_residual().
 class ErrorFeedback {
  public:
   // `codec` must outlive this. Works for unbiased codecs too, but does not help them.

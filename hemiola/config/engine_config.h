@@ -29,15 +29,16 @@ struct ConnectionOptions {
   std::string rendezvous;
   std::string secret_file;  // holds the secret by which the nodes authenticate each other
   // The membership (the current set of nodes) can be stored in etcd or in `membership_dir`, a
-  // folder on a shared file system. Without either, it is stored by node 0 or by the launcher, the
-  // process that has started the nodes.
+  // folder on a shared file system. Without either, it is stored by Hemiola's own launcher process
+  // if that has started the nodes and the job survives failures, and otherwise by node 0.
   net::EtcdAccess etcd;  // the addresses of the etcd servers, and the TLS files for them
   std::string membership_dir;
   net::TlsSettings tls;
 };
 
 struct EngineConfig {
-  using Named = NamedSetting;  // a setting's key, its value as text, and where it was written
+  // A setting's key, its value as text, and its source, such as "job.toml:12".
+  using Named = NamedSetting;
 
   std::string name = "job";
   uint64_t seed = 1;
@@ -65,14 +66,14 @@ struct EngineConfig {
     return found == values.end() ? "" : found->second;
   }
   // Whether the text of a setting in a checkpoint or saved model (`stored`) means the same as its
-  // text in this job (`now`). Numbers are compared as floats, and a stored "auto" matches any value
-  // unless the user has given the setting.
+  // text in this job (`now`). Numbers are compared as floats, and a stored "auto" (which leaves the
+  // choice to the program) matches any value unless the user has given the setting in this job.
   bool same_value(std::string_view key, const std::string& stored, const std::string& now) const;
   // The largest number of nodes at any time, including those that join later.
   uint32_t max_nodes() const { return std::max(cluster.nodes, cluster.max_nodes); }
   // Whether the job continues when it loses nodes.
   bool survives() const { return cluster.survives_failures && max_nodes() > 1; }
-  // Whether the membership is stored in etcd or in a shared folder, and not by the launcher.
+  // Whether the membership is stored in etcd or in a shared folder.
   bool has_external_store() const {
     return survives() &&
            !(connections.etcd.endpoints.empty() && connections.membership_dir.empty());

@@ -28,15 +28,17 @@ struct ResumeFlags {
 };
 
 struct Flags {
-  // Which run this is. The supervisor, or node 0 if there is none, decides it for all nodes.
+  // The fields up to `resume` say which run this is. The supervisor, or node 0 if there is none,
+  // chooses the run for all nodes.
   std::string run_folder;  // the directory for its checkpoints and results; empty: it has none
-  // Whether the user has specified `run_folder`. If so, this node uses it even if other nodes have
-  // chosen a different one.
+  // Whether the user has specified `run_folder`. If so, this node uses it even if the run was
+  // chosen with a different folder.
   bool folder_is_explicit = false;
   // The run's random id, which is also stored in its folder so that nodes can recognise the folder.
   // It is empty if no folder has been created for the run, or if this node does not know it yet.
   std::string run_id;
-  // An error message if the run cannot begin. Nodes that join a running job ignore it.
+  // Why the run cannot begin, for example because there is no checkpoint to resume from; otherwise
+  // empty. The nodes fail with this message, unless they join a job that is already running.
   std::string refusal;
   ResumeFlags resume;
 

@@ -12,7 +12,7 @@
 namespace hemiola {
 
 // Parses assignments of the form key=value, such as "cluster.nodes=3". Throws Error if they are
-// invalid, and names "the test" as the place where they were written.
+// invalid. Its message names "the test" as their source.
 inline EngineSettings parsed(std::initializer_list<std::string> assignments) {
   std::vector<NamedSetting> written;
   for (const std::string& assignment : assignments) {

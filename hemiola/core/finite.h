@@ -2,7 +2,7 @@
 //
 // One such value in an update turns every row of parameters that it is added to into NaN, and
 // within a few steps the whole model on all nodes. Afterwards nobody can tell where it came from.
-// So each node checks its own values at the moment when they leave it, in a message or in a file.
+// So each node checks its own values at the moment when it puts them into a message or a file.
 // The node that finds one is then the node that computed it, and the other nodes' models stay
 // intact.
 //

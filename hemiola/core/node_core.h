@@ -3,10 +3,10 @@
 // such as sending messages; the state machines collect these in an Outbox. There are two drivers:
 // net/ uses real sockets, and sim/ is the simulator.
 //
-// Its second purpose is to hide changes of the membership (the set of nodes in the job) from the
+// NodeCore also hides changes of the membership (the set of nodes in the job) from the
 // state machines that hold the model. The code calls them the state machines of *shared state*.
-// There is one each for parameter tables, for averaged replicas and for synchronous steps that sum
-// the gradients of all nodes:
+// There is one each for parameter tables, for model copies that are trained separately and
+// averaged, and for synchronous steps that sum the gradients of all nodes:
 //
 // - They live for one generation, the time between two changes of the membership. Two *notices*
 //   (events that one state machine sends to the others of its node) mark the change. After
@@ -44,9 +44,9 @@ class EventObserver {
   virtual ~EventObserver() = default;
   virtual void before_event(const Event& event, Instant now) = 0;
   // `sends` has the messages to other nodes that the event has caused, and `completions` has the
-  // workers' requests (*calls*) that it has completed. The observer may add timing data to a
-  // message (Outbox::Send::trace), and note in a completed call which request, possibly another
-  // worker's, has led to its completion (Call::cause).
+  // requests (*calls*) of workers (training threads) that it has completed. The observer may add
+  // timing data to a message (Outbox::Send::trace), and note in a completed call which request,
+  // possibly another worker's, has led to its completion (Call::cause).
   virtual void after_event(std::span<Outbox::Send> sends, std::span<Call* const> completions) = 0;
 };
 
@@ -65,7 +65,7 @@ class NodeCore {
   // gets the notice.
   void on_renew(std::function<void(const Membership&)> renew) { renew_ = std::move(renew); }
 
-  // `observer` must outlive this.
+  // `observer` must outlive this object.
   void observe(EventObserver& observer) { observer_ = &observer; }
 
   // Announces that Prepared will come; call this before the first event. Until the thread that
@@ -73,8 +73,8 @@ class NodeCore {
   void await_prepared() { prepared_ = false; }
 
   // Handles the event and everything that follows from it within the node, namely notices and
-  // messages to itself. Afterwards `out` holds the effects for the outside. It still has the
-  // notices, because a driver acts on some of them.
+  // messages to itself. Afterwards `out` holds the effects that the driver must carry out. It still
+  // has the notices, because a driver acts on some of them.
   void on(Event event, Instant now, Outbox& out);
 
   Generation generation() const { return membership_.generation; }
@@ -88,8 +88,8 @@ class NodeCore {
   void notice(const Notice& notice, Instant now, Outbox& out);
   void deliver(Event& event, Instant now, Outbox& out);
   void arrived(MessageArrived& arrived, Instant now, Outbox& out);
-  // These pass an event to all state machines, or to one. The third translates between NodeIds and
-  // positions.
+  // These pass an event to all state machines, or to one. dispatch_to_shared_state() also
+  // translates between NodeIds and positions.
   void dispatch_to_all(Event& event, Instant now, Outbox& out);
   void dispatch(StateMachineId target, Event& event, Instant now, Outbox& out);
   void dispatch_to_shared_state(StateMachine& machine, Event& event, Instant now, Outbox& out);

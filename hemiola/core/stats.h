@@ -52,12 +52,13 @@ class StalenessHistogram {
 struct TableStats {
   uint64_t local_rows = 0;   // accesses to rows that this node owns or has leased (see below)
   uint64_t remote_rows = 0;  // accesses to rows of other nodes, cached or fetched
-  uint64_t missed_rows = 0;  // rows that were not on this node when a worker needed them
+  uint64_t missed_rows = 0;  // rows that a worker waited for because this node had no fresh copy
   // How often this node has obtained a lease on a row, which is the temporary right to update it
-  // without telling the owner. If whole groups of rows move to the node, each group counts once.
+  // without telling the owner. Under the synchronisation scheme `rotate`, which passes groups of
+  // rows from node to node, this counts the groups that have arrived.
   uint64_t moved_rows = 0;
-  uint64_t pulled_rows = 0;  // rows requested from other nodes
-  uint64_t pushed_rows = 0;  // changed rows whose change was passed on to their owner
+  uint64_t pulled_rows = 0;  // rows requested from other nodes; equal to missed_rows
+  uint64_t pushed_rows = 0;  // updates of rows that were passed on to the rows' owners
   // The bytes of the requests and updates that were sent. The owners' answers count only in the
   // job's total traffic.
   uint64_t bytes_out = 0;
@@ -86,8 +87,8 @@ struct WorkerStats {
 
 // Sums the workers' statistics with an all-reduce of vectors of doubles. Each worker packs its
 // statistics into such a vector, and the sum of these vectors unpacks to the statistics of the job.
-// The maximum staleness cannot be summed, so the vector has a separate element for that of each
-// worker. Counts are exact up to 2^53.
+// The maximum staleness cannot be summed, so the vector has a separate element for each worker's
+// maximum. Counts are exact up to 2^53.
 class StatsSum {
  public:
   StatsSum(size_t tables, size_t nodes, size_t workers)

@@ -3,17 +3,19 @@
 //
 // TCP loses the messages in flight when a connection breaks, but an update must be applied exactly
 // once. The sender therefore numbers its messages, keeps each until the peer has acknowledged it,
-// and resends the rest over a new connection. The receiver accepts only the next number.
+// and resends the rest over a new connection. The receiver accepts messages only in the order of
+// their numbers, without gaps.
 //
 // The messages between two nodes are numbered from 1 and wrap around after 32 bits. Each message
-// also acknowledges the other direction: "when I wrote this, I had your messages up to `acked`".
-// Hemiola's parameter server relies on that: when a node receives rows of parameters, `acked` tells
-// it which of its own updates they already include.
+// also acknowledges those sent in the other direction: "when I wrote this, I had your messages up
+// to `acked`". Hemiola's parameter server relies on that: when a node receives rows of parameters,
+// `acked` tells it which of its own updates they already include.
 //
-// A message's own number and `acked` form its StreamHead (core/message.h). A protocol's state
-// machine uses one of two interfaces, both of which append the messages to send to an Outbox, from
-// which the transport takes them (core/state_machine.h):
-// - With send() and accept(), the StreamHead is at the start of each body.
+// A message's own number and `acked` form its StreamHead (core/message.h). A protocol is written as
+// a state machine, which reacts to events and does no I/O itself. It uses one of two interfaces,
+// both of which append the messages to send to an Outbox, from which the transport takes them
+// (core/state_machine.h):
+// - With send() and accept(), the StreamHead is at the start of each message's body (payload).
 // - With admit() before the state machine handles an event (such as a message or a timer) and
 //   send_all() after it, the StreamHead travels beside the body, in the Envelope (a message with
 //   its header fields, such as the sender). One body can then go to many nodes, and the code

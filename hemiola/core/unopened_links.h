@@ -1,10 +1,10 @@
 // Keeps the messages for peers to which no link (network connection) has been opened yet.
 //
-// A large job does not connect all pairs of its nodes before it begins. A link is opened when there
-// is a first message for it, and the code that sends the message does not notice the difference.
-// Its messages wait here, in order, while the cluster state machine, which manages the node's
-// connections, connects to the peer. cluster/peer_connections.h says which links are opened on
-// demand.
+// A large job (by default, one of more than eight nodes) does not connect all pairs of its nodes
+// before it begins. A link is opened when there is a first message for it, so senders need not
+// check whether it is open. The messages wait here, in order, while the cluster state machine,
+// which manages the node's connections, connects to the peer. cluster/peer_connections.h says which
+// links are opened on demand.
 //
 // A message that still waits when the membership (the list of the job's nodes) changes is dropped.
 // That is safe, because either it is valid only under the old membership, or its sender resends it

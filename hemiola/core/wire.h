@@ -1,9 +1,9 @@
-// Encodes and decodes message bodies as packed little-endian values.
+// Encodes and decodes message bodies as little-endian values with no padding between them.
 //
 // A body comes from the network and may be truncated or malformed, but a check after every field
 // would make decoders hard to read. A Reader therefore never throws and never reads past its end.
-// After the first read that does not fit, all reads return zeros and ok() is false, so a decoder
-// reads everything and checks once:
+// After the first read that needs more bytes than are left, all reads return zeros and ok() is
+// false, so a decoder reads everything and checks once:
 //
 //   Reader in(body);
 //   const auto key = in.get<Key>();
@@ -104,7 +104,7 @@ class Reader {
     return value;
   }
 
-  // Reads what put_all wrote. Checks that the count fits before it allocates.
+  // Reads what put_all wrote. Checks that all the values are there before it allocates.
   template <Packed T>
   std::vector<T> get_all() {
     const size_t count = get<uint32_t>();
@@ -130,7 +130,7 @@ class Reader {
     return at;
   }
 
-  // The same for `count` values of T; may be unaligned.
+  // The same for `count` values of T. The returned address may not be aligned for T.
   template <class T>
   const std::byte* skip_all(size_t count) {
     return count > left() / sizeof(T) ? skip(left() + 1) : skip(count * sizeof(T));

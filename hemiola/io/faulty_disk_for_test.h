@@ -1,7 +1,6 @@
 // A file system for use in tests. It fails or crashes at a chosen call of one of its methods, and
-// it can simulate a power failure, which may lose whatever was not synced. It uses the real disk in
-// the test's folder, but does not really sync, because syncing would take most of the time of such
-// tests.
+// it can simulate a power failure, which may lose whatever was not synced. It writes real files,
+// but does not really sync, because syncing would take most of the time of such tests.
 #pragma once
 
 #include <cerrno>
@@ -111,8 +110,8 @@ class FaultyDisk final : public FileStore {
     return std::filesystem::is_directory(path) ? 0 : ENOENT;
   }
 
-  // Simulates a power failure. It undoes some of the latest unsynced changes to each folder, and
-  // cuts some bytes off the end of unsynced files.
+  // Simulates a power failure. It undoes a random number of the latest unsynced changes to each
+  // folder, and cuts a random number of bytes off the end of each unsynced file.
   void lose_power() const {
     const std::lock_guard lock(mutex_);
     for (const auto& [path, synced] : unsynced_) {

@@ -1,7 +1,7 @@
-// The optimizers that update one row of a table, which is a matrix of model parameters
-// (core/row_optimizer.h). They are compiled once for each SIMD instruction set, and optimizer.cc
-// selects the version that suits the processor. This header must not contain inline functions,
-// because files that are compiled for different instruction sets include it (see vec_kernels.h).
+// The optimizers that update one row of a matrix of model parameters (core/row_optimizer.h). They
+// are compiled once for each SIMD instruction set, and optimizer.cc selects the version that suits
+// the processor. This header must not contain inline functions, because files that are compiled for
+// different instruction sets include it (see vec_kernels.h).
 #pragma once
 
 #include <cstddef>
@@ -14,8 +14,8 @@ struct OptimizerKernels {
   // The versions for each instruction set (kernels/vec.h). `baseline` runs on every processor.
   static const OptimizerKernels baseline, avx2, avx512;
 
-  // The hyperparameters, taken from RowOptimizer and OptimizerStep. Only Adam uses `step_size`,
-  // which is the learning rate multiplied by Adam's bias correction.
+  // The hyperparameters. Only Adam uses `step_size`, which is the learning rate multiplied by
+  // Adam's bias correction.
   struct Constants {
     float learning_rate, step_size, weight_decay, epsilon, beta1, beta2;
   };

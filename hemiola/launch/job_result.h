@@ -19,9 +19,9 @@ struct JobResult {
   uint32_t nodes = 1;         // at the start of the job
   NodeProcess::Clock::time_point start_time = NodeProcess::Clock::now();
 
-  bool done = false;           // some node has reported that the job has ended gracefully
+  bool done = false;           // some node has reported that the job has ended without failure
   bool stopped_early = false;  // the job ended on request, before all work was done
-  bool any_left = false;       // some node has left while the job continued
+  bool any_left = false;       // some node has left on request while the job continued
   int interrupt_signal = 0;    // the signal that the supervisor has received; 0: none
   const NodeProcess* first_failed = nullptr;  // the first process whose failure ended the job
 };

@@ -6,7 +6,7 @@
 // job. So a node reports on its control connection, a socket to the supervisor:
 //
 //   'j'                            it joins the job, and must later report an outcome
-//   'f'                            it has seen the end of the job and is writing its results
+//   'f'                            the job has ended on this node, which is writing its results
 //   'r' status code size reason    its outcome (NodeOutcome); `status` and `code` take one byte
 //                                  each, and `size` (four bytes) is the length of the text `reason`
 //
@@ -28,9 +28,9 @@ namespace hemiola {
 inline constexpr char kJoinedMessage = 'j';
 
 struct NodeOutcome {
-  // Says whether the node has finished the job, has left, was removed or has failed, or that the
-  // job was stopped early or may be retried. The values are those of exit_status_for_launcher() in
-  // core/exit_status.h.
+  // Says that the node has finished the job, has left, was removed or has failed, or that the job
+  // was stopped early, or has failed in a way that a restart may cure. The values are those of
+  // exit_status_for_launcher() in core/exit_status.h.
   int status = kFailedStatus;
   ErrorCode code = ErrorCode::job_failed;  // the specific cause, if one is known
   std::string reason;                      // of a failure; it is printed, but never interpreted
@@ -64,7 +64,7 @@ class NodeReports {
 // The remote wrapper's exit codes from this value up to 254 are reserved for outcomes.
 inline constexpr int kFirstWrapperCode = 240;
 // ssh exits with this code if its connection fails or if a signal has ended the remote program. The
-// wrapper uses it for a command that was killed.
+// wrapper also exits with it if a signal has ended the node's process.
 inline constexpr int kLostOverSsh = 255;
 
 // These convert an outcome to the wrapper's exit code and back, and keep the status. They drop the

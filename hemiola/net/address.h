@@ -35,11 +35,11 @@ struct SocketAddress {
   std::string text() const;
 };
 
-// Throws Error for a path that is too long.
+// Throws Error for a path that does not fit into sockaddr_un::sun_path.
 SocketAddress unix_address(const std::string& path);
 
-// Returns all socket addresses that `address` stands for, which are at least one. Resolving a host
-// name may need DNS and can block; numeric addresses and Unix paths never block. Throws Error.
+// Returns the one or more socket addresses that `address` stands for. Resolving a host name may
+// need DNS and can block; numeric addresses and Unix paths never block. Throws Error.
 std::vector<SocketAddress> resolve(const Address& address);
 
 }  // namespace hemiola::net

@@ -1,10 +1,12 @@
-// Chooses which unauthenticated connection ("stranger") to close when a node has too many.
+// Chooses which unauthenticated connection ("stranger") to close when a node has reached its limit
+// on such connections.
 //
 // If the newest were refused, anybody could keep a node's peers out by holding idle connections.
 // So the node closes the one that is least likely to be a peer:
 //
-//  1. The oldest, if it has had more time than a handshake normally takes. Connections that are
-//     merely held open therefore give way, from however many hosts they come.
+//  1. The oldest, if it has been open for at least a second, which is longer than authentication
+//     normally takes. Idle connections are therefore closed first, even if they come from many
+//     different hosts.
 //  2. Otherwise the oldest from the host that has the most strangers, so that a host that floods
 //     the node loses its own connections.
 //

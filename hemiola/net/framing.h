@@ -64,7 +64,8 @@ class FrameParser {
       : peer_(peer), self_(self), max_frame_bytes_(max_frame_bytes) {}
 
   // Returns two buffers into which the caller receives the next bytes of the stream, filling the
-  // first one first. The second may be empty. Call it only after next() has returned nothing.
+  // first one first. The second may be empty. After filled(), call next() until it returns nullopt
+  // before calling this again.
   // REQUIRES: error().empty().
   std::array<std::span<std::byte>, 2> space();
   void filled(size_t bytes);  // reports how many bytes were put into space()

@@ -17,8 +17,8 @@
 namespace hemiola::net {
 
 // Treats signals in quick succession as one request. The command `timeout` sends its signal both to
-// a process and to its group, and some launchers forward a signal that the terminal has already
-// sent.
+// a process and to its process group, and some launchers forward a signal that the terminal has
+// already sent.
 class SignalTimes {
  public:
   using Clock = std::chrono::steady_clock;
@@ -47,15 +47,15 @@ class LeaveRequests {
     // to leave, and a second one ends the process at once.
     user,
     // Started by Hemiola's launcher: SIGINT asks to end the job, because the terminal sends it to
-    // all nodes, and so do SIGHUP and SIGUSR1. SIGTERM asks this node to leave. Only the launcher
-    // ends the process at once.
+    // all nodes, and so do SIGHUP and SIGUSR1. SIGTERM asks this node to leave. A second signal is
+    // just another request, and it is left to the launcher to kill the process.
     launcher
   };
 
   // `control` is a file descriptor to which the launcher writes 'l' (leave as soon as at least
   // `cluster.min_nodes` other nodes would remain), 'p' (leave in any case, because the machine is
-  // being preempted) or 'e' (end the job). When it closes, the launcher is gone and this process
-  // ends at once. Pass -1 if there is no launcher.
+  // being preempted) or 'e' (end the job). End of file means that the launcher is gone, and this
+  // process ends at once. Pass -1 if there is no launcher.
   explicit LeaveRequests(StartedBy started_by, int control = -1);
   ~LeaveRequests();
   LeaveRequests(const LeaveRequests&) = delete;
@@ -66,8 +66,8 @@ class LeaveRequests {
   // StartedBy::user process at once, because there is nothing to shut down yet. A
   // StartedBy::launcher process keeps the request for the listener.
   void set_handler(std::function<void(LeaveAsked)> to);
-  // Call this when the node has seen the end of its job. The process is then shutting down anyway,
-  // so later requests are ignored and the launcher is told to wait until the process exits.
+  // Call this when the job has ended on this node. The process is then shutting down anyway, so
+  // later requests are ignored and the launcher is told to wait until the process exits.
   void finish();
   static constexpr char kFinishing = 'f';  // the byte that finish() sends to the launcher
 

@@ -7,8 +7,8 @@
 // only when no other message waits. Any other message waits at most for the bulk frame whose
 // sending has begun, and for the bytes in the kernel's send buffer.
 //
-// Thread safety: only the thread that is running the node's event loop (loop_lock.h) may use it. It
-// never blocks.
+// Thread safety: only the thread that is running the node's event loop (loop_lock.h) may use a
+// Link. Its methods never block.
 #pragma once
 
 #include <cstdint>
@@ -24,8 +24,8 @@
 
 namespace hemiola::net {
 
-// `kind` is the type of a message. The bulk ones are those of `steps`, the state machine of
-// synchronous training.
+// `kind` is the type of a message. The bulk ones are those that the component for synchronous
+// training (StateMachineId::steps) handles.
 constexpr bool is_bulk(Kind kind) { return machine_of(kind) == StateMachineId::steps; }
 
 // A message that has not been framed yet.
@@ -34,7 +34,7 @@ struct WaitingMessage {
   Generation generation;  // the version number of the job's set of nodes at the time of sending
   Bytes body;
   StreamHead stream;   // its sequence number, and an acknowledgement for the other direction
-  MessageTrace trace;  // for profiling: when it was sent, and which worker's request caused it
+  MessageTrace trace;  // for profiling: when it was sent, and which thread's request caused it
 };
 
 class Link {
@@ -57,7 +57,7 @@ class Link {
   // Bytes that wait to be sent, without bulk messages, whose sender has its own flow control.
   size_t backlog() const { return queue_.bytes(); }
 
-  // Receives a limited number of bytes, so that other links get their turn, and passes each message
+  // Receives at most about kTurnBytes, so that other links get their turn, and passes each message
   // with its header fields (an Envelope) to `sink`. Returns true if there may be more. Set
   // `to_the_end` if the socket has reported a hang-up. The function then keeps reading even after a
   // read that has returned fewer bytes than it asked for.

@@ -48,17 +48,17 @@ struct NodeOptions {
   size_t high_water_bytes = size_t{64} << 20;
   size_t max_frame_bytes = size_t{256} << 20;  // the longest message
   int join_ms = 60'000;                        // the time allowed for connecting to a peer
-  int hello_ms = 5'000;                        // for a new connection to authenticate itself
-  int silence_ms = 15'000;    // after this time, a host that does not respond counts as lost
-  int spin_us = 20;           // how long a waiting worker polls before it sleeps
+  int hello_ms = 5'000;                        // the time allowed for authenticating a connection
+  int silence_ms = 15'000;    // a TCP link fails if the peer's machine is silent for this long
+  int spin_us = 20;           // how long the driver may busy-wait before it sleeps
   int flush_ms = 2'000;       // the time to send queued data and close links at the job's end
   size_t max_strangers = 64;  // limits the connections that are not authenticated yet (links.h)
   uint16_t wire_version = kWireVersion;  // the message format's version; only tests change it
 
   // Called by the thread that runs the loop, so it must not block. Empty: no log.
   std::function<void(Level, std::string_view)> log;
-  // Asks the service that stores the membership, such as etcd, to replace it by compare-and-swap.
-  // The answer comes through Node::post_event. Must not block.
+  // Asks the service that stores the membership, such as etcd, to store a new membership by
+  // compare-and-swap. The answer comes through Node::post_event. Must not block.
   std::function<void(Outbox::Proposal)> propose;
 };
 
@@ -140,8 +140,8 @@ class Node final : private LinkSink {
   // Joins the workers that stop_workers() has told to stop, and tells the state machines that they
   // have stopped.
   void finish_stopping_workers();
-  // Cancels the timers that must not outlive a membership (see keeps_timers() in core/message.h),
-  // such as those of the state machines that synchronise the model (the *shared state*).
+  // When the membership changes, the state machines that hold the model (the *shared state*) are
+  // replaced. This cancels their timers; keeps_timers() in core/message.h says which timers stay.
   void forget_timers_of_shared_state();
   void take_external_events();
   bool halted() const { return over_ || stopping_workers_; }
@@ -206,7 +206,8 @@ class Node final : private LinkSink {
   // Guards stop_reason_, external_events_, writes of over_ and stopping_workers_, and the
   // completion of calls from threads that are not workers.
   std::mutex mutex_;
-  // Notified when over_ or stopping_workers_ is set, and when such a call is complete.
+  // Notified when over_ or stopping_workers_ is set, and when a call from a thread that is not a
+  // worker is complete.
   std::condition_variable over_changed_;
   std::string stop_reason_;
   std::vector<Event> external_events_;

@@ -1,13 +1,13 @@
 // Waits for sockets, for a timer, or for a wake-up ("kick") from another thread.
 //
-// A node handles these events in its event loop. Two kinds of thread wait here, the loop's own
-// thread and the training threads, and an event should wake only one of them. So there are two
-// nested epoll instances. The inner one holds the sockets and the timer. A training thread may run
-// the event loop itself while it waits for the answer to one of its requests; it is then called the
-// *driver*, and waits on the inner instance directly. The loop's own thread waits on the outer one,
-// called the *gate* because it can be opened and closed: it reports the inner events only while it
-// is open. A driver closes the gate, and then knows that its events wake no other thread. The inner
-// events are edge-triggered.
+// A node handles these events in its event loop. Both the loop's own thread and the training
+// threads wait here, and an event should wake only one of them. So there are two nested epoll
+// instances. The inner one holds the sockets and the timer. A training thread may run the event
+// loop itself while it waits for the node to complete a request of that thread, such as a barrier;
+// it is then called the *driver*, and waits on the inner instance directly. The loop's own thread
+// waits on the outer one, called the *gate* because it can be opened and closed: it reports the
+// inner events only while it is open. A driver closes the gate, and then knows that the inner
+// events wake no other thread. The inner events are edge-triggered.
 //
 // Thread safety: any thread may call kick_loop(), kick_driver(), wait_at_gate() and now(). The
 // other methods are called one at a time, by the thread that holds the event loop's lock

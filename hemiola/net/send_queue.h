@@ -1,5 +1,5 @@
 // The bytes that wait to be sent over one connection, in order. Small messages are copied into one
-// buffer, and large bodies are kept by reference.
+// buffer, and the bodies of large messages are kept by reference.
 #pragma once
 
 #include <sys/uio.h>

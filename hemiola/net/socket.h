@@ -51,7 +51,7 @@ void limit_unsent_bytes(int fd, int bytes);
 class Listener {
  public:
   // `address` is "tcp:host:port" or "unix:/path". Throws Error if it is in use, does not belong to
-  // this machine, or is too long.
+  // this machine, or has a path that is too long for a Unix socket.
   static Listener open(const std::string& address);
   // Returns a listener without a socket, for a job that has only one node.
   static Listener none() { return Listener(Fd(), "", ""); }
@@ -76,7 +76,7 @@ class Listener {
 
   Fd fd_;
   std::string address_;
-  std::string path_;  // the socket file, removed at the end; empty for TCP
+  std::string path_;  // the socket file, which close() removes; empty for TCP
 };
 
 }  // namespace hemiola::net

@@ -1,9 +1,9 @@
 // Catches the signals that ask a process to stop: SIGINT, SIGTERM, SIGHUP and SIGUSR1.
 //
 // The kernel delivers a signal to any thread that has not blocked it, and a program may have
-// threads before it joins a training job as a node; importing PyTorch is enough. Blocking the
-// signals and reading a signalfd would therefore miss them. Instead a handler writes each signal's
-// number into a pipe.
+// threads before it joins a training job as a node, for example because it has imported PyTorch.
+// Blocking the signals and reading a signalfd would therefore miss them. Instead a handler writes
+// each signal's number into a pipe.
 //
 // Terminals and cluster schedulers send these signals to all processes of a job, including the
 // helper processes that a node has forked, such as the workers of a data loader. The node needs its

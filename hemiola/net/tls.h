@@ -1,7 +1,7 @@
 // Encrypts a connection between two nodes with TLS 1.3.
 //
 // TLS starts after Hemiola's own handshake (handshake.h), in which both nodes have proved that they
-// know the job's secret, a password that all its nodes share. By default it uses a pre-shared key
+// know the job's secret, a password that all its nodes share. By default TLS uses a pre-shared key
 // that this handshake derives from the secret. Alternatively, both sides present certificates.
 #pragma once
 
@@ -40,7 +40,7 @@ using SessionKey = std::array<uint8_t, 32>;
 // One per node; immutable.
 class TlsContext {
  public:
-  // Throws Error if a file cannot be used.
+  // Throws Error if one of the PEM files is unreadable or invalid.
   explicit TlsContext(const TlsSettings& settings);
 
  private:

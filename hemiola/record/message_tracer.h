@@ -15,9 +15,9 @@
 // that the node which stores it can send at once, the cause is A's own call, and all of the time is
 // communication.
 //
-// If the process of a node was suspended, it has delayed every chain of events that passes through
-// it. For chains that began before it woke up, the node therefore names itself as the cause, with
-// the time at which it woke up.
+// If the process of a node was *suspended* (did not run for a while, for example after SIGSTOP), it
+// has delayed every chain of events that passes through it. For chains that began before it woke
+// up, the node therefore names itself as the cause, with the time at which it woke up.
 #pragma once
 
 #include <functional>
@@ -44,26 +44,28 @@ class MessageTracer final : public EventObserver {
   MessageTracer(NodeId self, const SharedClock& clock, std::function<Instant()> now)
       : self_(self), clock_(clock), now_(std::move(now)) {}
 
-  // The event loop calls these around each event. `sends` has the messages that the event has
-  // caused, and `completions` the calls that it has completed.
+  // The event loop calls these around each event, such as a call, an arriving message or a timer.
+  // `sends` has the messages that the event has caused, and `completions` the calls that it has
+  // completed.
   void before_event(const Event& event, Instant now) override;
   void after_event(std::span<Outbox::Send> sends, std::span<Call* const> completions) override;
 
-  // A timer will fire at this time. If the event loop is idle and still handles no event within 60
-  // ms after that, the process counts as suspended.
+  // A timer will fire at this time. If the event loop then stays idle for 60 ms or more although
+  // the timer is due, the process counts as suspended.
   void expect_timer(Instant when) { timer_due_ = when; }
 
   // These two return what is new since they were last called: the counts of bytes and messages that
   // this node has sent, and its suspensions.
   ProcessUsage take_sent() { return std::exchange(sent_, {}); }
   std::vector<Suspension> take_suspensions() { return std::exchange(suspensions_, {}); }
-  // Writes the bytes, messages, latency and transfer time of each incoming link into `process`,
-  // this process's part of the record.
+  // Writes the bytes, messages, latency and transfer time (Transfers::busy) of each incoming link
+  // into `process`, this process's part of the record.
   void describe_links(ProcessRecord& process) const;
 
  private:
   // Measures bandwidth from messages of at least 1 KiB: adds up their bytes, and the time in which
-  // at least one of them was being received (`busy`).
+  // at least one of them was being received (`busy`). The first byte of a message is taken to
+  // arrive one latency of the link after it was sent.
   struct Transfers {
     void add(Instant sent, Instant arrived, size_t size);
 

@@ -8,8 +8,8 @@
 // time (worker_meter.h). The *tracer* in the node's event loop measures the connections to other
 // nodes, and finds out for which node a worker has waited (message_tracer.h). The third source is
 // the stream of RunEvents, such as the end of an epoch. This class puts all of these on a common
-// time axis, using a clock that is synchronised between the nodes (the *shared* clock). The state
-// machine in state_machine.h tells it when to do so, and exchanges the results with other nodes.
+// time axis, using a clock that is synchronised between the nodes (the *shared* clock). The code in
+// state_machine.h decides when this happens, and exchanges the records with other nodes.
 #pragma once
 
 #include <deque>
@@ -33,8 +33,8 @@ struct ProcessResources {
   double memory_bytes = 0;
 };
 
-// Thread safety: the first group of methods is thread-safe, as are the meters. All others belong to
-// the node's event loop, or to one other thread once that loop has ended.
+// Thread safety: the methods from meter() to other_processes() are thread-safe, as are the meters.
+// All others belong to the node's event loop, or to one other thread once that loop has ended.
 class NodeRecorder {
  public:
   struct Options {
@@ -60,7 +60,8 @@ class NodeRecorder {
   // Like merge(), but `update` has only the process's latest intervals. The earlier intervals are
   // kept, and so are the known incidents if `update` has none. `update` is ignored unless this
   // node already has a record of that process which has intervals of the same length, ends no later
-  // than `update`, and has not been combined with the records of other processes.
+  // than `update`, and covers only that process (one record can cover several successive processes
+  // of a node).
   void merge_update(ProcessRecord update);
   // The records of all processes that this node knows, with its own as of the last measure().
   std::vector<ProcessRecord> processes();
@@ -95,8 +96,8 @@ class NodeRecorder {
   // per change.
   Instant take_start_of_pause(Instant stopped_at);
   // The record of this process as JSON: `whole` is all of it, and `update` is what has changed
-  // since the last call. Only the strings that are needed for `wants_whole` and `wants_update` are
-  // filled, and neither is if nothing has been measured yet.
+  // since the last call. `wants_whole` and `wants_update` say which of the two the caller needs.
+  // Both are empty if nothing has been measured yet.
   struct Serialized {
     std::string whole, update;
     bool update_is_whole = false;  // everything has changed, so `whole` also serves as the update
@@ -131,7 +132,8 @@ class NodeRecorder {
   std::optional<Instant> origin_, started_at_;
   Instant measured_at_, resources_read_at_;
   double cpu_seconds_ = 0;  // when the resources were last read
-  // How often this whole process did not run for a while, and the longest such time in seconds.
+  // How often this whole process did not run for 60 ms or more, and the longest such time in
+  // seconds.
   double suspensions_ = 0, longest_suspension_ = 0;
   Duration blocked_;
 

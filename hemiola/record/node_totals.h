@@ -28,16 +28,16 @@ struct NodeTotals {
   bool uses_network = false;  // false if its links are Unix sockets, or if it has none
   double seconds = 0;         // for how long its processes have run
   WorkerUsage usage;          // the workers' seconds in each activity, and their examples and steps
-  ProcessUsage process;       // the processes' CPU time, traffic and reads of model parameters
-  StepTimes step_times;       // the computing time of the training steps
-  std::map<uint32_t, Peer> peers;  // by node: the time spent waiting for it, and traffic from it
+  ProcessUsage process;       // the processes' CPU time, traffic and number of parameter reads
+  StepTimes step_times;       // the steps' computing time: the total, and a sample of steps
+  std::map<uint32_t, Peer> peers;  // by node: time spent waiting for it, bytes received from it
 };
 
 struct JobTotals {
   explicit JobTotals(const RunRecord& record);
 
-  // The time that the workers of other nodes have waited for `node`, as a fraction of their total
-  // time.
+  // The time that the workers of other nodes have waited for `node`, as a fraction of those
+  // workers' total time.
   double waiting_caused_by(uint32_t node) const;
 
   std::map<uint32_t, NodeTotals> nodes;  // by the number of the node

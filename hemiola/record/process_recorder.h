@@ -53,8 +53,8 @@ class ProcessRecorder {
                   size_t most_names = kMaxMetrics);
   void add_incident(const Incident& incident);
   // Notes that the workers train again at `time`, after a change of the set of nodes has paused
-  // them. Each incident since the last call, other than a checkpoint, then gets the length of its
-  // pause.
+  // them. For each incident since the last call, other than a checkpoint, this sets `pause_seconds`
+  // to the time from the incident until `time`.
   void end_pause(double time);
 
   Changes take_changes() { return std::exchange(changes_, {}); }
@@ -71,7 +71,7 @@ class ProcessRecorder {
   ProcessRecord process_;
   Changes changes_;
   double last_pause_ended_ = 0;
-  std::deque<TimeRange> suspensions_;  // the latest ones
+  std::deque<TimeRange> suspensions_;  // the latest 64
   std::set<std::string> metric_names_;
 };
 

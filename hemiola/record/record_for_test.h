@@ -15,7 +15,7 @@ inline ProcessRecord computing_process(uint32_t node, double began, double ended
   WorkerUsage usage{.examples = 100 * (ended - began), .steps = 10 * (ended - began)};
   usage[Activity::computing] = ended - began;
   recorder.add({began, ended}, 0, usage);  // for worker 0
-  // The examples of all steps, and the time spent on computing them.
+  // The total number of examples in all steps, and the time spent on computing them.
   recorder.process().step_times = {.examples = usage.examples, .seconds = ended - began};
   return recorder.process();
 }

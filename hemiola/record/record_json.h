@@ -2,9 +2,10 @@
 // as how its workers have spent their time. This form is an element of `processes` in the run's
 // file record.json (docs/reference/record.md), and also how the nodes send records to each other.
 //
-// A record divides the run into numbered time *intervals* of equal length. They are stored as
-// columns: one array for each measured quantity, with a number for each interval. Columns that have
-// only zeros are left out, and numbers are rounded to a few digits, which keeps the file small.
+// A record divides the run into numbered time *intervals* of equal length. The measurements are
+// stored as columns: one array for each measured quantity, with a number for each interval. Columns
+// that have only zeros are left out, and numbers are rounded to a few digits, which keeps the file
+// small.
 #pragma once
 
 #include <string>

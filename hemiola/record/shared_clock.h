@@ -3,10 +3,11 @@
 // Training itself needs no common clock, because its protocols only measure durations. But a run
 // also records how each worker has spent its time (record.h), on one time axis for all nodes, which
 // is called the *shared time*. Measuring how long a message is under way needs that axis too. So
-// each node asks the leader for its time now and then, as in NTP, and assumes that the question
-// took as long as the answer. The error is at most half of the round trip, so among the recent
-// answers the node uses the one with the shortest round trip. A node that becomes the leader keeps
-// its offset from the shared time, which therefore does not jump when the leader changes.
+// each node asks the leader for its time periodically, as in NTP, and assumes that the question and
+// the answer were under way equally long. The error is at most half of the round trip, plus the
+// drift of the clocks since the answer arrived, and the node uses the answer for which this bound
+// is smallest. A node that becomes the leader keeps its offset from the shared time, which
+// therefore does not jump when the leader changes.
 #pragma once
 
 #include <optional>
@@ -32,7 +33,7 @@ class SharedClock {
   // The leader has answered with `leader_time`. `asked` and `answered` are the local times at which
   // the question was sent and the answer arrived.
   void on_answer(Instant asked, Instant leader_time, Instant answered) {
-    // Quartz clocks drift apart, so the error of a measurement grows by 1 ns in this many ns.
+    // Quartz clocks drift apart, so a measurement's error grows by 1 ns every 50,000 ns (20 ppm).
     constexpr int64_t kNanosecondsPerDrift = 50'000;
     const Duration error{(answered - asked).ns / 2};
     const Duration drift{(answered - measured_at_).ns / kNanosecondsPerDrift};

@@ -4,11 +4,11 @@
 //
 // Every node keeps the record of its own process (node_recorder.h), and regularly sends what has
 // changed to the *collectors*. These are the leader, which coordinates the job and writes all
-// records to the file record.json, and the node that would take over from it. A node that becomes a
-// collector, or whose connection to the sender was broken, gets the whole record again, and the
-// earlier collectors pass on what they have collected. So what a failed node has already sent is
-// lost only if both collectors fail before they are replaced, and even then the file has what the
-// leader had written.
+// records to the file record.json, and the node that would become the leader if the leader failed.
+// A node that becomes a collector, or whose connection to the sender was broken, gets the whole
+// record again, and the previous collectors send it the records that they have collected. So what a
+// failed node has already sent is lost only if both collectors fail before they are replaced, and
+// even then the file has what the leader had written.
 //
 // No message is acknowledged and nobody waits for one, so recording cannot hold up a job. A message
 // has the complete values of the time intervals that it covers, not increments, so a repetition is
@@ -29,8 +29,8 @@
 
 namespace hemiola::record {
 
-// A request (Call) to the state machine to send this node's record to the collectors now. It does
-// not wait for the delivery.
+// Asks the state machine to send this node's record to the collectors now. The caller does not wait
+// for the delivery.
 struct SendRecord : Call {
   SendRecord() : Call(StateMachineId::record) {}
 };
@@ -46,7 +46,8 @@ class RecordStateMachine final : public StateMachine {
   struct Options {
     NodeId self;
     // The *period* is the time between two transmissions of the record. This is its length at the
-    // start of a run. It then grows to a second, or to several in a job of 16 or more nodes.
+    // start of a run. It then grows to one second. Every period is multiplied by 1 + nodes / 16,
+    // rounded down.
     Duration shortest_period = milliseconds(50);
     // Called on the leader after each period.
     std::function<void()> on_period = {};
@@ -64,7 +65,7 @@ class RecordStateMachine final : public StateMachine {
     NodeId node;
     uint64_t instance = 0;    // changes when the node is restarted
     bool has_record = false;  // it was sent this node's whole record, so updates suffice
-    bool has_others = false;  // it was sent the records that this node has of other processes
+    bool has_others = false;  // it was sent the records that this node has collected
   };
 
   // A Notice is a message from another state machine of this node, and the Membership is the list

@@ -7,9 +7,9 @@
 // blocks the worker until it is answered.
 //
 // Two things are known only afterwards: whether a blocked worker was waiting for another worker or
-// for messages, and whether a step has *stalled*, that is, has taken far longer than usual. Time
-// that was already reported to the event loop is then corrected by a further span, in which one
-// activity has a negative time.
+// for messages, and whether a step has *stalled*, that is, has taken longer than 4 times its usual
+// time plus 20 ms. Time that was already reported to the event loop is then corrected by a further
+// span, in which one activity has a negative time.
 #pragma once
 
 #include <atomic>
@@ -40,9 +40,9 @@ class WorkerMeter {
   // `spans` and `row_reads` are what is new since the last take(); the others are totals.
   struct Reading {
     std::vector<Span> spans;
-    ProcessUsage row_reads;  // how many rows were local, cached or fetched
+    ProcessUsage row_reads;  // how many rows were stored on this node, cached or fetched
     StepTimes step_times;    // the computing time of all steps, and of a sample of single steps
-    // An estimate of the few rows that have blocked the worker longest.
+    // An estimate of which rows, at most 8, have blocked the worker longest.
     std::vector<BlockingRow> hot_rows;
     double fetch_seconds = 0;  // the time for which any row has blocked it, in hot_rows or not
     Duration blocked;          // the time spent communicating and waiting
@@ -115,7 +115,7 @@ class WorkerMeter {
   Instant withdraw_call();
   // Ends the current step, and returns its computing time minus any stalled time.
   double close_step(StallDetector& detector, double examples);
-  // Keeps a bounded, evenly spaced sample of the steps' times.
+  // Keeps the times of up to 64 evenly spaced steps.
   void sample_step(double seconds_per_example);
 
   // See set_resolution(). The default is the length of the shortest intervals into which record.h
@@ -124,7 +124,7 @@ class WorkerMeter {
   std::mutex mutex_;  // guards all that follows
   bool is_running_ = false;
   Activity activity_ = Activity::paused;
-  Instant activity_began_;  // or when the last call or step ended
+  Instant activity_began_;  // or when the last call or step ended, if that is later
   Instant counted_until_;
   bool is_in_call_ = false;
   std::optional<Instant> aborted_call_began_;

@@ -21,7 +21,8 @@ class CommunicationDetector {
   using Waited = std::map<NodeId, Duration>;
 
   // Call this a few times a second. It returns a value at most once: the fraction of the time that
-  // communication has taken, as soon as that exceeds one half over at least ten seconds.
+  // communication has taken, as soon as that exceeds one half and the measurement has lasted for at
+  // least ten seconds.
   std::optional<double> observe(const Waited& waited, Instant now);
 
  private:

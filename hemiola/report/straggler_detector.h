@@ -1,9 +1,9 @@
 // Detects a straggler: a node that holds up the others.
 //
 // It works under any synchronisation scheme, because it looks only at waiting times. The straggler
-// is the node whose workers spend the least time waiting for other nodes, while those of most other
-// nodes wait much longer. Waiting that is equal on all nodes is the cost of the scheme, and is not
-// attributed to any node.
+// is the node whose workers spend the least time waiting for other nodes, provided that at least
+// half of all nodes wait longer by a margin (see find_straggler()). Waiting that is equal on all
+// nodes is the cost of the scheme, and is not attributed to any node.
 #pragma once
 
 #include <deque>
@@ -29,8 +29,9 @@ class StragglerDetector {
     Instant at;
     Waited waited;
   };
-  // Examines the last `span` of time. A node is a straggler only if most others have waited longer
-  // than it by more than the fraction `tolerated` of that time.
+  // Examines the last `span` of time. A node is a straggler only if at least half of all nodes have
+  // waited longer than it: each by at least `tolerated` / 2, and on average by at least
+  // `tolerated`, as fractions of that time.
   std::optional<std::string> find_straggler(Duration span, double tolerated);
 
   // Oldest first. All samples have the same set of nodes.

@@ -2,14 +2,15 @@
 // data are divided, and reports those that are done.
 //
 // A request is a round trip to the leader, the node that runs the scheduler. To hide its latency, a
-// worker whose blocks take little time asks for several at once, and sends its next request while
-// it still works. A finished block is reported with a later request, as soon as its updates of the
-// model are backed up on a second node; until then the leader would assign it again after a
+// worker asks for as many blocks at once as it can process in 5 ms. If its blocks are *short*
+// (under 20 ms), it also sends its next request while it still works. Both limits grow with the
+// number of workers. A finished block is reported with a later request, as soon as its updates of
+// the model are backed up on a second node; until then the leader would assign it again after a
 // failure.
 //
 // Blocks are normally processed in the order in which they were assigned. The exception is a job
-// that has many nodes and whose blocks form a grid, as in matrix factorisation. All blocks in one
-// *column* of the grid update the same *partition*, a group of parameter rows that moves to the
+// that has 64 or more nodes and whose blocks form a grid, as in matrix factorisation. All blocks in
+// one *column* of the grid update the same *partition*, a group of parameter rows that moves to the
 // node that needs it. A worker then asks to reserve one of several columns, and processes the
 // blocks of whichever it gets first (table/rotation/reservations.h).
 //
@@ -53,9 +54,9 @@ class BlockClient {
     uint64_t seed = 0;      // shuffles the order of the blocks
     bool fixed = false;     // each worker always gets the same blocks
     size_t look_ahead = 0;  // how many blocks beyond the current one the worker wants to know
-    // Sends the next request in advance even if blocks take long.
+    // Sends the next request in advance even if blocks are not short.
     bool always_requests_ahead = false;
-    bool batches = true;         // may ask for several blocks at once if they take little time
+    bool batches = true;         // may ask for several blocks at once if they are short
     bool one_at_a_time = false;  // each block is reported before the next begins
   };
 
@@ -77,8 +78,9 @@ class BlockClient {
   void request();
   // Adapts the size of requests after a block that took the time `took`, of which the worker
   // computed for `busy`. `has_examples` is false if that block was empty. `place` has the numbers
-  // of nodes and workers. `merges` is true under the synchronisation scheme "merge". There a node's
-  // workers share one copy of the model, and the nodes combine their changes from time to time.
+  // of nodes and workers. `merges` is true under the synchronisation scheme "merge". Under that
+  // scheme, a node's workers share one copy of the model, and the nodes combine their changes from
+  // time to time.
   void adapt(Duration took, Duration busy, bool has_examples, const Place& place, bool merges);
   // Waits until the updates of all finished blocks are backed up, and returns these blocks, which
   // the caller reports when it ends the pass.
@@ -88,8 +90,9 @@ class BlockClient {
   // although some remain. It does that to pause for a checkpoint or to stop the job.
   bool take_was_refused() { return std::exchange(was_refused_, false); }
 
-  // Blocks that some worker had begun but not reported when the generation began. That worker will
-  // report them, so whoever is assigned one of them in the pass `held_pass` skips it.
+  // Blocks that a worker which is still in the job had begun but not reported when the previous
+  // generation ended. That worker will finish and report them, so whoever is assigned one of them
+  // in the pass `held_pass` skips it.
   std::set<uint32_t> held;
   uint32_t held_pass = 0;
   // On the leader: the next request makes the scheduler pause the pass for a checkpoint.
@@ -100,7 +103,7 @@ class BlockClient {
   std::optional<Work> next_in_order();
   // These implement next() if workers reserve columns (BlockPlan::workers_reserve_columns).
   std::optional<Work> next_in_reserved_column();
-  // Asks for the first few columns in the queue, waits until it gets one of them, and moves that
+  // Asks for the first 16 columns in the queue, waits until it gets one of them, and moves that
   // column's blocks to the front.
   void reserve_column();
   // The number of the partition that the blocks of this block's column update.
@@ -118,7 +121,7 @@ class BlockClient {
   size_t last_answer_ = 0;           // blocks in the last answer; 0: the scheduler has no more
   size_t blocks_in_column_ = 0;      // the first blocks of queue_ that are in the reserved column
   uint32_t first_column_group_ = 0;  // the lowest column number in the plan
-  bool blocks_are_short_ = false;    // blocks take so little time that requests are sent in advance
+  bool blocks_are_short_ = false;    // if true, requests are sent in advance
   uint32_t batch_ = 1;               // how many blocks a request asks for
   bool was_refused_ = false;
 };

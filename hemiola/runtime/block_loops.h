@@ -1,11 +1,12 @@
 // Implements the loops over blocks that the user's training program (below: the program) calls:
 // Run::blocks(), for_each_block() and evaluate(). In such a loop each worker asks the scheduler,
-// which runs on the leader node, for blocks (parts of the data) until every block of the *plan*
-// (BlockPlan, the list of the loop's blocks) is done. The whole loop is one *pass*, and takes one
-// entry in the job's record of completed work, the progress log (operations.h).
+// which runs on the coordinating node (the *leader*), for blocks (parts of the data) until every
+// block of the *plan* (BlockPlan, the list of the loop's blocks) is done. The whole loop is one
+// *pass*, and takes one entry in the job's record of completed work, the progress log
+// (operations.h).
 //
-// When a node fails, leaves or joins, a new *generation* begins (generation.h). Each call of the
-// program into the engine (Hemiola's library) runs as an *attempt*, which is aborted if a new
+// When a node fails, leaves or joins, a new *generation* begins (generation.h). Each call that the
+// program makes to the engine (Hemiola's library) runs as an *attempt*, which is aborted if a new
 // generation begins meanwhile (worker_slot.h). The effect on a loop depends on which of the API's
 // two levels of access it uses:
 //
@@ -40,10 +41,11 @@ std::optional<WorkerId> first_unequal_worker(std::span<const double> hashes);
 class BlockLoops {
  public:
   // `declared` has the tables that the program has declared, `slot` runs its attempts, and
-  // `position` says how far the program has come. `rows` copies rows in and out at the copying
-  // level, and `replicas` has the program's own copies of the model, if workers average those.
-  // `operations` records passes in the progress log, `files` writes checkpoints and results, and
-  // `expiry` removes rows that have not been updated for a long time.
+  // `position` has its current epoch and pass. `rows` copies rows in and out at the copying level,
+  // and `replicas` has the program's own copies of the model, if the workers synchronise by
+  // averaging them. `operations` records passes in the progress log, `files` writes checkpoints and
+  // the run's summary, and `expiry` removes rows that have not been updated for the number of steps
+  // that their table specifies.
   BlockLoops(const EngineConfig& config, const Declarations& declared, WorkerSlot& slot,
              ProgramPosition& position, RowCopies& rows, ProgramReplicas& replicas,
              Operations& operations, RunFiles& files, ExpirySchedule& expiry)
@@ -57,10 +59,10 @@ class BlockLoops {
         files_(files),
         expiry_(expiry) {}
 
-  // Every worker of the job calls it at the start of a generation, before its program may make an
-  // attempt in it. This is where the workers tell each other which blocks they hold, that is, are
-  // working on or have not reported yet. A WorkerGeneration is the worker's connection to the job
-  // during one generation.
+  // Every worker of the job calls it at the start of a generation, before the generation's first
+  // attempt. This is where the workers tell each other which blocks they hold, that is, are working
+  // on or have not reported yet. A WorkerGeneration is the worker's connection to the job during
+  // one generation.
   void begin_generation(WorkerGeneration& generation);
 
   // The copying level. open_examples() begins a loop over `count` examples in blocks of `size`.
@@ -69,8 +71,9 @@ class BlockLoops {
   void open_examples(size_t count, size_t size, Purpose purpose);
   std::optional<Examples> next_examples();
 
-  // The zero-copy level. partition() returns the group of a table's rows that `block` uses.
-  // An evaluation of the model is divided into parts, and evaluate() treats each as a block.
+  // The zero-copy level. If the plan divides `table` into groups of rows, of which each block uses
+  // one, partition() returns the group of `block`. evaluate() treats each of the `evaluation.parts`
+  // parts of the model's evaluation as a block.
   void for_each_block(const BlockPlan& plan, const std::function<void(Block&)>& body);
   PartitionRows partition(const Block& block, TableId table);
   std::vector<Metric> evaluate(const Evaluation& evaluation);
@@ -88,8 +91,8 @@ class BlockLoops {
   struct CurrentBlock {
     Work work;  // its number and epoch, and the worker's next block
     Instant began;
-    // The worker's total time spent waiting for other workers or in deliberately injected stalls,
-    // up to the moment at which the block began.
+    // The worker's total time spent waiting for other workers or in stalls that fault injection has
+    // added, up to the moment at which the block began.
     Duration blocked_before;
     bool timed = true;  // false if it began in an earlier generation, so its time is unknown
   };
@@ -109,8 +112,8 @@ class BlockLoops {
   bool take_block(WorkerGeneration& generation);
   std::optional<Work> ask_for_block(WorkerGeneration& generation);
   void finish_block(WorkerGeneration& generation, double examples);
-  // Tries, together with all other workers, to record the pass as complete. Returns nothing if that
-  // is not possible yet.
+  // Tries, together with all other workers, to record the pass as complete. Returns nothing if the
+  // scheduler has held blocks back in order to pause for a checkpoint or to stop the job.
   std::optional<PassTotals> try_to_close(WorkerGeneration& generation);
   void end_loop(WorkerGeneration& generation, const PassTotals& totals);
   // Tells the other workers which blocks this one holds (see begin_generation()), and learns
@@ -118,9 +121,9 @@ class BlockLoops {
   void share_held_blocks(WorkerGeneration& generation);
   void report_progress(WorkerGeneration& generation, size_t examples);  // to the progress display
   void evaluate_parts(WorkerGeneration& generation, const Evaluation& evaluation);
-  const char* loop_name() const;  // such as "the end of blocks()"
-  // Whether pushes in the current loop may leave *stamps* in rows, which keep the pushes of a
-  // repeated block from being applied twice (row_copies.h).
+  const char* loop_name() const;  // such as "the end of blocks()"; error messages use it
+  // Whether updates in the current loop may record their block in the rows that they change. These
+  // *stamps* keep the updates of a repeated block from being applied twice (row_copies.h).
   bool uses_stamps() const { return kind_ == Kind::copying && declared_.has_stamps(); }
 
   const EngineConfig& config_;
@@ -142,7 +145,7 @@ class BlockLoops {
   std::optional<CurrentBlock> current_block_;
   bool stepped_in_block_ = false;  // step() has been called in the current block
   std::vector<double> added_;      // the sums of add() in the current block
-  FinishedBlocks finished_;        // finished here, but not yet confirmed by the leader
+  FinishedBlocks finished_;        // finished here, but not yet acknowledged by the leader
   // Whether the loop counts as training: for_each_block() always does, and blocks() does if some
   // worker has changed the model in it.
   bool trains_ = false;
@@ -150,7 +153,7 @@ class BlockLoops {
   Totals own_totals_;    // of this worker's blocks, for the progress display
   Totals totals_;
 
-  // The pass that the job was in when this process joined it; nothing if it was there at the start.
+  // The job's current pass when this process joined, or nothing if the job began with this process.
   std::optional<uint32_t> joined_in_pass_;
   bool has_had_generation_ = false;
   // The number of examples that the job had processed, over all epochs, when the generation began.

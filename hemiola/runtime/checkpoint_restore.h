@@ -1,14 +1,16 @@
-// Resuming from a checkpoint: how much of it a job can use, and how it gets into the node's state.
+// Resuming from a checkpoint: how much of it a job can use, and how a node loads it.
 //
 // A model consists of *tables*, which are matrices of parameters. The *scheme* is the method by
 // which the workers synchronise the model. Some schemes spread the tables over the nodes, as on a
 // parameter server. Under an *averaging scheme*, each worker instead trains a *replica* (a complete
 // copy of the model), and the replicas are averaged.
 //
-// The numbers of nodes and workers, the scheme and even which rows the tables have may differ from
-// those of the run that wrote the checkpoint. The parameters are always restored. What a scheme
-// keeps in addition, such as momentum and error-feedback residuals, is restored only as far as it
-// is still valid for the new scheme, settings and numbers of nodes and workers.
+// The numbers of nodes and workers, the scheme and even the set of rows in a table (for example,
+// after new users were added to the data) may differ from those of the run that wrote the
+// checkpoint. The parameters are always restored. What a scheme keeps in addition, such as
+// error-feedback residuals and the momentum with which it applies the replicas' mean change, is
+// restored only as far as it is still valid for the new scheme, settings and numbers of nodes and
+// workers.
 #pragma once
 
 #include <memory>
@@ -50,8 +52,9 @@ struct Resumed {
   // The record of the work that was finished when the checkpoint was taken.
   const ProgressLog& log() const { return *checkpoint.manifest().progress_log; }
 };
-// Opens the checkpoint at `path`. Throws Error if it does not fit `declared`, which describes the
-// tables that the user's program has asked for.
+// Opens the checkpoint at `path`. `declared` describes the tables that the user's program has asked
+// for. Throws Error if the saved tables are incompatible with them, for example in their names or
+// the length of their rows.
 std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
                                                const Declarations& declared,
                                                const std::string& path);

@@ -1,7 +1,7 @@
 // What a user's training code (the *program*) declares before it starts: its parameter tables, its
-// samplers (which draw random rows), its hooks (maintenance functions that run while nobody
-// trains), and a description of its model. A node sets up its share of the model, and the protocols
-// that synchronise it, from the declarations of its first worker.
+// samplers (which draw random rows), its hooks (functions that run while nobody trains, for example
+// to recompute counts), and a description of its model. A node sets up its share of the model, and
+// the protocols that synchronise it, from the declarations of its first worker.
 //
 // A *table* is a matrix of parameters that Hemiola stores, and a *push* is an update to its rows. A
 // *replica* is a worker's complete copy of a model. The *scheme* is the method by which workers
@@ -29,10 +29,11 @@ namespace hemiola::runtime {
 struct DeclaredTable {
   TableSpec spec;             // its name, size, initial values and optimizer
   TableDetails details = {};  // the names of its rows, and their partitions (see rotates())
-  // The floats of a row that the program sees. The rest of spec.row_length are the state of the
-  // table's optimizer, or the stamps of an `exact` table (see below). If `growth` sets limits, the
-  // last float of a row tracks how long it has not been updated or, in a cached copy, how many
-  // pushes are still needed to create the row (table/store/row_format.h).
+  // The floats of a row that the program sees. The row's remaining floats, up to spec.row_length,
+  // hold either the state of the table's optimizer or the stamps of an `exact` table (see below).
+  // If `growth` sets limits, the last float of a row tracks how long it has not been updated or, in
+  // a copy that another node caches, how many pushes are still needed to create the row
+  // (table/store/row_format.h).
   uint32_t length = 0;
   // The table applies each push only once, even if work is repeated after a failure. For that its
   // rows carry *stamps*, numbers that identify the work that they already include (row_copies.h).
@@ -40,13 +41,13 @@ struct DeclaredTable {
   bool exact = false;
   // After how many pushes a row is created, and after how many steps without one it may be removed.
   GrowthLimits growth = {};
-  std::shared_ptr<const std::vector<float>> initial_values = {};  // spec.init may point into them
+  std::shared_ptr<const std::vector<float>> initial_values = {};  // spec.init may point into this
 };
 
 // A replica that the program keeps as an array of floats in its own memory.
 struct DeclaredReplica {
   AveragedValues memory;  // that array, and how many of its values are not trained
-  // The table that stores the array, cut into rows. A model of exact steps has none.
+  // The table that stores the array, cut into rows. A model trained in exact steps has none.
   std::optional<TableId> table;
 };
 
@@ -82,7 +83,7 @@ class Declarations {
   void describe(Description description);
   // Throws Error, which names `what`, after close().
   void require_open(const std::string& what) const;
-  // Ends the declarations, because the program has made its first call that needs the running job.
+  // Ends the declarations, because the program begins to train or otherwise use the model.
   void close();
 
   const std::vector<DeclaredTable>& tables() const { return tables_; }
@@ -98,7 +99,8 @@ class Declarations {
   const std::string& text() const { return text_; }
 
   std::vector<TableSpec> specs() const;
-  JobData job_data() const;  // describes the tables and data for checkpoints and saved models
+  // The tables' descriptions and a hash of the training data, for checkpoints and saved models.
+  JobData job_data() const;
   // Whether the program has declared a table or a replica. REQUIRES: close() has been called.
   bool has_model() const { return has_model_; }
   // An averaging scheme applies either to replicas that it borrows from the program
@@ -123,8 +125,8 @@ class Declarations {
   // The options of the node's tables. Throws Error if a setting names a table that does not exist.
   std::vector<TableOptions> table_options() const;
   // Creates the node's replicas, or returns nullptr if the scheme does not average. `place` gives
-  // the node's rank and the numbers of nodes and workers. `memory` has borrowed_memory() of each of
-  // the node's workers.
+  // the node's rank and the numbers of nodes and workers. `memory` holds the result of
+  // borrowed_memory() for each of the node's workers.
   std::unique_ptr<ReplicaSet> make_replicas(const Place& place,
                                             std::vector<BorrowedMemory> memory) const;
   BorrowedMemory borrowed_memory() const;  // the program's arrays that hold this worker's replicas
@@ -135,7 +137,7 @@ class Declarations {
  private:
   TableId add(DeclaredTable table);
   // All averaging schemes can borrow, except for "merge", a variant of local SGD in which the
-  // workers of a node share one replica, so that it cannot be in each worker's own memory.
+  // workers of a node share one replica, which therefore cannot be in each worker's own memory.
   bool scheme_can_borrow() const {
     return config_.sync.averages() && !config_.sync.average.rule.merges();
   }

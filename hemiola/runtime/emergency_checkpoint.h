@@ -3,15 +3,15 @@
 //
 // That happens when nodes and the membership store (the service that records which nodes are in the
 // job) are lost together: without the store, the surviving nodes are not allowed to continue as a
-// smaller job, but between them they still have every row of the model's parameter tables, or its
-// backup. Each writes what it has into a file of its own, and the one with the lowest rank combines
-// these files into a checkpoint. If every worker trains its own copy of the model, only the
-// survivor with the lowest rank writes a file, because all nodes have the latest mean of the
-// copies.
+// smaller job, but between them they still have every row of the model's parameter tables, or a
+// backup copy of it. Each writes what it has into a file of its own, and the first survivor in the
+// job's list of nodes combines these files into a checkpoint. If every worker trains its own copy
+// of the model, only that survivor writes a file, because all nodes have the result of the last
+// averaging of all copies.
 //
-// The job may still recover, so the files are written in the background. Small tables are first
-// copied in memory. Large ones are read in place, so writing them is cancelled if the job continues
-// with a new set of nodes.
+// The job may still recover, so the files are written in the background. If a node's rows take at
+// most 64 MB, they are first copied in memory. Otherwise the tables are read in place, so writing
+// them is cancelled if the job continues with a new set of nodes.
 #pragma once
 
 #include <atomic>

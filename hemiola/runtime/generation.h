@@ -10,8 +10,8 @@
 //
 // A *pass* is one collective operation, such as a loop over the data or a sum over all workers.
 // Each is an entry of the progress log, the job's record of completed work (operations.h).
-// *Closing* a pass records its result there. A *run* is one execution of the job, and the *leader*
-// is the node that coordinates it.
+// *Closing* a pass records its result there. A *run* is one execution of the training job, and the
+// *leader* is the node that coordinates it.
 #pragma once
 
 #include <atomic>
@@ -41,7 +41,8 @@ namespace hemiola::runtime {
 class MemoryWatch;
 class RunReport;
 
-// Whether the run's results are on disk, and if so whether it stopped early or did all its work.
+// Whether the run's results, such as the model and the final report, are on disk, and if so whether
+// the run stopped early or did all its work.
 enum class Concluded : uint8_t { not_yet, early, complete };
 
 // A node's measurements outside of its workers. The run's final report, summary.json, has their sum
@@ -64,7 +65,7 @@ class RecordArchive {
 
  private:
   std::mutex mutex_;
-  std::vector<std::pair<uint32_t, EpochRecord>> records_;  // with the pass by which it was complete
+  std::vector<std::pair<uint32_t, EpochRecord>> records_;  // with the `pass` of its first update()
 };
 
 // What the workers of a node share. The model is in `tables`, in `replicas` (complete copies that
@@ -79,8 +80,8 @@ struct NodeGeneration {
   steps::NodeSteps* steps = nullptr;  // if set, the program keeps the model, and has no tables
   uint64_t number = 0;                // of the generation
   std::string folder = {};            // where the run's results are written
-  uint32_t planned_workers = 1;       // the number of workers at the job's very first start
-  StepCost cost = {};                 // each step's simulated time and injected faults
+  uint32_t planned_workers = 1;       // the run's initial worker count, also after a resume
+  StepCost cost = {};                 // a step's time in the simulator, and injected faults
   // Returns the node's measurements since it started.
   std::function<NodeCounters()> counters = {};
   // The node collects measurements of how its workers spend their time, for the run's performance
@@ -90,7 +91,7 @@ struct NodeGeneration {
   ModelSaver* saver = nullptr;         // saves the model; set on all nodes or on none
   Checkpoints* checkpoints = nullptr;  // set on all nodes or on none
   RecordArchive* archive = nullptr;    // set with `checkpoints`
-  MemoryWatch* memory = nullptr;       // detects a lack of memory; set if the job trains tables
+  MemoryWatch* memory = nullptr;       // detects low memory; set if the job trains tables
 
   // Set only if no work had begun before this generation: the pass at which the job starts, which
   // is 0 unless it resumes from a checkpoint. This node's tables then begin with the initial or
@@ -108,7 +109,7 @@ struct NodeGeneration {
 // the user's program gets it through a WorkerSlot, which ensures this (worker_slot.h).
 class WorkerGeneration {
  public:
-  // `declared` lists the tables and replicas that the program has declared.
+  // `declared` lists the tables and replicas that the program has registered with Hemiola.
   WorkerGeneration(WorkerPort& worker_port, NodeGeneration& node_generation,
                    const Declarations& declared, const ProgramPosition& position,
                    MeteredWorker& worker_meter);
@@ -141,16 +142,17 @@ class WorkerGeneration {
   // A sum that also closes the current pass and records its result in the progress log. Returns
   // nothing if the pass stays open, because the scheduler, which assigns blocks (parts of the data)
   // to workers, has held some back in order to pause for a checkpoint or to stop the job. `done`
-  // are the blocks that this worker has finished and not reported yet.
+  // lists the blocks that this worker has finished and not reported yet.
   std::optional<PassTotals> close_pass(std::vector<double> values, std::vector<BlockDone> done);
-  // Keeps the leader from beginning a generation only to spread the rows of the tables evenly over
-  // the nodes, which would interrupt the saving of results. Calls may be nested.
+  // The leader may also begin a new generation with the same nodes, to spread the rows of the
+  // tables evenly over them. defer_rebalancing() prevents this until allow_rebalancing(), because
+  // it would interrupt the saving of results. Calls may be nested.
   void defer_rebalancing();
   void allow_rebalancing();
-  // Asks the job to stop if this node is short of memory. It is cheap enough to call for every
-  // block.
+  // Asks the job to stop if the growth of this node's tables is about to exhaust its memory
+  // (memory_limit.h). It is cheap enough to call for every block.
   void watch_memory();
-  // The job was asked to stop. All workers learn this from the same sum.
+  // Whether the job was asked to stop. Every sum() updates this, so all workers learn it together.
   bool stopping() const { return reduce_.shutting_down; }
 
   // This worker's times and counters in this generation, and in those before it.
@@ -158,8 +160,8 @@ class WorkerGeneration {
   WorkerTotals& earlier_totals() {
     return node.earlier_totals[port.worker().value - place().first_worker().value];
   }
-  // How many of the rows that this worker read in this generation were local, cached or fetched,
-  // and how stale they were.
+  // How many of the rows that this worker read in this generation were stored on this node, found
+  // in its cache or fetched from another node, and how stale they were.
   record::ProcessUsage row_reads() const;
   // The time spent in injected stalls (NodeGeneration::cost) and in waiting for other workers.
   Duration blocked() const { return state->stalled() + state->waited() + averaging.waited; }
@@ -184,19 +186,19 @@ class WorkerGeneration {
     bool is_running = false;
     Duration waited;        // the time spent waiting for averaging
     DelayHistogram delays;  // how many times averaging changed the replica during each step
-    // The number of averaging rounds. The key is a phrase that says why a round ended, such as "all
-    // that had work left were ready".
+    // The number of averaging rounds. The key is a phrase that says why a round ended, such as
+    // whether all workers took part or only those that still had data.
     std::map<std::string, uint64_t> rounds;
   };
   Averaging averaging;
-  // Averages the borrowed replicas and copies them into their tables, before the model is saved.
+  // Averages the borrowed replicas and copies them into the tables from which the model is saved.
   std::function<void()> prepare_saving_replicas;
 
   // The following are equal in all workers, which may therefore base collective work on them.
   bool was_concluded = false;         // the run's results were written in an earlier generation
   bool closed_last_pass = false;      // the previous pass was closed in this generation
   bool model_is_evaluated = false;    // the model has not changed since its last evaluation
-  bool has_final_checkpoint = false;  // the checkpoint after the last epoch is still current
+  bool has_final_checkpoint = false;  // the last epoch's checkpoint has the current model
 
   // A copy of this node's tables or replicas at the start of pass `snapshot_pass`, for checkpoints
   // that are written during that pass. It is taken only in the bitwise reproducible mode

@@ -30,9 +30,9 @@ namespace hemiola::runtime {
 // Thread safety: belongs to the thread that runs one worker's program (worker_slot.h).
 class LocalSteps {
  public:
-  // Begins a step. `call` is the worker's request for its share, and already holds the answer.
+  // Begins a step. `call` holds the worker's shares of this step and of the next one.
   void begin(const steps::TakeShare& call);
-  // Returns the index of the share's next micro-batch, if any. `upcoming` gets the next few after
+  // Returns the index of the share's next micro-batch, if any. `upcoming` gets up to 8 that follow
   // it, which may belong to the next step, so that the program can prefetch their data.
   std::optional<uint32_t> next(std::vector<UpcomingMicroBatch>& upcoming);
   // Records the examples and the loss of a micro-batch that is finished.
@@ -42,7 +42,7 @@ class LocalSteps {
   // taken from `last`, the previous outcome.
   steps::StepOutcome end(const steps::StepOutcome& last);
   uint32_t micro_batches_of_step() const { return left_.total; }  // in all shares
-  // Returns and clears the number of examples that this worker has trained on in the last step;
+  // Returns and clears the number of examples that this worker has trained on in the latest step;
   // nothing if its share was empty.
   std::optional<uint64_t> take_trained_examples() { return std::exchange(trained_, std::nullopt); }
 

@@ -3,13 +3,14 @@
 //
 // A Node owns the workers, the state that they train (node_state.h), and the files that the node
 // writes. Each worker executes the *program*, which is the user's training code. The checkpoints,
-// the model and the reports go into the folder of the *run*, which is one execution of the job.
+// the model, the results (summary.json) and an HTML report go into the folder of the *run*, which
+// is one execution of the job.
 //
 // The *membership* is the current set of nodes, and a *generation* is the time between two of its
 // changes (generation.h). A driver (real_node.h, simulated_node.h) uses a Node in four steps:
 //
 //   1. It starts the program in each worker. Driver::ready tells it when all have declared
-//      their model and their tables of parameters (declarations.h).
+//      their parameters, such as tables, which are matrices (declarations.h).
 //   2. It calls attach(), after which the node makes new state machines for each generation.
 //      Each of them runs one of the protocols between the nodes.
 //   3. In every generation it starts a thread for each worker, which runs serve().
@@ -59,8 +60,9 @@ class Node {
 
   // How this node takes part in the run; the argument of attach().
   struct Attachment {
-    // Says which run this is: its folder, its id, and the checkpoint to resume from. The first
-    // membership that the node receives may name another run, which then takes precedence.
+    // Says which run this is: its folder, its id, and the checkpoint to resume from. The node also
+    // receives this information together with its first membership. If that names another run, it
+    // takes precedence.
     Flags flags;
     bool joins_later = false;  // this node joins a job that has already begun
     // Sends the files of checkpoints and of the model to the machine of the leader (the
@@ -71,12 +73,14 @@ class Node {
     std::function<void()> before_summary = {};
     // After a change of the membership, workers wait until the rows of small tables have been
     // redistributed among the nodes; large tables are redistributed during training. A table is
-    // large if its size exceeds this number divided by the number of tables. Tests lower it.
+    // large if its total size in bytes exceeds this number divided by the number of tables. Tests
+    // lower it.
     size_t large_bytes = TableOptions{}.large_bytes;
     steps::Tuning steps = {};  // message sizes of synchronous training steps
   };
 
-  // `setup` holds the job's settings and the stream for the node's output. It must outlive this.
+  // `setup` holds the job's settings and the stream for the node's output. It must outlive the
+  // Node.
   Node(const NodeSetup& setup, NodeId self, Driver driver);
 
   // Adds the state machine that records the run, if it is recorded. Call it before the event loop
@@ -97,15 +101,16 @@ class Node {
   // the two threads cooperate. `port` is the worker's interface to the node's event loop.
   void serve(WorkerPort& port);
   // Saves this node's part of the training state when the job cannot continue, for example because
-  // both some nodes and the service that stores the membership are unreachable. `blocked` holds the
-  // membership, and says which nodes are lost and which work was finished.
+  // some nodes are lost and the service that stores the membership, such as etcd, is unreachable
+  // too. `blocked` holds the membership, and says which nodes are lost and which work was finished.
   void write_emergency_checkpoint(BlockedJob blocked);
 
   // Returns how the job has ended. It combines `over`, which the ClusterStateMachine has reported,
   // with what this node knows of the run's results. Once the results are on disk, no later failure
   // makes the run fail.
   JobOver outcome(JobOver over) const;
-  // Waits for the last checkpoint, and reports the run's result unless that has been done already.
+  // Waits for the last checkpoint, and writes and announces the run's results if this node has
+  // collected them and has not done so yet.
   void conclude(const JobOver& over);
   // Makes every further call from the programs into Hemiola throw, with ErrorCode::job_over if the
   // job has finished.

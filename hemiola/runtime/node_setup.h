@@ -29,7 +29,7 @@ struct NodeSetup {
   }
 };
 
-// The settings in `from_launcher`, which come from the program that has started this process,
+// The settings in `from_launcher`, which come from the launcher (such as Slurm or `hemiola run`),
 // override those of `config`. Throws Error.
 EngineSettings settings_of(const Config& config,
                            const std::vector<NamedSetting>& from_launcher = {});
@@ -42,10 +42,10 @@ NodeSetup setup_of(const Config& config, const std::vector<NamedSetting>& from_l
 // stay valid.
 void revise_settings(NodeSetup& setup, const EngineSettings& revised);
 
-// How many of a node's protocol state machines hold parts of the model
-// (ClusterOptions::state_machines). Training starts only when each has reported that its part is
-// ready. One is always the parameter server, and there is a second one if workers average their own
-// copies of the model.
+// A node runs each of its network protocols as a state machine. This returns how many of them hold
+// parts of the model (ClusterOptions::state_machines). Training starts only when each has reported
+// that its part is ready. One is always the parameter server, and there is a second one if workers
+// average their own copies of the model.
 uint32_t state_machines_of(const EngineConfig& config);
 // The settings that must be equal on all nodes, as lines "key = value".
 std::string shared_settings_text(const EngineConfig& config);

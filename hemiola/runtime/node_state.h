@@ -5,8 +5,8 @@
 // the user's training program, for which Hemiola only sums the gradients of each step
 // (exact_steps.h). Each way has a state machine that runs its protocol, and a state machine is
 // built for one fixed set of nodes. Replicas may also be *borrowed*, which means that they are
-// arrays in the program's own memory. Such replicas can be combined with either of the other two
-// ways.
+// arrays in the program's own memory. Such replicas can be combined with tables or with the summing
+// of gradients.
 //
 // Whenever a node fails, leaves or joins, a new *generation* begins (generation.h). This class then
 // takes the model out of the old state machines, creates new ones with it, and builds the
@@ -40,8 +40,8 @@ class NodeState {
   // The arguments must outlive this object. `self` is the node's id. If the node is one of those
   // with which the job begins, the tables for the first membership are made at once, assuming that
   // its rank (its position among the members) will equal its id. After a change of the membership,
-  // the rows of a table larger than `large_bytes` divided by the number of tables are redistributed
-  // while the workers train, and those of smaller ones before they start. `worker_declarations` has
+  // a table whose total size exceeds `large_bytes` divided by the number of tables is redistributed
+  // while the workers train, and a smaller one before training resumes. `worker_declarations` has
   // what the program of each of the node's workers has declared, such as its tables and replicas;
   // the entries differ only in the addresses of their arrays. `tuning` has the message sizes and
   // similar constants for the summing of gradients.
@@ -55,9 +55,8 @@ class NodeState {
 
   // Begins a generation: replaces the state machines of the model in `core`, which holds all state
   // machines of the node. `cluster` has two callbacks for the state machine that sums gradients:
-  // one tells whether the job has been asked to stop, and the other makes nodes that ask to leave
-  // the job wait.
-  // REQUIRES: no worker runs.
+  // one tells whether the job has been asked to stop, and the other keeps nodes from leaving the
+  // job until new nodes have received the model. REQUIRES: no worker runs.
   void renew(NodeCore& core, const Membership& membership, const Storage& storage,
              const steps::ClusterLink& cluster);
 
@@ -79,7 +78,7 @@ class NodeState {
   void renew_tables(NodeCore& core, const Place& place, const Membership& membership,
                     const Storage& storage);
   void make_replicas(NodeCore& core, const Membership& membership, const Resumed* resumed);
-  // REQUIRES: each worker's training program is still waiting for its first generation.
+  // REQUIRES: no worker has begun to train, because this overwrites the program's arrays.
   void load_borrowed_replicas(const Resumed& resumed);
   // These two set up the third way of keeping the model, in which Hemiola only sums gradients.
   // start_steps() sets the state from which the job starts, and make_steps() creates the state
@@ -98,7 +97,7 @@ class NodeState {
   const Declarations& declared_;  // worker_declarations_[0]
   const NodeId self_;
   const size_t large_bytes_;
-  const Sampling sampling_;  // for drawing random keys, such as negative samples
+  const Sampling sampling_;  // for drawing random rows of tables, such as negative samples
 
   Membership membership_;  // the one for which the current state machines were built
   std::unique_ptr<TableSet> tables_;

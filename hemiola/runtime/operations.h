@@ -65,7 +65,8 @@ class Operations {
 
   // The separate stages of an operation. The loops over *blocks*, the parts of the data that a
   // scheduler assigns to workers (block_loops.h), use them in place of run(), because they process
-  // blocks in between. `generation` is the worker's connection to the job in this generation.
+  // blocks in between. `generation` is the object through which the worker reads the log and
+  // communicates with the others during this generation.
   //
   // When one of these stages returns *totals*, the recorded sums of a pass, the operation is
   // complete: ProgramPosition::pass has been advanced to the next one, and the hash of the name has
@@ -91,15 +92,16 @@ class Operations {
   // REQUIRES: some of its blocks were already finished when the generation began.
   void discard_pass(WorkerGeneration& generation);
 
-  // Called when a program that is catching up has jumped to a *restart point*, a snapshot of its
-  // variables at an iteration of one of its loops. A replica may be mirrored in a table instead of
-  // being averaged. This overwrites such replicas with the tables' values, which already contain
-  // the changes that the program made before the jump.
+  // Called when a program that is catching up has skipped ahead to a *restart point*, a snapshot of
+  // its variables at an iteration of one of its loops. Replicas that are not averaged are
+  // synchronised by pushing their changes to a table and reading its values back. This function
+  // overwrites such replicas with the tables' values, which already contain the changes that the
+  // program made before it skipped ahead.
   void after_jump(WorkerGeneration& generation) { rows_.discard_replica_changes(generation); }
 
-  // Writes the results of the run and waits for the end of the job. `how` says whether the run has
-  // done all its work or stops early. It always throws JobEnded, the exception that aborts an
-  // attempt.
+  // Writes the job's results and waits for its end. `how` says whether the job has done all its
+  // work or stops early. It always ends by throwing JobEnded, the exception that also aborts an
+  // attempt when the membership changes.
   [[noreturn]] void conclude(WorkerGeneration& generation, Concluded how);
   // Calls conclude() if the job was asked to stop.
   void stop_if_requested(WorkerGeneration& generation);
@@ -109,11 +111,11 @@ class Operations {
   // Makes sure that all updates have reached the tables before the call `name`, which is an
   // evaluation or the end of an epoch. Normally it runs a barrier for that. If the program's last
   // operation was a loop over blocks with the public Run::for_each_block() or Run::evaluate(), it
-  // skips the barrier, because the tables are up to date already. It then throws Error if this
-  // worker has since pushed an update or reported a training step.
+  // skips the barrier, because the tables are up to date already. In that case it throws Error if
+  // this worker has pushed an update or ended a training step since that loop.
   void ensure_updates_applied(const std::string& name);
 
-  // Called in each attempt at an operation that the job has not completed yet.
+  // Called by recorded() when it finds that the job has not completed the operation yet.
   WorkerSlot::Attempt before_new_operation = [](WorkerGeneration&) {};
 
   // Values that run() sums in addition to those of the call. They carry the training loss when each
@@ -130,7 +132,7 @@ class Operations {
  private:
   // Moves position_ to the next pass, and removes the hash of the name from the totals.
   PassTotals advance(PassTotals totals);
-  Error mismatch(std::string_view call) const;  // another worker is not in `call`
+  Error mismatch(std::string_view call) const;  // reports that not all workers have called `call`
 
   const uint32_t worker_;
   WorkerSlot& slot_;  // runs attempts until one succeeds

@@ -9,15 +9,15 @@
 // may touch them only while the program waits in one of three calls:
 //
 //   step()            the scheme may exchange values with other workers
-//   end_exchanges()   before a collective operation: waits until nothing is in flight
+//   end_exchanges()   before a collective operation: waits until no message is in flight
 //   average()         in a collective operation: replaces the replicas by their exact mean
 //
 // A *generation* is a period in which the set of nodes stays the same (generation.h). When a node
 // fails, leaves or joins, a new one begins while the program may be computing. The scheme is
 // created anew for each generation. It cannot read the arrays then, so it is suspended until the
 // next average(), which also gives the model to workers that have joined. With Run::replica(),
-// resume_exchanges() calls average() at the first opportunity. What a node has learnt since its
-// last exchange is lost if it fails or leaves.
+// resume_exchanges() calls average() at the next training step or collective operation. What a node
+// has learnt since its last exchange is lost if it fails or leaves.
 //
 // For checkpoints and saved models, each replica of Run::replica() also has a *table*, a matrix
 // whose rows are divided among the nodes as in a parameter server. Every node copies the averaged
@@ -48,7 +48,7 @@ class ProgramReplicas {
   }
 
   // Called at the program's first call that involves other nodes. For Run::replica(), it starts the
-  // scheme and obtains the model if this process lacks it.
+  // scheme and, if this process has joined a running job, obtains the model from the others.
   void start(WorkerGeneration& generation);
 
   // The following functions do nothing unless are_in_use().
@@ -59,7 +59,7 @@ class ProgramReplicas {
   // Tells the scheme that the worker has finished a training step on this number of examples.
   void step(WorkerGeneration& generation, uint64_t examples);
   // All workers call these two, in this order. average() returns whether any worker's replicas have
-  // changed since its last call.
+  // changed since the previous average().
   void end_exchanges(WorkerGeneration& generation);
   bool average(WorkerGeneration& generation);
   // Collective: averages the replicas, and copies them into their tables.

@@ -49,9 +49,9 @@ inline std::vector<float> saved_values(const test::TempFolder& folder, const std
 // synchronise the model, such as "ssp(3)".
 inline uint64_t seeds_each() { return std::getenv("HEMIOLA_ALL_SEEDS") ? 60 : 12; }
 
-// A job of 2 to 8 nodes, one of which is killed within 1.2 s and may be restarted. Times are
-// simulated: the whole job processes one example per millisecond, so 1200 examples keep it running
-// that long.
+// Configures a job of 2 to 8 nodes, one of which is killed within 1.2 s and may be restarted. Times
+// are simulated: the whole job processes one example per millisecond, so 1200 examples keep it
+// running that long.
 inline Config with_a_kill(uint64_t seed, const std::string& scheme, double restart_chance = 0.5) {
   Random random(seed);
   const auto from = [&](int low, int high) {
@@ -87,10 +87,10 @@ inline void for_each_kill(std::initializer_list<const char*> schemes, uint64_t c
 
 // A program in which each example adds 1 to a row of each of two tables, by default in three
 // epochs. After a failure some blocks (parts of the data) are repeated. The "exact" table
-// (`stamped`) stamps each row with the updates that it contains and skips repeated ones, so it must
+// (`stamped`) records in each row which updates it has applied and skips repeated ones, so it must
 // count every example once; the "plain" one may count repeated work twice. The program also counts
 // the examples without a table: run.add() adds to a sum over all workers, which run.totals()[0]
-// returns after the loop over blocks. run.step() ends a training step of that many examples,
+// returns after the loop over blocks. run.step(n) ends a training step of n examples,
 // run.state() registers a variable to be restored after a failure, and run.once() calls a function
 // on one worker only.
 struct Counting {

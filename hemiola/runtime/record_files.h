@@ -5,12 +5,13 @@
 //
 // The leader, the node that coordinates the job, writes both with the measurements that it has
 // collected from all nodes (record/state_machine.h). While the job runs, a background thread
-// replaces record.json about once a second, so that a run can be watched and a killed one leaves
-// its record. A run never fails because these files cannot be written.
+// replaces record.json about once a second (a large record every 10 s at the slowest), so that a
+// run can be watched and a killed one leaves its record. A run never fails because these files
+// cannot be written.
 //
-// A leader that was considered failed may only have been suspended. The record therefore contains
-// the *generation*, a number that grows whenever the set of nodes changes, and a leader that finds
-// a higher one in the file does not write.
+// A leader that the other nodes have declared failed may merely have been suspended, and wake up.
+// The record therefore contains the *generation*, a number that grows whenever the set of nodes
+// changes, and a leader that finds a higher one in the file does not write.
 #pragma once
 
 #include <atomic>
@@ -40,7 +41,7 @@ class RecordFiles {
               record::NodeRecorder& recorder, double unix_time);
 
   void set_generation(Generation generation) { generation_ = generation.value; }
-  // Starts to write the record if enough time has passed since the last write. It does not block.
+  // Starts to write the record if the next periodic write is due. It does not block.
   void write_soon();
   // Call one of these when the run has ended, with its final results or with the reason for its
   // failure. They write both files, emit the event ReportWritten, and disable further writes.
@@ -51,8 +52,8 @@ class RecordFiles {
   void close();
 
  private:
-  // Writes the record and returns it, or returns nullopt if a later leader has taken over. Throws
-  // Error. REQUIRES: mutex_ is held.
+  // Writes the record and returns it, or returns nullopt if the file has a higher generation.
+  // Throws Error. REQUIRES: mutex_ is held.
   std::optional<record::RunRecord> write_record();
   // Implements write_result() and write_failure(). `describe_end` stores how the run has ended.
   void write_last(const std::function<void(record::RunFacts&)>& describe_end);
@@ -73,7 +74,7 @@ class RecordFiles {
   bool has_ended_ = false;
 
   // The background thread. It is the last member, so that its work ends before the others are
-  // destroyed. Its tasks need no buffers, so the arguments ask for just one, of 0 bytes.
+  // destroyed. Its tasks need no buffers, so the arguments ask for one buffer of 0 bytes.
   Background background_{1, 0};
 };
 

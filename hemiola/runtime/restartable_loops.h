@@ -1,5 +1,5 @@
-// The loops in a user's training code (the *program*) in which a new process can continue, when it
-// replaces a failed one or resumes from a checkpoint. Such a loop either iterates over
+// Lets a new process continue in the middle of a loop of a user's training code (the *program*),
+// when it replaces a failed process or resumes from a checkpoint. Such a loop either iterates over
 // Run::epochs(), or is the program's own and calls Run::commit() in each iteration (Run is the
 // program's interface to Hemiola). Each iteration makes a *restart point*, a snapshot of the
 // variables that the program has registered and of its *position*, the counters that say how far it
@@ -50,16 +50,16 @@ class RestartableLoops {
   void leave_epochs();
 
   // These implement Run::commit() and Run::log(). The former makes a restart point, and the latter
-  // adds metrics to the latest epoch's record. If the program has had no epochs, each log() makes a
-  // record of its own.
+  // adds metrics to the latest epoch's record. If the program has not called Run::epochs(), each
+  // log() makes a record of its own.
   void commit();
   void log(const std::vector<Metric>& metrics);
   // On the leader, the coordinating node, this reports to the user the records that are not
   // reported yet, except that of an epoch that is still running.
   void report_records(WorkerGeneration& generation);
 
-  // The following also serve the program's loops over synchronous training steps (step_loops.h),
-  // which are numbered separately from the loops above.
+  // The next three methods are also used for the program's loops over synchronous training steps
+  // (step_loops.h), which are numbered separately from the loops above.
 
   // If the loop already has restart points, restore() restores the latest one and returns its
   // content, a LoopState, which includes the number of the next iteration.
@@ -76,7 +76,7 @@ class RestartableLoops {
     make_restart_point(loops_entered_ - 1, std::move(state));
   }
   std::optional<RestartPoint> latest_point(WorkerGeneration& generation, uint32_t loop) const;
-  // Whether the loop lies within one iteration of another loop.
+  // Whether this is a loop over steps that runs inside an epoch, or inside a loop with commit().
   static bool is_inner_loop(uint32_t loop) { return loop >= RestartPoint::kFirstInnerLoop; }
   std::optional<int> begin_epoch(uint32_t index, uint32_t count);
   // Completes the epoch's record and makes a restart point. `leaves_loop`: no epoch follows.

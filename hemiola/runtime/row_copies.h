@@ -45,11 +45,11 @@ namespace hemiola::runtime {
 // called by the engine's thread for that worker (worker_slot.h).
 class RowCopies {
  public:
-  // `declared` has the program's tables, `slot` provides the current WorkerGeneration, and
+  // `declared` has the program's tables, `slot` holds the current WorkerGeneration, and
   // `position` says how far the program has come. A process that replaces a failed one catches up
-  // by running the program from its beginning, and may then read newer values than the failed
-  // process did. In that case the function `withdraw` is called with the current WorkerGeneration.
-  // It takes the process out of the job, and must throw.
+  // by running the program from its beginning, and may then read newer values than the other
+  // workers did at the same point. In that case the function `withdraw` is called with the current
+  // WorkerGeneration. It makes the process leave the job, and must throw.
   RowCopies(const EngineConfig& config, uint32_t worker, Declarations& declared, WorkerSlot& slot,
             ProgramPosition& position, WorkerSlot::Attempt withdraw)
       : config_(config),
@@ -69,8 +69,8 @@ class RowCopies {
   // These implement the public methods of Run, Table and KeySampler (which draws random keys).
   // `kind` says whether a pull may create missing rows and subscribe to later changes of the rows
   // that it fetches. prefetch() announces rows that will be used `steps` steps from now, values()
-  // copies a whole table, and draw() returns `count` random keys from the distribution with the
-  // number `sampler`. Pulled and Edited are views of the rows, read-only and writable respectively.
+  // copies a whole table, and draw() returns `count` random keys from the KeySampler whose index is
+  // `sampler`. Pulled and Edited are views of the rows, read-only and writable respectively.
   void add_replica(TableId table, std::span<float> values);
   std::vector<Pulled> pull(std::span<const Part> parts, table::ReadKind kind);
   void pull_into(TableId table, std::span<const Key> keys, std::span<float> rows);
@@ -82,7 +82,7 @@ class RowCopies {
   std::vector<int64_t> draw(uint32_t sampler, uint32_t count);
 
   // Run::owned_keys() divides a table's keys among the workers. These return this worker's keys,
-  // and their number. REQUIRES: no worker is training.
+  // and their number. REQUIRES: all workers are in that call, so none changes a table.
   std::vector<int64_t> owned_keys(WorkerGeneration& generation, TableId table) const;
   uint64_t count_owned_keys(WorkerGeneration& generation, TableId table) const;
 
@@ -138,8 +138,9 @@ class RowCopies {
     // is not kept up to date while `refreshed_from` is set.
     std::vector<float> base = {};
     // Under schemes that average the workers' models, a worker has its own rows in the engine,
-    // which change only in its own calls. If the replica was last refreshed from those rows, this
-    // points to them, and pushing the changes simply overwrites them. Otherwise it is null.
+    // which change only while that worker calls the engine. If the replica was last refreshed from
+    // those rows, this points to them, and pushing the changes simply overwrites them. Otherwise it
+    // is null.
     Parameters* refreshed_from = nullptr;
     bool is_pushed = false;  // its changes are in the engine, and it was not refreshed since
     bool was_ever_refreshed = false;
@@ -147,8 +148,9 @@ class RowCopies {
 
   // Whether the job can never have another worker.
   bool is_alone() const { return config_.max_nodes() * config_.cluster.workers == 1; }
-  // The parameters to read. Under schemes that average, they are the mean of all workers' models
-  // until this worker changes a row, and then its own model.
+  // The parameters to read. Under schemes that average, they are this worker's own model if it has
+  // changed a row since the last collective operation, and otherwise the mean of all workers'
+  // models.
   Parameters& for_reading(WorkerGeneration& generation) const;
   // Calls `withdraw_` if this process is catching up and might read newer values than the other
   // workers read at the same point of the program.
@@ -171,7 +173,8 @@ class RowCopies {
   void check_push(const Part& part) const;
   // Counts a push, and returns its learning rate, both without and with Adam's bias correction.
   OptimizerStep next_step(TableId table);
-  // Throws Error if the table allows only push() and not edit().
+  // Throws Error if the table allows only push(), because it is exact, has an optimizer, or delays
+  // the creation of rows or removes unused ones.
   void check_edit(TableId table) const;
   // Gives `copies` room for the rows of the distinct keys, and returns these keys. `with_base` also
   // makes room for Copies::base.
@@ -203,8 +206,8 @@ class RowCopies {
   ProgramPosition& position_;
   const WorkerSlot::Attempt withdraw_;
 
-  // The buffers of pulled and edited rows, by table. Those that the program has released are
-  // reused.
+  // The buffers of pulled and edited rows, by table. A buffer is reused once the program has no
+  // view of it.
   std::vector<std::vector<std::shared_ptr<Copies>>> copies_;
   std::vector<Replica> replicas_;
   std::deque<OptimizerProgress> progress_;  // by table

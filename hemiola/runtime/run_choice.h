@@ -1,7 +1,8 @@
 // A *run* is one execution of a training job, and has a folder for its checkpoints and results.
-// These functions choose that folder, and the checkpoint from which the run resumes. One process
-// decides this for all nodes. Nodes that a launcher such as srun has started are told the decision
-// when they join the job, so they do not need a common file system.
+// These functions choose that folder, and the checkpoint from which the run resumes. Hemiola's
+// launcher decides this for all nodes that it starts. Under an external launcher such as srun, node
+// 0 decides, and the others are told the decision when they join the job, so they do not need a
+// common file system.
 //
 // A NodeSetup holds the Config that the user's program passes in, the parsed settings
 // (EngineConfig) and the Flags, which describe the chosen run to a node.
@@ -16,18 +17,19 @@
 namespace hemiola::runtime {
 
 // Begins a run in Config::folder, or else in runs/NAME/N, where NAME is the job's name and N the
-// next free number (runs/NAME/sim/N if the job runs on a `simulated` cluster). Writes what it has
-// decided into setup.flags, which the nodes are given. Returns nullopt if the run writes no files.
-// Throws Error.
+// next free number (runs/NAME/sim/N if `simulated` is true). Writes what it has decided into
+// setup.flags, which the nodes are given. Returns nullopt if Config::writes_files is false. Throws
+// Error if the run cannot begin or resume.
 //
-// If Config::resume names a run, that run continues in its own folder, unless Config::folder names
-// another one. In that case, or if Config::resume names a single checkpoint or a saved model, a new
-// run begins with the state that Config::resume names.
+// If Config::resume names the folder of a run, that run continues in its own folder, unless
+// Config::folder names another one. In that case, or if Config::resume names a single checkpoint or
+// a model that a run has saved as its result, a new run begins with the state that Config::resume
+// names.
 std::optional<RunFolder> choose_run(NodeSetup& setup, bool simulated = false);
 // Calls Config::fetch_checkpoint, the user's function that copies a checkpoint from external
 // storage, unless the run has a checkpoint to resume from already. `decides` is true on the one
-// node that chooses for all. That node resumes from its copy; the others learn its choice in
-// join_run().
+// node that chooses for all. That node resumes from the checkpoint that it has fetched; the others
+// learn its choice in join_run().
 void fetch_checkpoint(NodeSetup& setup, bool decides);
 // Tells the *frontend* which folder was chosen, by calling Frontend::on_folder. A frontend is an
 // application with configuration files or a command line of its own, such as `hemiola train`.

@@ -33,9 +33,9 @@ double examples_done_in(const ProgressLog& log);
 
 // The program divides the work of evaluating the model into numbered parts, such as slices of the
 // test data. Returns the parts that this worker evaluates. Under the synchronisation scheme
-// "rotate", groups of parameters move to the node that needs them. If `evaluation` says which group
-// each part reads, the worker then gets only parts whose group is on its node. All workers must
-// call it.
+// "rotate", the parameters are split into partitions that move from node to node. If `evaluation`
+// says which partition each part reads, the worker then gets only parts whose partition is on its
+// node. All workers must call this function.
 std::vector<uint32_t> local_parts(WorkerGeneration& generation, const Evaluation& evaluation);
 
 // Thread safety: belongs to the thread that runs the user's training code (the *program*) for one
@@ -59,8 +59,9 @@ class RunFiles {
   void checkpoint_within_pass(WorkerGeneration& generation);
   void checkpoint_after_epoch(WorkerGeneration& generation, bool last);
   void checkpoint_between_steps(WorkerGeneration& generation);  // training steps (step_loops.h)
-  // The same for programs without epochs, when a pass has just finished. `previous_end` is the time
-  // at which the pass before it ended, in seconds since the job began.
+  // Writes a checkpoint, if one is due, after a pass of a program without epochs. `previous_end` is
+  // the time at which the pass before it ended, in seconds since the job began. It is used to check
+  // at most 16 times per interval, because each check needs all workers to communicate.
   void checkpoint_after_operation(WorkerGeneration& generation, double previous_end);
   // Returns when the checkpoint is on disk, or has failed.
   void checkpoint_now(WorkerGeneration& generation);
@@ -84,8 +85,9 @@ class RunFiles {
   // the fraction of the steps in its latest such loop that are done. It is 1 in a program without
   // such loops.
   double fraction_of_steps_done = 1;
-  // Returns the program's state for a checkpoint. It is set only if the program keeps its model in
-  // its own memory instead of in Hemiola's tables of parameters (step_loops.h).
+  // Returns the program's serialised model and training state for a checkpoint. This function is
+  // set only if the program keeps its model in its own memory instead of in Hemiola's tables of
+  // parameters (step_loops.h).
   std::function<ProgramState()> program_state;
 
  private:
@@ -97,8 +99,8 @@ class RunFiles {
   void fail_if_short_of_memory(WorkerGeneration& generation);
   // Whether take_snapshot() has kept a copy for the current pass.
   bool uses_snapshot(const WorkerGeneration& generation) const;
-  // Describes the unfinished epoch of a run that was stopped. `saves` says that the current model
-  // is going to be saved.
+  // For the summary, describes the training that was done after the last complete epoch. `saves`
+  // says that the current model is going to be saved.
   PartialEpoch describe_partial_epoch(WorkerGeneration& generation, bool saves) const;
   // Saves the model, and returns this node's error if there is one.
   std::optional<Error> try_to_save(WorkerGeneration& generation, uint32_t epoch) const;
@@ -114,7 +116,7 @@ class RunFiles {
   const EngineConfig& config_;
   const Declarations& declared_;
   const ProgramPosition& position_;
-  std::vector<double> block_costs_;  // the most recent values given to record_block_cost()
+  std::vector<double> block_costs_;  // the last 65,536 values given to record_block_cost()
   size_t blocks_timed_ = 0;          // the number of calls of record_block_cost()
   bool warned_of_snapshot_ = false;  // take_snapshot() has warned that it lacks memory
 };

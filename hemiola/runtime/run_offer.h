@@ -1,6 +1,7 @@
 // Lets a node that does not share node 0's file system learn which training run it takes part in,
-// and download the checkpoint from which that run resumes. A *run* is one execution of a job. It is
-// identified by a random id and by its *folder*, the directory for its checkpoints and results.
+// and download the checkpoint from which that run resumes. A *run* is one execution of a training
+// job. It is identified by a random id and by its *folder*, the directory for its checkpoints and
+// results.
 #pragma once
 
 #include <string>
@@ -12,8 +13,8 @@
 namespace hemiola::runtime {
 
 // While this exists, other nodes can download from node 0 the identity of its run and the files of
-// the checkpoint to resume from. `flags` holds the run's id, its folder, the path of the
-// checkpoint, and whatever else a node must know besides the job's settings.
+// the checkpoint to resume from. Both are taken from `flags`, the options of this process, which
+// include the run's id, its folder and the path of the checkpoint.
 class RunOffer {
  public:
   explicit RunOffer(const Flags& flags);
@@ -30,8 +31,8 @@ class RunOffer {
 };
 
 struct RemoteRun {
-  // The flags with node 0's choice of run. If the checkpoint had to be downloaded, its path is that
-  // of the local copy.
+  // This node's flags, updated with the run's id, folder and checkpoint from node 0. If the
+  // checkpoint had to be downloaded, its path is that of the local copy.
   Flags flags;
   bool sees_folder = true;  // this node can access node 0's folder of the run
 };

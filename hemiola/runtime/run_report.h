@@ -20,17 +20,18 @@ namespace hemiola::runtime {
 class RecordFiles;
 class WorkerGeneration;
 
-// Thread safety: not thread-safe. The job's worker 0, which is on the leader, makes the calls as
-// long as that worker runs. After the workers have ended, the thread that shuts the node down makes
-// them.
+// Thread safety: not thread-safe. The job's first training thread, which is on the leader, makes
+// the calls as long as it runs. After the training threads have ended, the thread that shuts the
+// node down makes them.
 class RunReport {
  public:
   // `setup` has the job's settings and the stream to which events are emitted.
   // `flags` names the output folder and the checkpoint, if any, from which the run resumes.
   // `continues` says that the metrics.jsonl in the output folder is from this same run. The
   // callback `complete` may add to the summary before it is written. `declared` has what the user's
-  // training code has declared, such as its tables. `setup` and `declared` must outlive this.
-  // `simulated` says that the job runs on a simulated cluster. Throws Error if it cannot write.
+  // training code has declared, such as its *tables* (matrices of parameters). `setup` and
+  // `declared` must outlive this. `simulated` says that the job runs on a simulated cluster. Throws
+  // Error if it cannot write.
   RunReport(const NodeSetup& setup, const Flags& flags, const Declarations& declared,
             bool simulated, bool continues, std::function<void(Summary&)> complete);
   ~RunReport() { release_reserved_space(); }
@@ -96,20 +97,19 @@ class RunReport {
   bool has_started_ = false, has_result_ = false, warned_of_metrics_ = false;
   std::optional<ModelSaved> model_;       // set by saved(), and emitted by announce_result()
   std::optional<ScopedActivity> saving_;  // emits events when writing the model begins and ends
-  // The descriptor of the file that occupies the reserved room. It has no name, so it disappears
-  // with this process.
+  // The descriptor of the file that occupies the reserved room. The file has no name in the file
+  // system, so it disappears with this process.
   int reserve_ = -1;
 };
 
-// A text for the summary. It names the synchronisation scheme (how workers synchronise the model,
-// such as "allreduce"), followed by any staleness bounds that are set for single parameter tables.
-// It also names the placements, the policies that decide which nodes hold which rows. Placements of
-// single tables are always named. The placement of the whole job is named only if it moves or
-// replicates rows and the scheme is not "rotate", which moves rows itself.
+// A text for the summary. It names the synchronisation scheme (how nodes synchronise the model,
+// such as "allreduce"), followed by any staleness bounds that are set for individual tables.
+// It also names the placements, the policies that decide which nodes hold which rows of a table.
+// Placements of individual tables are always named. The placement of the whole job is named only if
+// it moves or replicates rows and the scheme is not "rotate", which moves rows itself.
 std::string sync_text(const SyncOptions& sync);
-// The same, but "exact" if the training code has declared exact steps (fully synchronous ones;
-// step_loops.h) and the scheme is not one that averages copies of the model. These settings then do
-// not apply.
+// Like sync_text(), but returns "exact" if the training code has declared exact steps (fully
+// synchronous ones; step_loops.h) and the scheme is not one that averages copies of the model.
 std::string scheme_text(const EngineConfig& config, const Declarations& declared);
 
 // To test fault tolerance, a user can ask that a node throws an exception at a certain step

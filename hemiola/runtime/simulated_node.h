@@ -11,7 +11,7 @@
 
 namespace hemiola::runtime {
 
-// The options of a simulated node's protocol for joining the job and coordinating it. `instance`
+// Returns the options of a simulated node's cluster membership protocol. `instance`
 // numbers the processes of the whole simulation from 1, so that a restarted node differs from its
 // predecessor.
 ClusterOptions simulated_cluster(const EngineConfig& config, NodeId self, uint64_t instance);
@@ -20,7 +20,7 @@ class SimulatedNode {
  public:
   struct Options {
     ClusterOptions cluster;  // usually from simulated_cluster()
-    // Called to make this node leave the job gracefully.
+    // A worker (training thread) calls this to ask that its node leave the job gracefully.
     std::function<void()> leave = {};
     // Returns the node's totals of messages, bytes sent and processor time, for the final results.
     std::function<NodeCounters()> counters = {};
@@ -39,11 +39,11 @@ class SimulatedNode {
   // tables (matrices of parameters), and rethrows any exception from that part. `setup` has the
   // job's configuration, and must outlive this object.
   SimulatedNode(const NodeSetup& setup, std::function<void(Run&)> work, Options options);
-  // REQUIRES: the World is destroyed, or its simulation has ended.
+  // REQUIRES: the World is destroyed, or World::run() has returned.
   ~SimulatedNode();
 
-  // What World::add_node() needs: the node's state machines, and the function that each of its
-  // workers runs. `port` is a worker's interface to these state machines.
+  // What World::add_node() needs: the state machines that implement the node's protocols, and the
+  // function that each of its workers runs. `port` is a worker's interface to these state machines.
   std::unique_ptr<NodeCore> take_core() { return std::move(core_); }
   void serve(WorkerPort& port) { node_.serve(port); }
 

@@ -1,5 +1,5 @@
-// For tests: a job of one node and one worker, which runs in the calling thread, with neither
-// sockets nor the cluster simulator. SoloPort::post() handles a request of the worker completely
+// For tests: a job of one node and one worker (training thread). It runs in the calling thread,
+// without a real or simulated network. SoloPort::post() handles a request of the worker completely
 // before it returns.
 #pragma once
 
@@ -41,7 +41,8 @@ class SoloPort : public WorkerPort {
     HEMIOLA_CHECK(call.done);
     if (!call.error.empty()) throw Error(call.error);
   }
-  // Time is simulated: it advances only by spend(), which accounts for computation, and by sleep().
+  // Time is simulated: it advances only by sleep() and by spend(), with which the worker declares
+  // how long a computation takes.
   Instant now() override { return time_; }
   void spend(Duration cost) override { time_ = time_ + cost; }
   void sleep(Duration time) override { time_ = time_ + time; }

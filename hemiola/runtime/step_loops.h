@@ -1,7 +1,8 @@
 // Implements ExactSteps, the interface through which the user's training code (the *program*) loops
-// over steps with steps(). It does so by sending the requests of steps/calls.h to the worker's
-// node. An *exact step* is a data-parallel step whose result does not depend on which nodes compute
-// it. Its batch is cut into *micro-batches*, and the nodes sum their gradients.
+// over steps with steps(). It does so by sending the requests of steps/calls.h to the *node*, the
+// process in which the program runs as a *worker* thread. An *exact step* is a data-parallel step
+// whose result does not depend on which nodes compute it. Its batch is cut into *micro-batches*,
+// and the nodes sum their gradients.
 //
 // The job's *progress log*, of which every node has a copy, records each collective operation, such
 // as a barrier, that the workers have completed together (operations.h). Steps are not in it,
@@ -13,9 +14,10 @@
 //
 // A new process catches up by replaying the program with a model that is out of date. It must
 // therefore load the current *state* (the model and its optimiser) at exactly the position at which
-// that was saved. Another node saves the state at the first step or collective operation that the
-// job has not completed, and the new process keeps it until it gets there. A checkpoint is written
-// either at such a position too, or directly after a collective operation.
+// the state was saved. Another node saves the state at the first step or collective operation that
+// the job has not completed, and the new process loads it when its replay reaches that position. A
+// checkpoint holds the state either at the beginning of a step or collective operation, or directly
+// after a collective operation.
 //
 // Under a synchronisation method that averages models, such as gossip or DiLoCo, the steps are
 // *local*: each worker updates its own copy of the model without waiting for a sum (local_steps.h).
@@ -49,12 +51,12 @@ class StepLoops {
   // One loop of steps().
   struct Cursor {
     uint32_t number = 0;  // how many loops of steps() the job has begun before it
-    uint32_t id = 0;      // identifies the loop in its restart points
+    uint32_t id = 0;      // `number` plus an offset; identifies the loop in its restart points
     // The number of its steps, and the index of the current one.
     uint32_t count = 0;
     uint32_t index = 0;
     bool is_open = false;  // it has begun and not yet ended
-    // The size of position_.records (one entry per epoch) when it began, to identify its epoch.
+    // Identifies the loop's epoch: the size of position_.records (one per epoch) when it began.
     size_t epoch_records = 0;
   };
 
@@ -68,8 +70,8 @@ class StepLoops {
             ProgramReplicas& replicas, MeteredWorker& meter);
 
   // Gets the state from another node of the running job, or from the job's checkpoint. It is called
-  // once the program has declared its model, before the first of its calls that needs a
-  // WorkerGeneration.
+  // once the program has declared its model, when the program first calls a function that involves
+  // the job, such as steps().
   void fetch_state(WorkerGeneration& generation);
 
   // Both return the index of the step that begins, or nothing if the loop is over.
@@ -109,8 +111,8 @@ class StepLoops {
     StateNote note;
     bool is_checkpoint = false;
     // After its last replayed step, the program may run code that needs the trained model before
-    // it reaches the position in `note`. The state is therefore loaded as soon as no step is left,
-    // and again at that position. This says that the first load has happened.
+    // it reaches the position in `note`. The state is therefore loaded as soon as no step is left
+    // to replay, and again at that position. This says that the first load has happened.
     bool was_loaded_early = false;
   };
 

@@ -2,13 +2,14 @@
 // real jobs need and simulated ones do not.
 //
 // First, it tells the user why training is slow. Heartbeats say how long each node's workers have
-// waited so far for other workers or for messages. The node for which the others keep waiting is
-// reported as a straggler. If all nodes keep waiting, communication is reported as the bottleneck.
+// waited so far for other workers or for messages. The node that waits least is reported as a
+// straggler if at least half of the nodes wait longer (straggler_detector.h has the thresholds). If
+// all nodes wait for more than half of the time, communication is reported as the bottleneck.
 //
 // Second, it calls `on_blocked` when the job cannot continue because failed nodes cannot be removed
-// from it. That happens if the service that stores the list of nodes does not answer, or if fewer
-// than half of the nodes can be reached. This node can then write an emergency checkpoint of what
-// it still has in memory.
+// from it. That happens if the service that stores the list of nodes, such as etcd, does not
+// answer, or if fewer than half of the nodes can be reached. This node can then write an emergency
+// checkpoint of what it still has in memory.
 #pragma once
 
 #include <atomic>
@@ -43,8 +44,8 @@ class WatchedCluster final : public ClusterStateMachine {
   // decides the advice that the user gets if communication is the bottleneck.
   SyncMethod sync_method;
   // The number of floats in this node's replicas (its workers' copies of the model). The node sends
-  // no heartbeat while it copies or compresses a replica, so a large number extends the time for
-  // which it may be silent without counting as failed.
+  // no heartbeat while it copies or compresses a replica, so a node may be silent for one more
+  // second per 2^24 floats before it counts as failed.
   uint64_t averaged_values = 0;
   // Whether this class emits the event StopRequested at the next request to shut down this node or
   // the job, such as Ctrl-C. The thread that receives signals must not emit it: a listener of

@@ -1,6 +1,8 @@
 // One worker of a node: the implementation of a Run, the object through which the user's training
 // code (the *program*) calls Hemiola's library (the *engine*). It puts together the parts that
-// implement the methods of Run. A *table* is a matrix of parameters that the engine stores.
+// implement the methods of Run. A *table* is a matrix of parameters that the engine stores. Before
+// it trains, the program *declares* its tables and its model, that is, describes them to the
+// engine.
 //
 // A worker has two sides, which worker_slot.h explains. The *program's side* is the thread that
 // runs the user's program. The *engine's side* is a thread that is started anew in each
@@ -30,8 +32,8 @@ struct WorkerHost {
 };
 
 // Throws `failure` if it is set and is not an Error, the engine's own exception type. For an Error
-// the caller instead reports the failure with which the whole job has ended, because that message
-// also names the node that has failed.
+// the caller of this function instead reports the failure with which the whole job has ended,
+// because that message also names the node that has failed.
 void rethrow_unless_error(const std::exception_ptr& failure);
 
 class Worker {
@@ -44,10 +46,11 @@ class Worker {
 
   // Runs the program `work`, and then finish(). An exception from either is passed to fail().
   void run_program(const std::function<void(Run&)>& work);
-  // Waits for all workers, and saves the model and the results of the training.
+  // Waits for all workers, and saves the model and a summary of the training's results.
   Result finish();
   // Reports that the program has failed. An Error ends the whole job. After any other exception
-  // only this node leaves, if the others can continue. Returns when the job is over for this node.
+  // only this node leaves, provided that the job is set up to survive its failure and at least
+  // `cluster.min_nodes` nodes (a setting) remain. Returns when the job is over for this node.
   void fail(const std::exception& error);
   // Sets up synchronous training of a model that the program keeps itself. The steps are *exact* in
   // that their result depends neither on the number of nodes nor on failures (exact_steps.h).
@@ -84,7 +87,7 @@ class Worker {
   WorkerSlot slot;                 // where the engine's side puts the WorkerGeneration
   RowCopies rows;                  // copies rows between the tables and the program's memory
   ProgramReplicas replicas;        // averages the program's copy of the model with other copies
-  RunFiles files;                  // writes checkpoints, the model and the results
+  RunFiles files;                  // writes checkpoints, the model and the summary
   ExpirySchedule expiry;           // decides when to remove rows that are no longer updated
   Operations operations;           // collective operations, such as sums and barriers
   BlockLoops blocks;               // loops over the parts of the data that this worker is assigned
@@ -94,7 +97,8 @@ class Worker {
  private:
   // A process that replaces a failed one reruns the program to catch up with the other processes.
   // If it reads a table on the way, it would get newer values than they did. This function is then
-  // called, and makes the node leave the job. Throws Error instead if too few nodes would remain.
+  // called, and makes the node leave the job. Throws Error instead if fewer than
+  // `cluster.min_nodes` nodes would remain.
   [[noreturn]] void withdraw(WorkerGeneration& generation);
 
   const WorkerHost host_;

@@ -10,9 +10,9 @@
 //   the engine's side    the thread that the driver starts for the worker, for one generation
 //   the program's side   the thread that runs the user's program, for the whole job
 //
-// The engine's side only puts its WorkerGeneration, the worker's connection to the job, into the
-// WorkerSlot and waits. The program's side uses that connection for one *attempt* at a time. An
-// attempt is a call of a function that needs the engine, for example to read some rows of
+// The engine's side only puts its WorkerGeneration, the object through which the worker uses the
+// engine, into the WorkerSlot and waits. The program's side uses that object for one *attempt* at a
+// time. An attempt is a call of a function that needs the engine, for example to read some rows of
 // parameters. If the generation ends meanwhile, the attempt is aborted and can be repeated in the
 // next generation. The exception that aborts it is JobEnded, which despite its name is also thrown
 // when only the generation ends. Between attempts the program holds no pointer into the engine and
@@ -45,10 +45,10 @@ class WorkerSlot {
  public:
   using Attempt = std::function<void(WorkerGeneration&)>;
 
-  // Before the program's first attempt, the program's side calls `check`, which validates the model
-  // that the program has declared, and then `before_first_attempt`, which for example initialises
-  // the worker's copy of the model. If `check` throws, was_used() stays false. `meter` measures how
-  // the worker spends its time, and must outlive this object.
+  // Before the program's first attempt, the program's side calls `check`, which validates the
+  // arrays of parameters that the program has created, and then `before_first_attempt`, which for
+  // example initialises the worker's copy of the model. If `check` throws, was_used() stays false.
+  // `meter` measures how the worker spends its time, and must outlive this object.
   WorkerSlot(MeteredWorker& meter, std::function<void()> check,
              std::function<void()> before_first_attempt);
   ~WorkerSlot();

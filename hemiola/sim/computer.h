@@ -24,7 +24,7 @@ struct ComputerModel {
   // its own random generator as `chance`, so that its stalls do not depend on the other workers.
   Duration time_for(Duration cost, NodeId node, Random& chance) const;
 
-  // Throws Error for values that make no sense.
+  // Throws Error if a field is out of range, such as a speed of 0 or a probability above 1.
   void validate() const;
 };
 

@@ -40,8 +40,8 @@ struct Fault {
 };
 
 // Breaks the connection and loses the messages in flight, in both directions. Both ends get the
-// event PeerLost, and after the span the event PeerUp, whose flag `again` marks it as a
-// reconnection.
+// event PeerLost (disconnected), and after `span` the event PeerUp (connected), whose flag `again`
+// marks it as a reconnection.
 Fault drop_link(Instant at, NodeId a, NodeId b, Duration span);
 // Holds back messages from `from` to `to` during the span, then delivers them in order. Neither end
 // gets an event. If the span is infinite (kWithoutEnd), they never arrive.
@@ -75,7 +75,7 @@ Fault leave(Instant at, NodeId node);
 
 // For example "freeze node 2 at 1.500000 s for 0.250000 s"
 std::string to_string(const Fault& fault);
-// The name of a kind of fault in reports, such as "lost links" or "freezes".
+// The plural name of a kind of fault, for printing counts, such as "lost links" or "freezes".
 const char* plural_of(Fault::Kind kind);
 
 // What a random schedule contains.

@@ -77,7 +77,7 @@ class Fiber {
   Shadow outside_;
   [[maybe_unused]] void* own_tsan_fiber_ = nullptr;  // ThreadSanitizer's handle for this fiber
 
-  friend struct FiberEntry;  // has the function in which a new stack begins
+  friend struct FiberEntry;  // has the first function that runs on a new stack
 };
 
 }  // namespace hemiola::sim

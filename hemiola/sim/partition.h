@@ -14,8 +14,8 @@ namespace hemiola::sim {
 
 struct Partition {
   enum class Shape : uint8_t {
-    deaf,    // `node` hears nobody, but is heard
-    mute,    // `node` hears everybody, but is not heard
+    deaf,    // `node` can send, but receives nothing
+    mute,    // `node` can receive, but nothing that it sends arrives
     split,   // two or three groups, with no link between groups
     partial  // single links, each in one direction or in both
   };
@@ -23,7 +23,7 @@ struct Partition {
   enum class Symptom : uint8_t {
     silence,  // nothing: messages are delayed until the link heals
     timeout,  // the connection breaks, in both directions
-    reset     // the same, but it looks as if the other process had ended
+    reset     // like `timeout`, but it looks as if the other process had ended
   };
 
   Shape shape{};

@@ -13,8 +13,8 @@
 
 namespace hemiola::sim {
 
-// A worker's request (a Call) to the Echo on its own node. Echo is registered under the id of the
-// state machine for parameter tables, but has nothing to do with tables.
+// A worker's request (a Call) to the Echo on its own node. A call names the state machine that
+// handles it by an id. Echo has no id of its own, so it uses StateMachineId::table.
 struct EchoCall : Call {
   EchoCall(NodeId whom, uint64_t v) : Call(StateMachineId::table), to(whom), value(v) {}
   NodeId to;
@@ -83,8 +83,8 @@ inline Membership membership_of(uint32_t nodes, uint32_t workers_each) {
 }
 
 // A simulation of nodes that run Echo. Their membership is fixed, because they do not run the
-// protocol by which nodes join and failures are detected. Each worker runs `main`, and makes its
-// calls through the WorkerPort.
+// protocol by which nodes join and failures are detected. Each worker runs `main`, whose argument
+// is the interface through which the worker makes calls to its node.
 struct Toy {
   Toy(WorldOptions options, uint32_t nodes, uint32_t workers_each,
       std::function<void(WorkerPort&)> main)
@@ -115,7 +115,7 @@ inline WorldOptions exact_options() {
   // The time that a node's event loop needs for each message, and for each byte of its body.
   options.loop_cost_per_message = {};
   options.loop_ns_per_byte = 0;
-  options.call_cost = {};     // the time that a worker needs to post a call
+  options.call_cost = {};     // the time that a worker needs to submit a call
   options.hand_over = {};     // the time to pass a call between a worker and its node's event loop
   options.start_spread = {};  // the time within which nodes and workers start
   return options;

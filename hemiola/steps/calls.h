@@ -7,9 +7,9 @@
 // A new process first calls FetchState. At each step and each collective operation (such as a
 // barrier), a program calls Arrive, and again after each change of the set of nodes. In a step it
 // then repeats NextMicroBatch, ClaimMicroBatch and ReportMicroBatch until the step is *committed*,
-// which means that every node has its result. In a *local step*, each node instead trains its own
-// copy of the model on its *share*, a range of the micro-batches, and the program calls only
-// TakeShare.
+// which means that every node has the summed gradient. In a *local step*, each node instead trains
+// its own copy of the model on its *share*, a range of the micro-batches, and the program calls
+// only TakeShare.
 #pragma once
 
 #include <cstddef>
@@ -32,8 +32,9 @@ struct StepCall : Call {
   Op op;
 };
 
-// Waits until the node has the model. The result is the state that the program has to load (a
-// Snapshot), or nullopt if the job has started from the program's own initial values.
+// Waits until the node has the model, which a node that joins receives from another. The result is
+// the state that the program has to load (a Snapshot), or nullopt if the job has started from the
+// program's own initial values.
 struct FetchState : StepCall {
   FetchState() : StepCall(Op::fetch_state) {}
   std::optional<Snapshot> snapshot;  // out
@@ -41,14 +42,14 @@ struct FetchState : StepCall {
 
 // Tells the leader (the node that coordinates the job) how many steps and collective operations the
 // program has completed (meeting.h), and waits for an instruction. If that is not `proceed`, the
-// program follows it and repeats the call to get the next one. However often the call is repeated,
-// the numbers are sent at most once.
+// program follows it and repeats the call to get the next one. Repeating the call for this reason
+// does not send the numbers again.
 struct Arrive : StepCall {
   enum class Answer : uint8_t {
     proceed,
     give_state,  // send the program's state to other nodes, by calling GiveState
     load_state,  // load the state in `snapshot`
-    committed,   // the program is in a step that the job has committed meanwhile
+    committed,   // the program is at a step that is already committed
   };
 
   Arrive() : StepCall(Op::arrive) {}
@@ -77,9 +78,9 @@ struct NextMicroBatch : StepCall {
 
 // Asks whether to add a micro-batch that the program has computed to this node's sum of gradients,
 // because another node may have computed the same one sooner. If the claim is accepted, the program
-// adds the gradient with NodeSteps::add() and then calls ReportMicroBatch. Its node must not act on
-// a change of the set of nodes between the claim and add(), so the program makes no other call in
-// between.
+// adds the gradient with NodeSteps::add() and then calls ReportMicroBatch. The program makes no
+// other call between the claim and add(), because during a call its node may process a change of
+// the set of nodes, and would then report its sum to the leader without this micro-batch.
 struct ClaimMicroBatch : StepCall {
   ClaimMicroBatch() : StepCall(Op::claim) {}
   Claim claim;  // in: the step and the micro-batch; out: whether it is accepted

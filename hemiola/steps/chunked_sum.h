@@ -12,7 +12,7 @@
 // A node sends its sum of chunk i only when it has the results of all chunks up to i - w. The
 // *window* w is Tuning::window, or the number of nodes if that is larger.
 // Since a result needs the sums of all nodes, the slowest one sets the pace, and nobody buffers
-// more than a window. A node that has computed nothing sends *empty* messages, which have no
+// more than w chunks. A node that has computed nothing sends *empty* messages, which have no
 // values.
 //
 // Both kinds of message consist of the chunk's number and its values.
@@ -30,14 +30,14 @@ namespace hemiola::steps {
 
 class ChunkedSum {
  public:
-  // `tuning` gives the largest size of a chunk, and the window. `accumulator` holds this node's
-  // sums and receives the result. It must outlive this object.
+  // `tuning` gives the largest number of values in a chunk, and the window. `accumulator` holds
+  // this node's sums and receives the result. It must outlive this object.
   ChunkedSum(NodeId self, uint32_t nodes, const Tuning& tuning, Accumulator& accumulator);
 
   // Starts the all-reduce of a step, whose other results, such as its number of examples, are
   // already in `outcome`. `ranges` holds for each tensor the scale of its fixed-point numbers
   // (fixed_point.h). `contributes` says whether this node's sums contain any micro-batch of this
-  // step. All methods append the messages that are to be sent to `out`.
+  // step. All methods append their outgoing messages to `out`.
   void begin(const StepOutcome& outcome, std::vector<Range> ranges, bool contributes, Outbox& out);
   // These handle the two kinds of message. Other nodes may begin earlier, so on_partial_sum() may
   // be called before begin().

@@ -1,15 +1,15 @@
 // The part of the exact steps protocol (synchronous training whose result does not depend on the
 // number of nodes; see state_machine.h) that runs on the *leader*, the node that coordinates the
 // job. It assigns micro-batches to the nodes, tells the nodes when to all-reduce their gradients,
-// and *commits* the step, that is, declares it final, when all have the result. It handles no
-// tensors.
+// and *commits* the step, that is, declares it final, when all nodes have the summed gradients. It
+// handles no tensors.
 //
-// A coordinator lives until the set of nodes changes, and knows nothing that the nodes could not
-// tell its successor. It begins by collecting from every node a *status*, which says how far the
-// node has come. If any node has committed a step, then all nodes have the summed gradients of that
-// step, so the others commit it too. Each node accumulates the gradients of its micro-batches in a
-// local sum. The micro-batches that the surviving nodes have added to these sums in the current
-// ("open") step stay valid, and only the rest is assigned again.
+// A coordinator lives until the set of nodes changes, and the next one rebuilds its state from the
+// nodes. It begins by collecting from every node a *status*, which says which step the node is in
+// and which micro-batches it has added there. If any node has committed a step, then all nodes have
+// the summed gradients of that step, so the others commit it too. Each node accumulates the
+// gradients of its micro-batches in a local sum. The micro-batches that the surviving nodes have
+// added to these sums in the current ("open") step stay valid, and only the rest is assigned again.
 //
 // A job may instead take *local steps*, in which each node trains its own copy of the model. These
 // have no all-reduce and no commit, so the coordinator only passes their messages to a
@@ -45,8 +45,8 @@ struct ClusterLink {
 class Coordinator {
  public:
   // `options` says which tensors are summed and with what precision, and must outlive this. `names`
-  // holds, by rank (position among the current nodes), the numbers under which the nodes appear in
-  // messages to the user.
+  // holds, by rank (position among the current nodes), the node numbers to print in errors and
+  // logs.
   Coordinator(const Options& options, std::vector<NodeId> names, ClusterLink cluster);
 
   // Takes the messages that messages.h describes as "node -> leader". `out` collects the messages
@@ -60,15 +60,17 @@ class Coordinator {
   void resume_planning(Outbox& out);  // the same for local steps: creates `planner_`
   // Handles a node's report that its training code has reached a local step.
   void on_local_step(NodeId node, LocalStepBegun begun, Outbox& out);
-  // An Arrival says that a node's training code has reached a step or a collective operation.
+  // An Arrival says that a node's training code has reached a step or a collective operation, such
+  // as a barrier.
   void on_arrival(NodeId node, const Arrival& arrival, Outbox& out);
   // A Claim asks whether a node may add the gradient of a micro-batch to its local sum. It must
   // ask, because another node may have computed the same micro-batch.
   void on_claim(NodeId node, Claim claim, Instant now, Outbox& out);
   // A report describes a micro-batch that a node has added: its number of examples, values such as
-  // its loss, and the magnitude of its gradients.
+  // its loss, and the exponent of the largest absolute value in each gradient tensor.
   void add_report(MicroBatchReport report);
-  // Does everything that the messages so far allow.
+  // Lets waiting nodes continue and assigns micro-batches. Calls begin_sum_or_repeat() once all
+  // nodes are in the step and all its micro-batches are reported.
   void advance(Instant now, Outbox& out);
   void open_scheduler();                   // begins to assign the open step's micro-batches
   StepOutcome outcome_of_reports() const;  // combines the reports of the open step

@@ -9,9 +9,9 @@
 // it gives them to nobody else, and the node adds them to its sum without asking. The last
 // micro-batch of an assignment is always claimed, and that claim also asks for more work.
 //
-// If the node falls behind, the leader revokes the lease (scheduler.h). The node's event loop,
-// which runs apart from its training loop, answers the revocation, so a training loop that has
-// stalled does not hold up the step.
+// If an idle node would finish one of the leased micro-batches sooner, the leader may revoke the
+// lease (scheduler.h), and the node gives back those that it has not begun. Its event loop does
+// this independently of its training loop, so a stalled training loop does not hold up the step.
 #pragma once
 
 #include <cstdint>
@@ -31,7 +31,7 @@ class Lease {
  public:
   Lease() = default;
   // An assignment consists of the micro-batches `leased`, followed by the one with the number
-  // `index`. Its field `upcoming` only announces later ones, for prefetching.
+  // `index`. Assignment::upcoming only announces later ones, for prefetching.
   explicit Lease(Assignment assignment)
       : unfinished_(assignment.leased.begin(), assignment.leased.end()),
         upcoming_(std::move(assignment.upcoming)) {

@@ -11,13 +11,13 @@
 // the shares of step s + kLookAhead, so a node knows its work in time even if messages are slow.
 // The micro-batches are divided equally, except that a node gets none while it has kMaxBacklog
 // shares that it has not begun. The micro-batches that it would have got, and the remainder of the
-// division, go to the nodes that are furthest ahead. No speed is measured, and on equal machines
-// every step is divided alike.
+// division, go to the nodes that are at most one step behind the most advanced node. No speed is
+// measured.
 //
 // The planner also chooses the steps after which the training programs of all nodes *pause* for a
 // collective operation, in which they average their models, write a checkpoint, or give their model
-// and optimiser state to a new node. It can do so because no program passes a step before that step
-// is planned.
+// and optimiser state to a new node. It can do so because no program gets past a step before that
+// step is planned.
 //
 // Invariants:
 // - Each step is planned once, and its shares cover each micro-batch once. A planner that takes
@@ -46,8 +46,8 @@ class LocalPlanner {
   // Messages, each of which tells a node its share of one step.
   using Plans = std::vector<std::pair<NodeId, LocalStepPlan>>;
 
-  // `planning` holds the number of steps that any node knows to be planned already, and the step
-  // count at which the latest planned pause takes place.
+  // `planning` holds the number of steps that any node knows to be planned already, and the number
+  // of steps after which the latest planned pause takes place.
   LocalPlanner(uint32_t nodes, LocalPlanning planning) : nodes_(nodes), planning_(planning) {}
 
   // A new node that has not received the model yet will start at a later step, so it gets no

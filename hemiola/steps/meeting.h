@@ -9,10 +9,11 @@
 // - Programs that arrive at different positions would wait for each other forever, so that is an
 //   error.
 // - If a process that has just joined has no model yet, it receives the *state* of the first
-//   program to arrive, such as the model and the optimizer's state. The new program loads the state
-//   when it reaches the position at which the state was saved, and the job waits for it there.
-// - If the arrivals carry hashes of the model, the nodes that differ from the majority get the
-//   state of a node of the majority.
+//   program to arrive, which includes the model and the optimizer's state. The new program loads
+//   the state when it reaches the position at which the state was saved. The job cannot complete
+//   the step or operation at that position until the new program has arrived.
+// - If the programs announce hashes of their models, all nodes get the model with the most common
+//   hash. Before the first step, they get that of the first node in the list of nodes instead.
 //
 // At a step, a program that has sent no hash and does not have to send its state may proceed at
 // once, so a fast node does not wait for a slow one to finish its optimizer update. Otherwise a
@@ -45,8 +46,8 @@ class Meeting {
   std::string on_arrival(NodeId node, const Arrival& arrival);
   // The node has received the state that it needed.
   void on_state_received(NodeId node);
-  // Puts messages into `out` that tell a node to send its state, if a transfer is due. Returns the
-  // nodes that may now proceed.
+  // Puts messages into `out` that tell a node to send its state, if another node needs it and no
+  // transfer is under way. Returns the nodes that may now proceed.
   std::vector<NodeId> take_released(Outbox& out);
 
   // The announcement of the first program to arrive at the current position, if any has arrived.

@@ -7,8 +7,9 @@
 // step is the current one, and a step is *committed* when every node has its result. A *collective
 // operation* is a call, such as a barrier, that all programs make together.
 //
-// Some messages serve *local steps* instead, in which each node trains its own copy of the model on
-// its share of the micro-batches, without waiting for the others.
+// The messages LocalStepBegun and LocalStepPlan serve *local steps* instead, in which each node
+// trains its own copy of the model on its share of the micro-batches, without waiting for the
+// others.
 //
 // All messages travel over channels that neither lose nor reorder them (core/streams.h). `Kind::`
 // names a message's type on the wire. decode() throws Error for a body that is malformed. The
@@ -33,7 +34,8 @@ inline constexpr NodeId kLeader{0};
 // committed.
 struct OpenStep {
   uint64_t step = 0;
-  // How often the step was repeated because a gradient was too large or too small for `ranges`.
+  // How often the step was repeated because a gradient overflowed or lost too much precision in
+  // fixed point.
   uint32_t repeats = 0;
   std::vector<Range> ranges;  // by tensor: the scale of its fixed-point numbers (fixed_point.h)
 
@@ -117,8 +119,8 @@ struct StepsFailed {
 };
 
 // Kind::assignment, leader -> node: compute the micro-batches `leased` of the open step, and then
-// `index`. A *lease* reserves micro-batches for one node, which adds them to its sum without
-// asking, so only `index` needs a Claim (see below).
+// `index`. A *lease* reserves micro-batches for one node, which adds them to its sum without asking
+// the leader, so only `index` needs a Claim (see below).
 struct Assignment {
   uint32_t index = 0;
   // The micro-batches that are planned for this node later, so that it can prefetch their data.

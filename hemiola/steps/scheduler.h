@@ -9,9 +9,9 @@
 //
 // Near the end of a step, a slow node gets no micro-batch that the faster ones would finish sooner.
 // When nothing is left to assign, an idle node (one that is waiting for work) duplicates a
-// micro-batch that another node is computing, if it would clearly finish first. A node that has
-// finished a micro-batch *claims* it, that is, asks the scheduler for permission to add the result
-// to the gradient. Only the first claim is granted.
+// micro-batch that another node is computing, if the other node is expected to need over 25 %
+// longer to finish it. A node that has finished a micro-batch *claims* it, that is, asks the
+// scheduler for permission to add the result to the gradient. Only the first claim is granted.
 //
 // If micro-batches are so short or nodes so many that their claims would overload the scheduler, a
 // node gets several micro-batches of its share at once, as a *lease*, and need not claim them one
@@ -36,9 +36,9 @@ class MicroBatchScheduler {
   // assignment per `time_between_assignments`. With zero there are no leases.
   explicit MicroBatchScheduler(uint32_t nodes, Duration time_between_assignments = {});
 
-  // Begins a step, or begins it again after a failure or after the fixed-point sum of its gradients
-  // has overflowed. `accepted` says for each micro-batch whether its gradient is already in some
-  // node's local sum.
+  // Begins a step, or begins it again after a failure or after an overflow of the fixed-point
+  // numbers in which gradients are summed. `accepted` says for each micro-batch whether some node
+  // has already added its gradient to that node's part of the sum.
   void open(uint64_t step, std::vector<bool> accepted);
   // The node's training loop has reached the open (current) step, and is not computing anything.
   void set_idle(NodeId node);
@@ -52,8 +52,8 @@ class MicroBatchScheduler {
   struct Decisions {
     std::vector<std::pair<NodeId, Assignment>> assignments;
     std::vector<NodeId> revocations;  // the nodes whose leases are revoked
-    // When to call assign() again if nothing else happens, because a micro-batch will then be so
-    // overdue that an idle node should help.
+    // When to call assign() again if nothing else happens, because an idle node may then be
+    // expected to finish a micro-batch sooner than the busy nodes.
     std::optional<Instant> ask_again;
 
     void ask_again_by(Instant when) { ask_again = std::min(when, ask_again.value_or(when)); }
@@ -76,11 +76,12 @@ class MicroBatchScheduler {
     bool is_idle = false;
     bool has_had_work = false;  // whether it was assigned a micro-batch in the open step
     // The node may still be computing a micro-batch from before the step began again. It gets no
-    // lease, because it would mistake the old micro-batch for the first one of the lease.
+    // lease, because on finishing the old micro-batch it would count the first one of the lease as
+    // finished.
     bool may_have_old_task = true;
     std::optional<Task> task;
     std::deque<uint32_t> share;  // of the open step: planned for this node, and not assigned yet
-    std::pair<uint32_t, uint32_t> next_share;  // of the next step: the first index and the end
+    std::pair<uint32_t, uint32_t> next_share;  // of the next step: the indices [first, second)
     double seconds = 0;                        // estimated per micro-batch; 0: not measured yet
   };
 
@@ -100,7 +101,8 @@ class MicroBatchScheduler {
   uint32_t take_unassigned(Node& node);          // REQUIRES: unassigned_ > 0
   std::vector<uint32_t> take_lease(Node& node);  // may be empty; leaves at least one in its share
   Node* fastest_idle_node();
-  // Lets the fastest idle node duplicate a micro-batch if that helps, and returns whether it did.
+  // Lets the fastest idle node duplicate a micro-batch under the rule at the top of this file, and
+  // returns whether it did.
   bool duplicate_one(Instant now, Decisions& decisions);
   void revoke_leases(Instant now, Decisions& decisions);
   void assign_task(Node& node, std::vector<uint32_t> leased, uint32_t index, Instant now,

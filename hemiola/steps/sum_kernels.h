@@ -15,10 +15,10 @@ struct SumKernels {
   // One for each instruction set. `baseline` needs neither AVX2 nor AVX-512.
   static const SumKernels baseline, avx2, avx512;
 
-  // `top` sets the fixed-point scale: a product whose biased exponent is `top` would become an
-  // integer between 2^62 and 2^63 (Range::top() in fixed_point.h). Products are rounded towards
-  // zero, to the same integers on every machine. Products that are too large for this scale give an
-  // arbitrary sum.
+  // `top` sets the fixed-point scale: a product whose biased exponent is `top` becomes an integer
+  // of a magnitude between 2^62 and 2^63 (Range::top() in fixed_point.h). Products are rounded
+  // towards zero, to the same integers on every machine. The sum is meaningless if it overflows, or
+  // if the biased exponent of a product exceeds `top`.
   int (*add_fixed)(uint64_t* sum, const float* values, size_t count, float weight, int top,
                    bool first) = nullptr;
   int (*add_float)(float* sum, const float* values, size_t count, float weight,

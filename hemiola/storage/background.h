@@ -27,8 +27,8 @@ class Background {
   Background(const Background&) = delete;
   Background& operator=(const Background&) = delete;
 
-  // Waits for a free buffer with a capacity of buffer_bytes(). Pass it to post(), after which it
-  // goes back to the pool when its task has run.
+  // Waits for a free buffer with a capacity of buffer_bytes(). Pass it to post(). It goes back to
+  // the pool when the posted task has run.
   Buffer buffer();
   size_t buffer_bytes() const { return buffer_bytes_; }
 

@@ -49,8 +49,8 @@ class ThreadAllReduce {
   std::vector<double> sum_, result_;
 };
 
-// A stub of a worker's interface to its node. It fails the test if the worker makes a request to
-// the node, and now() advances by a millisecond with each call.
+// A stub of a worker's interface to its node. It fails the test if the worker sends the node a
+// request with post(), and now() advances by a millisecond with each call.
 class QuietPort final : public WorkerPort {
  public:
   explicit QuietPort(WorkerId worker) : worker_(worker) {}
@@ -58,7 +58,7 @@ class QuietPort final : public WorkerPort {
   void post(Call&) override { HEMIOLA_CHECK(false); }
   void wait(Call&) override {}
   Instant now() override { return time_ = time_ + milliseconds(1); }
-  void spend(Duration) override {}  // declares computing time to a simulator
+  void spend(Duration) override {}  // ignored; it would advance a simulator's clock
   void sleep(Duration) override {}
 
  private:
@@ -77,7 +77,7 @@ struct CheckpointedJob {
     options.folder = std::move(folder);
     for (uint32_t n = 0; n < nodes; ++n) {
       sets.push_back(test_tables(shapes(), n, nodes));
-      // The 0 is the training time before this run, in seconds.
+      // The 0 is the seconds already spent on training, which only a resumed job has.
       checkpoints.push_back(std::make_unique<Checkpoints>(
           options, base_manifest(), data(), 0,
           [this](Level, const std::string& line) {
@@ -123,7 +123,7 @@ struct CheckpointedJob {
   void epoch(bool last = false, double seconds = 1) {
     elapsed += seconds;
     // Each epoch adds two finished *passes* (loops over the data) to `progress_log`. The first
-    // has the arbitrary results 0.5 and 10, and the second has none. Both end at `elapsed`.
+    // records two arbitrary sums, 0.5 and 10, and the second records none. Both end at `elapsed`.
     progress_log.close(progress_log.pass(), {{0.5, 10}, {}, elapsed});
     progress_log.close(progress_log.pass(), {{}, {}, elapsed});
     const uint32_t now = progress_log.pass() / 2;

@@ -26,22 +26,23 @@
 namespace hemiola {
 
 // `manifest` describes the checkpoint's contents, and `now` the job's current tables. Throws Error
-// if the tables differ in shape or optimizer. A table whose rows depend on the training data, such
-// as one with a row per user, may have more rows or fewer.
+// if the tables differ in number, name, dimensions or optimizer. However, a table whose rows depend
+// on the training data, such as one with a row per user, may have more rows or fewer, and a saved
+// final model fits any optimizer.
 void require_fits(const Manifest& manifest, const JobData& now);
 
-// Reading a table takes a bounded amount of memory (stored_rows.h). Only one thread at a time may
-// read. If the data have changed, the mapping of rows takes another 4 bytes per row.
+// Tables are read from memory-mapped files, and need not fit into memory (stored_rows.h). Only one
+// thread at a time may read. If the data have changed, the mapping of rows takes another 4 bytes
+// per row.
 class CheckpointReader {
  public:
   // With this constructor, keys are those of the checkpoint. REQUIRES: the checksums of its files
-  // have been verified, as they are in a GoodCheckpoint. Throws Error if the files contradict the
-  // manifest.
+  // have been verified. Throws Error if the files contradict the manifest.
   explicit CheckpointReader(GoodCheckpoint checkpoint);
-  // With this constructor, keys refer to the job's current rows. It also throws Error if the tables
-  // have different shapes, or if the checkpoint has none of the job's rows.
+  // With this constructor, keys refer to the job's current rows. It also throws Error if
+  // require_fits() does, or if the checkpoint has none of the job's rows.
   //
-  // In some tables (those with JobTable::exact) each row ends with *stamps*, floats that record
+  // If JobTable::exact is set for a table, each row ends with *stamps*, floats that record
   // which updates it contains, so that work that is repeated after a failure does not count twice.
   // They are restored only with `keeps_stamps`, and only if the job's rows have as many stamps as
   // the checkpoint's.
@@ -99,8 +100,8 @@ class CheckpointReader {
   // Where to find the rows of a table.
   struct Table {
     std::optional<StoredRows> rows;  // empty if the checkpoint holds replicas
-    // By worker, if the checkpoint holds replicas. If an entry holds just the optimiser's state,
-    // the values of its rows are those of the first worker.
+    // By worker, if the checkpoint holds replicas. If all replicas have equal values, only the
+    // first worker's entry holds them, and the others hold just the optimiser's state.
     std::vector<RowsIn> replicas;
     RowsIn mean;              // the mean of the replicas
     RowMatch match;           // maps the job's keys to those of the checkpoint

@@ -17,11 +17,11 @@
 
 namespace hemiola {
 
-// Each node has one object of this class. The folder of checkpoints may also contain those of other
-// *runs* (executions of the job), so the nodes use the newest checkpoint that one of them began to
-// write in this run. All pass the highest newest() of any node as the `number` of the checkpoint.
-// The last resort, and the only choice if `number` is 0, is the checkpoint that the run has resumed
-// from.
+// Each node has one object of this class. The folder of checkpoints may also contain checkpoints of
+// other *runs* (executions of the job), so the nodes use the newest complete checkpoint that any
+// node began to write in this run. Each node calls newest(), and all pass the highest result as
+// `number`. The last resort, and the only choice if `number` is 0, is the checkpoint that the run
+// has resumed from.
 class CheckpointRows final : public RowSource {
  public:
   // Gets the severity and the text of a log message.
@@ -29,17 +29,16 @@ class CheckpointRows final : public RowSource {
 
   // `begun` has the sequence numbers of the checkpoints that this node began to write
   // (Checkpoints::begun()). `resumed` is the path of the checkpoint that the run has resumed from,
-  // or empty. `now` describes the tables of the running job. The row names that `now` refers to,
-  // such as words or user ids, must outlive this object.
+  // or empty. `now` describes the tables of the running job. If it points to names for their rows,
+  // such as words or user ids, those must outlive this object.
   CheckpointRows(std::string folder, std::vector<uint32_t> begun, std::string resumed, JobData now,
                  Log log);
 
   // Returns the newest number in `begun` whose checkpoint is complete, or 0 if there is none. A
   // checkpoint is complete if it has a manifest (the list of its files).
   uint32_t newest() override;
-  // Verifies a portion of the checksums of the checkpoint with this number, so that each call is
-  // short, and returns false if it must be called again. If the checkpoint is damaged, it falls
-  // back to an older one.
+  // Verifies the checksums of about 16 MB more of the checkpoint with this number, and returns
+  // false if it must be called again. If the checkpoint is damaged, it falls back to an older one.
   bool prepare(uint32_t number) override;
   // Finishes what prepare() has left to do, and returns a description of the chosen checkpoint for
   // log messages. An empty string means that no checkpoint is usable.
@@ -62,7 +61,7 @@ class CheckpointRows final : public RowSource {
   const JobData now_;
   const Log log_;
   std::optional<std::vector<std::string>> candidates_;  // set from prepare() until open()
-  std::optional<GradualVerifier> verifier_;             // verifies the last candidate
+  std::optional<GradualVerifier> verifier_;             // verifies candidates_->back()
   std::optional<CheckpointReader> reader_;
 };
 

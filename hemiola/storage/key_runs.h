@@ -1,7 +1,7 @@
 // Finds a row of a saved dense table, which is a matrix of parameters whose rows have the keys 0 to
 // n - 1, without an index entry for each key.
 //
-// Each node saves its rows in a file called a shard. A shard lists them in groups called
+// Each node saves its rows in a file called a shard. A shard lists the rows in groups called
 // partitions, and the keys of a partition are evenly spaced, for example 5, 1029, 2053. A few
 // thousand such sequences, called *runs*, therefore describe a table of any size.
 #pragma once
@@ -19,7 +19,7 @@ class KeyRuns {
   };
 
   // Adds a key. Call it for all keys in the order in which the shards store them. Returns false if
-  // there are too many runs.
+  // there are more than 2^18 runs.
   bool add(uint32_t key, Position position);
   // Call it after the last add(). Returns whether it has proved that all keys are distinct and
   // below `rows`. It may also return false for valid keys, if runs with different spacings have

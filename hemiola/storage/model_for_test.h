@@ -170,8 +170,8 @@ inline void save_model(const std::string& folder, const Manifest& base_manifest,
   for (const auto& saver : savers) saver->finish(sums);
 }
 
-// Converts the text of a manifest to version 1 of the format. That has no checksum, so tests may
-// edit it.
+// Converts the text of a manifest to version 1 of the format. That version has no checksum, so
+// tests may edit the text.
 inline std::string first_version(std::string manifest) {
   manifest.resize(manifest.rfind(",\n  \"checksum\""));
   manifest.replace(manifest.find("\"version\": 3"), 12, "\"version\": 1");

@@ -1,8 +1,8 @@
 // The user's training program may keep its model outside the parameter tables that Hemiola manages,
 // as a PyTorch program does. Its checkpoints then need that state too. The program hands it over as
 // a list of byte ranges, which become one file of the checkpoint. Hemiola does not interpret the
-// file, but lists it in the manifest (the checkpoint's table of contents), so it is verified,
-// transferred and removed like every other file.
+// file, but lists it in the manifest (the checkpoint's table of contents), so it is verified, sent
+// between nodes and removed like every other file.
 #pragma once
 
 #include <cstddef>
@@ -22,9 +22,9 @@
 namespace hemiola {
 
 struct ProgramState {
-  std::string file;                               // its name in the checkpoint's folder
+  std::string file;                               // the file's name in the checkpoint's folder
   std::vector<std::span<const std::byte>> parts;  // the file's content, in order
-  // A few more bytes from the program, which are stored uninterpreted in the manifest.
+  // Metadata, such as the step that training has reached. The manifest stores it uninterpreted.
   std::string note;
 };
 

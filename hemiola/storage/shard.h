@@ -33,7 +33,8 @@ using Sink = Background::Sink;
 // `layout` says where each row is in the replica.
 double hash_of_values(float* replica, const ReplicaLayout& layout);
 
-// The tensors of a file. REQUIRES: no worker trains from the constructor until feed() has returned.
+// The tensors of a file. REQUIRES: no worker trains between the call of the constructor and the
+// return of feed() or detach().
 class ShardContent {
  public:
   // The rows of these partitions of a table, one partition after the other, so that a node which
@@ -52,10 +53,11 @@ class ShardContent {
       : ShardContent(tables.model_spec(table), tables.owned_partitions(table)) {}
 
   // The replicas of this node's workers, and the state of the *scheme*, which is the method by
-  // which replicas are averaged. `keep` lists that state: it must call a method of the StateFields
-  // visitor for each field. W stands for a worker's number, and TABLE for a table's name:
+  // which replicas are averaged. `keep` lists that state: it must pass each field to a method of
+  // its argument. W stands for a worker's number, and TABLE for the name of one of the model's
+  // matrices:
   //
-  //   worker.W.TABLE    f32 [rows, row length]  the optimiser's state is at the end of a row
+  //   worker.W.TABLE    f32 [rows, columns + state columns]  each row's values, then its state
   //   mean.TABLE        f32 [rows, columns]     on node 0: the mean of all replicas
   //   average.NAME      f32 [length]            a field of the scheme, such as its momentum
   //
@@ -105,11 +107,12 @@ class ShardContent {
       partitions_;  // null for replicas or if detached
 };
 
-// tables_at_rest() returns the content of this node's shard of each table to the node's first
-// worker, and an empty list to the others. With the setting sync.scheme = "rotate", partitions move
-// to the node that needs them next, so the function waits until none is in transit, and returns
-// nullopt if that has not happened after about a minute. All workers of the job call it. `port` is
-// the calling worker's interface to its node, and `sum` adds up a vector over all workers.
+// tables_at_rest() returns the content of this node's shard of each table to the node's
+// lowest-numbered worker, and an empty list to the others. With the setting sync.scheme = "rotate",
+// partitions move between nodes during training, so the function waits until none is in transit,
+// and returns nullopt if that has not happened after about a minute. All workers of the job call
+// it. `port` is the calling worker's interface to its node, and `sum` adds up a vector over all
+// workers.
 using WorkerSum = std::function<std::vector<double>(std::vector<double>)>;
 std::optional<std::vector<ShardContent>> tables_at_rest(const TableSet& tables, WorkerPort& port,
                                                         const WorkerSum& sum);
@@ -126,7 +129,8 @@ class ShardFile {
                    Background& background);
 
   // Run this on the background thread after send(). It syncs the file and renames it to `path`.
-  // Returns the file's name, size and checksum. Throws Error with the first failure.
+  // Returns the file's name, size and checksum. Throws the first Error that occurred while the file
+  // was created, written or renamed.
   StoredFile finish();
 
  private:

@@ -1,8 +1,8 @@
 // Reads the rows of a saved parameter table (a matrix, such as one of embeddings) with a bounded
 // amount of memory. The rows are spread over *shards*, the files that the nodes have saved.
 //
-// The files are memory-mapped, and their pages are returned to the operating system after every few
-// megabytes that are read. A *key* is the id of a row. A dense table, whose keys are 0 to n - 1, is
+// The files are memory-mapped, and their pages are returned to the operating system each time that
+// 16 MiB have been read. A *key* is the id of a row. A dense table, whose keys are 0 to n - 1, is
 // read by key (key_runs.h). A sparse table, whose keys are any 64-bit ids, is read by partition (a
 // fixed group of keys). shard.h describes the files.
 #pragma once
@@ -55,7 +55,7 @@ class StoredRows {
   void index_each_key();  // fills positions_
   Key key_at(Position position) const;
   void copy_from(Position position, std::span<float> row) const;
-  void count_read(size_t bytes) const;  // releases the pages when enough has been read
+  void count_read(size_t bytes) const;  // releases the pages after every 16 MiB
 
   StoredTable table_;
   std::vector<OpenShard> shards_;

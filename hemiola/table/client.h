@@ -56,9 +56,10 @@ class Client final : public SampledRows {
   TableSet& tables() { return tables_; }
 
   // Copies the rows, one after the other, to `out`, which may have room for whole rows or only for
-  // their first columns. Keys may repeat, but distinct keys are cheaper. With ReadKind::lookup, the
-  // read takes only temporary copies and does not subscribe to later changes, so it never creates a
-  // row in a table that stores only the rows that have been used.
+  // their first columns. Keys may repeat, but distinct keys are cheaper. A pull may ask the rows'
+  // owners to send later changes too, which creates missing rows in a table that stores only the
+  // rows that have been used. With ReadKind::lookup it does not ask for that, and so creates no
+  // row.
   void pull(TableId table, std::span<const Key> keys, std::span<float> out,
             table::ReadKind kind = table::ReadKind::pull);
   // The same with a separate destination address for each row. REQUIRES: the rows have at least
@@ -110,7 +111,8 @@ class Client final : public SampledRows {
   std::optional<Parameters::Direct> direct(TableId table) const;
 
   // A hint that this worker will use the rows while its clock is in [first, last). It returns at
-  // once and takes effect just in time, so it may be given far ahead.
+  // once. The rows are fetched only shortly before the clock reaches `first`, so the hint may be
+  // given far ahead.
   void intend(TableId table, std::span<const Key> keys, Clock first, Clock last) override;
   // The same for several tables at once.
   struct Use {
@@ -161,14 +163,16 @@ class Client final : public SampledRows {
   // Returns an increasing number that stands for all changes of this worker so far. Once
   // safe_point() has reached it, the changes are in the backups (duplicates of the rows on other
   // nodes) and survive the failure of a node. With `wait`, request_safe_point() blocks until then,
-  // and also for a round trip to the node that has this node's backups. Without backups it returns
-  // 0. In *strict* tables, which make training bitwise reproducible, updates take effect only at
-  // the end of the step, so request_safe_point() first calls tick() if there are such updates.
+  // and until the node that has this node's backups has confirmed that all earlier messages have
+  // arrived. Without backups, request_safe_point() returns 0. In *strict* tables, which make
+  // training bitwise reproducible, updates take effect only at the end of the step, so
+  // request_safe_point() first calls tick() if there are such updates.
   uint64_t request_safe_point(bool wait);
   uint64_t safe_point() const { return tables_.safe_point.load(std::memory_order_acquire); }
 
   // Removes the rows of this node that have not been updated for GrowthLimits::expire_after steps
-  // (owner/row_expiry.h). `step` is the job's count of steps so far.
+  // (owner/row_expiry.h). `step` is the number of steps since the start of the job, on which the
+  // workers have agreed (runtime/expiry_schedule.h).
   // REQUIRES: the table has such a limit. All workers have passed a barrier, and none uses the
   // table before the next barrier, after which the cached copies of the removed rows are too stale
   // to be read.

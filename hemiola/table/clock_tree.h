@@ -2,7 +2,7 @@
 //
 // Bounded staleness needs to know which updates a row of parameters is certain to contain. A
 // worker's clock is the number of steps that it has completed, and each node announces a *mark*:
-// the clock of its slowest worker that is not waiting at a barrier.
+// the clock of its slowest worker that is not waiting at a barrier, or infinity if all of them are.
 //
 // - With up to kFanOut nodes, every node sends its mark to every other. A mark arrives after the
 //   node's earlier pushes (messages with updates). The rows that a node owns (those for which it
@@ -10,7 +10,7 @@
 //   smallest mark that it has received.
 // - With more nodes that would cost too many messages. The nodes then form a tree: each sends its
 //   parent the minimum of its subtree, and the root sends the overall minimum back down. A mark can
-//   then overtake the pushes, so the caller must report a worker's clock only when the receivers
+//   then overtake the pushes, so worker_at() may report a worker's clock only when the receivers
 //   have acknowledged its pushes (needs_push_acks()).
 //
 // Invariants: between two barriers marks only grow, and the numbers of barriers that two nodes have
@@ -38,7 +38,7 @@ class ClockTree {
   void worker_at_barrier(WorkerId worker, Clock clock);
   // Handles a message with a node's mark, or with the overall minimum from the parent in the tree
   // (Section::progress in messages.h). A *section* is one typed part of a network message. Returns
-  // false if it is malformed.
+  // false if the section is malformed.
   bool handle(const ReceivedSection& section);
   // Acts on what the three methods above have reported: sends new marks to other nodes, and passes
   // the barrier if all workers are there.
@@ -49,7 +49,8 @@ class ClockTree {
   NodeId slowest_node() const { return job_.slowest; }
   // How many barriers the job has passed.
   uint32_t barriers() const { return job_.barriers; }
-  // The clock at which all workers continued after the last barrier.
+  // The clock at which all workers continued after the last barrier. A barrier sets every clock to
+  // one more than the highest at which a worker came to it.
   Clock start() const { return job_.start; }
 
  private:

@@ -1,7 +1,7 @@
 // The messages of the parameter server. Its *tables* are matrices of parameters whose rows are
 // distributed over the nodes and identified by integer *keys*. Several messages travel together in
-// one network message, a *frame* (frames.h). Each is a *section* of it, and is handled exactly
-// once, in the order in which it was sent to that node.
+// one network message, a *frame* (frames.h). Each message is a *section* of its frame. The receiver
+// handles each section exactly once, and those of one sender in the order in which they were sent.
 //
 // The comment on each kind of section below begins with its contents. A "list" is a count followed
 // by the elements. "Keys" and "records" fill the rest of the section. A record is a key followed by
@@ -29,8 +29,8 @@
 namespace hemiola::table {
 
 enum class Section : uint16_t {
-  // Finding the slowest worker's clock. In large jobs the nodes combine their clocks along a tree
-  // (clock_tree.h).
+  // Finding the slowest worker's clock. In jobs of more than eight nodes, the nodes combine their
+  // clocks along a tree (clock_tree.h).
   mark,      // ClockMark: the clock of the sender, or of its subtree
   progress,  // ClockMark, from a parent in the tree: the clock of the whole job
 
@@ -39,7 +39,7 @@ enum class Section : uint16_t {
   push,         // PushHead, records
   unsubscribe,  // keys whose copies the sender has dropped
   released,     // keys of recalled leases that the sender has ended, after sending its changes
-  credit,       // nothing: the sender has ended a step, and is ready for more refreshes
+  credit,       // nothing: a worker of the sender has ended a step, so more refreshes may follow
 
   // From an owner
   rows,         // RowsHead, then records, or rows without keys in the order of a pull
@@ -62,22 +62,22 @@ enum class Section : uint16_t {
   partition_copy,          // PartitionHead, floats: for one worker to read
   partition_arrived,       // PartitionHead, to the previous owner and the partition's home
   partition_backup,        // PartitionHead, floats: for the receiver to keep as a backup
-  partition_safe,          // PartitionHead, to all: this version is now on two nodes
-  partition_quiet_backup,  // as `partition_backup`, but `partition_safe` goes only to its sender
+  partition_safe,          // PartitionHead, to all nodes: this version is now on two nodes
+  partition_quiet_backup,  // as `partition_backup`, but only the sender gets `partition_safe`
   partition_reservation,   // PartitionRequest, to reserve it (rotation/reservations.h)
 
-  // A round trip to the node with the next rank, which keeps the sender's backups. It shows that
-  // all earlier messages have arrived there (safe_points.h)
+  // A round trip to the node that follows the sender in the ring of nodes, which keeps the sender's
+  // backups. It shows that all earlier messages have arrived there (safe_points.h)
   ping,  // nothing; answered by `pong`
   pong,
 
   // The start of a *generation*, which is the time between two changes of the set of nodes. Nodes
   // list their copies of partitions, and send them to their new owners (recovery/recovery.h).
-  inventory,    // InventoryHead, then a list of bytes for each table: its inventory
+  inventory,    // InventoryHead, then each table's CopyRecords or RotatedRecords as a byte list
   handover,     // a snapshot of a partition that changes its owner
   handed_over,  // nothing: the sender has sent all its `handover` sections
   resent,       // PushHead::number of the sender's last push: it has resent all unsafe pushes
-  replicated,   // nothing, to node 0: all partitions that the sender owns are backed up
+  replicated,   // nothing, to the first node: all partitions that the sender owns are backed up
 };
 
 // How far the workers of a node, a subtree or the job have come. Barriers are points at which all
@@ -147,7 +147,7 @@ struct PartitionHead {
 // Begins an inventory, a node's list of the partitions of which it has copies.
 struct InventoryHead {
   uint64_t identity = 0;       // identifies the sending process; never 0
-  uint64_t newest_source = 0;  // the number of the newest checkpoint that it knows of, or 0
+  uint64_t newest_source = 0;  // the number of the sender's newest checkpoint, or 0
 };
 
 // An entry of an inventory, which describes a node's copy of a partition.

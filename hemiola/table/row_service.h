@@ -42,7 +42,8 @@ class RowService final : public TableService {
   void start() override;
   // Whether the start of the generation is complete on this node, so that workers may proceed.
   bool is_ready_for_workers() const override;
-  // Whether the rows of this node have exactly the backups that they should have.
+  // Whether the missing backups of this node's rows have been made, and the superfluous ones
+  // deleted.
   bool is_replicated() const override;
   // Whether some rows must move to other owners in the next generation to even out the load.
   bool needs_rebalancing() const override { return !is_balanced_; }
@@ -51,9 +52,9 @@ class RowService final : public TableService {
   // Handles a *section*, the part of another node's message that concerns this table. Returns false
   // if it is malformed.
   bool handle(const ReceivedSection& section) override;
-  void poll() override;  // sends whatever is due
-  // Reports that this node's rows now contain all updates of clocks below `complete`. `at_barrier`
-  // says that the workers have reached this clock by meeting at a barrier.
+  void poll() override;  // sends the pending rows, backups and acknowledgements that are due
+  // Reports that this node's rows now contain all updates made at clocks below `complete`.
+  // `at_barrier` says that the workers have reached this clock by meeting at a barrier.
   void advance(Clock complete, bool at_barrier) override;
 
   // The calls of workers. fetch() reads rows, push() applies a call's updates for this table
@@ -65,15 +66,17 @@ class RowService final : public TableService {
   void intend(const TableCall& call, std::vector<Intent>& intents) override;
   void flush(const FlushCall& call, RowUses& uses) override;
   void expire(ExpireCall& call) override;
-  // A node that lags so far behind in confirming this node's updates that workers must wait.
+  // Workers must wait while the log of sent updates exceeds 24 MiB, unless training must be
+  // reproducible bit by bit. If they must, this returns the owner for which the log holds the most
+  // bytes.
   std::optional<NodeId> backlog() const override;
 
   // This node numbers its messages of updates, and keeps them in a log in case they must be resent.
   // flushed() returns the latest number. is_delivered() says whether the messages up to such a
   // number count as delivered, so that a worker's new clock may be announced to other nodes. With
   // at most 8 nodes (ClockTree::kFanOut) it is enough that they were sent. With more, their
-  // receivers must have confirmed them, because clocks are then announced through a tree of nodes
-  // (clock_tree.h).
+  // receivers must have acknowledged them, because clocks are then announced through a tree of
+  // nodes (clock_tree.h).
   uint64_t flushed() const override { return table_.log.last_number(); }
   bool is_delivered(uint64_t flushed) const override;
   // A *commit* brings all updates so far into the backups. `urgent` says that a worker waits for
@@ -109,12 +112,12 @@ class RowService final : public TableService {
   void note_changes(std::span<const OwnedRow> rows, NodeId author);
   // After the set of nodes has changed: sends logged updates again, to the rows' present owners.
   void resend_log();
-  // The caller of the next three functions holds the cache's lock. This one prefetches for the
-  // worker's intents (cache/intents.h) that are due at `clock`, and drops those whose range of
-  // clocks is over.
+  // The caller of the next three functions holds the cache's lock. This one prefetches the rows
+  // that the worker's intents (cache/intents.h) announce for `clock` or shortly after it, and drops
+  // the intents that concern only earlier clocks.
   void act_on_intents(WorkerId worker, Clock clock);
   // Prefetches rows. `mode` says whether the owner is to send later changes of these rows. The
-  // copies must have all updates of clocks below `needed`, and are wanted for `clocks` steps.
+  // copies must have all updates made at clocks below `needed`, and are wanted for `clocks` steps.
   void prefetch_rows(CacheParts& parts, std::span<const Key> keys, CopyMode mode, Clock needed,
                      int64_t clocks);
   // These rows are no longer wanted, so their copies may be evicted.
@@ -123,7 +126,7 @@ class RowService final : public TableService {
   Context& context_;
   NodeTable& table_;
   Intents intents_;
-  WantedRows wanted_;  // the rows that this node's workers will use soon, or use all the time
+  WantedRows wanted_;  // the rows that this node's workers will use soon, or use frequently
   std::vector<RowFinder> finders_;  // look up owned rows by key; one for each requesting node
   PushApplier applier_;
   RowServer server_;

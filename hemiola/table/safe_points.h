@@ -6,10 +6,10 @@
 // lost any more. The worker therefore asks for a *point*, a sequence number that stands for all its
 // updates so far. A point is *safe* once these updates are durable.
 //
-// A *commit* makes all earlier points safe. When it begins, every table sends the updates that it
-// has buffered. It ends when these updates, and the changes to the rows that this node stores, have
-// reached the backups. Commits can be expensive, so there is a minimum time between them unless a
-// worker is waiting for a point to become safe.
+// A *commit* makes safe all points that were issued before it began. When it begins, every table
+// sends the updates that it has buffered. It ends when these updates, and the changes to the rows
+// that this node stores, have reached the backups. Commits can be expensive, so each table can set
+// a minimum time between them, which applies unless a worker is waiting for a point to become safe.
 #pragma once
 
 #include <deque>
@@ -34,7 +34,7 @@ class SafePoints {
 
   // A commit for which a worker waits also pings the node that keeps the backups of this node's
   // rows, and cannot end before the answer (the *pong*), which shows that all earlier messages have
-  // arrived there. Call this for each such answer.
+  // arrived there. Call this for each pong.
   void on_pong() { ++pongs_; }
   // Begins a commit if one is due. Call it before TableService::poll(), in which each table sends
   // its pending messages.

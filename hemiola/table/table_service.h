@@ -31,12 +31,13 @@ class TableService {
   // Decides which node will own each partition. `inventories` has one entry per node, in the order
   // of the job's list of nodes (core/membership.h). Returns false if one is malformed.
   virtual bool plan(std::span<const Bytes> inventories) = 0;
-  // Does a limited part of the work of bringing partitions to their planned owners, and returns
-  // true when all of it is done. `lost_rows` supplies rows of which no node has a copy.
+  // Brings partitions to their planned owners. It may stop early so as not to block the node, and
+  // is called again until it returns true. If no node has a copy of a row, `lost_rows` supplies it
+  // from a checkpoint or with its initial values.
   virtual bool hand_over(LostRows& lost_rows) = 0;
   // Called when all nodes have their partitions.
   virtual void start() = 0;
-  // Whether the recovery has come far enough for this node's workers to train.
+  // Whether this node's workers may train. The backups of a large table may still be incomplete.
   virtual bool is_ready_for_workers() const = 0;
   // The partitions that this node owns have exactly the backups (copies on other nodes) that they
   // should have: none is missing, and none is superfluous.
@@ -49,11 +50,11 @@ class TableService {
   // Handles one section, which is a part of another node's message that concerns this table.
   // Returns false if it is malformed.
   virtual bool handle(const ReceivedSection& section) = 0;
-  // Is called after every event, such as a message, a timer or a worker's request, and sends
-  // whatever is due.
+  // Is called after every event, such as a message, a timer or a worker's request, and sends the
+  // table's pending messages, such as rows and acknowledgements.
   virtual void poll() = 0;
   // This node's rows now contain all updates of clocks (training steps) below `complete`.
-  // `at_barrier` says that the workers have reached this clock by meeting at a barrier.
+  // `at_barrier` says that the workers have reached the clock `complete` by meeting at a barrier.
   virtual void advance(Clock complete, bool at_barrier) = 0;
 
   // These handle the requests (*calls*) of workers; see calls.h. fetch() reads rows, and intend()
@@ -65,13 +66,13 @@ class TableService {
   virtual void push(const TableCall& call, TablePush& part) = 0;
   virtual void intend(const TableCall& call, std::vector<Intent>& intents) = 0;
   virtual void flush(const FlushCall& call, RowUses& uses) = 0;
-  // Removes rows that have not been updated for long. It is only for sparse tables, which create
-  // rows as new keys appear.
+  // Removes rows that have not been updated for a configured number of steps. It is only for sparse
+  // tables, which create rows as new keys appear.
   virtual void expire(ExpireCall&) {}
   // Reserves a partition for a worker. It is only for tables whose partitions move (Rotation).
   virtual void reserve(ReserveCall&) {}
-  // Returns a node that lags so far behind in confirming this node's updates that workers must
-  // wait.
+  // If this node's log of unconfirmed updates exceeds its size limit, so that workers must wait,
+  // returns the node that lags furthest behind in confirming them.
   virtual std::optional<NodeId> backlog() const { return std::nullopt; }
 
   // Returns a number that stands for the updates that this node has *flushed* so far, that is,

@@ -61,8 +61,8 @@ class TableSet {
   ~TableSet();
 
   // Replaces the initial values of this node's rows and backups by those from `source`, such as a
-  // checkpoint. All nodes must call it, with sources of equal content, before their first state
-  // machine starts. The source must be ready for reading, because load() does not call
+  // checkpoint. All nodes must call it, with sources of equal content, before their first
+  // TableStateMachine starts. The source must be ready for reading, because load() does not call
   // RowSource::open().
   void load(RowSource& source);
   // REQUIRES: TableStateMachine::end_generation() was called for the last generation.
@@ -85,7 +85,7 @@ class TableSet {
   TableId find(std::string_view name) const;
 
   // Normally each table that the model declares is one table of this set. The exception is a
-  // *rotated* table, whose partitions move as a whole to the node that needs them next
+  // *rotated* table, whose partitions move as a whole to the node whose workers will use them next
   // (rotation/rotation.h). One table of the model may be split by ranges of rows into several
   // consecutive rotated tables. Saved models and checkpoints number tables as the model does.
   bool rotated() const;  // whether any table is rotated
@@ -120,7 +120,7 @@ class TableSet {
   Memory memory() const;
   // How often in this generation a rotated partition has moved to this node, or the node has
   // obtained a lease on a row. A *lease* is the right to change a row of another node without
-  // telling the owner.
+  // telling the owner, until the owner asks for the changes.
   uint64_t relocations(TableId table) const;
 
   // For tests: in which way this node has a row. Only the event loop's thread may call holding().
@@ -158,14 +158,15 @@ class TableSet {
   // them, the changes that the worker made before that call are in the backups.
   std::atomic<uint64_t> safe_point{0};
 
-  // This is set on all nodes when the job is about to end for lack of memory. It pauses the
-  // background copying by which the partitions of large tables get new backups or owners after a
-  // change of the membership, because that would take more memory.
+  // This is set on all nodes when one of them has too little memory for its rows, so that the job
+  // will end. It pauses the background copying by which the partitions of tables above
+  // TableOptions::large_bytes (16 MiB by default) get new backups or owners after a change of the
+  // membership, because that would take more memory.
   std::atomic<bool> pause_copying{false};
 
-  // Counts of the rows that this node has restored after failures since workers last ran. They are
-  // reported when the workers start. If a generation ends before that, the next one must report
-  // these rows too.
+  // Counts of the rows that this node has restored after failures since workers last ran. The node
+  // reports them to the node that coordinates the job, and clears them when the workers start. If a
+  // generation ends before that, the next one must report these rows too.
   RowsRecovered unreported_recovery;
 
  private:

@@ -2,8 +2,8 @@
 // fetching rows, pushing updates or ending a step (calls.h), and completes each when the worker may
 // continue.
 //
-// It also tells the ClockTree, which finds the job's slowest worker, the clocks of this node's
-// workers. A worker's clock, the number of steps that it has completed, is reported only when the
+// It also reports the clocks of this node's workers to the ClockTree, which finds the job's slowest
+// worker. A worker's clock, the number of steps that it has completed, is reported only when the
 // updates of these steps have been delivered to the other nodes, because a node that learns of the
 // clock assumes that it has received these updates.
 #pragma once
@@ -32,7 +32,8 @@ class WorkerCalls {
   void handle(TableCall& call);
   // Reports to the ClockTree the clocks whose updates have been delivered by now.
   void report_delivered_clocks();
-  // Completes the calls that need not wait any longer, and warns of long waits.
+  // Completes the calls that need not wait any longer, and logs a warning for every 10 s that a
+  // call has waited.
   void complete_calls();
 
  private:
@@ -52,10 +53,11 @@ class WorkerCalls {
     std::vector<uint64_t> flushed;
   };
 
-  // Passes a worker's updates on to the tables, for example at the end of a step or at a barrier.
+  // Tells `services_` which rows a worker has changed, so that they can send its updates. This
+  // happens, for example, at the end of a step or at a barrier.
   void flush(FlushCall& call);
-  // Returns a node, if there is one, that lags so far behind in acknowledging this node's updates
-  // that workers must wait.
+  // If workers must wait because more than 24 MB of the updates that this node has sent for a table
+  // are not yet confirmed as applied and backed up, returns the node to which most of them went.
   std::optional<NodeId> backlog() const;
   bool may_complete(const TableCall& call) const;
   std::string reason_for_waiting(const TableCall& call) const;

@@ -21,7 +21,8 @@ struct FileRequest {
     create,  // start a new file
     write,   // append `bytes`; `offset` is the size so far
     commit,  // the file is complete, so make it visible under its name
-    // Never sent. It tells the server thread to discard a departed node's uncommitted files.
+    // Never sent. It tells the server thread to discard the uncommitted files of a node that is no
+    // longer in the job.
     client_left
   };
   Kind kind{};
@@ -58,13 +59,14 @@ struct FileCall : Call {
 // kAnyNode means the leader (the coordinating node), which accepts new nodes into the job.
 inline constexpr NodeId kAnyNode{UINT32_MAX};
 
-// Sends a request and waits for the answer. The call fails if the other node leaves the job first,
-// except that a request to kAnyNode is then sent to another node.
+// Sends a request and waits for the answer. The call fails if the other node fails or leaves the
+// job first, except that a request to kAnyNode is then sent to another node.
 struct AskFile : FileCall {
   AskFile() : FileCall(Op::ask) {}
   NodeId to;
-  // If false, the call also fails when the connection breaks, or when no answer comes within a few
+  // If false, the call also fails when the connection breaks, or when no answer comes within five
   // seconds while the job's set of nodes is changing. The caller can then try another node.
+  // Requests other than `read` have this time limit in any case.
   bool waits_for_reconnect = true;
   FileRequest request;
   FileAnswer answer;  // result

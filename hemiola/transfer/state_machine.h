@@ -1,9 +1,10 @@
 // Nodes without a shared file system exchange training data, checkpoints and models over the
-// connections that the job also uses for training. This state machine routes file requests to the
-// serving node and the answers back. It never touches a file, because the event loop must not wait
-// for a disk; background threads do the I/O (file_transfer.h). Threads use the state machine
-// through *calls*: AskFile sends a request to another node and waits for the answer,
-// NextFileRequest waits for a request to serve, and AnswerFile answers it.
+// connections that the job also uses for training. This state machine routes a request to read or
+// write a file to the node that serves it from its disk, and routes the answer back. It never
+// touches a file, because the event loop must not wait for a disk; background threads do the I/O
+// (file_transfer.h). Threads use the state machine through *calls*: AskFile sends a request to
+// another node and waits for the answer, NextFileRequest waits for a request to serve, and
+// AnswerFile answers it.
 //
 // Each thread has at most one request in flight, so memory is bounded by the number of threads.
 // When a connection breaks, unanswered requests are resent over the next connection, unless the
@@ -22,7 +23,8 @@ namespace hemiola {
 
 class FileStateMachine : public StateMachine {
  public:
-  // Request ids start at `instance`, which must differ between successive processes of one node.
+  // Request ids count up from `instance` + 1. Successive processes of one node must pass different
+  // values.
   explicit FileStateMachine(uint64_t instance) : last_id_(instance) {}
 
   // Handles one event, and puts the resulting actions, such as messages to send, into `out`.
@@ -38,8 +40,8 @@ class FileStateMachine : public StateMachine {
   // Fails the pending requests for which `which` returns true.
   template <class Which>
   void fail_requests(const Which& which, Outbox& out);
-  // True for a request to create, write or commit (make visible) a file if the set of nodes is
-  // changing and there is no connection to the serving node. Such a request fails at once.
+  // True for a request to create, write or commit a file (give it its final name) if the set of
+  // nodes is changing and there is no connection to the serving node. Such a request fails at once.
   bool cannot_be_delivered(const AskFile& ask) const;
   // Hands received requests to the threads that wait to serve one.
   void dispatch_requests(Outbox& out);

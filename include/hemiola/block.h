@@ -1,10 +1,11 @@
 // Blocks: the units of work that the engine (Hemiola's library) assigns to workers.
 //
 // Machines differ in speed and may fail, so the data are not split among the workers in advance.
-// Instead they are cut into many blocks, and each worker asks for the next one when it is free. A
-// block counts as done only when its updates would survive the failure of its node; otherwise it is
-// assigned again. Run::blocks() and Run::for_each_block() are the two loops over blocks; Run is the
-// object through which a worker's training code uses the engine.
+// Instead they are cut into many blocks, and each worker asks for the next one when it is free. If
+// a node fails, the blocks that it had not finished are assigned again. In a job that keeps backups
+// of the parameters, a block counts as finished only when its updates are on two nodes.
+// Run::blocks() and Run::for_each_block() are the two loops over blocks; Run is the object through
+// which a worker's training code uses the engine.
 #pragma once
 
 #include <cstdint>
@@ -62,8 +63,8 @@ class PartitionRows {
 // copies.
 class Block {
  public:
-  // Its position in BlockPlan::blocks. That *plan* is the list of all blocks, which the training
-  // code passes to the loop.
+  // The block's position in the *plan* (BlockPlan::blocks), the list of all blocks that the
+  // training code passes to the loop.
   uint32_t index() const { return work_.block; }
   // More about this block: its epoch, and the blocks that this worker will get next.
   const Work& work() const { return work_; }
@@ -75,7 +76,7 @@ class Block {
   // which makes blocks that each use one partition of each of two tables.
   PartitionRows partition(const Table& table) const;
 
-  // Reports how many examples the block had, if that differs from the plan.
+  // Reports how many examples the block had, if the plan gives a different number.
   void set_examples(double examples) { examples_ = examples; }
 
  private:

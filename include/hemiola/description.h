@@ -36,9 +36,9 @@ struct Description {
   // Named numbers that are needed to make predictions with the saved model, such as the mean
   // rating.
   std::map<std::string, double> facts = {};
-  // Produces known.txt, a file that is saved with the model and lists what is already known from
-  // the training data, such as the items that each user has seen. The program chooses its format.
-  // It calls `write` with one part of the text after the other.
+  // Produces known.txt, a file that is saved with the model and holds what predictions need to know
+  // about the training data, such as the items that each user has seen. The program chooses its
+  // format. It calls `write` with one part of the text after the other.
   std::function<void(const std::function<void(std::string_view)>& write)> known = {};
 
   // A hash of the training data. Nodes with different hashes refuse to train together, and a
@@ -47,8 +47,8 @@ struct Description {
   // The number of examples in an epoch. The scheme "merge" needs it to space the merges of the
   // nodes' replicas over the epoch.
   uint64_t examples = 0;
-  // How often that scheme merges each row of the parameter matrices, and how it weights the nodes'
-  // changes.
+  // How often the scheme "merge" merges each row of the parameter matrices, and how it weights the
+  // nodes' changes.
   MergePlan merge = {};
 
   // The next three are only shown to the user. `text` is free text that is printed when the run
@@ -58,11 +58,12 @@ struct Description {
   // Given the results of the run's epochs, says in words on which data their metrics were computed.
   std::function<std::string(std::span<const EpochRecord>)> evaluated_on = {};
   // Set this if the program may stop early. The planned number of epochs is then only an upper
-  // limit, so the progress display leaves it out.
+  // limit, so the progress display does not show that number.
   bool stops_early = false;
 
-  // The functions that compute the model's metrics. They are used if a run stops and saves a model
-  // that has changed since it was last evaluated.
+  // The functions that compute the model's metrics. They are used if a run saves a model that has
+  // changed since it was last evaluated, because the run was interrupted or has lost parameters
+  // with a failed node.
   std::optional<Evaluation> final_evaluation = {};
   // Called once on every node that resumes. `other_data` says that the training data differ from
   // those of the checkpoint. It may throw Error to refuse the checkpoint.

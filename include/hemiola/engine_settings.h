@@ -17,7 +17,7 @@
 //   engine.declare(all);
 //   all.add("train.learning_rate", learning_rate, "step size");
 //   engine.apply(written, all);                   // sets both kinds
-//   engine.complete({.has_partitions = true});    // chooses what the user left open
+//   engine.complete({.has_partitions = true});    // chooses what the user has not set
 //   engine.record_values(all);
 #pragma once
 
@@ -41,9 +41,10 @@ struct NamedSetting {
   std::string where;  // for error messages: "job.toml:12", "the command line"
 };
 
-// Describes a model and its training. This decides which synchronisation schemes (sync.scheme) fit.
+// Describes a model and its training. This decides which synchronisation schemes (sync.scheme) can
+// be used.
 struct Workload {
-  std::string name = "this program";  // the subject of error messages
+  std::string name = "this program";  // what error messages call it
   bool can_average = true;            // the mean of two trained copies (replicas) is a useful model
   bool is_dense = false;              // every step changes all parameters
   // Each block (part) of the training data needs only a few partitions (groups) of the tables'
@@ -55,7 +56,7 @@ struct Workload {
 };
 
 // A value type: a copy shares nothing with the original. All functions that check settings throw
-// Error, with a message that says where the setting was written and what would be right.
+// Error, with a message that says where the setting was written and how to correct it.
 class EngineSettings {
  public:
   EngineSettings();  // the defaults, before complete()
@@ -63,9 +64,9 @@ class EngineSettings {
   EngineSettings& operator=(const EngineSettings& other);
   ~EngineSettings();
 
-  // Returns the complete settings for a user's program. If a key occurs twice, the later entry
-  // wins. Unknown keys are refused. So is a setting that the other settings leave without effect,
-  // unless it only repeats the default.
+  // Returns the complete settings for a program that has no settings of its own. If a key occurs
+  // twice, the later entry wins. Unknown keys are refused. A setting that has no effect, given the
+  // other settings, is refused too, unless its value is the default.
   //
   // The default scheme is "shared" for one node, whose workers then update the same rows in memory.
   // For more nodes it is "ssp(3)": stale synchronous parallel, with rows that are at most 3 steps
@@ -80,7 +81,7 @@ class EngineSettings {
   // Assigns the values in `written` to those settings that `all` has, and records them in named().
   void apply(const WrittenSettings& written, Settings& all);
   // Chooses the scheme, the placement (which nodes hold and cache each row) and whatever else the
-  // user left open.
+  // user has not set.
   void complete(const Workload& workload);
   // Records the final value of every setting of `all` in values().
   void record_values(Settings& all);
@@ -119,8 +120,8 @@ class EngineSettings {
   // the same as its text in this job (`now`). Earlier versions of Hemiola stored "auto" for
   // defaults, and numbers with more digits.
   bool same_value(std::string_view key, const std::string& stored, const std::string& now) const;
-  // What the user has written, with old names of settings replaced by the current ones. It is
-  // enough to rebuild these settings.
+  // What the user has written, with old names of settings replaced by the current ones. This object
+  // can be rebuilt from that list.
   const std::vector<NamedSetting>& named() const;
   // The key and text of every setting, including defaults.
   const std::vector<std::pair<std::string, std::string>>& values() const;

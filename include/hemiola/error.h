@@ -1,9 +1,9 @@
 // The exception that Hemiola throws.
 //
-// A person needs to know what is wrong, where, and what would be right. A program needs to know
+// A person needs to know what is wrong, where, and how to correct it. A program needs to know
 // whether to try again, and must not break when a message is reworded. An Error therefore has a
-// sentence for people and a code for programs. When a worker's Error ends a training job, its code
-// reaches all nodes.
+// sentence for people and a code for programs. When an Error in a worker (a training thread) ends a
+// job, its code reaches all nodes.
 //
 //   try {
 //     train();
@@ -26,12 +26,12 @@ enum class ErrorCode : uint8_t {
   interrupted,    // the job was asked to stop; the model as trained until then is saved
   diverged,       // the loss or a parameter is not a finite number
   disk_full,      // results cannot be written; a later attempt may find room
-  unavailable,    // something that the job needs does not answer; a later attempt may succeed
+  unavailable,    // a required node or service does not answer; a later attempt may succeed
   other_job,      // the node that this one connected to belongs to another job
-  cut_off,        // this node cannot reach enough of the others to continue
+  cut_off,        // this node reaches fewer than half of the nodes that may still be running
   state_lost,     // no surviving node has the job's state, such as its model
   rows_lost,      // rows of a parameter matrix were lost together with all their backups
-  removed,        // the others continue without this node, because it did not answer
+  removed,        // the other nodes continue without this one, because it did not answer
   left,           // this node has left the job because it was asked to; the others continue
   job_over,       // this process joined too late: the job had finished
   job_failed,     // an error on another node or worker has ended the job

@@ -58,7 +58,7 @@ struct LiveState {
   double epoch_share = 0;  // the finished fraction of this epoch
   // The mean over the examples that the leader's first worker thread has processed in this epoch.
   // If all workers sum their gradients in every step (exact_steps.h), it is the last step's loss. 0
-  // if there is none.
+  // if there is no loss.
   double loss = 0;
   double samples_per_second = 0;  // of the whole job
   uint32_t nodes = 1;
@@ -102,8 +102,8 @@ struct NodesChanged {
   uint32_t nodes_left = 0;  // those that have left gracefully, rather than failed
 };
 
-// This process begins a long phase of input or output. The phase lasts until ActivityEnded, the
-// next ActivityStarted, or the end of the run.
+// This process begins to load the data or to save the model. The activity lasts until
+// ActivityEnded, the next ActivityStarted, or the end of the run.
 struct ActivityStarted {
   enum class Kind : uint8_t { loading, saving };
   Kind kind{};
@@ -135,7 +135,8 @@ struct WaitingForDiskSpace {
   double seconds = 0;  // how long it waits at most (the setting cluster.patience_s)
 };
 
-// Every node has spent most of the run so far waiting for messages. It is emitted at most once.
+// Every node has spent more than half of its time waiting for messages, over a period of at least
+// 10 seconds. This event is emitted at most once.
 struct CommunicationBound {
   double share = 0;           // the fraction of time spent waiting, on the node that waited least
   std::string scheme_to_try;  // a way to synchronise that sends less; empty if there is none
@@ -152,7 +153,8 @@ struct TrialFinished {
   uint32_t trial = 0;                 // counted from 1
   std::vector<std::string> settings;  // those that the search has changed, as "key=value"
   std::vector<Metric> metrics;        // empty if training failed
-  bool best = false;                  // no earlier trial was as good
+  // Its error (such as a loss, or 1 - accuracy) is over 0.05 % below that of the previous best.
+  bool best = false;
 };
 
 // The run's performance report, an HTML page, is on disk. RunFinished follows, unless the run has
@@ -160,7 +162,7 @@ struct TrialFinished {
 struct ReportWritten {
   std::string path;
   std::string cause;             // the bottleneck, such as "slow_link" (record::Bottleneck)
-  std::optional<uint32_t> node;  // the node that has caused it, if a single one has
+  std::optional<uint32_t> node;  // the node that is the bottleneck, if a single one is
   // For people. `verdict` is the report's first sentence, which says what has limited the run's
   // speed, and `incidents` are its sentences about nodes that failed, left or joined.
   std::string verdict;
@@ -174,8 +176,8 @@ struct RunFinished {
   uint32_t epochs = 0;       // complete ones
   uint64_t samples = 0;      // the number of examples trained on in the whole run
   double seconds = 0;        // from the first step to the last evaluation
-  // The loss of the model that the run delivers, which is that of its last or of its best epoch; 0
-  // if there is no loss.
+  // The loss of the run's final model; 0 if there is no loss. That is the model of the last epoch,
+  // unless the run has kept the one of an earlier epoch, as early stopping does.
   double loss = 0;
   std::vector<Metric> metrics;  // of that model
   uint32_t nodes_lost = 0;

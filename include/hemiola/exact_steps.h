@@ -25,10 +25,10 @@
 //
 // A process that joins a running job, or resumes from a checkpoint, *catches up*: it runs the
 // program from the top, but skips what the job has already done (run.h), and steps() jumps to the
-// job's current step. The process may first have to go through the previous step, in which it gets
-// no micro-batches and updates an outdated model with gradients of zero. This has no effect,
-// because ExactModel::load then overwrites the model, at the same point in the program at which
-// another worker saved it.
+// job's current step. To reach the point in the program at which the model was saved, the process
+// may first have to go through the previous step. There it gets no micro-batches and updates an
+// outdated model with gradients of zero. This has no effect, because ExactModel::load then
+// overwrites the model at that point.
 //
 // The setting sync.scheme can instead select an *averaging scheme*, under which the workers train
 // their models separately and average them from time to time. Examples are "diloco" (local SGD with
@@ -44,10 +44,10 @@
 //     update(weights, exact.is_local() ? own_gradient : exact.result(0));
 //   }
 //
-// Every worker still goes through every step, so a schedule of the learning rate follows the whole
-// job. Every model is replaced by the mean of all models when the loop of steps ends, and in every
-// collective operation (a call that all workers make together, such as Run::barrier()) other than
-// Run::sum().
+// Every worker still goes through every step, so a learning rate schedule that counts steps
+// advances equally in all workers. Every model is replaced by the mean of all models when the loop
+// of steps ends, and in every collective operation (a call that all workers make together, such as
+// Run::barrier()) other than Run::sum().
 //
 // docs/protocols/exact-steps.md and local-steps.md explain the protocols. Thread safety: like a
 // Run, an ExactSteps belongs to one thread.
@@ -82,10 +82,10 @@ enum class SumPrecision : uint8_t {
   float32,  // needs two thirds of the traffic and memory, but the last bits depend on timing
 };
 
-// The part of a model that is averaged under an averaging scheme. The program trains in `values`,
-// and the engine averages them between steps. The initial values may differ between workers. (A
-// program that does not use ExactSteps calls Run::replica() instead, which requires equal initial
-// values.)
+// The part of a model that is averaged under an averaging scheme. The program keeps its parameters
+// in `values`, and the engine averages them between steps. The initial values may differ between
+// workers. (A program that does not use ExactSteps calls Run::replica() instead, which requires
+// equal initial values.)
 struct AveragedValues {
   std::span<float> values;
   // How many values at the end of `values` are not trained, such as the running variance of batch
@@ -107,7 +107,7 @@ struct ExactModel {
   // `save` runs during a call from the program to the engine. The parts must stay valid and
   // unchanged until that call returns.
   std::function<std::vector<std::span<const std::byte>>()> save;
-  // Replaces the state by what `save` has returned in another worker, or for a checkpoint.
+  // Replaces the state by bytes that `save` has returned, from another worker or a checkpoint.
   std::function<void(std::span<const std::byte>)> load;
   // A hash of the state, by which the engine finds and repairs workers whose state has drifted
   // because they round differently. The default is a hash of what `save` returns.
@@ -176,7 +176,8 @@ class ExactSteps {
   std::span<float> result(size_t tensor) const;
   const StepTotals& totals() const;
   // Whether the current step is a local one. Under "diloco", training begins with exact steps; the
-  // setting sync.warm_start gives their share of the training.
+  // setting sync.warm_start gives their number as a fraction of all planned steps, and
+  // sync.warm_start_limit caps it.
   bool is_local() const;
 
   // The micro-batches that this worker will probably get next, in order, so that it can prefetch
@@ -187,8 +188,8 @@ class ExactSteps {
   // The number of loops over steps() that the job has begun before the current one. It is the same
   // in all workers, so it can seed the order of the data.
   uint32_t loop_number() const;
-  // False in a new process until its state has been loaded. What it computes until then has no
-  // effect, so it may skip that, and should neither print nor write files.
+  // False in a process that is catching up, until its state has been loaded. Until then its
+  // computations have no effect, so it may skip them, and should neither print nor write files.
   bool is_up_to_date() const;
 
  private:

@@ -1,10 +1,10 @@
 // Starting the processes of a job, and finding out how this process was started.
 //
 // A job on several nodes needs somebody to start one process per node, to tell each process where
-// the others are, to replace processes that fail, and to leave none behind. Hemiola's *supervisor*,
-// the process that calls launch(), does this for any command, on this machine or over ssh. The
-// commands `hemiola train` (for a built-in model) and `hemiola run` (for a user's program) both
-// call it:
+// the others are, to replace processes that fail, and to make sure that none outlives the job.
+// Hemiola's *supervisor*, the process that calls launch(), does this for any command, on this
+// machine or over ssh. The commands `hemiola train` (for a built-in model) and `hemiola run` (for a
+// user's program) both call it:
 //
 //   LaunchOptions options{.command = {"./mine", "ratings.tsv"}, .program = "/usr/bin/hemiola"};
 //   return launch(config, options);
@@ -110,13 +110,13 @@ struct LaunchPlace {
 };
 
 // Values that some launchers do not provide. The names cluster.* are the user's settings from which
-// they come. If the launcher also gives a size, the two must be equal.
+// they come. If the launcher also gives the number of nodes, it must equal `size`.
 struct LaunchHints {
   std::optional<uint32_t> size;  // cluster.nodes
   std::string rendezvous;        // cluster.rendezvous, which overrides the launcher's address
   // The port of rank 0, if the launcher gives neither a port nor a job id from which to derive one.
   uint16_t port = 29400;
-  uint32_t max_nodes = 0;  // cluster.max_nodes: ranks below it may join later
+  uint32_t max_nodes = 0;  // cluster.max_nodes: ranks from `size` to max_nodes - 1 join later
 };
 
 // Recognises Slurm's srun, Open MPI's mpirun, PMI (MPICH, Intel MPI), torchrun, Kubeflow, SkyPilot

@@ -23,8 +23,8 @@
 //
 // There are two levels of access to the tables. At the *copying level*, Table::pull() returns
 // copies of rows and push() sends updates, and neither is ever aborted. At the *zero-copy level*,
-// for_each_block() gives pointers into the engine's memory. In return, a block is aborted and
-// repeated if the membership changes while it runs, that is, if a node fails, leaves or joins.
+// for_each_block() gives pointers into the engine's memory. The drawback is that a block is aborted
+// and repeated if the membership changes while it runs, that is, if a node fails, leaves or joins.
 //
 // *Collective operations* are the loops over blocks, evaluate(), sum(), barrier(), once(),
 // count_rows(), owned_keys(), checkpoint(), save() and finish(). All workers must call them in the
@@ -33,10 +33,10 @@
 // A process that replaces a failed one, or resumes from a checkpoint, starts the program from the
 // top and catches up with the job. When it reaches epochs() or commit(), the variables registered
 // with state() are restored, and it jumps to the current iteration. Collective operations that the
-// job has already completed return their recorded results at once. Pushes that come before such a
-// completed operation are ignored, because the tables contain them already. Unregistered variables
-// are not restored, so everything that must outlive an iteration belongs in a table, a replica() or
-// state().
+// job has already completed return their recorded results at once. Pushes that the program makes on
+// its way to such a completed operation are ignored, because the tables contain them already.
+// Unregistered variables are not restored, so everything that must outlive an iteration belongs in
+// a table, a replica() or state().
 //
 // Thread safety: a Run belongs to one thread. Calls throw Error when the job has ended.
 #pragma once
@@ -93,20 +93,20 @@ class Run {
   // Declarations. All workers make the same ones, before any other call.
 
   Table table(const std::string& name, const TableShape& shape);
-  // Takes the engine's own description of a table. `details` can give the rows names, such as words
-  // or user ids, and assign ranges of them to partitions (groups of rows).
+  // Declares a table from a TableSpec, the lower-level form of TableShape. `details` can give the
+  // rows names, such as words or user ids, and cut ranges of rows into partitions (groups of rows).
   Table table(TableSpec spec, TableDetails details = {});
-  // Registers `values` as a *replica*, this worker's copy of a dense model. The program computes in
-  // it, and step() averages it with the other workers' copies when the scheme says so. After a
-  // collective operation all copies are their exact mean. `values` must start equal in all workers,
-  // and its memory must stay valid until finish().
+  // Registers `values` as a *replica*, this worker's copy of a dense model. The program updates it
+  // in place, and step() averages it with the other workers' copies at the intervals that the
+  // scheme sets. After a collective operation all copies are their exact mean. `values` must start
+  // equal in all workers, and its memory must stay valid until finish().
   //
   // The schemes that average replicas, such as local SGD and gossip, work directly on this memory
-  // while the program is in a call to Hemiola. If the program has replicas, such a scheme averages
-  // only those. The program's tables stay distributed over the nodes, as in a parameter server, and
-  // use the scheme "async", in which workers do not wait for each other. The last `statistics`
-  // values are not trained (an example is the running variance of batch normalisation), and these
-  // schemes average them only in collective operations.
+  // while the program is inside a Hemiola function such as step(). If the program has replicas,
+  // such a scheme averages only those. The program's tables stay distributed over the nodes, as in
+  // a parameter server, and use the scheme "async", in which workers do not wait for each other.
+  // The last `statistics` values are not trained (an example is the running variance of batch
+  // normalisation), and these schemes average them only in collective operations.
   //
   // The averaging scheme "merge" is an exception to the previous paragraph. Under it, each node
   // trains one copy of all tables and replicas, and the nodes combine their changes.
@@ -115,16 +115,16 @@ class Run {
   // on the number of workers or on failures (exact_steps.h). Such a program has no tables and no
   // replicas.
   ExactSteps exact_steps(ExactModel model);
-  // Declares a sampler that draws the rows of a table in proportion to `weights`, or uniformly if
-  // there are none.
+  // Declares a sampler that draws random keys of a table in proportion to `weights`, or uniformly
+  // if there are none.
   KeySampler sampler(const Table& table, std::vector<float> weights = {});
   KeySampler sampler(SamplerSpec spec);  // the same for a range of a table's keys
   // Registers a *hook*: maintenance on the tables, which runs while nobody trains. `when` selects
   // the moments; for example, `start` is whenever training starts or resumes, or the membership has
-  // changed. Each time, every worker calls `action` once per round, for `rounds` rounds. A barrier
-  // follows each round, so a round sees what all workers have written in the one before. The
-  // `Parameters` argument gives zero-copy access to the tables. For example, a topic model rebuilds
-  // its counts, which a failure may have left half updated:
+  // changed. At each such moment, every worker calls `action` once per round, for `rounds` rounds.
+  // A barrier follows each round, so a round sees what all workers have written in the one before.
+  // The `Parameters` argument gives zero-copy access to the tables. For example, a topic model
+  // rebuilds its counts, which a failure may have left half updated:
   //
   //   run.hook(Hook::When::start, 2, [](const Hook& hook, Parameters& rows) {
   //     if (hook.round == 0) clear_counts(rows, hook.worker, hook.workers);
@@ -151,10 +151,10 @@ class Run {
 
   // These do what the methods of Table with the same names do, but for several tables at once.
   // Their requests to a node travel together, so a pull waits for one round trip and not for one
-  // per table. No table may occur twice, and the results are in the order of the tables. If any
-  // element of `parts` is invalid, push() pushes nothing. lookup() is like pull(), but never
-  // creates a row for an unknown key. prefetch() is a hint that the rows will be pulled in `steps`
-  // steps.
+  // per table. No table may occur twice, and the results are in the order of the tables. If push()
+  // rejects one element of `parts`, for example for a wrong number of values, it pushes none.
+  // lookup() is like pull(), but never creates a row for an unknown key. prefetch() is a hint that
+  // the rows will be pulled in `steps` steps.
   //
   //   const std::vector<Pulled> rows = run.pull({{users, user_ids}, {items, item_ids}});
   //   run.push({{users, user_ids, user_gradients}, {items, item_ids, item_gradients}});
@@ -166,18 +166,18 @@ class Run {
   // Loops in which a replacement or resumed process can continue at the current iteration.
 
   // Yields the epochs 0 to count - 1; a replacement or resumed process starts at the job's current
-  // epoch. The end of an epoch is a collective operation: it reports the epoch, and writes a
-  // checkpoint if one is due. All workers may leave the loop together with `break`.
+  // epoch. The end of an epoch is a collective operation: it reports the epoch's metrics, and
+  // writes a checkpoint if one is due. All workers may leave the loop together with `break`.
   Loop<int> epochs(int count);
   // Makes a loop that does not use epochs() restartable. Register its counter with state(), and
   // call this first in every iteration. It takes a snapshot of the registered variables and sends
   // no message: the snapshot reaches the other nodes with the next collective operation, and the
-  // job can then forget the results of earlier iterations.
+  // job can then discard the recorded results of the collective operations of earlier iterations.
   //
   // In a replacement or resumed process, the first call overwrites the registered variables with
   // the job's latest snapshot. That snapshot is from the start of the last iteration in which the
   // job has completed a collective operation, so the loop continues there.
-  // A program has at most one such loop between two calls of epochs().
+  // All calls of commit() count as one loop, unless a loop over epochs() separates them.
   void commit();
 
   // Loops over blocks.
@@ -194,7 +194,8 @@ class Run {
   //
   // To save time, an evaluate() or an end of the epoch that directly follows this call does not
   // synchronise the tables again. A program that pushes or steps in between must therefore call
-  // barrier() afterwards. Otherwise evaluate() or the end of the epoch throws Error.
+  // barrier() after its last push or step. Otherwise evaluate() or the end of the epoch throws
+  // Error.
   Totals for_each_block(const BlockPlan& plan, const std::function<void(Block&)>& body);
   // A plan for data in which every example touches one row of each of two partitioned tables, as a
   // rating touches a user and an item. `rows` and `columns` must be the first and the second table
@@ -203,7 +204,7 @@ class Run {
   //
   // The plan has one block for each pair of partitions. If `columns` has P partitions, the block
   // with the index b = i * P + j stands for the examples that touch partition i of `rows` and
-  // partition j of `columns`, and examples[b] says how many there are. The scheduler avoids running
+  // partition j of `columns`, and examples[b] says how many there are. The engine avoids running
   // two blocks of the same partition at once, so that workers do not update the same parameters.
   // `rows` should be the larger table, because under the scheme "rotate" (as in distributed SGD for
   // matrix factorisation) its partitions stay in place while those of `columns` move between the
@@ -236,8 +237,8 @@ class Run {
   // Divides the keys of all rows among the workers, and returns this worker's share. In a sparse
   // table, a key goes to a worker on the node that owns (stores) the row. The workers can then pull
   // their rows in batches, for example to export a large table. A process that is catching up with
-  // the job gets no keys, and the keys of a worker that fails are not given to another. The saved
-  // model has all rows, whatever fails.
+  // the job gets no keys, and the keys of a worker that fails are not given to another. Such an
+  // export can thus miss rows, whereas the model that finish() saves has all of them.
   std::vector<int64_t> owned_keys(const Table& table);
   // One worker runs `action` while the others wait. If its node fails, another worker repeats it.
   void once(const std::function<void()>& action);
@@ -247,13 +248,13 @@ class Run {
   // model, so calling it after each improvement keeps the best. If writing fails, training
   // continues, and finish() saves the final model instead.
   void save();
-  // Waits for all workers, checks that the model is finite, and saves it together with
-  // summary.json, the file with the run's results.
+  // Waits for all workers, checks that the model has no NaN or infinite values, and saves it
+  // together with summary.json, the file with the run's results.
   Result finish();
   // Ends this worker's part in the job with a failure, and tells the other nodes what `error` says.
-  // An Error fails the whole job. After any other exception only this node leaves, if the others
-  // can continue. Only a program that uses join() needs to call this, because run() does the same
-  // when `work` throws.
+  // An Error fails the whole job. After any other exception only this node leaves, unless the
+  // setting cluster.on_loss is "end" or fewer than cluster.min_nodes nodes would remain. Only a
+  // program that uses join() needs to call this, because run() does the same when `work` throws.
   void fail(const std::exception& error);
 
   // Reporting.
@@ -286,8 +287,8 @@ class Run {
   // with 4 has workers() == 4 and planned_workers() == 8. If the size of your blocks depends on the
   // number of workers, use this one, so that a resumed run has the same blocks as its checkpoint.
   int planned_workers();
-  // Whether this is the first worker of the leader, the node that currently coordinates the job and
-  // reports for it. When that node fails, another one takes over.
+  // Whether this is the lowest-numbered worker of the leader, the node that currently coordinates
+  // the job and reports its progress. When that node fails, another one takes over.
   bool is_leader();
   // This node's time in seconds, from an arbitrary origin. In simulate() it is the virtual time.
   double now();
@@ -303,17 +304,18 @@ class Run {
   std::unique_ptr<runtime::RealNode> node_;  // only in the Run of join()
 };
 
-// Joins the job that this process was started for, by `hemiola run`, srun, mpirun, torchrun or
-// Kubernetes. Without a launcher the process is a job of one node, which opens no socket. It
-// returns at once and connects in the background, so the program can read its data meanwhile.
+// Joins the job that this process was started for, by the command `hemiola run`, srun, mpirun,
+// torchrun or Kubernetes. Without a launcher the process is a job of one node, which opens no
+// socket. It returns at once and connects in the background, so the program can read its data
+// meanwhile.
 Run join(const Config& config = {});
 
 // The argument of Program::prepare, which may copy these fields and keep using the copies after it
 // has returned.
 struct Preparation {
-  // The folder of the checkpoint from which the run resumes, if any. It is always empty if the
-  // list of nodes is kept in etcd or a shared folder, because a node may then learn of the
-  // checkpoint only later.
+  // The folder of the checkpoint from which the run resumes, if any. It is always empty if the job
+  // is configured to keep its membership in etcd or on a shared file system, because a node may
+  // then learn of the checkpoint only later.
   std::string resumed_from;
   std::shared_ptr<FileExchange> files;  // copies files between nodes; null in a one-node job
   std::shared_ptr<EventStream> events;  // as Run::events()
@@ -337,19 +339,19 @@ struct Program {
 };
 
 // Joins like join(), calls `work` in each of this node's workers, and finishes the run. If `work`
-// throws Error, the job fails on all nodes. After another exception only this node leaves, if the
-// others can continue. Either exception is thrown again here.
+// throws Error, the job fails on all nodes. After another exception only this node leaves, under
+// the conditions given at Run::fail(). Either exception is thrown again here.
 //
-// If `work` returns without having called finish(), the run is finished after its local variables
-// are gone, so everything that hooks and the Description refer to must outlive `work`. A program
-// with a replica or with exact steps must call finish() itself, because the model is in its
+// If `work` returns without having called finish(), run() calls it. The local variables of `work`
+// are gone by then, so everything that hooks and the Description refer to must outlive `work`. A
+// program with a replica or with exact steps must call finish() itself, because the model is in its
 // variables.
 Result run(const Config& config, const std::function<void(Run&)>& work);
 Result run(const Config& config, const Program& program);
 
-// Like run(), but with all nodes in this process, on simulated computers and in virtual time. Equal
-// configurations give equal runs. Only one worker runs at a time. What run() says about a `work`
-// that does not call finish() applies here too.
+// Like run(), but with all nodes in this process, on simulated computers and in virtual time. The
+// run is deterministic for a given configuration. Only one worker runs at a time. What run() says
+// about a `work` that does not call finish() applies here too.
 Result simulate(const Config& config, const std::function<void(Run&)>& work);
 Result simulate(const Config& config, const Program& program);
 

@@ -2,8 +2,8 @@
 // C++ library (the *engine*) to Python.
 //
 // A listener (the callback that receives events) runs on the thread that emits the event, which may
-// be the one that sends the node's heartbeats. It must therefore neither wait for the GIL nor run a
-// user's code. So the listener only appends the event to this queue, and a Python thread
+// be the one that sends this process's heartbeats. It must therefore neither wait for the GIL nor
+// run a user's code. So the listener only appends the event to this queue, and a Python thread
 // (python/hemiola/_events.py) takes it from there. The queue is bounded, because that thread may
 // fall behind.
 #pragma once

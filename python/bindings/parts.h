@@ -16,17 +16,17 @@ namespace hemiola {
 
 namespace nb = nanobind;
 
-// Converts text to a Python string. Names in data files need not be UTF-8, so invalid bytes are
-// kept with "surrogateescape", as Python does for file names.
+// Converts text to a Python string. Ids and words in data files need not be UTF-8, so invalid bytes
+// are kept with "surrogateescape", as Python does for file names.
 inline nb::object python_text(std::string_view text) {
   return nb::steal(PyUnicode_DecodeUTF8(text.data(), std::ssize(text), "surrogateescape"));
 }
 
 void bind_arrow(nb::module_& m);   // reading data through Apache Arrow's C interface
-void bind_lines(nb::module_& m);   // turning Python values into text lines or training data
+void bind_lines(nb::module_& m);   // turning Python values into training data, as text or in memory
 void bind_models(nb::module_& m);  // saved models and their predictions
 void bind_train(nb::module_& m);   // training a built-in model in Python's process
-void bind_launch(nb::module_& m);  // messages between a node and the process that supervises it
+void bind_launch(nb::module_& m);  // messages between a training process and its launcher
 void bind_run(nb::module_& m);     // hemiola::Run, the API for users' own training loops
 // What a training run reports, such as its epochs and node failures, and its HTML report.
 void bind_reports(nb::module_& m);

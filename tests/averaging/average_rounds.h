@@ -28,8 +28,9 @@ class RoundsRecorder {
   // The records, by round and then by worker. A MixRecord has the neighbours with which the worker
   // averaged, and the weights that it used.
   const std::map<uint32_t, std::map<uint32_t, MixRecord>>& rounds() const { return rounds_; }
-  // In how many rounds the worker has taken part, and how many it has missed because they closed
-  // before it had finished its step. Only the scheme `backup_workers` closes rounds that early.
+  // In how many rounds the worker has taken part, and how many it has missed because they went
+  // ahead before it had finished its step. That happens only with the averaging method
+  // `backup_workers`, which does not wait for slow workers.
   const NeighbourRounds::Participation& participation(uint32_t worker) const {
     return participation_[worker];
   }
@@ -37,7 +38,7 @@ class RoundsRecorder {
   const Graph& tree() const { return tree_; }
 
   // A *cycle* is a sequence of rounds that uses every edge of tree(), a spanning tree of graph().
-  // Returns the rounds at which cycles begin. The last of these cycles is not finished.
+  // Returns the first round of each cycle, including the unfinished cycle at the end of the job.
   std::vector<uint32_t> cycles() const;
   // The edges whose two workers averaged with each other in a round. Fails the test if the records
   // at an edge's two ends disagree.
@@ -46,7 +47,7 @@ class RoundsRecorder {
   Vectors mixed(const Vectors& values, uint32_t round) const;
 
  private:
-  // Collects new records from each node's instance of the averaging protocol (its Strategy).
+  // Collects new records from each node's instance of the averaging protocol.
   void collect_records(const std::vector<const Strategy*>& strategies);
 
   const uint32_t workers_per_node_;

@@ -13,19 +13,19 @@ namespace hemiola::averaging {
 // workers each, connected by one edge.
 std::vector<Edge> cliques_with_a_bridge(uint32_t size);
 
-// Returns a function for Trial::alter_messages, which gets the list of a node's outgoing messages
-// and the index of the first one that it may change. The returned function repeats some messages,
-// at once or later, and adds truncated duplicates of some.
+// Returns a function for Trial::alter_messages. That function gets the list of a node's outgoing
+// messages and the index from which it may change the list. It repeats randomly chosen messages, at
+// once or later, and also adds truncated duplicates at random.
 std::function<void(std::vector<Outbox::Send>&, size_t)> duplicate_messages(uint64_t seed);
 
-// Adds faults to the trial that cut eight random network links between nodes early in the run, for
-// 0.7 ms each. Messages in flight are lost.
+// Adds faults to the trial that cut eight random network links between nodes, for 0.7 ms each,
+// between 2 and 32 ms after the start of the simulation. Messages in flight are lost.
 void drop_links(Trial& trial, Random& random);
 
 // Runs the trial with workers that add whole numbers to their replicas in every step. At the end of
-// each epoch, the mean of all replicas must equal the sum of these numbers divided by the number of
-// workers. Returns the largest relative error of that mean, or 1e9 if the run does not end. The
-// error is relative to the sum of the numbers' absolute values, divided by the number of workers.
+// each epoch, the mean of all replicas must equal the sum of all numbers added so far, divided by
+// the number of workers. Returns the largest error of that mean, or 1e9 if the run does not end.
+// The error is relative to the sum of the numbers' absolute values, divided by the worker count.
 // `result_out`, unless it is null, receives what the simulation has recorded, such as the final
 // replicas.
 double drift_of_the_mean(Trial& trial, Result* result_out = nullptr);
@@ -52,7 +52,7 @@ class ManualTwoNodeJob {
   explicit ManualTwoNodeJob(const char* rule);
 
   float value(uint32_t n) const { return sets_[n]->of(WorkerId{n}).values()[0]; }
-  // The object that implements this method on node n.
+  // The object that implements `rule` on node n.
   const Strategy& strategy(uint32_t n) const { return machines_[n]->strategy(); }
 
   // Worker n adds `by` to its number and ends its step. REQUIRES: it is not still blocked in its

@@ -1,5 +1,5 @@
 // A simulated job whose workers average their replicas, which here are plain vectors. Nothing is
-// trained: the test defines what a worker does in a step, and checks the results that are returned.
+// trained: the test defines what a worker does in a step, and checks the Result that run() returns.
 //
 // The *scheme* is the method of averaging, such as all-reduce or gossip, and a Strategy implements
 // it. The *engine* is the library under test. A *pass* is a series of steps, like an epoch. After a
@@ -40,15 +40,15 @@ struct Trial {
   uint32_t workers_per_node = 1;
   AverageOptions options;  // the scheme and its settings
   // The matrices of which a replica consists. Together they must have `floats` numbers, and their
-  // rows must have a length that the engine does not pad for alignment. If this is empty, a replica
-  // is a single matrix.
+  // rows must have a length that the engine does not pad for alignment, such as one below 15 or a
+  // multiple of 16. If this is empty, a replica is a single matrix.
   std::vector<TableSpec> tables;
   uint32_t floats = 33;  // the length of a replica
   uint32_t passes = 1;   // like epochs
   uint32_t steps = 20;   // of each worker, per pass
-  // Replicas are sent in chunks (options.chunking). If this is set, a chunk has only a few values,
-  // and only 1 to 3 chunks may be in flight on a link; both are chosen from the seed. A long
-  // replica gets longer chunks, so that it has at most 10.
+  // Replicas are sent in chunks (options.chunking). If this is set, a chunk has only 1 to 7 values,
+  // and only 1 to 3 chunks may be in flight on a link; both are chosen from the seed. Chunks are
+  // made longer if a replica would otherwise have more than 10 of them.
   bool has_tiny_chunks = false;
   bool takes_mean_after_each_pass = true;  // otherwise only after the last
   // The checkpoint of each node, from the Result of an earlier run. Empty: the run starts from the
@@ -59,7 +59,7 @@ struct Trial {
 
   // If it is not 0, the replicas are borrowed, and each consists of this many arrays. run() throws
   // if the engine writes to them while their worker computes. In about half of the steps they are
-  // filled with NaN during that time, so that a read by the engine spoils the results.
+  // filled with NaN while it computes, so that a read by the engine spoils the results.
   uint32_t borrowed_arrays = 0;
   // The number of values in a borrowed replica that are not trained, like the running statistics of
   // batch normalisation. They follow the parameters in the spans that `initialise` and `apply_step`
@@ -75,7 +75,7 @@ struct Trial {
   // borrowed replica is filled with NaN during that call, and the engine must not write to it.
   std::function<bool(WorkerId, uint32_t step)> is_hidden_in_call;
 
-  // Changes the worker's replica in a step of the run. Empty: nothing changes.
+  // Changes the worker's replica in a step. `step` counts over all passes. Empty: nothing changes.
   std::function<void(WorkerId, uint32_t step, std::span<float>)> apply_step;
   // If this is empty, each step takes a millisecond.
   std::function<Duration(WorkerId, uint32_t step)> step_duration;
@@ -86,7 +86,7 @@ struct Trial {
 
   sim::NetworkModel network;                // the properties of the simulated links
   Duration start_spread = milliseconds(1);  // workers start within this time
-  // The faults to inject, such as a broken link or a frozen node.
+  // The faults to inject, such as a broken link or a suspended node.
   std::vector<sim::Fault> faults;
   Instant deadline{seconds(1000).ns};  // the simulation stops at this time, finished or not
   // Called after each event (a message, a timer or a worker's call) that a node handles. May change
@@ -131,7 +131,7 @@ struct Result {
 // other choices that depend on the seed.
 inline bool one_seed_in_five(uint64_t seed) { return mix(seed, 0x3c) % 5 == 0; }
 
-// Simulates the job. An exception from a worker or from a check propagates to the caller.
+// Simulates the job. Exceptions from a worker or from Trial::after_event propagate to the caller.
 Result run(const Trial& trial);
 
 // Sets trial.apply_step so that each worker adds random whole numbers to its replica in its first

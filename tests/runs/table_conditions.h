@@ -28,8 +28,8 @@ struct TableConditions {
   std::string describe() const;
 
   // The oracles number their rows from 0. shape() describes a table of `rows` rows with `dim`
-  // floats each (`.rows = 0` declares a sparse one), and key() and keys() translate row numbers
-  // into keys.
+  // floats each (`.rows = 0` declares a table with scattered keys), and key() and keys() translate
+  // row numbers into keys.
   TableShape shape(uint32_t rows, uint32_t dim) const {
     return {.rows = sparse ? 0 : rows, .dim = dim};
   }
@@ -40,12 +40,12 @@ struct TableConditions {
     for (const uint32_t row : rows) all.push_back(key(row));
     return all;
   }
-  // All rows of such a table, one after the other.
+  // The values of a table that was declared with shape(), in the order of the row numbers.
   std::vector<float> values(const Table& table, uint32_t rows) const;
 
   // Runs a job of simulated nodes in this process, as hemiola::simulate() does, but under these
-  // conditions. Every worker calls `work` with its Run, the handle through which it uses the API.
-  // Throws Error.
+  // conditions. Every worker (training thread) calls `work` with its Run, the handle through which
+  // it uses the API. Throws Error.
   void simulate(Config config, const std::function<void(Run&)>& work) const;
 };
 

@@ -2,13 +2,14 @@
 // folder. It uses *exact steps*: synchronous steps whose result does not depend on which nodes
 // computed them. If the job uses an averaging scheme, such as local SGD or gossip, the program
 // takes *local steps* instead, in which each node trains its own copy of the model. It then records
-// only what must be equal on all nodes.
+// only what must be equal on all nodes: the learning rate after each step, and the weights only
+// where the nodes have averaged them.
 //
 // The program deliberately does the difficult things that users' programs do: its state changes at
-// the start and the end of each epoch, a tensor is used only now and then, one step has huge
-// gradients, it evaluates in the middle of an epoch, whether it calls one of its collective
-// operations depends on a variable that is saved in checkpoints, and it leaves its last loop of
-// steps with `break`.
+// the start and the end of each epoch, one tensor gets a gradient from only a tenth of the
+// micro-batches, one exact step has gradients a million times as large as usual, it evaluates in
+// the middle of an epoch, whether it calls one of its collective operations depends on a variable
+// that is saved in checkpoints, and it leaves its last loop of steps with `break`.
 #pragma once
 
 #include <cstdint>
@@ -33,7 +34,7 @@ struct Training {
   // The averaging scheme, or empty for exact steps. The test that starts the job must also put it
   // into the job's configuration.
   std::string scheme = {};
-  // Passed to Hemiola as the description of the model, which it requires to be equal on all nodes.
+  // A description of the model. Hemiola requires it to be equal on all nodes.
   std::string identity = {};
   // Called after the update of each exact step, if the model is up to date (see Observations). It
   // gets the program's handle to Hemiola (Run), the number of steps so far and the model's first
@@ -43,18 +44,19 @@ struct Training {
 
 // What one process has seen while its model was *up to date*, that is, equal to the job's current
 // model. A process that joins a running job starts the program from its beginning, and its model is
-// not up to date until it has caught up and received the model from another node.
+// not up to date until it has reached the others' position in the program and received the model
+// from another node.
 struct Observations {
   bool has_model = false;  // its model has been up to date at some point
   // Hashes of the program's training state, such as its weights and learning rate, and of the
   // results of evaluations. The key is the position in the program, such as "step 3".
   std::map<std::string, uint64_t> hashes;
-  std::string violation;  // describes a broken guarantee that the process has noticed itself
+  std::string violation;  // describes an error of Hemiola, e.g. a micro-batch counted twice
   // The number of micro-batches that it has computed, and how many of these were not counted in
   // their step, for example because another node had computed them first.
   uint64_t computed = 0, rejected = 0;
   uint32_t replayed_steps = 0;  // iterations of its loop of steps without an up-to-date model
-  // The number of the step and the index of each micro-batch that it has computed in local steps.
+  // A pair (step, index) for each micro-batch that it has computed in local steps.
   std::vector<std::pair<uint64_t, uint32_t>> trained_locally;
   double last_error = 0;  // in the last evaluation: the sum of |weight - 1| over all weights
   // The training examples of all epochs, according to Hemiola's statistics for each epoch.
@@ -65,10 +67,10 @@ struct Observations {
 
 inline constexpr uint64_t kExamplesPerMicroBatch = 10;
 
-// Runs the program in one worker, in exact or local steps, and fills `seen`.
+// Runs the program in one training thread, in exact or local steps, and fills `seen`.
 void run_training_program(Run& run, const Training& training, Observations& seen);
 
-// The observations of one worker that trains alone and without faults.
+// The observations of a job with one training thread and no faults.
 Observations train_alone(const Training& training);
 // Returns `seen.violation`, or else describes the first of the hashes in `seen` that `expected`
 // lacks or contradicts. Empty if there is neither.

@@ -2,11 +2,11 @@
 // restart, freeze (are suspended for a while) and lose their connections. One such job is a
 // *trial*. A seed determines how its workers synchronise the model, the number of nodes, and what
 // goes wrong when. Each trial is checked for invariants, for example that every example is counted
-// once per epoch (swarm_watch.h). Its processes use only the public API. They run either the
+// once per epoch (swarm_watch.h). Its nodes use only the public API. They run either the
 // training loop of Hemiola's built-in models, which updates rows of the parameter matrices in
-// place, or the custom training loops of swarm_copying.h, which pull and push copies of rows. A
-// *counting job* learns nothing. It adds counts to rows, which are compared with a separate record
-// of all additions (the ledger).
+// place, or the custom training loops of swarm_copying.h, which pull and push copies of rows. Some
+// trials are *counting jobs*, which learn nothing. They add counts to rows, which are compared with
+// a separate record of all additions (the ledger).
 #pragma once
 
 #include <cstdint>
@@ -29,7 +29,7 @@ struct Outcome {
   // training progress were gone at once, or all that remained had been asked to leave.
   bool lost = false;
   double loss = 0;         // the training loss of the last epoch
-  uint64_t rows_lost = 0;  // rows that were reset to earlier values because all their copies failed
+  uint64_t rows_lost = 0;  // rows with no copy left, reset to checkpointed or initial values
   // Whether a node and the node with the backups of its rows both failed before new backups were
   // made. It is set only in trials in which training continues while rows are copied between nodes
   // (Trial::has_large_tables).
@@ -46,7 +46,7 @@ struct Outcome {
   uint64_t events = 0;       // handled by the simulator
   double hours = 0;          // simulated
   std::map<sim::Fault::Kind, uint64_t> faults;  // faults that happened
-  uint64_t fenced = 0;                          // running nodes that the others removed
+  uint64_t fenced = 0;                          // nodes that were excluded while still running
   std::set<NodeId> fenced_nodes;                // their ids
   uint64_t partitions = 0;  // network partitions that began before the job ended
   uint64_t left = 0;        // nodes that left the job because they were asked to

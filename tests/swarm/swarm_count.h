@@ -1,10 +1,10 @@
 // A model (a Task) that counts instead of learning. It is for the *swarm*, the test that runs whole
 // simulated training jobs under random faults. Its parameters are one matrix (table) whose rows are
-// distributed over the nodes. A row has a cell for each process that ever works on the job,
-// including those that replace failed ones. In each step a process adds 1 to its own cell of some
-// rows. So each cell shows how many updates of its process the row contains. Whenever all workers
-// stop training to evaluate the model, the cells are compared with a Ledger of the updates that
-// were made.
+// distributed over the nodes. A row has a cell for each process (node) that ever works on the job,
+// including those that replace failed ones. In each step a process adds 1 to its own cell of
+// randomly chosen rows. So each cell shows how many updates of its process the row contains.
+// Whenever all workers stop training to evaluate the model, the cells are compared with a Ledger of
+// the updates that were made.
 #pragma once
 
 #include <cstdint>
@@ -33,7 +33,7 @@ class Ledger {
   // because it has not joined yet. This determines which of its updates a cell must contain.
   enum class Presence : uint8_t {
     member,  // all its updates must be there
-    failed,  // its updates must be there, except those made shortly before it failed
+    failed,  // its updates must be there, except those since `durable_before` (see check())
     unknown  // any number of its updates may be there, up to all that it has made
   };
   // Checks the `value` that a worker sees in a cell while nobody trains, and returns what is wrong,
@@ -66,7 +66,7 @@ struct CountHooks {
 };
 
 // Makes the counting task. REQUIRES: `ledger` outlives the task. If `ledger` is null, the task can
-// describe its table and how its data are divided, but must not train.
+// describe its table and how its training data are divided into units of work, but must not train.
 std::unique_ptr<Task> count_task(Ledger* ledger, CountHooks hooks);
 
 }  // namespace hemiola::swarm

@@ -35,10 +35,11 @@ struct Trial {
   std::string compress = "none";  // how the values that nodes exchange are compressed
   uint32_t copies = 1;            // the replication factor: 2 gives each row a backup
   bool tiny_cache = false;        // a node caches only two rows of other nodes
-  bool sparse = false;  // at the copying level: the tables are sparse, with 64-bit ids as keys
+  bool sparse = false;  // at the copying level: rows are created on demand, for any 64-bit key
   uint32_t nodes = 3;
-  // Makes a job of three or more nodes send heartbeats as a large job does: normally only to and
-  // from the leader, the node that coordinates the job (cluster/heartbeat_plan.h).
+  // Makes a job of three or more nodes send heartbeats as a job of more than eight nodes does:
+  // normally only to and from the leader, the node that coordinates the job
+  // (cluster/heartbeat_plan.h).
   bool large_job_heartbeats = false;
   // Further nodes that join later. Each is started by an entry of the kind `restart` in `faults`.
   uint32_t joining_nodes = 0;
@@ -56,7 +57,7 @@ struct Trial {
   uint32_t kills_during_migration = 0;
   // At this time all nodes are killed in quick succession and restarted, so no process has the
   // job's state. Later the membership store (the service that holds the membership) loses its data,
-  // which allows the job to be started again.
+  // and with it the old membership, so that the job can start from the beginning.
   std::optional<Instant> all_fail_at;
   uint32_t throwing_node = 0;  // its workers throw an exception
   uint64_t throwing_step = 0;  // in this training step; 0: never
@@ -69,8 +70,8 @@ struct Trial {
   ClusterSabotage sabotage = ClusterSabotage::none;
   bool store_accepts_all = false;  // a deliberate defect: the membership store accepts every change
   // An *exact* table applies each push (update) only once, even if work is repeated after a
-  // failure. This flag is a deliberate defect: a table that must be exact is declared as an
-  // ordinary one.
+  // failure. This flag is a deliberate defect: the table of a counting trial is not declared as
+  // exact, although has_exact_table() is true.
   bool omits_exact = false;
   bool verbose = false;  // prints the nodes' log to standard output
   bool traced = false;   // prints each simulator event to standard error
@@ -80,7 +81,7 @@ struct Trial {
   // Sets `copying`, and sets the model "regression" in a trial that is not counting. Does nothing
   // if the placement is "rotate", under which whole groups of rows travel from node to node.
   void use_copying_level();
-  void rotate();  // sets the placement "rotate", and the other fields to suit it
+  void rotate();  // sets the placement "rotate", the model "mf" and compatible settings
 
   // The rows of a large table are copied between nodes in the background while training continues.
   // Returns whether this trial lowers the size threshold so that its tables count as large.
@@ -96,8 +97,8 @@ struct Trial {
 // Decides at random whether the trial uses the copying level, without affecting what the seed gives
 // for the trial's other random choices.
 void draw_api_level(Trial& trial);
-// Draws a trial of any kind. For one seed in five it is a counting trial, whose model is "counts".
-// It has `nodes` nodes, or 2 to 5 if `nodes` is 0.
+// Draws a trial with a random model, scheme and faults. For one seed in five it is a counting
+// trial, whose model is "counts". It has `nodes` nodes, or 2 to 5 if `nodes` is 0.
 Trial random_trial(uint64_t seed, uint32_t nodes = 0);
 // A counting trial with two copies of each row. Nodes fail one after the other, each as soon
 // as the job has recovered from the previous failure.

@@ -1,6 +1,7 @@
-// Lets one oracle (a test that checks a guarantee) run on dense and sparse tables of parameters,
-// with or without an optimizer. A dense table has the keys 0 to n - 1. In a sparse table any 64-bit
-// number is a key, and a row is created when it is first used.
+// Lets one oracle (a test that checks a guarantee) run on dense and sparse tables, with or without
+// an optimizer. A table holds rows of model parameters, each under a key. A dense table has the
+// keys 0 to n - 1. In a sparse table any 64-bit number is a key, and a row is created when it is
+// first used.
 //
 // The oracles number their rows from 0 and use the values in the rows as counters, to which workers
 // add. In a dense table a row's number is its key. For a sparse table, these classes translate the
@@ -26,7 +27,7 @@ Key key_of(const TableSpec& spec, uint64_t number);
 // table has not created has its initial value. Throws Violation, the exception for a failed check,
 // if a row has two owners, if a row of a dense table has none, or if a row is stored whose key
 // belongs to no number below `count`.
-// REQUIRES: nothing has changed since a barrier.
+// REQUIRES: the workers have passed a barrier, and none has updated a row since.
 std::vector<std::vector<float>> owned_rows(const std::vector<TableSet*>& nodes, TableId table,
                                            uint32_t count);
 
@@ -43,8 +44,7 @@ class NumberedClient {
   Client* operator->() { return &client_; }
   const Client* operator->() const { return &client_; }
 
-  // Rows may be changed in place only if the table has no optimizer. adds() tests for that: it says
-  // that updates are simply added to the rows.
+  // Rows may be changed in place only if updates are simply added to them, without an optimizer.
   bool writes_in_place(TableId table) { return spec(table).optimizer.adds(); }
 
   // Copies the rows to `out`.

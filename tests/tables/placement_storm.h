@@ -5,14 +5,15 @@
 // read the workers check the invariants that must hold under any *placement*, the policy for which
 // nodes hold a row.
 //
-// The invariants come from the stress tests of Renz-Wieland et al., "Good Intentions". (a) Values
-// agree with the updates made, even while rows move between nodes. (b) Values that only grow are
-// never seen to shrink. (c) Subtracting everything that was added restores the initial values. (d)
-// Many workers on one row reach the exact total.
+// The invariants come from the stress tests of Renz-Wieland et al., "Good Intentions". (a) A read
+// contains the worker's own updates, and no more than has been added, even while rows move between
+// nodes. (b) While workers only add, no value is seen to shrink. (c) Subtracting everything that
+// was added restores the initial values. (d) When many workers update one row, no update is lost or
+// applied twice.
 //
 // A row has a cell (one float) that nobody changes, a shared cell, and a cell for each worker. In
-// each update a worker adds 1 to its own cell and to the shared one. Floats hold all these numbers
-// exactly.
+// each update a worker adds 1 to its own cell and to the shared one. All values are integers that
+// floats represent exactly.
 #pragma once
 
 #include <cstdint>
@@ -33,7 +34,8 @@ struct Storm {
   uint32_t workers_per_node = 1;
   uint32_t rows = 8;
   uint32_t hot = 2;  // half of all random keys are drawn from the first `hot` rows
-  // In the first half of a round the workers add to rows, and in the second they subtract it all.
+  // The workload runs in rounds. In the first half of each the workers add to rows, and in the
+  // second they subtract it all.
   uint32_t rounds = 1;
   uint32_t clocks = 6;         // in each half of a round
   uint32_t calls = 6;          // table accesses of each worker per clock
@@ -51,11 +53,11 @@ struct Storm {
   bool late_writes = true;
   // Before each call, a worker computes for a random time up to this.
   Duration work = microseconds(200);
-  // At the end, workers sleep for this long several times, so that all messages arrive.
+  // At the end, workers sleep for this long six times, so that all messages arrive.
   Duration drain_time = milliseconds(40);
   bool sleeps = false;          // workers sleep instead of computing
-  TableOptions table;           // the tested table's settings; make_setup() fills in its shape
-  oracle::Variation variation;  // further choices, such as a tiny cache
+  TableOptions table;           // the tested table's settings; make_setup() fills in `spec`
+  oracle::Variation variation;  // further choices, such as caching only two remote rows
 
   uint32_t workers() const { return nodes * workers_per_node; }
   uint32_t cells() const { return 2 + workers(); }

@@ -1,8 +1,8 @@
 // A checker for tests in the simulator. After every event, such as a message or a timer, it
 // inspects a table, which is a matrix of parameters whose rows are distributed over the nodes. At
 // most one node at a time may hold a row *exclusively*, that is, change it without telling others.
-// At the end, a node may have only as many cached rows as the table's placement (its policy for
-// caching and moving rows) allows.
+// When the simulated job has ended, a test can also check that no node has more cached rows than
+// the table's placement (its policy for caching and moving rows) should leave there.
 #pragma once
 
 #include <cstdint>
@@ -16,9 +16,9 @@ namespace hemiola::storm {
 
 class Watch {
  public:
-  using Nodes = oracle::SimulatedJob::Nodes;  // each node's part of the tables
+  using Nodes = oracle::SimulatedJob::Nodes;  // by node: a pointer to its tables
 
-  // Watches the rows that the test numbers 0 to `rows` - 1. numbered_rows.h gives their keys.
+  // Watches the rows with the numbers 0 to `rows` - 1. numbered_rows.h maps these numbers to keys.
   Watch(TableId table, const TableSpec& spec, uint32_t rows);
 
   // Throws Violation, which reports a failed check, if two nodes hold a row exclusively. A node can
@@ -32,7 +32,8 @@ class Watch {
   void check_copies_at_most(const Nodes& nodes, uint32_t most) const;
 
   uint64_t moves() const { return moves_; }  // how often a row's exclusive holder has changed
-  // The peak number of cached rows on all nodes together. They are counted only now and then.
+  // The peak number of cached rows on all nodes together. With n nodes, they are counted once every
+  // 16 * n events.
   uint64_t copies() const { return copies_; }
 
  private:

@@ -25,13 +25,14 @@ struct SimulatedJob {
   uint32_t workers_per_node = 1;
   // The options of the tables.
   TableSetup setup;
-  // What each worker runs. It gets its interface to its node, and that node's tables.
+  // What each worker runs. The arguments are the worker's interface to its node, and that node's
+  // tables.
   std::function<void(WorkerPort&, TableSet&)> work;
   // An optional check after each event (a message, a timer or a worker's request), which throws the
   // exception Violation if it fails. Its second argument is the node that has handled the event.
   std::function<void(const Nodes&, NodeId)> after_event;
   std::function<void(const Nodes&)> at_end;  // called if all workers have finished
-  // May be empty. It is called for each node every few events, so that a test can inspect the
+  // May be empty. It is called for each node after every 16th event, so that a test can inspect the
   // node's tables and its state in the parameter server's protocol.
   std::function<void(const TableSet&, const TableStateMachine&)> sample;
 };
@@ -51,10 +52,10 @@ struct Outcome {
 };
 
 // These derive a job for the oracle (Plan) and the options of the simulator from a seed.
-// random_plan() has a few nodes, tables with the keys 0 to n - 1, and a large cache for other
-// nodes' rows. varied_plan() is the same job with further options varied by the seed, such as a
-// tiny cache or non-consecutive keys, and with a `placement`, the policy for moving or replicating
-// rows. Under "static" each row stays on the node that owns it.
+// random_plan() has 1 to 4 nodes, tables with the keys 0 to n - 1, and a cache with room for all
+// rows of other nodes. varied_plan() is the same job with further options varied by the seed, such
+// as a cache of two rows or non-consecutive keys, and with a `placement`, the policy for moving or
+// replicating rows. Under "static" each row stays on the node that owns it.
 Plan random_plan(uint64_t seed, const std::string& scheme);
 Plan varied_plan(uint64_t seed, const std::string& scheme, const std::string& placement = "static");
 sim::WorldOptions random_world(uint64_t seed, uint32_t nodes);

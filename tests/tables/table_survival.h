@@ -1,8 +1,8 @@
 // A test harness that runs random updates on a distributed table (a matrix of parameters) in the
 // simulator while nodes fail, leave and join, and checks afterwards which updates the rows contain.
 // A *generation* is the time between two changes of the set of nodes. Rows are owned and backed up
-// in groups called *partitions*, and a partition's *home* is the node that should own it when the
-// load is balanced.
+// in groups called *partitions*, and a partition's *home* is the node to which it is assigned.
+// After nodes have changed, another node may own the partition until its home has a copy.
 //
 // A row has a *cell* (one float) for each worker that ever exists. A worker adds 1 to its own cell,
 // either by a *push*, which sends an update, or directly through a pointer to the row. So each cell
@@ -36,13 +36,13 @@ struct Scenario {
   uint32_t calls = 6;   // accesses of each worker per step
   // Steps between two barriers; 0: no barriers.
   uint32_t barrier_every = 0;
-  bool secures = false;  // workers call Client::request_safe_point() now and then
+  bool secures = false;  // workers call Client::request_safe_point() after random steps
   // Partitions are not copied to new owners or backups while workers train, as in a job that is
   // short of memory.
   bool pauses_copying = false;
   // Updates that a node's workers made at least this long before it failed must survive.
   Duration lag = seconds(1e6);
-  TableOptions table;  // make_setup() fills in the table's shape
+  TableOptions table;  // make_setup() fills in its name, size and initial values
   // Further options of the table. `copies` is the number of nodes that store each row.
   oracle::Variation variation = {.copies = 2};
 
@@ -54,7 +54,7 @@ struct Scenario {
 // index among the current members) changes.
 struct ClusterNode {
   uint32_t name = 0;    // no other process has it; it determines the workers' cells
-  uint32_t number = 0;  // its NodeId; a node that rejoins has its old number and a new name
+  uint32_t number = 0;  // determines which partitions have their home here; rejoin() reuses it
   std::unique_ptr<TableSet> tables;  // its part of the table; null before its first generation
 };
 
@@ -83,9 +83,9 @@ class SimulatedCluster {
     Instant at;
     bool once_started = false;  // delay the failure until the workers have started
   };
-  // Runs one generation of the members and the leaving nodes, with these failures. It ends at `end`
-  // even if the workers have not finished, and then the failed nodes are removed. `world` has the
-  // simulator's options. Throws Violation.
+  // Runs the members and the leaving nodes for one generation, with the failures in `kills`. It
+  // ends at `end` even if the workers have not finished, and then the failed nodes are removed.
+  // Here and in the next two methods, `world` has the simulator's options. Throws Violation.
   GenerationResult run_generation(sim::WorldOptions world, const std::vector<Kill>& kills,
                                   Instant end);
   // Runs a generation to its end, and a further one if a node reports that partitions have been
@@ -117,12 +117,13 @@ class SimulatedCluster {
     return static_cast<uint32_t>(members_.size() + leavers_.size());
   }
   uint32_t generations() const { return generation_; }
-  // The number of rows that nodes have reported as lost in a failure. Such rows are restored, but
-  // may lack updates.
+  // The number of rows that nodes have reported as lost in a failure. Such rows are reset to their
+  // initial values.
   uint64_t rows_lost() const { return rows_lost_; }
   uint64_t reads() const { return reads_; }  // reads of rows that were checked
-  // How much the table's state machines store besides rows, such as updates kept for resending: the
-  // peak on any node, and what remained on all nodes together at the end of the last generation.
+  // How much the state machines that run the table's protocol (one per node) store besides rows,
+  // such as updates kept for resending: the peak on any node, and what remained on all nodes
+  // together at the end of the last generation.
   const TableStateMachine::Bookkeeping& peak_bookkeeping() const { return peak_bookkeeping_; }
   const TableStateMachine::Bookkeeping& final_bookkeeping() const { return final_bookkeeping_; }
 
@@ -152,10 +153,10 @@ class SimulatedCluster {
   float initial_value(Key row, uint32_t cell) const {
     return initial_values_[row.value * scenario_.cells() + cell];
   }
-  // Positions count the members first, and then the leaving nodes.
+  // A position is an index into the members, followed by the leaving nodes.
   ClusterNode& participant(uint32_t position);
   uint32_t rank_of(uint32_t name) const;
-  Roster roster() const;  // the members' NodeIds by rank
+  Roster roster() const;  // ClusterNode::number of each member, by rank
 
   // Adds the members and the leaving nodes to the simulator.
   void add_participants(sim::World& world);

@@ -4,10 +4,10 @@
 // promises. A worker's *clock* counts its steps, and a *tick* advances it to the next step.
 //
 // Each row has a *cell* (one float) for each (worker, clock): an update by worker p at clock c adds
-// 1 to cell (p, c). The Plan determines which rows p updates how often, so the final count of every
+// 1 to cell (p, c). The Plan determines how often p updates each row, so the final count of every
 // cell is known.
 //
-// Source: the four conditions for stale synchronous parallel (SSP) in Ho et al. 2013.
+// The checks follow the definition of stale synchronous parallel (SSP) in Ho et al. 2013.
 #pragma once
 
 #include <cstdint>
@@ -41,7 +41,7 @@ struct Plan {
   // The options of each table, such as its scheme. make_setup() fills in the numbers of rows and
   // columns.
   std::vector<TableOptions> tables;
-  Variation variation;  // further choices, such as a tiny cache or scattered 64-bit row keys
+  Variation variation;  // further choices, such as caching only two rows of other nodes
 
   // A phase has ticks + 1 steps, because its last step ends with the barrier instead of a tick. In
   // the methods below, `clock` counts the steps from the start of the first phase.
@@ -78,13 +78,14 @@ struct Ledger {
   std::vector<Clock> clocks;  // by worker: its latest clock
   uint64_t reads = 0;         // rows checked
   // The largest number of inexact cells in a row that was read under a staleness bound. Another
-  // worker's cell is inexact if it is of an earlier clock than the reader's and lacks updates, or
-  // if it is of the same or a later clock and is not zero.
+  // worker's cell is inexact if it is of an earlier clock than the reader's and is below its final
+  // count, or if it is of the same or a later clock and is not zero.
   uint64_t max_inexact_cells = 0;
   // By worker: a hash of all that it has read. Filled only if the test has resized it.
   std::vector<uint64_t> hashes;
-  // The sum and the number of the staleness values (lags in clocks) that the tables have measured
-  // for the workers' reads.
+  // The sum and the number of the staleness values that the tables have measured for the workers'
+  // reads. A read at clock c has the staleness s if the row is known to contain all updates of the
+  // clocks below c - s.
   uint64_t staleness_sum = 0;
   uint64_t staleness_count = 0;
 };

@@ -1,7 +1,7 @@
 // A file lock that lets one process build a data cache (the parsed form of a data set,
 // data_cache.h) while the others on the machine wait for it. They stop waiting if the holder uses
-// no CPU time for some seconds. On a file system without locks, every process builds its own cache
-// and the last one to finish is kept.
+// no CPU time for 10 seconds, or for 2 seconds if a signal has stopped it. On a file system without
+// locks, every process builds its own cache and the cache that is finished last is kept.
 #pragma once
 
 #include <functional>

@@ -10,8 +10,8 @@
 // RatingsSplit is one type of data set. `run` is a Runner, which runs parts of the work on the
 // caller's threads (files/lines.h), and the returned *digest* is a hash of the parsed data.
 //
-// A cache is rebuilt if the source files or the settings change, or if it is damaged. It is built
-// in a temporary folder and published by a rename, so no run sees an incomplete cache.
+// A cache is rebuilt if the source files or the parser's settings change, or if it is damaged. It
+// is built in a temporary folder and published by a rename, so no run sees an incomplete cache.
 #pragma once
 
 #include <cstdint>
@@ -29,9 +29,9 @@ namespace hemiola {
 
 // A visitor for the fields of a data set. A data set is a struct that lists them in its method
 // fields(), which takes a DataFields& f, as in `f("user", user), f("names", names)`. A cache has
-// checksums of its arrays. They are normally verified when it is mapped, but not those of a large
-// array that is listed with f.verified_lazily("user", user). Its readers must instead call
-// BigArray::check(), which verifies the checksums, on each range before they read it.
+// checksums of its arrays. They are verified when the cache is mapped, except for arrays of over
+// 256 MiB that are listed with f.verified_lazily("user", user). Code that reads such an array must
+// first verify the range that it needs with BigArray::check().
 class DataFields {
  public:
   virtual ~DataFields() = default;
@@ -101,7 +101,7 @@ struct CacheOptions {
 // Identifies the input from which a data set is built.
 struct CacheSource {
   std::string name;         // the name of its cache
-  std::string version;      // changes when the cache is out of date; empty if unknown
+  std::string version;      // changes when the input changes; if empty, no cache is used
   uint64_t bytes = 0;       // the size of the input, which is compared with CacheOptions::min_bytes
   std::string title;        // shown in progress messages; empty for no messages
   bool is_derived = false;  // derived from another data set, not read from files
@@ -123,9 +123,9 @@ uint64_t digest_of(const VisitFields& fields, const Runner& run);
 inline constexpr const char* kCacheManifest = "manifest.json";
 inline constexpr const char* kCachePageSums = "page-sums";
 
-// Maps the cache in `folder` into the data set and returns its digest. Large arrays that were
-// declared with verified_lazily() are verified only when they are read, unless `verify_all` is set.
-// Throws Error if the cache is missing or damaged, or if its folder was copied from elsewhere,
+// Maps the cache in `folder` into the data set and returns its digest. Arrays of over 256 MiB that
+// were listed with verified_lazily() are verified only when they are read, unless `verify_all` is
+// set. Throws Error if the cache is missing or damaged, or if its folder was copied from elsewhere,
 // because such a cache is not trusted (io/untrusted.h).
 uint64_t map_cache(const std::string& folder, const Runner& run, const VisitFields& visit,
                    bool verify_all = false);
@@ -144,8 +144,9 @@ uint64_t read_cached(const CacheOptions& options, const CacheSource& from, const
                      const std::function<void()>& clear);
 
 // Fills the empty `set` by mapping its cache, or else by calling read(set, run) and saving a cache.
-// The Runner that `read` gets (`counted`) may also report progress. If the disk is full, the data
-// stay in memory. Returns the digest of the data, or 0 for a derived set.
+// The Runner that `read` gets (`counted`) is `run`, possibly wrapped so that it reports progress to
+// `options.on_progress`. If the disk is full, the data stay in memory. Returns the digest of the
+// data, or 0 for a derived set.
 template <class Set, class Read>
 uint64_t read_cached(const CacheOptions& options, const CacheSource& from, const Runner& run,
                      Set& set, const Read& read) {
@@ -156,8 +157,8 @@ uint64_t read_cached(const CacheOptions& options, const CacheSource& from, const
 
 // Enforces `options.memory` for a mapped set with this many examples. Each thread that reads
 // examples calls the returned function with the number of examples that it has just read, and the
-// function releases the resident pages whenever the limit may have been reached. The returned
-// function is empty if there is no limit.
+// function releases all resident pages whenever the examples read since the last release, at their
+// average size, add up to the limit. The returned function is empty if there is no limit.
 std::function<void(uint64_t read)> memory_limit(const CacheOptions& options, VisitFields fields,
                                                 uint64_t examples);
 

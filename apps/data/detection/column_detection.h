@@ -20,9 +20,10 @@ class DetectedColumn {
   // Examines the column with the index `position`. `records` must outlive this object.
   DetectedColumn(const Records& records, size_t position);
 
-  // The following hold if at least 90 % of the lines have such a value, so a few may be malformed.
+  // The methods from here to is_prose() return true if at least 90 % of the lines have such a
+  // value, so the others may be malformed.
   bool are_numbers() const { return most(numbers_); }
-  // Values of at most 100 characters that are not fractional numbers.
+  // Values of at most 100 characters, except numbers with a decimal point or an exponent.
   bool are_ids() const { return most(ids_); }
   // Formatted numbers such as `12.3%`, `$18.57` and `1,234`.
   bool are_amounts() const { return most(amounts_); }
@@ -37,8 +38,8 @@ class DetectedColumn {
   // The values look like class labels: there are at least 50 lines and 2 to 20 distinct values,
   // which occur in at least 5 lines on average.
   bool are_classes() const;
-  // The values seem to identify their lines: there are at least 50 lines, and at least 90 % as many
-  // distinct values.
+  // The values seem to identify their lines: there are at least 50 lines, and the number of
+  // distinct values is at least 90 % of the number of lines.
   bool are_mostly_unique() const;
   // Whether the values are too large to be ratings, and so are probably counts: more than 1 %
   // of the lines have a number with a magnitude above 100.

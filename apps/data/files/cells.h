@@ -8,7 +8,7 @@
 
 namespace hemiola {
 
-// Whether the cell is empty or contains `NA`, `?` or a similar placeholder.
+// Whether the cell is empty or is one of ?, \N, NA, N/A, NaN, nan, null, NULL, None and none.
 bool is_missing(std::string_view text);
 
 // Parses a number, including forms such as `1,234.50`, `$18.57` and `12.3 %`. A currency or percent
@@ -25,8 +25,8 @@ struct Date {
   bool has_time = false;  // the text has a time of day, from which `hour` is taken
 };
 
-// Whether the text is three numbers of which one could be a year, optionally followed by a time.
-// This includes ambiguous dates such as `28/01/24`.
+// Whether the text is three numbers, optionally followed by a time. The year must come first with
+// four digits, or last with two or four, so ambiguous dates such as `28/01/24` are included.
 bool is_date(std::string_view text);
 
 // Parses a date such as `2023-05-31`, `2023/05/31 14:05`, `5/31/2023` or `31.05.2023`. Returns

@@ -17,8 +17,9 @@ namespace hemiola {
 // A *role* is a field that a loader needs, such as "user" or "rating".
 struct ColumnRole {
   std::string_view name;
-  // Conventional column names for it, separated by spaces, best first, in lower case and without
-  // a final "id". So `user` also matches User-ID. A leading `*` matches any prefix, as in `*score`.
+  // Conventional column names for it, separated by spaces, in order of preference, in lower case
+  // and without a final "id". So `user` also matches User-ID. A leading `*` matches any prefix, as
+  // in `*score`.
   std::string_view usual_names;
   bool number = false;  // its values are numeric
   bool needed = true;   // false if a file may lack this column
@@ -67,11 +68,13 @@ Columns find_columns(std::string_view head, std::span<const ColumnRole> roles,
 // the number of lines that were skipped.
 std::string_view skip_header(std::string_view file_begin, const Columns& columns, uint64_t& lines);
 
-// Finds the separator that best splits the first lines of `head` into at least `max_wanted`
-// columns. If none fits most lines, it tries fewer columns, down to `least_wanted`.
+// Finds the separator that splits the largest number of the first 100 lines of `head` into at least
+// `max_wanted` columns. If none achieves that for half of them, it tries fewer columns, down to
+// `least_wanted`. Spaces are tried as a separator only after that.
 RecordForm find_form(std::string_view head, size_t max_wanted, size_t least_wanted);
 
-// Normalises a column name, so that "User-ID" becomes "user".
+// Returns the name's ASCII letters and digits in lower case and without a final "id", so that
+// "User-ID" becomes "user".
 std::string normalised_column_name(std::string_view name);
 
 // Whether the name denotes a time, as `timestamp` and `order_date` do.

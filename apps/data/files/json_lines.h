@@ -10,10 +10,11 @@
 namespace hemiola {
 
 // A Source is a stream of a file's bytes. `head` is the beginning of the file, which has already
-// been read, and `rest` delivers the remainder. The keys that occur in `head` become the columns.
-// Each input line gives one output line, so the header makes all line numbers larger by one. A line
-// that is not an object becomes a CSV line with a single field, which holds its text. If the first
-// line is not an object, this returns nullptr and leaves both arguments unchanged.
+// been read, and `rest` delivers the remainder. The keys in the complete lines of `head` become the
+// columns, and any other keys are ignored. Each input line gives one output line, so the header
+// makes all line numbers larger by one. A line that is not an object becomes a CSV line with a
+// single field, which holds its text. If the first line is not an object, this returns nullptr and
+// leaves both arguments unchanged.
 std::unique_ptr<Source> json_lines(std::string& head, std::unique_ptr<Source>& rest);
 
 }  // namespace hemiola

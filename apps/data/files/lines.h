@@ -22,7 +22,7 @@
 namespace hemiola {
 
 // Runs task(0) .. task(count - 1), in any order or concurrently, and returns when all are done. The
-// tasks of data readers do not throw and do not call the Runner recursively.
+// tasks that file parsers pass to it do not throw and do not call the Runner recursively.
 using Runner = std::function<void(size_t count, const std::function<void(size_t)>& task)>;
 
 // A Runner that runs the tasks sequentially in the calling thread.
@@ -34,8 +34,8 @@ struct LineError {
   std::string text;  // "expected `user item rating`, found `abc`"
 };
 
-// Formats the line of `text` into which `at` points, for an error message. It is shortened, and
-// unprintable characters are escaped as in \x07.
+// Formats the line of `text` into which `at` points, for an error message. It is cut off after 60
+// bytes, and unprintable characters are escaped as in \x07.
 std::string shown_line(std::string_view text, const char* at);
 
 // "file.txt:17: expected ..."

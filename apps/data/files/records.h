@@ -3,7 +3,7 @@
 //
 // A RecordForm says which separator a file uses and whether it uses quotes. If it does, a column
 // may be quoted as in RFC 4180. It may then contain separators and line breaks, and "" stands for
-// one quote. A quote anywhere else is an ordinary character.
+// one quote. In a column that does not begin with a quote, a quote is an ordinary character.
 //
 // In files separated by `;`, numbers may have a decimal comma, so `3,5` is read as `3.5`.
 #pragma once
@@ -58,7 +58,7 @@ class RecordReader {
   size_t at_ = 0;
   uint64_t lines_, line_ = 0;
   std::vector<std::string_view> columns_;
-  std::deque<std::string> changed_;  // storage for columns that had to be rewritten
+  std::deque<std::string> changed_;  // columns in which "" or a decimal comma was replaced
 };
 
 // Returns the text without its byte order mark, if it has one.

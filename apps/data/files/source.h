@@ -37,10 +37,11 @@ class Source {
 // an unsupported compression. Concatenated compressed streams are read as one file.
 std::unique_ptr<Source> open_source(const std::string& path);
 
-// Expands a comma-separated list of paths. A folder stands for its files, and `*`, `?` and `[...]`
-// work as in a shell. Matches are sorted by name, and empty files are omitted. If there are several
-// files, documentation files such as README are omitted too, and are listed in `left_out`. Throws
-// MissingFile if no file is left.
+// Expands a comma-separated list of paths. `*`, `?` and `[...]` work as in a shell, and a folder is
+// treated as the pattern `*` inside it. Only non-empty files match, and they are sorted by name.
+// Files whose names begin with README, LICENSE or COPYING, in upper or lower case, are omitted and
+// listed in `left_out`, unless there are no other files. Throws MissingFile if a pattern has no
+// match.
 std::vector<std::string> listed_files(const std::string& list,
                                       std::vector<std::string>* left_out = nullptr);
 

@@ -2,10 +2,11 @@
 // ("planted") model, so the best achievable quality is known. The loss of that model on the test
 // set is called the *floor*.
 //
-// Rows (examples) are independent; the last ones, a fraction `test_share` of all, are the test set.
-// The argument `run`, a Runner (files/lines.h) that supplies threads, affects only the speed. The
-// default one, run_sequentially, uses only the calling thread. Logarithms and exponentials come
-// from the C library, so the last bits of the generated numbers may differ with another library.
+// Rows (examples) are drawn independently; the last ones, a fraction `test_share` of all, are the
+// test set. The argument `run`, a Runner (files/lines.h) that supplies threads, affects only the
+// speed. The default one, run_sequentially, uses only the calling thread. Logarithms and
+// exponentials come from the C library, so the last bits of the generated numbers may differ with
+// another library.
 #pragma once
 
 #include <cstdint>
@@ -34,7 +35,7 @@ struct SyntheticRatings {
   double item_skew = 0.9;
   double test_share = 0.1;
   uint64_t seed = 1;
-  uint64_t first = 0;  // skips this many rows of the random sequence; a multiple of 8192
+  uint64_t first = 0;  // skips the first `first` rows that the seed yields; a multiple of 8192
 };
 
 struct GeneratedRatings {
@@ -63,9 +64,9 @@ struct SyntheticLogistic {
 // A log of clicks on advertisements, like Criteo's data set. A *field* is a one-hot encoded
 // categorical attribute, and a row has `fields` of them. Their sizes (numbers of possible values)
 // shrink geometrically from about a quarter of all features, but are at least 2. Values within a
-// field follow a power law. Otherwise like SyntheticLogistic. With the defaults the floor is
-// 0.3655, but most features are too rare to learn: logistic regression with the library LIBLINEAR
-// (options -s 0 -c 0.1) reaches log-loss 0.4344, AUC 0.831.
+// field follow a power law. Otherwise like SyntheticLogistic. With the defaults the floor is a
+// log-loss of 0.3655, but most features are too rare to learn: logistic regression with the library
+// LIBLINEAR (options -s 0 -c 0.1) reaches log-loss 0.4344, AUC 0.831.
 struct SyntheticClicks {
   uint64_t rows = 1'000'000;
   uint32_t features = 880'520;
@@ -75,7 +76,7 @@ struct SyntheticClicks {
   double bias = -1.83;
   double test_share = 0.1;
   uint64_t seed = 1;
-  uint64_t first = 0;  // skips this many rows of the random sequence
+  uint64_t first = 0;  // skips the first `first` rows that the seed yields
 };
 
 // A regression problem for the Lasso (L1-regularised least squares). A row has `nonzeros` uniformly
@@ -97,7 +98,7 @@ struct GeneratedExamples : SparseSplit {
   double floor = 0;  // log-loss, or mean squared error, of the planted model on the test set
 };
 
-// These throw Error if a setting is invalid, and name it.
+// If a setting is invalid, these throw an Error that names it.
 GeneratedExamples make_logistic(const SyntheticLogistic& settings,
                                 const Runner& run = run_sequentially);
 GeneratedExamples make_clicks(const SyntheticClicks& settings,
@@ -105,8 +106,8 @@ GeneratedExamples make_clicks(const SyntheticClicks& settings,
 GeneratedExamples make_regression(const SyntheticRegression& settings,
                                   const Runner& run = run_sequentially);
 
-// These register the members of `o` as settings in the [data] section of a training job's
-// configuration file. The seed comes from the job.
+// These register some members of `o` as settings in the [data] section of a training job's
+// configuration file. `seed` is not among them.
 void declare(Settings& s, SyntheticRatings& o);
 void declare(Settings& s, SyntheticLogistic& o);
 void declare(Settings& s, SyntheticClicks& o);

@@ -7,8 +7,8 @@
 
 namespace hemiola::test {
 
-// It has these synsets (groups of words with one meaning): animal, dog (the noun), Rex, to dog, to
-// follow, doggy, waggy.
+// The database has these synsets (groups of words with one meaning): animal, dog (the noun), Rex,
+// to dog, to follow, doggy, waggy.
 class SmallWordnet {
  public:
   SmallWordnet() {

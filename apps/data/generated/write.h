@@ -18,7 +18,7 @@ class TextFile {
   explicit TextFile(const std::string& path);
 
   void add(const Ratings& ratings);
-  // Writes LIBSVM's format. Feature indices count from 1; classes are written as -1 and 1.
+  // Writes LIBSVM's format. Feature indices count from 1, and labels are written unchanged.
   void add(const SparseExamples& examples);
   void commit();
 

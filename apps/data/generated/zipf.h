@@ -4,8 +4,8 @@
 // The method is rejection-inversion: W. Hörmann, G. Derflinger, "Rejection-inversion to generate
 // variates from monotone discrete distributions", ACM TOMACS 6(3), 1996. It is exact and needs no
 // lookup tables. It draws a uniform number, maps it to a real x with the inverse of the integral of
-// x^-skew, and rounds x to a rank. A test may reject that rank, but the first attempt nearly always
-// succeeds.
+// x^-skew, and rounds x to a rank. If that rank fails an acceptance test, it draws again, but the
+// first attempt nearly always succeeds.
 #pragma once
 
 #include <cstdint>
@@ -37,8 +37,8 @@ class Zipf {
   double accept_threshold_ = 0;
 };
 
-// A permutation of 0 .. n-1 that maps consecutive numbers far apart, so that frequent items do not
-// all have small ids. A pure function of (n, seed). REQUIRES: 0 < n < 2^32.
+// A permutation of 0 .. n-1 that maps consecutive numbers about 0.618 n apart (modulo n), so that
+// frequent items do not all have small ids. A pure function of (n, seed). REQUIRES: 0 < n < 2^32.
 class Scatter {
  public:
   Scatter(uint64_t n, uint64_t seed);

@@ -1,9 +1,9 @@
 // Reads a knowledge graph from text files in which each line is a triple of head, relation and
 // tail.
 //
-// The files may be TSV, CSV or similar (files/records.h), and files/columns.h decides which columns
-// are read. Names are kept as written, and empty lines are skipped. The same triple may occur more
-// than once.
+// The files may be TSV, CSV or text with another separator (files/records.h), and files/columns.h
+// decides which columns are read. Names are case-sensitive, and empty lines are skipped. The same
+// triple may occur more than once.
 #pragma once
 
 #include <cstdint>

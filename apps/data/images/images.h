@@ -1,5 +1,5 @@
-// Labelled images as bytes, read from IDX files (the format of MNIST) or from the binary files of
-// CIFAR-10, which are called batches.
+// Labelled images with one byte per pixel and channel, read from IDX files (the format of MNIST) or
+// from the binary files of CIFAR-10, which are called batches.
 #pragma once
 
 #include <cstdint>
@@ -48,7 +48,7 @@ void check_compatible_images(const Images& train, const std::string& train_path,
                              const std::string& test_path);
 
 // Removes about the fraction `share` of the images from the training set, and returns them for use
-// as a test set.
+// as a test set. A hash of each image's pixels decides whether it is removed.
 Images hold_out(Images& train, double share);
 
 // Reads `size` bytes from a stream, or fewer at its end. Returns the number of bytes read.

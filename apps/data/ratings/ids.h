@@ -11,13 +11,13 @@
 
 namespace hemiola {
 
-// While a file is being read, small integer ids (see plain_id()) are stored as they are, which
-// avoids hashing. They are converted to *names* (strings in a Dictionary, which numbers them) when
-// the first id appears that is not such an integer, or at the latest in finish().
+// While a file is being read, integer ids that fit 32 bits (see plain_id()) are stored as they are,
+// which avoids hashing. They are converted to *names* (strings in a Dictionary, which numbers them)
+// when the first id appears that is not such an integer, or at the latest in finish().
 class IdColumn {
  public:
-  // `train` and `test` are the id columns of the two sets of ratings, and `names` numbers the ids
-  // of both. All three must outlive this object.
+  // `train` and `test` are the id columns of the training and the test set, and `names` numbers the
+  // ids of both. All three must outlive this object.
   IdColumn(BigArray<uint32_t>& train, BigArray<uint32_t>& test, Dictionary& names)
       : sets_{&train, &test}, names_(names) {}
 
@@ -33,8 +33,8 @@ class IdColumn {
   // part to those of the parts before.
   void append(const IdColumn& part);
 
-  // Call this after all parts have been appended. Renumbers the rows by how often their ids occur
-  // in `train` (order.h), and returns the number of distinct ids in both sets.
+  // Call this after all parts have been appended. Renumbers the rows by decreasing frequency of
+  // their ids in `train` (order.h), and returns the number of distinct ids in both sets.
   uint32_t finish();
 
  private:

@@ -87,7 +87,8 @@ inline RatingsSplit read_ratings(const std::string& path, const RatingsOptions& 
   return split;
 }
 
-// Deterministically moves about the fraction `share` of the training set to the empty test set.
+// Moves about the fraction `share` of the training set to the empty test set. The ratings are
+// chosen by a hash of the user's and the item's names.
 void hold_out(RatingsSplit& ratings, double share);
 
 }  // namespace hemiola

@@ -18,7 +18,8 @@ struct RatingsForm {
   Columns columns;
   const RatingsOptions& options;  // the user's settings, such as whether to skip bad lines
   // The file is a test file, so its ratings go to the test set. If the options name a column with
-  // each line's cross-validation fold, the lines of the fold options.test_fold go there instead.
+  // each line's cross-validation fold, this flag is ignored, and the test set gets only the lines
+  // of the fold options.test_fold.
   bool test = false;
 };
 

@@ -20,9 +20,10 @@ struct RatingsSource {
   SyntheticRatings synthetic{.users = 6'000, .items = 4'000};
 };
 
-// Binds the fields of `o` to the names of their settings in `s`. It declares only the settings that
-// apply to the chosen kind of data (the setting data.kind). Here and below, `data` holds the
-// general settings of the section [data], such as that kind and the paths of the files.
+// Registers the fields of `o` as settings in `s`, so that the configuration can set them. It
+// declares only the settings that apply to the chosen kind of data (the setting data.kind). Here
+// and below, `data` holds the general settings of the section [data], such as that kind and the
+// paths of the files.
 void declare(Settings& s, RatingsSource& o, const DataOptions& data);
 
 // Throws Error for settings that do not fit together.
@@ -35,24 +36,25 @@ struct LoadedRatings {
   std::string evaluated_on;  // "100 k held-out ratings"
   bool held_out = false;     // the test set was split off the training data
   uint64_t digest = 0;       // a hash of the data
-  // Named numbers about the data. When training continues from an earlier model, "kept_users" and
-  // "kept_items" count the users and items that this model has but the new data lack. They keep
-  // their rows (embeddings); see keep_names.h.
+  // Numbers to be saved with the model. When training continues from an earlier model, "kept_users"
+  // and "kept_items" count the users and items that the earlier model has but the new data lack.
+  // Their rows (embeddings) stay in the new model; see keep_names.h.
   std::map<std::string, double> facts;
 };
 
 // Loads the ratings, and numbers the users and the items. `before` holds the names of an earlier
-// model's users and items, in the format of row_names(). Users and items that occur only there get
-// the highest numbers. `cache_options` configures the disk cache of parsed data. `run` executes
-// parts of the loading, possibly on several threads. `seed` is used only to generate ratings.
-// Throws Error, naming the file and the line.
+// model's users and items, in the format of row_names(). Users and items that occur only in
+// `before` get the highest numbers. `cache_options` configures the disk cache of parsed data. `run`
+// executes parts of the loading, possibly on several threads. `seed` is used only to generate
+// ratings. Throws Error, naming the file and the line.
 LoadedRatings load_ratings(const RatingsSource& from, const DataOptions& data, uint64_t seed,
                            const CacheOptions& cache_options, const Dictionary& before,
                            const Runner& run);
 
 // Returns a function that gives the name of each row of an embedding table that holds all users and
-// then all items, as in "user ann" and "item 17". The returned function is empty for generated
-// ratings. `ratings` must outlive it, and each result is valid until the next call.
+// then all items, as in "user ann" and "item 17". For generated ratings, which have no names, it
+// returns a null function. `ratings` must outlive the function, and each result is valid until the
+// next call.
 std::function<std::string_view(uint32_t row)> row_names(const RatingsSplit& ratings);
 
 }  // namespace hemiola

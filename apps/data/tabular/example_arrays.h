@@ -44,13 +44,13 @@ class ExampleRows {
  public:
   explicit ExampleRows(const SparseExamples& set, std::span<const float> weight = {});
   // Validates the arrays. Throws Error, with `name`, which says where the arrays come from, and the
-  // number of the invalid example.
+  // position of the invalid example.
   ExampleRows(const ExampleArrays& arrays, const std::string& name);
   ExampleRows(ExampleRows&&) = default;
 
   size_t rows() const { return arrays_.label.size(); }
   size_t entries() const { return entries_; }
-  uint32_t features() const { return features_; }  // the number of features
+  uint32_t features() const { return features_; }  // the largest feature index plus 1
   std::span<const float> labels() const { return arrays_.label; }
   std::span<const float> weights() const { return arrays_.weight; }
   // An upper bound on how many entries for_entries() yields for this row (example).
@@ -71,7 +71,8 @@ class ExampleRows {
     }
   }
 
-  // Copies the examples. About `test_fraction` of them go to the test set, without weights.
+  // Copies the examples. About `test_fraction` of them, chosen by a hash of their entries, go to
+  // the test set, without weights.
   void add_to(WeightedExamples& into, double test_fraction) const;
 
  private:

@@ -17,7 +17,7 @@ struct ExamplesForm {
   // "age\tnumber".
   std::vector<std::string> columns;
   std::string label;               // the name of the label's column
-  std::string negative, positive;  // the two classes; empty if labels are numeric
+  std::string negative, positive;  // the labels of the two classes; empty for numeric labels
 
   // text() returns the text that is saved, and the constructor parses it.
   std::string text() const;
@@ -48,17 +48,17 @@ struct NamedExamples : SparseSplit {
 };
 
 // Subtracts the mean from the labels and sets `mean` and `deviation`. Without this, a model that
-// starts at 0 would need many steps to reach labels such as 2001.
+// starts at 0 would need many steps to reach labels that are far from 0, such as years.
 void centre_labels(NamedExamples& examples);
 
 // Removes the features that are not `kept` from both sets, and renumbers the rest.
 void keep_features(const std::vector<bool>& kept, NamedExamples& examples);
 
-// Feature indices may be as large as 200,000,000, but only those that occur in the training set
-// need weights in the model. If there are more than 2^20 possible indices and at most half of them
-// occur, this renumbers them in order, removes the others from the test set, and keeps the original
-// indices as names. Otherwise it does nothing. `first_index` is the index that the file gives to
-// feature 0.
+// A file may number its features with large gaps, but only the indices that occur in the training
+// set need weights in the model. If there are more than 2^20 possible indices and at most half of
+// them occur, this renumbers those that occur in ascending order, removes the others from the test
+// set, and keeps the original indices as names. Otherwise it does nothing. `first_index` is the
+// index that the file gives to feature 0.
 void name_sparse_features(NamedExamples& examples, uint32_t first_index);
 
 }  // namespace hemiola

@@ -37,8 +37,8 @@ struct SparseExamples {
   // Whether the arrays are memory-mapped from a cache file, which stores the parsed data for later
   // runs.
   bool on_disk() const { return index.bytes().is_mapped(); }
-  // Turns off the operating system's read-ahead, so that only rows that are fetched or used are
-  // loaded from disk.
+  // Turns off the operating system's read-ahead, so that only rows that are read or passed to
+  // fetch() are loaded from disk.
   void disable_read_ahead() const;
   // Starts loading these rows from disk. It blocks only to read their positions from `offset`.
   void fetch(std::span<const Rows> rows) const;
@@ -47,8 +47,8 @@ struct SparseExamples {
   void check(std::span<const Rows> rows) const;
 
   // Lists the fields that the cache file stores (data_cache.h). verified_lazily() marks an array
-  // that, if it is large, is verified range by range in check() instead of as a whole when it is
-  // mapped.
+  // that, if it exceeds 256 MiB, is verified range by range in check() instead of as a whole when
+  // it is mapped.
   template <class Fields>
   void fields(Fields& f) {
     f.verified_lazily("offset", offset), f.verified_lazily("index", index);
@@ -91,7 +91,8 @@ struct LibsvmOptions {
   // Lines that cannot be read are skipped and counted instead of being an error.
   bool skip_bad = false;
   // Set for a file on which a trained model makes predictions, so that LibsvmFile::skipped records
-  // where the file has empty lines and comments.
+  // where the file has empty lines and comments. The predictions can then be aligned with the
+  // file's lines.
   bool to_score = false;
 };
 
@@ -119,7 +120,7 @@ LibsvmFile read_libsvm(const std::string& path, const LibsvmOptions& options = {
 struct LibsvmPart : PartLines {
   std::vector<uint32_t> lengths;  // entries of each row
   std::vector<float> label;       // as in the file
-  // Only the first `nonzeros` entries count; the rest is memory for the next chunk.
+  // Only the first `nonzeros` entries are valid; the rest is spare capacity.
   std::vector<uint32_t> index;
   std::vector<float> value;
   size_t nonzeros = 0;

@@ -33,13 +33,13 @@ struct TablePart : PartLines {
   std::vector<uint32_t> index;
   std::vector<float> value;  // of these features
   std::vector<size_t> end;   // by row: where its features end
-  std::vector<float> label;  // by row; for a class, its id in `classes`
+  std::vector<float> label;  // by row; in classification, the label's id in `classes`
   // These assign ids, which are valid only in this chunk, to its new words (those that are not in
   // TableForm::names) and to its class labels.
   Dictionary words, classes;
   // The positions in `index` that hold the id of a new word instead of a feature number.
   std::vector<size_t> new_word_positions;
-  std::vector<uint64_t> class_lines;  // the line, from 1, where each class first occurs
+  std::vector<uint64_t> class_lines;  // by class: its first line in this chunk, counted from 1
   // By row: a hash of its text, which decides whether the example is held out for testing. If most
   // lines occur more than once (TablePlan::lines_repeat), the row's number decides instead. Empty
   // if no examples are held out.

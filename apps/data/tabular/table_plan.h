@@ -4,8 +4,8 @@
 // For a linear model, a numeric column is encoded by interpolating between a few fixed values,
 // called *knots*: 27 becomes 0.3 of the feature "age 20" and 0.7 of "age 30". The model thus learns
 // a piecewise linear function, which is robust to long tails and missing values. Values beyond the
-// last knot are clamped. A neural network takes numbers unchanged. A date becomes up to four
-// numbers: the days since 1970, the month, the day of the week and the hour.
+// last knot are clamped. A neural network uses no knots, so each number is a single feature. A date
+// becomes up to four numbers: the days since 1970, the month, the day of the week and the hour.
 //
 // Any other column is categorical, and each distinct value gets a feature of its own (one-hot
 // encoding). Such a value (Kind::category) may have several words, as "New York" does. A column
@@ -26,8 +26,7 @@ namespace hemiola {
 
 // The kind of model that the table is encoded for. A neural network (`net`) distinguishes up to
 // kMaxClasses classes, and a linear model distinguishes two. `linear` uses knots, whereas `plain`
-// is a linear model with a single weight per numeric column, which never treats a number as a
-// category.
+// is a linear model with a single weight per numeric column, and no columns of Kind::code.
 enum class TableUse : uint8_t { linear, net, plain };
 constexpr size_t kMaxClasses = 256;
 
@@ -47,7 +46,7 @@ struct NumericEncoding {
 };
 
 struct TableColumn {
-  // A `code` is a number that is also treated as a category, such as the number of a shop.
+  // A `code`, such as the number of a shop, is encoded both as a number and as a category.
   enum class Kind : uint8_t { label, left_out, number, code, date, category, text };
   static constexpr size_t kMaxEncodings = 4;
 
@@ -73,7 +72,7 @@ struct TablePlan {
   size_t lines = 0;  // how many lines were examined
   // The number of distinct labels. For numeric labels it is 0, unless there are exactly two.
   size_t classes = 0;
-  bool lines_repeat = false;  // most lines occur more than once
+  bool lines_repeat = false;  // over half of the sampled lines duplicate an earlier one
   // The number of features that encode numbers and dates. They are numbered from 0, and the
   // features of categorical values and text follow them.
   uint32_t numeric_features = 0;

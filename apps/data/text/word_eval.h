@@ -21,17 +21,19 @@ struct Analogies {
 };
 
 // Reads one question `a b c d` per line, in sections that begin with a line `: name`. Each
-// word is returned as its number in `words`. Throws Error with file and line.
+// word is returned as its number in `words`. Throws Error for a malformed line, with the file's
+// name and the line's number.
 Analogies read_analogies(const std::string& path, const Dictionary& words);
 
 struct Similarities {
-  std::string name;  // of the file, shortened: "ws353" for "EN-WS-353-ALL.txt"
+  std::string name;  // a label from the file's name: "ws353" for "EN-WS-353-ALL.txt"
   std::vector<std::array<uint32_t, 2>> pairs;
   std::vector<float> scores;  // by pair: the similarity according to the benchmark
   uint64_t unknown = 0;       // skipped pairs
 };
 
-// Reads lines `word word score` with blanks or tabs. Throws Error with file and line.
+// Reads lines `word word score`, whose fields are separated by spaces or tabs. Throws Error for a
+// malformed line, with the file's name and the line's number.
 Similarities read_similarities(const std::string& path, const Dictionary& words);
 
 }  // namespace hemiola

@@ -5,7 +5,7 @@
 //
 // Floats are exact for whole numbers up to 2^24. If a node fails within a block (a part of the
 // examples that a worker takes at once), the block is repeated and part of it is counted twice, but
-// no count may ever be missing.
+// every example must be counted at least once in each epoch.
 #pragma once
 
 #include "models/task.h"
@@ -25,7 +25,7 @@ class CountTask final : public Task {
   static constexpr TableId kOwn{0}, kShared{1};
   static constexpr uint32_t kHot = 64;
 
-  // Throws Error for more examples than can be counted exactly.
+  // Throws Error if the count in a row would reach 2^24.
   explicit CountTask(const CountOptions& options);
 
   std::vector<TableSpec> tables() const override;

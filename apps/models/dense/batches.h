@@ -50,7 +50,7 @@ class DenseBatches final : public DenseExamples {
   };
   // Draws the shift and the flip from `seed`.
   Transform draw_transform(uint64_t seed) const;
-  // Writes image number `image` to position i of `to`, which is the network's input for a batch.
+  // Writes image number `image` as the i-th example of a batch into `to`, the network's input.
   // `seed` determines its augmentation; without one it is only normalised.
   void put(size_t image, std::optional<uint64_t> seed, size_t i,
            const DensePlanes& to) const override;

@@ -1,6 +1,6 @@
-// A convolutional layer with ReLU and 2x2 max pooling, for Hemiola's built-in neural network. The
-// network is called `dense`, hence the prefix of the names here. The layer handles one image after
-// the other, so that the data between two matrix products stay in a core's cache.
+// A convolutional layer with ReLU and 2x2 max pooling, for Hemiola's built-in neural network. Users
+// select that network by the model name `dense`, hence the prefix of the names here. The layer
+// handles one image after the other, so that intermediate results stay in a core's cache.
 #pragma once
 
 #include "models/dense/layer.h"
@@ -30,11 +30,13 @@ class DenseConv : public DenseLayerOp {
 
   DenseLayer layer_;
   const DenseKernels& kernels_;
-  // The numbers of values that a filter reads, of filters, and of pixels in an input image.
+  // A filter reads `inputs_` values, there are `outputs_` filters, and an input image has `pixels_`
+  // pixels.
   size_t inputs_, outputs_, pixels_;
   // A pixel's *patch* is the window that a filter covers there. at_in_ has the offset of each patch
   // within an input image, and patch_in_ the offsets of the values within a patch. at_sums_ and
-  // patch_sums_ are the same for d_sums_.
+  // patch_sums_ are the corresponding offsets in d_sums_, which is convolved to get the gradient of
+  // the input.
   std::vector<uint32_t> at_in_, patch_in_, at_sums_, patch_sums_;
   // The filters' outputs for one image, before the bias, ReLU and pooling.
   Arena<float> sums_;              // an Arena is an array of fixed size

@@ -4,7 +4,7 @@
 // There is one table (a matrix of parameters) for each layer: "conv1", "conv2", ... for the
 // convolutional layers, "full1", ... for the fully connected hidden layers, and "output". shape.h
 // describes their rows. In each row the parameters are followed by the optimiser's state for them,
-// whose size dense_state_size() in kernels.h gives. `Dense` in a name refers to this family of
+// whose size dense_state_size() in kernels.h gives. The prefix Dense refers to this family of
 // models.
 #pragma once
 
@@ -55,7 +55,7 @@ struct DenseData {
 };
 
 // The training input of a neural network, whether it came from images, tabular data or sparse
-// examples.
+// feature vectors.
 struct DenseInput {
   std::unique_ptr<const DenseExamples> train, test;
   DenseImageShape shape;  // tabular data: one pixel with a channel for each feature
@@ -65,8 +65,9 @@ struct DenseInput {
   // the columns of tabular data.
   std::map<std::string, double> facts;
   std::string columns_text;
-  // What the rows of the first table stand for, such as features of the data, so that a resumed run
-  // can match them to the saved rows. Empty if they do not depend on the data.
+  // For tabular data, the ranges of rows in the first table: one row for each feature, and then one
+  // for the bias. A run that resumes from a checkpoint needs them to find its rows among the saved
+  // ones. It is empty for other data.
   std::vector<RowKind> rows;
 };
 
@@ -77,14 +78,14 @@ std::vector<Metric> dense_metrics(std::span<const double> sums);
 // Implements Task, the interface through which a model is trained and evaluated (models/task.h).
 class DenseTask : public Task {
  public:
-  // Throws Error for impossible data or settings.
+  // Throws Error for invalid data or settings.
   DenseTask(const DenseData& images, const DenseOptions& options);
   DenseTask(DenseInput input, const DenseOptions& options);
 
   std::vector<TableSpec> tables() const override;
   // The numbers that are saved with the model: height, width, channels, classes and convolutions
   // (the number of convolutional layers). For images there are also mean_C and deviation_C, which
-  // normalise the bytes of channel C.
+  // normalise the pixel values (0 to 255) of channel C.
   std::map<std::string, double> facts() const override;
   // Writes DenseInput::columns_text, the text that is saved with the model.
   void known(const std::function<void(std::string_view)>& write) const override {

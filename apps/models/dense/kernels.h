@@ -42,22 +42,23 @@ struct DenseStep {
 constexpr float kAdamBeta1 = 0.9f, kAdamBeta2 = 0.999f;
 
 // The floats of optimiser state for a row of n values. Adam has the running means of the gradients
-// and of their squares, and the bias correction of each.
+// and of their squares, and their two bias corrections, 1 - beta^t after t steps.
 [[gnu::always_inline]] constexpr size_t dense_state_size(DenseStep::Kind kind, size_t n) {
   return kind == DenseStep::Kind::sgd ? 0 : kind == DenseStep::Kind::adam ? 2 * n + 2 : n;
 }
 
-// A packed matrix is padded so that its number of columns is a multiple of some width. That width
-// depends on the instruction set, and is at most kDenseMaxWidth. dense_rounded() rounds up to a
-// multiple of kDenseMaxWidth.
+// A packed matrix is padded so that its number of columns is a multiple of a width that depends on
+// the instruction set and is at most kDenseMaxWidth. dense_rounded() rounds up to a multiple of
+// kDenseMaxWidth.
 constexpr size_t kDenseMaxWidth = 16;
 [[gnu::always_inline]] constexpr size_t dense_rounded(size_t n) {
   return (n + kDenseMaxWidth - 1) / kDenseMaxWidth * kDenseMaxWidth;
 }
 
-// The routines for one instruction set.
+// The routines for one instruction set. `baseline` uses only the SIMD instructions that every CPU
+// of the target architecture has.
 struct DenseKernels {
-  static const DenseKernels plain, baseline, avx2, avx512;  // `baseline` runs on any CPU
+  static const DenseKernels plain, baseline, avx2, avx512;
 
   // Packs rows 0 .. k-1 with n columns as the right factor of a product. `rows` gives the address
   // of each row. `packed` has room for k times n floats, with n rounded up by dense_rounded(), and
@@ -75,7 +76,7 @@ struct DenseKernels {
                    float scale, float* c, size_t ld, bool add);
 
   // c = a * b, where b is not packed: its rows are `ld_b` floats apart. Packing is worth its cost
-  // only if a has many rows. REQUIRES: kDenseMaxWidth divides n.
+  // only if a has more than about 32 rows. REQUIRES: kDenseMaxWidth divides n.
   void (*multiply_unpacked)(const DenseCells& a, size_t m, size_t k, const float* b, size_t ld_b,
                             size_t n, float* c, size_t ld);
 

@@ -1,7 +1,8 @@
 // Computes one fully connected or convolutional layer of the built-in neural network (the model
 // `dense`) for a batch: its output, and the gradients of its weights and input.
 //
-// Thread safety: belongs to one worker. Some buffers are allocated on first use, and then reused.
+// Thread safety: belongs to one training thread. Some buffers are allocated on first use, and then
+// reused.
 #pragma once
 
 #include <memory>
@@ -13,8 +14,9 @@
 
 namespace hemiola {
 
-// A batch of images between two layers. Each is surrounded by `padding` pixels of zeros. The output
-// of a fully connected layer is an image of one pixel, with a channel for each value.
+// A batch of images that one layer passes to the next. Each image is surrounded by `padding` pixels
+// of zeros. The output of a fully connected layer is an image of one pixel, with a channel for each
+// value.
 class DensePlanes {
  public:
   DensePlanes() = default;

@@ -13,11 +13,12 @@ namespace hemiola {
 
 // The weights of layer l are the rows of table l, a matrix of parameters that may be spread over
 // the nodes. The table has one row for each input of the layer, and one for the biases. `params` is
-// the worker's interface to the tables. "Dense" is the name of Hemiola's neural network model.
+// the interface of a worker (a training thread) to the tables. "Dense" is the name of Hemiola's
+// neural network model.
 // Thread safety: belongs to one worker.
 class DenseRows {
  public:
-  // `layers` has the kind and the sizes of each layer.
+  // `layers` says whether each layer is fully connected or convolutional, and gives its sizes.
   DenseRows(const std::vector<DenseLayer>& layers, Parameters& params);
 
   // Announces that the next `steps` training steps need all rows, so that they can be fetched

@@ -53,8 +53,8 @@ class KgeTrainer {
   // answer (`positive`), and replaces each score by the derivative of the loss with respect to it.
   float loss(float* scores, size_t n, float* positive) const;
   // The optimiser's settings for the rows of a table. They include the weights of the L2 penalty
-  // and of the N3 penalty (the sum of cubed magnitudes). These weights are not yet multiplied by
-  // how often the batch uses a row.
+  // and of the N3 penalty (the sum of cubed magnitudes). The weights are for one use of a row, so a
+  // caller that applies several uses in one update multiplies them by the number of uses.
   KgeUpdate update_of(TableId table, float rate) const;
   // Converts the batch's relations into the form in which they are used for scoring, called
   // *expanded form*. It differs from the stored row only for the model RotatE, whose angles become

@@ -1,8 +1,8 @@
 // Iterates over the batches of a block of (head, relation, tail) triples, for knowledge graph
-// embedding (KGE). A block is the part of the data that a worker is assigned at once. The cursor
-// prefetches the embedding rows and requests the negatives (randomly drawn entities that replace a
-// head or a tail to make false triples) of each batch several batches before they are needed, and
-// near the end of a block it does so for the worker's next block.
+// embedding (KGE). A block is the part of the data that a worker is assigned at once. Negatives are
+// randomly drawn entities that replace a head or a tail to make false triples. The cursor works
+// `options.lookahead` batches ahead: it prefetches their embedding rows and asks the parameter
+// store to prepare their negatives. Near the end of a block it does so for the worker's next block.
 #pragma once
 
 #include <algorithm>
@@ -37,8 +37,8 @@ struct KgeBlockLayout {
 class KgeBatchCursor {
  public:
   // `train` has all training triples, and `layout` divides them into blocks. `work` names the
-  // epoch, the block and the worker's next block. `shape` has the sizes of the model, and `params`
-  // gives access to its embedding rows.
+  // epoch, the block and the worker's next block. `shape` has the numbers of entities and
+  // relations, and `params` gives access to their embedding rows.
   KgeBatchCursor(const KgeBlockLayout& layout, const TripleSpans& train, const KgeShape& shape,
                  const KgeOptions& options, const Work& work, Parameters& params);
   // Leaves the requests for the next block's negatives in Parameters::next_block_samples, where

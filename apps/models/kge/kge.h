@@ -7,11 +7,10 @@
 // all entities.
 //
 // The *scorer* is the formula for the score of a triple. Below, <...> is the sum of the
-// element-wise product, o is the element-wise product, and h' R t is a bilinear form with the
-// relation's matrix R.
+// element-wise product, o is the element-wise product, and R is the relation's matrix.
 //   complex   Re <h, r, conj t>     Trouillon et al., Complex Embeddings (ICML 2016)
 //   distmult  <h, r, t>             Yang et al., Embedding Entities and Relations (ICLR 2015)
-//   rescal    h' R t                Nickel et al., A Three-Way Model (ICML 2011)
+//   rescal    h^T R t               Nickel et al., A Three-Way Model (ICML 2011)
 //   transe    -|h + r - t|          Bordes et al., Translating Embeddings (NIPS 2013)
 //   rotate    -|h o r - t|          Sun et al., RotatE (ICLR 2019); each element of r has modulus 1
 //
@@ -49,7 +48,7 @@ struct KgeData {
   TripleSpans train, valid, test;  // the arrays must outlive the KgeTask
   uint32_t entities = 0;
   uint32_t relations = 0;
-  bool test_is_from_train = false;  // `test` was held out of the training file
+  bool test_is_from_train = false;  // `test` was split off from the file of training triples
 };
 
 enum class KgeScorer : uint8_t { complex, distmult, transe, rotate, rescal };
@@ -97,10 +96,11 @@ struct KgeOptions {
   float rate = 0;         // the learning rate; 0: default_rate()
   RateSchedule schedule;  // how the learning rate changes during training
   uint32_t batch = 512;   // triples in a step
-  // Steps in a block, the unit of work that a worker is assigned. 0 chooses 16, or fewer for small
-  // data.
+  // Steps in a block, the unit of work that a worker is assigned. 0 chooses 1/64 of the steps of an
+  // epoch, but at least 4 and at most 16.
   uint32_t block = 0;
-  // The standard deviation of the normally distributed initial values; 0: depends on the scorer.
+  // The standard deviation of the normally distributed initial values. 0 chooses a default for the
+  // scorer.
   float init_scale = 0;
   uint32_t lookahead = 4;   // rows and negatives are prefetched this many steps ahead
   Parallelism parallelism;  // the number of workers, and how they synchronise the model
@@ -121,7 +121,7 @@ class KgeTask : public Task {
 
   std::vector<TableSpec> tables() const override;
   // Which ranges of rows stand for entities, relations and reciprocal relations (r'), so that a
-  // resumed run can match the rows to new data.
+  // resumed run can find the saved rows even if the data have gained entities or relations.
   std::vector<std::vector<RowKind>> row_kinds() const override;
   // The distributions from which negatives are drawn.
   std::vector<SamplerSpec> samplers() const override;
@@ -135,8 +135,9 @@ class KgeTask : public Task {
   // The blocks of an epoch. They are slices of a shuffled order of the triples, which depends only
   // on the seed and the epoch. The argument is not used.
   BlockPlan plan(uint32_t workers) const override;
-  // Trains on the block that `work` names; `params` gives access to the tables. The loss is that of
-  // a triple's two questions, without penalties. Throws Error if it is no longer finite.
+  // Trains on the block that `work` names; `params` gives access to the tables. Returns the loss,
+  // summed over both questions of all triples, without the penalties n3 and l2. Throws Error if
+  // that sum is not finite.
   LossSum train(const Work& work, Parameters& params) const override;
 
   // Ranks the answers to (h, r, ?) and (?, r, t) among all entities except the other true answers
@@ -162,8 +163,8 @@ class KgeTask : public Task {
   std::unique_ptr<const KgeShape> shape_;
   std::unique_ptr<const KgeFilter> filter_;
   const KgeKernels& kernels_;
-  // For each table, factors that lower the early learning rate of frequently used rows. May be
-  // empty.
+  // For each table, factors that lower the early learning rate of frequently used rows. The vector
+  // is empty unless several workers add AdaGrad updates to the same tables.
   std::vector<HotRowWarmup> warmups_;
 };
 

@@ -6,9 +6,9 @@
 // of a triple only against entities that do not make a known triple in its place. The model's saved
 // settings name the files that the triples came from, but a saved model must not cause the program
 // that loads it to open files outside its folder. So that folder holds the triples too, in
-// known.txt, which has a line "HEAD RELATION TAIL" of row numbers in the embedding tables for each
-// triple of the training file (the setting data.train), then an empty line, then the triples of the
-// validation and test files (data.valid and data.test).
+// known.txt. That file has a line "HEAD RELATION TAIL" of row numbers in the embedding tables for
+// each triple of the training file (the setting data.train), then an empty line, then the triples
+// of the validation and test files (data.valid and data.test).
 #pragma once
 
 #include <functional>
@@ -25,12 +25,12 @@ namespace hemiola {
 void write_known_triples(const KgeData& data, const std::function<void(std::string_view)>& write);
 
 struct KnownTriples {
-  Triples training;    // of data.train, including any that were split off as the test set
+  Triples training;    // all of data.train, including any that were held out for testing
   Triples evaluation;  // of data.valid and data.test
   // Earlier versions of Hemiola saved no triples. For their models the data files are looked for in
   // the output folder of the training run. If the training file is not there, `missing_training`
-  // has its path, and `missing_evaluation` does the same for a validation or test file. Otherwise
-  // both are empty.
+  // has its path, and `missing_evaluation` does the same for a validation or test file. Each is
+  // empty if no such file is missing.
   std::string missing_training, missing_evaluation;
 };
 

@@ -20,7 +20,8 @@ class KgeQuestions {
       : shape_(shape), kernels_(kernels) {}
 
   // Computes the question vector q. `side` says whether the question asks for the tail or for the
-  // head. `from` is the row of the entity that is given, which is the other of the two.
+  // head. `from` is the row of the entity that is given: the head if the tail is asked for, and
+  // vice versa.
   void compute_vector(KgeSide side, const float* from, const float* relation, float* q) const;
   // Given dq, the gradient of q, adds to the gradients of `from` and of the expanded relation.
   void backward(KgeSide side, const float* from, const float* relation, const float* dq,
@@ -29,8 +30,8 @@ class KgeQuestions {
   // Whether the expanded form differs from the stored row.
   bool needs_expansion() const { return shape_.scorer == KgeScorer::rotate; }
   void expand_relation(const float* row, float* relation) const;
-  // Converts the gradient of an expanded relation into that of its stored row; d_row may be
-  // d_relation.
+  // Converts the gradient of an expanded relation into that of its stored row; `d_row` and
+  // `d_relation` may point to the same memory.
   void relation_row_gradient(const float* relation, const float* d_relation, float* d_row) const;
 
  private:

@@ -83,7 +83,8 @@ class KgeRanking {
   void score(size_t first, size_t n, size_t columns);
   // Copies the rows of n entities into columns_, in the layout that the kernels read.
   void pack(float* const* rows, size_t n);
-  // Adds to `count` those of the entities begin .. begin + n - 1 that score higher or the same.
+  // Adds to `count` those of the entities begin .. begin + n - 1 that score at least as high as the
+  // true answer.
   void compare(Count& count, const float* scores, uint32_t begin, size_t n) const;
 
   const KgeShape& shape_;

@@ -20,7 +20,8 @@ class KgeRows {
   void clear();
   // Returns the key's slot. A new key gets the next one.
   uint32_t slot(Key key);
-  // Like slot(), but also counts one occurrence of the key in a triple of the batch; see uses().
+  // Like slot(), but also counts one occurrence of the key in a triple of the batch. uses() returns
+  // that count.
   uint32_t use(Key key) {
     const uint32_t at = slot(key);
     ++uses_[at];

@@ -18,8 +18,8 @@ struct SavedGraph {
   SavedGraph(const KgeOptions& options, const ModelReader& model);
 
   // Returns the (head, relation, tail) triples of the training set `file.train`, with each entity
-  // and relation given as its row number in this model. They are matched by name, and one that the
-  // model does not have becomes Dictionary::kNone.
+  // and relation given as its row number in this model. Entities and relations are matched by name,
+  // and those that the model does not have become Dictionary::kNone.
   Triples to_row_numbers(const TripleData& file) const;
 };
 

@@ -12,7 +12,8 @@ namespace hemiola {
 // entities. The ranks are filtered: they ignore other entities that are known to give a true
 // triple, from the file itself or from the triples that were saved with the model. `options` and
 // `data` are the settings with which the model was trained. `wanted` names the input file and
-// receives the output lines. The result has the quality metrics for the whole file.
+// receives the output lines. The result has the mean reciprocal rank and hits@1, 3 and 10 for the
+// whole file.
 ScoredFile link_scores(const KgeOptions& options, const DataOptions& data, const ModelReader& model,
                        const ScoreRequest& wanted);
 

@@ -13,10 +13,10 @@ namespace hemiola {
 
 // Puts each feature into one block of about `size` features, and returns the blocks as lists of
 // feature numbers. `columns` holds the training data, stored feature by feature. Among the 2,048
-// features that are most correlated with the label, those whose mutual correlation exceeds 0.5 in
-// absolute value share a block, however large the block gets. Candidate pairs are found with a
-// count sketch (a short random projection) of each feature, so a pair whose correlation is below
-// 0.7 may be missed. The result is the same on all nodes.
+// features that are most correlated with the label, any two whose correlation with each other
+// exceeds 0.5 in absolute value share a block, however large the block gets. Candidate pairs are
+// found with a count sketch (a short random projection) of each feature, so a pair whose
+// correlation is below 0.7 may be missed. The result is the same on all nodes.
 std::vector<std::vector<Key>> feature_blocks(const FeatureColumns& columns, uint32_t size);
 
 }  // namespace hemiola

@@ -14,16 +14,16 @@
 namespace hemiola {
 
 struct LdaBlock {
-  // For each of the block's documents, the position in the corpus of its first token. Like `first`
-  // and `steps`, it has one more entry, which marks the end of the last range.
+  // For each of the block's documents, the position in the corpus of its first token. This array,
+  // `first` and `steps` each have an extra entry, which marks the end of the last range.
   std::span<const uint64_t> begin;
-  // The tokens, sorted by word. Each has its document and its position, both counted from the start
-  // of the block.
+  // The tokens, sorted by word. Each has its document's index and its position before sorting, both
+  // counted from the start of the block.
   std::vector<LdaToken> tokens;
   // The distinct words, in the order of `tokens`.
   std::vector<uint32_t> words;
   std::vector<uint32_t> first = {0};  // where each word begins in `tokens`
-  std::vector<uint32_t> earlier;      // how often words[i] occurs in earlier blocks
+  std::vector<uint32_t> earlier;      // how often words[i] occurs in the corpus before this block
   std::vector<uint32_t> steps = {0};  // where each step begins in `words`
 
   // The tokens of the word words[i].

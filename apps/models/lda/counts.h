@@ -10,8 +10,9 @@
 //   totals  the number of all tokens in each topic
 //   priors  the Dirichlet priors, and the statistics from which they are learnt
 //
-// Between two barriers, only one worker changes the topic of a given token. So however stale a row
-// is, it counts this worker's own tokens correctly, and no count in it is negative.
+// Between two barriers of all workers, such as those at the ends of epochs, only one worker changes
+// the topic of a given token. So however stale a row is, it counts this worker's own tokens
+// correctly, and no count in it is negative.
 #pragma once
 
 #include <span>
@@ -55,7 +56,8 @@ class LdaCounts {
   void add_prior_statistics(std::span<const float> sums);
   void set_priors(const LdaPriors& priors);  // also clears the statistics
 
-  // Hints that the rows of these words and of the totals will be used `step` steps from now.
+  // Hints that the rows of these words and of the totals will be used `step` training steps
+  // (mini-batches) from now.
   void prefetch(std::span<const uint32_t> words, uint32_t step);
   // The row of each word, which is in the table "rare" or "words". Several rare words may share a
   // row. The pointers are valid until the worker's next training step.
@@ -72,8 +74,8 @@ class LdaCounts {
 
  private:
   // How many tokens' topics fit into one row of the table "tokens". Such a row has kTokenRow
-  // floats, and each float holds a whole number whose digits_per_float() digits each encode one
-  // topic.
+  // floats, and each float holds a whole number into whose bits digits_per_float() topics are
+  // packed.
   uint64_t tokens_per_row() const {
     return uint64_t{LdaLayout::kTokenRow} * layout_.digits().digits_per_float();
   }

@@ -1,7 +1,7 @@
 // Latent Dirichlet allocation (Blei, Ng and Jordan, JMLR 2003) by collapsed Gibbs sampling
 // (sampler.h). An example is a *token*, which is one occurrence of a word, and sampling assigns a
-// topic to each token. These topics, their counts for each word and in total, and the priors are
-// kept in *tables*, matrices that all workers share (layout.h).
+// topic to each token. The tokens' topics, each topic's number of tokens (per word and in total),
+// and the priors are kept in *tables*, matrices that all workers share (layout.h).
 //
 // A *block* is a range of documents that one worker samples in one go. If its node fails, only some
 // of the block's updates may have reached the tables, so that the counts no longer match the
@@ -20,8 +20,8 @@ namespace hemiola {
 struct LdaOptions {
   uint32_t topics = 100;
   float alpha = 0, beta = 0;  // the Dirichlet priors; 0: learnt from the data
-  // A worker samples a block in steps (mini-batches) of about `batch` tokens. The rows of the
-  // tables are prefetched `lookahead` steps ahead.
+  // A worker samples a block in steps (mini-batches) of about `batch` tokens. The table rows for a
+  // step's words are prefetched `lookahead` steps ahead.
   uint32_t batch = 131'072;
   uint32_t lookahead = 2;
   uint32_t workers = 1;  // the number of workers for which the documents are cut into blocks
@@ -39,8 +39,8 @@ class LdaTask final : public Task {
   LdaTask(const DocumentSet& data, const LdaOptions& options);
 
   std::vector<TableSpec> tables() const override { return layout_.tables(); }
-  // For each table, a list of the kinds of things that its rows stand for. The table that has a row
-  // per word has the kind "word", and the lists of the others are empty.
+  // For each table, a list of named ranges of rows. The table that has a row per word is a single
+  // range named "word", and the lists of the others are empty.
   std::vector<std::vector<RowKind>> row_kinds() const override;
   // The list of blocks. The argument, a number of workers, is ignored.
   BlockPlan plan(uint32_t) const override;
@@ -74,8 +74,8 @@ class LdaTask final : public Task {
   static constexpr uint32_t kParts = 16;
 
   bool learns_priors() const { return options_.alpha == 0 || options_.beta == 0; }
-  // An LdaCounts is a worker's access to the tables. These two functions replace missing or invalid
-  // values by the initial priors and by random topics.
+  // An LdaCounts is a worker's access to the tables. Where values are missing, because the run is
+  // new or a row was lost, these two functions store the initial priors and random topics.
   void repair_priors(LdaCounts& counts) const;
   void repair_topics(const Hook& hook, LdaCounts& counts) const;
   void clear_counts(const Hook& hook, LdaCounts& counts) const;

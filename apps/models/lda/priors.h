@@ -1,7 +1,7 @@
 // The Dirichlet priors of the topic model LDA (latent Dirichlet allocation), and how they are
 // learnt: one step of the fixed-point iteration of Minka, "Estimating a Dirichlet distribution"
-// (2000), after each epoch. Each topic has an alpha, and all words one beta, as Wallach et al.
-// advise in "Rethinking LDA: Why Priors Matter" (NIPS 2009).
+// (2000), after each epoch. Each topic has its own alpha, and all words share one beta, as Wallach
+// et al. advise in "Rethinking LDA: Why Priors Matter" (NIPS 2009).
 #pragma once
 
 #include <cstdint>
@@ -54,7 +54,7 @@ class LdaPriorStatistics {
   std::vector<float> seen_;       // the current document's tokens by topic; zeros between documents
   std::vector<float> per_token_;  // by count n: reciprocals(beta, n) / n
   // The value of reciprocals(beta, n) for the last n in per_token_. It is used for larger n too,
-  // because it hardly grows.
+  // because it grows only logarithmically.
   float max_reciprocals_ = 0;
 };
 

@@ -7,7 +7,7 @@
 //
 //   (document[k] + alpha[k]) * (word[k] + beta) / (total[k] + words * beta).
 //
-// Two samplers draw from exactly this distribution. `dense` sums up this expression over all
+// Two methods draw from exactly this distribution. `dense` sums up this expression over all
 // topics. `sparse` splits (word[k] + beta) into its two terms, and sums up the first only over the
 // topics with word[k] > 0, as do Yao et al., "Efficient Methods for Topic Model Inference on
 // Streaming Document Collections" (KDD 2009). It draws from the term with beta by rejection
@@ -34,7 +34,7 @@ struct LdaToken {
 // Thread safety: belongs to one worker.
 class LdaSampler {
  public:
-  // Which of the two samplers to use; `fastest` chooses automatically.
+  // `fastest` chooses the cheaper method for each word, from the number of topics with word[k] > 0.
   enum class Method : uint8_t { fastest, dense, sparse };
 
   // `begin` has the position in the corpus of each document's first token, and then the end of the
@@ -54,10 +54,10 @@ class LdaSampler {
 
   // Draws new topics for these tokens of the word. Call set_word() again before the next sample().
   void sample(std::span<const LdaToken> tokens, Method method = Method::fastest);
-  // The likelihood of this token of the current word, given all other tokens.
+  // The probability that this token is the current word, given all other tokens and their topics.
   double likelihood(LdaToken token);
-  // prefetch() prefetches what a token needs into the CPU cache. sample() does so for all but its
-  // first kAhead tokens.
+  // prefetch() loads a token's topic and its document's topic counts into the CPU cache. sample()
+  // does so for all but its first kAhead tokens.
   static constexpr size_t kAhead = 4;
   [[gnu::always_inline]] void prefetch(LdaToken token) {
     __builtin_prefetch(&topics_[token.place]);
@@ -99,9 +99,9 @@ class LdaSampler {
   std::vector<double> totals_;
   std::vector<float> alpha_, alpha_prefix_sums_, word_, weight_, scratch_;
   std::vector<float> per_token_;  // 1 / (total + words * beta)
-  float max_per_token_ = 0;       // none of them is larger
+  float max_per_token_ = 0;       // an upper bound on per_token_[k]
 
-  // For the sparse sampler: the first listed_ entries of list_ are the topics with word_[k] > 0,
+  // For the sparse method: the first listed_ entries of list_ are the topics with word_[k] > 0,
   // and entry_of_ maps a topic to its index there. list_alpha_ and list_weight_ have each entry's
   // alpha and word_[k] * per_token_[k]. Weights after the last entry are 0.
   uint32_t listed_ = 0;

@@ -1,7 +1,7 @@
 // How the training examples of a linear model are divided into blocks, which are the units of work
 // that workers are assigned.
 //
-// The examples are cut into short runs of consecutive examples, and run r belongs to block
+// The examples are cut into *runs* of `run_length` consecutive examples, and run r belongs to block
 // r % count(). Each block thus samples the whole data set, so a file that is sorted by label does
 // no harm, and yet a block is read in sequential pieces, which matters when the data are on disk.
 #pragma once

@@ -22,7 +22,7 @@ struct SparseSpans {
   std::span<const float> value;  // empty: all values are 1
   std::span<const float> label;
   // Set if the examples are in a memory-mapped file, which caches the parsed data set. Their pages
-  // must then be loaded, and their checksums verified, through this object before they are read.
+  // must then be loaded, and their checksums verified, through `on_disk` before they are read.
   const SparseExamples* on_disk = nullptr;
 
   size_t rows() const { return label.size(); }  // the number of examples
@@ -64,8 +64,8 @@ class LinearFetch {
   uint32_t shift_ = 0;       // a 64-bit hash, shifted right by this, is an index in slots_
   std::vector<Key> keys_;
   // Each entry's index in keys_, and where the entries of each example begin.
-  std::vector<uint32_t> found_, found_starts_;  // by the last find()
-  std::vector<uint32_t> places_, starts_;       // by the last fetch()
+  std::vector<uint32_t> found_, found_starts_;  // for the batch of the last find()
+  std::vector<uint32_t> places_, starts_;       // for the batch of the last fetch()
   std::vector<float*> rows_;
 };
 

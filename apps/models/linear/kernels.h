@@ -43,8 +43,8 @@ inline constexpr size_t kLinearPadding = 16;
 
 // The four phases of a gradient step on one example, in the order in which they are called.
 struct LinearKernels {
-  // The versions, of which kernels/vec.h selects one. `plain` is the scalar reference for tests,
-  // and `baseline` runs on any CPU.
+  // One version for each instruction set, of which kernels/vec.h selects one. `plain` is the scalar
+  // reference for tests, and `baseline` runs on any CPU.
   static const LinearKernels plain, baseline, avx2, avx512;
 
   // Prefetches the rows into the CPU cache. `rows` gives the address of each row.

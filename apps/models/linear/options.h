@@ -48,8 +48,8 @@ struct LinearOptions {
   // the squared one.
   float l2 = -1;
   float c = 1;  // the weight of the summed loss against the L2 penalty, as in scikit-learn
-  // Examples in a step. 0 chooses kSoftmaxBatch for softmax, and otherwise 64 to 512, depending on
-  // the data.
+  // Examples in a step. 0 chooses kSoftmaxBatch for softmax, and otherwise 1/2048 of the training
+  // examples, but at least 64 and at most 512.
   uint32_t batch = 0;
   // The number of examples in a *block*, the part of the data that a worker is assigned at once.
   uint32_t block_examples = 0;  // 0: depends on the number of examples

@@ -32,8 +32,8 @@ class LinearPass {
   void prefetch(uint32_t example, const uint32_t* numbers, const Rows& rows) const;
   float score(uint32_t example, const uint32_t* numbers, const Rows& rows);
   // Updates the weights for the example last scored; `slope` is the derivative of its loss with
-  // respect to the score. Changes by other threads are not lost if `latches`, the spin locks that
-  // protect rows, were constructed with `needed` set to true.
+  // respect to the score. If latches.needed() is true, each row is updated under one of these spin
+  // locks. Otherwise there is no locking, and concurrent changes by other threads can be lost.
   void learn(float slope, const Rows& rows, Latches& latches);
 
   // How many examples ahead to prefetch rows.

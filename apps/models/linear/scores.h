@@ -20,8 +20,8 @@ ScoredFile table_scores(LinearLoss loss, const ModelReader& model, const ScoreRe
 
 // A saved model includes named numbers, called *facts*. This is the name of the fact that holds the
 // mean of a numeric feature (one that encodes a number or a date) in the training data. These
-// features come first, and `feature` is the index of one. The mean replaces missing values. It is
-// saved only for models that use the values of such features as they are, without rescaling them.
+// features have the lowest indices, and `feature` is one of those indices. The mean replaces
+// missing values. Only lasso models of tabular data save it.
 inline std::string mean_fact(size_t feature) { return "mean_" + std::to_string(feature); }
 
 }  // namespace hemiola

@@ -1,5 +1,5 @@
-// The model `linear` with the softmax loss: logistic regression for two classes or many, on sparse
-// examples that may have weights. Like scikit-learn it minimises
+// The built-in linear model with the softmax loss: logistic regression for two classes or many, on
+// sparse examples that may have weights. Like scikit-learn it minimises
 //
 //   c * (sum of example's weight * log loss) + |w|^2 / 2,
 //
@@ -11,7 +11,7 @@
 // weight for each class. With two classes, only the second class has a weight. weights_task.h
 // defines this table.
 //
-// Features need no scaling by the user: updates are scaled by the typical magnitude of each
+// Features need no scaling by the user: updates are scaled by the root mean square of each
 // feature's values, and a feature that all examples have is centred on its mean. Neither changes
 // the minimum.
 #pragma once

@@ -2,8 +2,9 @@
 // for one group of items. Each user and each item has a vector of factors, which is a row in a
 // table of parameters and is addressed by an integer key. If that table is not entirely on this
 // node, MfFetch fetches the rows of a block, for one batch of ratings at a time. A rating in a
-// block identifies its user and its item by their indices within the two groups, so duplicates are
-// found with an array and need no hashing. block_grid.h describes how the groups are formed.
+// block identifies its user and its item by their indices within the two groups, so rows that
+// several ratings share are detected with an array instead of a hash table. block_grid.h describes
+// how the groups are formed.
 #pragma once
 
 #include <span>
@@ -34,8 +35,8 @@ class MfFetch {
   std::span<const Key> keys() const { return keys_; }
 
   // Fetches the rows with those keys from `params`, the worker's interface to the tables. The
-  // pointers stay valid until the worker's next training step, even if find() is called again
-  // meanwhile.
+  // pointers stay valid until the next params.step() or params.release_rows(), even if find() is
+  // called again meanwhile.
   void fetch(Parameters& params);
   // The addresses of the fetched rows, by index within the group.
   RowPlaces users() const { return {user_at_.data()}; }

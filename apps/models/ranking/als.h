@@ -18,13 +18,13 @@ class AlsTask final : public RankingTask {
   // `clicks` is the training set, and `tested` is the test set, if there is one.
   AlsTask(Clicks clicks, std::optional<Clicks> tested, const RankingOptions& options);
 
-  // Named numbers that are saved with the model.
+  // Metadata that is saved with the model: the numbers of users and items, and penalty_.
   std::map<std::string, double> facts() const override;
   // Under the synchronisation scheme `merge`, nodes train their own copies of the model and combine
   // their changes. The rule `short_sum` adds up each row's changes and clips the Euclidean norm of
   // the sum to 1.2, or to the norm of the largest single change if that is greater. An update that
-  // only one node has made is therefore not diluted. `times`, the number of merges of each row
-  // during an epoch, is all zeros, so rows are merged only at the end of an epoch.
+  // only one node has made is therefore not diluted. Every row is merged at the end of an epoch.
+  // `times` asks for more merges of each row within the epoch, and is all zeros here.
   MergePlan merge_plan() const override {
     return {.rule = MergePlan::Rule::short_sum, .times = {std::vector<float>(users_ + items_)}};
   }
@@ -32,8 +32,8 @@ class AlsTask final : public RankingTask {
   // clicks, ordered by user or by item depending on the epoch. A worker processes it in batches. A
   // row is fitted in the batch that has its first click.
   BlockPlan plan(uint32_t workers) const override;
-  // Fits the rows of the block that `work` names, and returns their summed loss and the number of
-  // clicks.
+  // Fits the rows whose first click is in the block that `work` names, and returns their summed
+  // loss and the number of clicks.
   LossSum train(const Work& work, Parameters& params) const override;
 
  private:
@@ -44,14 +44,15 @@ class AlsTask final : public RankingTask {
 
   Clicks by_item_;  // the clicks, with users and items swapped
   // If this run resumes an earlier one: the clicks that were only in the earlier data. They were
-  // saved with the earlier model, and come in options.known. A row with new clicks is fitted to
-  // these too, or it would forget them. The division into blocks ignores them, because it must be
-  // the same on all nodes, and a node may not have access to the earlier model.
+  // saved with the earlier model, and the constructor finds them in `options.known`. A row with new
+  // clicks is also fitted to its earlier clicks, so that it does not forget them. The division into
+  // blocks ignores the earlier clicks, because it must be the same on all nodes, and a node may not
+  // have access to the earlier model.
   Clicks earlier_, earlier_by_item_;
-  // The weight of the L2 penalty: options.l2 times the mean of sqrt(clicks per user) and
-  // sqrt(clicks per item). The penalty suppresses the small singular values of the matrix of
-  // clicks. It is scaled like this because the singular values of a matrix of random clicks grow
-  // with these square roots.
+  // The weight of the L2 penalty: options.l2 times the mean of sqrt(u) and sqrt(i), where u and i
+  // are the mean numbers of clicks of the users and of the items that have any. The penalty
+  // suppresses the small singular values of the matrix of clicks. It is scaled like this because
+  // the singular values of a matrix of random clicks grow with these square roots.
   float penalty_ = 0;
 };
 

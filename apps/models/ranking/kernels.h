@@ -17,8 +17,10 @@ constexpr size_t kRankedAtOnce = 512;
 
 // The hyperparameters of a gradient step.
 struct RankingStep {
-  size_t factors = 0;      // per row; they are followed by AdaGrad's sum of squared gradients
-  float rate = 0, l2 = 0;  // the learning rate, and the weight of the L2 penalty
+  // The number of factors per row. They are followed by one float, AdaGrad's sum for the whole
+  // row, to which each step adds the mean of the squared gradients of the factors.
+  size_t factors = 0;
+  float rate = 0, l2 = 0;         // the learning rate, and the weight of the L2 penalty
   float initial_adagrad_sum = 0;  // added to AdaGrad's sum before its square root is taken
 };
 
@@ -27,7 +29,7 @@ struct RankingKernels {
   // kernels/vec.h selects an implementation.
   static const RankingKernels plain, baseline, avx2, avx512;
 
-  // out[i] = one . rows[i], for n rows.
+  // out[i] = one . rows[i], for n rows. `one` is a single vector of factors.
   void (*score)(const float* one, float* const* rows, size_t n, size_t factors,
                 float* out) = nullptr;
   // out[u * kRankedAtOnce + i] = users[u] . items[i], for m users and n <= kRankedAtOnce items. The

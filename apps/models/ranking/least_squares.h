@@ -4,16 +4,16 @@
 // fixed row has a score s, which is its dot product with the row being solved for. The loss of that
 // row is
 //
-//   sum over its clicks of weight * (1 - s)^2  +  unclicked * sum over other fixed rows of s^2
+//   sum over its clicks of weight * (1 - s)^2  +  unclicked * sum over unclicked rows of s^2
 //     +  penalty * |row|^2
 //
 // The sum over all fixed rows is computed from the sum of their outer products (the Gram matrix),
 // so the work for one row grows only with its clicks: Hu, Koren, Volinsky, Collaborative Filtering
-// for Implicit Feedback Datasets (ICDM 2008). A few steps of the conjugate gradient method are
-// accurate enough: Takacs, Pilaszy, Tikk, Applications of the Conjugate Gradient Method for
-// Implicit Feedback Collaborative Filtering (RecSys 2011).
+// for Implicit Feedback Datasets (ICDM 2008). The minimum is approximated with the conjugate
+// gradient method, of which training takes three steps: Takacs, Pilaszy, Tikk, Applications of the
+// Conjugate Gradient Method for Implicit Feedback Collaborative Filtering (RecSys 2011).
 //
-// Thread safety: belongs to one thread.
+// Thread safety: an object must be used by only one thread.
 #pragma once
 
 #include <span>

@@ -18,15 +18,17 @@
 
 namespace hemiola {
 
-// A comment that begins with "als" or "bpr" applies only to that method. The defaults suit als.
+// A comment that begins with "als" or "bpr" applies only to that method. The defaults are those of
+// als; bpr has its own (BprTask::default_options()).
 struct RankingOptions {
   uint32_t factors = 32;   // the length of a user's or an item's vector
-  float min_rating = 0;    // a rating below this does not count as a click
+  float min_rating = 0;    // if the data are ratings, those below this do not count as clicks
   bool weighted = false;   // whether a rating is used as the weight of its click
   float unclicked = 0.1f;  // als: the weight of a user-item pair without a click
   uint32_t negatives = 8;  // bpr: negative items that are sampled for each click
-  // The L2 penalty. Under als it is scaled up with the mean numbers of clicks per user and per item
-  // (AlsTask::penalty_). Under bpr it is used as it is.
+  // The L2 penalty. Under als it is multiplied by (sqrt(u) + sqrt(i)) / 2, where u and i are the
+  // mean numbers of clicks of the users and of the items that have any. Under bpr it is used as it
+  // is.
   float l2 = 0.7f;
   // Under als, the fraction of the way that a row moves towards its least-squares solution. Under
   // bpr, the learning rate.
@@ -41,7 +43,7 @@ struct RankingOptions {
 };
 
 // The score of an item that a saved model does not know, and so cannot recommend. A test click on
-// it counts as a miss, even if there are too few other items to fill the list of recommendations.
+// it always counts as a miss.
 inline constexpr float kUnknownItemScore = -1e30F;
 
 class RankingTask : public Task {

@@ -21,8 +21,8 @@ inline void add(Ratings& to, uint32_t user, uint32_t item) {
 }
 
 // Users and items belong to five communities. Nine of ten clicks are drawn from the
-// user's own community, and the others from all. Each user has `clicks` clicks, a fifth of which go
-// into the test set.
+// user's own community, and the others from all items. Each user has `clicks` clicks, a fifth of
+// which go into the test set.
 inline RatingsSplit community_clicks(uint32_t users, uint32_t items, uint32_t clicks) {
   RatingsSplit split;
   Random random(7);
@@ -37,7 +37,8 @@ inline RatingsSplit community_clicks(uint32_t users, uint32_t items, uint32_t cl
 
 // Makes a *task* of the type Kind, an object that holds these clicks and the code that trains and
 // evaluates a model on them. The default trains by alternating least squares. Ratings below
-// `options.min_rating` do not count as clicks, and the test set omits clicks of the training set.
+// `options.min_rating` do not count as clicks, and the test set omits pairs of user and item that
+// are also clicks in the training set.
 template <class Kind = AlsTask>
 Kind ranking_of(const RatingsSplit& split, const RankingOptions& options) {
   const Clicks clicks(split.train, options.min_rating);

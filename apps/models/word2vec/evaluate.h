@@ -44,9 +44,9 @@ class WordEvaluation {
                  uint32_t analogy_words, const Word2VecKernels& kernels);
 
   // evaluate() reads the vectors from `params`, and adds the results of one part to `sums`, which
-  // has an entry for each analogy and each pair. Part 0 adds the cosines of the pairs, and every
-  // other part adds its counts for the analogies. metrics() computes the accuracies and
-  // correlations from the total over all parts.
+  // has an entry for each analogy and each pair. Part 0 is an extra part that adds the cosines of
+  // the pairs. Every other part is a range of the vocabulary, and adds its counts for the
+  // analogies. metrics() computes the accuracies and correlations from the total over all parts.
   uint32_t parts() const;
   size_t sums() const { return analogies_.size() + pairs_.size(); }
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const;

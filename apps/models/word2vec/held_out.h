@@ -25,7 +25,7 @@ class HeldOutText {
   // The evaluation covers at most 100,000 words, in parts of 5,000 that are divided among the
   // workers. Returns the number of parts.
   uint32_t parts() const;
-  static constexpr size_t kSums = 2;  // the summed loss, and the number of words evaluated
+  static constexpr size_t kSums = 2;  // the summed loss, and the number of windows (centre words)
   // Adds the kSums statistics of one part to `sums`. `params` gives access to the word vectors.
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const;
 

@@ -35,10 +35,10 @@ struct Word2VecKernels {
   // The versions: `plain` is a scalar reference for tests, and `baseline` runs on any processor.
   static const Word2VecKernels plain, baseline, avx2, avx512;
 
-  // Takes a gradient step for each input row in turn, which updates it and all output rows of its
-  // group. Returns the sum of the losses, each taken just before its step: -log sigmoid(x.y) for
-  // the positive word, and -log sigmoid(-x.y) for negative samples. Other threads may change the
-  // same rows without locks, so some updates of individual floats may be lost.
+  // Takes a gradient step for each input row in turn. The step updates that row and all output rows
+  // of its group. Returns the sum of the losses, each taken just before its step: -log sigmoid(x.y)
+  // for the positive word, and -log sigmoid(-x.y) for negative samples. Other threads may change
+  // the same rows without locks, so some updates of individual floats may be lost.
   double (*train)(const Word2VecGroups& groups, const RowPlaces& input, const RowPlaces& output,
                   const Word2VecStep& step) = nullptr;
 

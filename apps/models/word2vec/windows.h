@@ -13,7 +13,7 @@ namespace hemiola {
 class Word2VecWindows {
  public:
   // `tokens` is the text as word ids, `sentence_ends` has the position after each sentence, and
-  // `counts` is each word's frequency. The data must outlive this object.
+  // `counts` says how often each word occurs. The data must outlive this object.
   //
   // Frequent words are dropped from the text at random, as in the original word2vec program. With
   // t = `subsample`, a word whose share s of the text exceeds t is *kept* with probability
@@ -29,7 +29,7 @@ class Word2VecWindows {
   // Separates two sentences in Block::words.
   static constexpr uint32_t kBreak = UINT32_MAX;
 
-  // The kept words of a part of the text, with the words around the part that are in their windows.
+  // The kept words of a part of the text, and those before and after it that a window may reach.
   struct Block {
     std::vector<uint32_t> words;   // kept words, and kBreak
     std::vector<uint8_t> reach;    // for each of `words`: how far its window extends to each side
@@ -42,8 +42,8 @@ class Word2VecWindows {
   void fill(Block& block, uint32_t epoch, uint64_t begin, uint64_t end, uint32_t step) const;
 
  private:
-  // The random choices for the position `place` of the text: whether its word is kept, and its
-  // window size.
+  // The random choices for the position `place` of the text: whether its word is kept, and how far
+  // its window extends to each side.
   struct RandomChoices {
     bool kept;
     uint8_t reach;
@@ -70,8 +70,8 @@ struct Word2VecSpan {
 };
 Word2VecSpan span_of_step(const Word2VecWindows::Block& block, size_t step);
 
-// Calls centre(i, from, to) for each centre word i in [first, last) that has neighbours. These are
-// words[from .. to) without words[i].
+// Calls centre(i, from, to) for each centre word i in [first, last) that has neighbours. The
+// neighbours are words[from .. to) without words[i].
 template <class Each>
 void each_window(const Word2VecWindows::Block& block, uint32_t first, uint32_t last,
                  Each&& centre) {

@@ -63,19 +63,19 @@ struct MixRow {
   std::vector<double> neighbour_weights;
 };
 
-// Metropolis weights: an edge gets 1 / (1 + the larger degree of its ends), and the worker keeps
-// the rest. The matrix is symmetric and doubly stochastic, and own_weight > 0.
+// Metropolis weights: an edge gets 1 / (1 + the larger degree of its ends), and own_weight is 1
+// minus the sum of these. The matrix is symmetric and doubly stochastic, and own_weight > 0.
 MixRow metropolis_row(const Graph& graph, uint32_t worker);
 
 // The weights for a round of averaging in which the edge to the i-th neighbour takes part only if
-// used[i] != 0. The worker keeps the weight of an unused edge. The matrix stays symmetric and
+// used[i] != 0. The weight of an unused edge is added to own_weight. The matrix stays symmetric and
 // doubly stochastic if both ends of each edge agree on its use. Degrees are those of the whole
 // graph, so a worker need not know which other edges are used.
 MixRow metropolis_row(const Graph& graph, uint32_t worker, std::span<const uint8_t> used);
 
 // The largest factor by which a round of averaging with Metropolis weights multiplies the distance
-// of the workers' copies from their mean, that is, the magnitude of the mixing matrix's second
-// largest eigenvalue. Power iteration approaches it from below, to about three digits. It is 0 for
+// of the workers' copies from their mean, that is, the second largest magnitude of an eigenvalue of
+// the mixing matrix. Power iteration approaches it from below, to about three digits. It is 0 for
 // one worker, and below 1 if the graph is connected.
 double contraction_of(const Graph& graph);
 

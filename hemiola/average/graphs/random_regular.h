@@ -6,8 +6,7 @@
 
 namespace hemiola {
 
-// A random connected graph of n workers, each with `degree` neighbours. It is made from a fixed
-// regular graph by swapping the ends of random pairs of edges many times. If n * degree is odd, one
+// A random connected graph of n workers, each with `degree` neighbours. If n * degree is odd, one
 // worker has a neighbour fewer; if n <= degree + 1, the graph is complete.
 // REQUIRES: n > 0, degree >= 2.
 Graph random_regular(uint32_t n, uint32_t degree, uint64_t seed);

@@ -48,7 +48,7 @@ Topology parse_topology(std::string_view text);
 // ignored. Throws an Error with `name`, the name of the file, and the number of the invalid line.
 std::vector<Edge> parse_edges(std::string_view text, std::string_view name);
 
-// The graph of one round, of n workers. It is connected, except under one-peer, where only the
+// The graph of n workers in the given round. It is connected, except under one-peer, where only the
 // union of the rounds' graphs is. The graphs for random and expander are built in random_regular.h.
 // Throws Error if the edges of a file name a worker above n - 1, or do not connect all workers.
 // REQUIRES: n > 0.

@@ -7,19 +7,19 @@
 // that takes that member's values to the mean.
 //
 // A member does not send its values of a block, but their difference from the values that the owner
-// last knew it to have. Both ends track those by adding up the decoded differences, as in
-// schemes/link_copies.h, so the codec's error is part of the next difference.
+// last knew it to have. Member and owner both track these known values by adding up the decoded
+// differences, as in schemes/link_copies.h, so the codec's error is part of the next difference.
 //
 // The owner encodes the other members' deltas, and subtracts what they decode to from its own
-// values. The sum over the group is therefore preserved whatever the codec drops. What the codec
-// drops from a delta is not added to a later delta, so `groups` accepts only codecs with small
-// errors, namely bf16 and quantisation to 8 or 4 bits (require_codec_fits() in
-// replicas/strategy.h).
+// values instead of setting these to the mean. The sum over the group is therefore preserved
+// despite the compression error. The error of a delta is not added to a later delta, so `groups`
+// accepts only codecs with small errors, namely bf16 and quantisation to 8 or 4 bits
+// (require_codec_fits() in replicas/strategy.h).
 //
 // When two groups average with each other (a *trade*), the difference between the two groups' means
-// goes to all members of both. Each range of values has one owner in each of the two groups, and
-// these two encode the difference with the same random numbers, so both groups apply the same
-// difference.
+// is sent to all members of both, who add the multiple of it that takes their group's mean to the
+// joint mean. Each range of values has one owner in each of the two groups, and these two encode
+// the difference with the same random numbers, so both groups decode the same difference.
 #pragma once
 
 #include <map>
@@ -46,7 +46,7 @@ class GroupCodec {
   // Decodes a message and returns the sender's values in `range`, as the bytes of floats.
   // Throws InvalidMessage if the message is invalid.
   Bytes decode_block(WorkerId from, const Block& range, std::span<const std::byte> message);
-  // Forgets the sums of the decoded differences. Called when the group has changed.
+  // Forgets the sums of the decoded differences. Called when the workers are regrouped.
   void forget();
 
   // Encodes x, which is a delta or the difference between two groups' means, and replaces it by
@@ -73,8 +73,8 @@ class GroupCodec {
 
   LinkCodecContext* context_;
   Random random_;
-  // By other worker: what it knows of this worker's values, and what this worker knows of its
-  // values.
+  // For each other worker, `sent_copies_` has this worker's values as the other knows them, and
+  // `received_copies_` has the other's values as this worker knows them.
   std::map<WorkerId, Known> sent_copies_, received_copies_;
 };
 

@@ -7,11 +7,12 @@
 // In a *round* the ready and the idle members average with each other. Each of them computes and
 // keeps one slice of the mean, and is called that slice's *owner*. In a *trade* two groups average
 // their latest means. A round or trade ends with each participant adding corrections, its *deltas*
-// (one per slice), to its copy of the model. The controller decides when a round begins, who takes
-// part, and with which other group to trade. It also finds out when a round or trade is over:
-// members send `done` when they have added all deltas, the controller answers `close` when all
-// have, and they confirm that with `ended`. A group is *drained* when no round or trade is in
-// progress and all have been confirmed.
+// (one per slice), to its copy of the model. In a round, a delta is the mean minus the
+// participant's own values. The controller decides when a round begins, who takes part, and with
+// which other group to trade. It also finds out when a round or trade is over: members send `done`
+// when they have added all deltas, the controller answers `close` when all participants have sent
+// it, and they confirm that with `ended`. A group is *drained* when no round or trade is in
+// progress and no `ended` is outstanding.
 #pragma once
 
 #include <optional>
@@ -32,8 +33,8 @@ struct GroupSettings {
   // timeout.
   Duration patience{};
   uint64_t seed = 1;  // for the random choice of the group to trade with
-  // A deliberate defect, which tests must detect: members that were not ready get the result of a
-  // round too.
+  // A deliberate defect, which tests must detect: the mean of a round also overwrites the models of
+  // members that were neither ready nor idle.
   bool overwrites_late_members = false;
 };
 
@@ -47,7 +48,7 @@ class GroupController {
     bool idle = false;        // has no work left in pass `pass` over the data
     uint32_t pass = 0;        // the pass that its last message named
     uint32_t drained = 0;     // its `sequence` when it was last told that the group is drained
-    bool was_ready = false;   // when the last round began
+    bool was_ready = false;   // `ready` at the start of its last round
     bool has_deltas = false;  // it has sent `done` in the current round
     uint32_t round = 0;       // the last round that it took part in
     uint32_t last_confirmed_round = 0;  // the last round for which it has sent `ended`
@@ -67,12 +68,12 @@ class GroupController {
   // Throws InvalidMessage for an invalid message. REQUIRES: it was sent under the plan that
   // this controller has.
   void on_message(const GroupMessage& message, Instant now);
-  // Declines a proposed trade. Even a proposal that was made before the workers were last assigned
-  // to new groups must be declined, or the other group would wait for ever.
+  // Declines a proposed trade. The workers can be assigned to new groups during training. Even a
+  // proposal from before such a change must be declined, or the other group would wait for ever.
   static void decline(GroupSender& sender, const GroupHead& proposal);
   void on_timer(Instant now) { try_begin_round(now); }
 
-  // Starts no further rounds or trades. Once nothing is in flight, is_drained() stays true.
+  // Starts no further rounds or trades. Once those in progress have ended, is_drained() stays true.
   void freeze();
   bool is_drained() const;
 
@@ -105,9 +106,10 @@ class GroupController {
     uint32_t other_size = 0;
     std::vector<WorkerId> other_owners;  // its members that each hold a slice of its mean
     size_t left = 0;  // members that have not sent `done` or, once closed, `ended`
-    // The controller that accepted the trade sends `done` and `ended` for its whole group, and the
-    // one that proposed it sends `close`. `other_ready` is set when the other controller's `done`
-    // or `close` arrives, and `other_ended` when its `ended` does.
+    // The controller that accepted the trade sends the other controller `done` and `ended` on
+    // behalf of its whole group, and the one that proposed it answers `done` with `close`.
+    // `other_ready` is set when the other controller's `done` or `close` arrives, and `other_ended`
+    // when its `ended` does.
     bool other_ready = false, other_ended = false;
   };
   // The result of a round. Each of the `owners` holds one slice of it.
@@ -134,7 +136,8 @@ class GroupController {
   std::vector<uint32_t> available_members() const;  // indexes of the ready and the idle ones
   // The facts from which try_begin_round() decides, such as how many members are ready or idle.
   GroupState state(Instant now) const;
-  // Begins a round if the group need not wait for further members.
+  // Begins a round if none is in progress and decide_close() in plan.h allows it, usually because
+  // GroupSettings::quorum members are ready or idle.
   void try_begin_round(Instant now);
   void begin_round();
   void end_round(Instant now);

@@ -2,25 +2,26 @@
 // This is the synchronisation scheme `groups` (groups.h), in which each worker trains its own copy
 // of the model.
 //
-// The model's parameters, called its *values*, are cut into *blocks*. Each *participant*, which is
-// a member that the controller has included in the round, owns one block. A participant sends the
-// blocks of its values to their owners, averages the block that it owns, and adds the *deltas*
-// (corrections towards the mean) that the owners return. The *controller* is the worker that
-// coordinates the group, and a *plan* is an assignment of workers to groups, which may be replaced
-// during training. In a trade, two groups average the means of their last rounds.
+// The *controller* is the worker that coordinates the group. The *participants* of a round are the
+// members that have reported to it that they have finished a step or have no steps left. The
+// model's parameters, called its *values*, are cut into *blocks*, and each participant owns one. A
+// participant sends the blocks of its values to their owners, averages the block that it owns, and
+// adds the *deltas* (corrections towards the mean) that the owners return. A *plan* is an
+// assignment of workers to groups, which may be replaced during training. In a trade, two groups
+// average the means of their last rounds.
 //
 // Everything travels in chunks, so that no buffer grows with the model. A *segment* is a range of
-// values whose chunks are sent in order: a block in a round, and in a trade the overlap of a block
-// of each group. A member adds the delta of a chunk as soon as it arrives, which is possible
-// because the deltas of all members add up to zero, so the overall mean is preserved in whatever
-// order they are applied. A *window* is the fixed number of chunks that may be sent without an
-// answer.
+// values whose chunks are sent in order: a block in a round, and in a trade the range that a block
+// of one group shares with a block of the other. A member adds the delta of a chunk as soon as it
+// arrives, which is possible because the deltas of a round or a trade add up to zero over all
+// workers that get them, so the overall mean is preserved in whatever order they are applied. A
+// *window* is the fixed number of chunks that may be sent without an answer.
 //
 // - In a round, a participant sends an owner one window of chunks, and another chunk for each
 //   delta that it gets back.
-// - In a trade, an owner sends the other group one window of its mean, and another chunk whenever
-//   all members of its own group have confirmed, with the message `chunk_taken`, that they have
-//   added a delta.
+// - In a trade, an owner sends the other group one window of its block of the last round's
+//   mean, and another chunk whenever all members of its own group have confirmed, with the message
+//   `chunk_taken`, that they have added a delta.
 #pragma once
 
 #include <deque>
@@ -40,30 +41,31 @@ namespace hemiola {
 class GroupMember {
  public:
   // A member numbers its reports to the controller (report_ready()) with a *sequence number*. This
-  // special sequence number marks a member whose values are overwritten by the mean, to which it
-  // has not contributed. That is a deliberate defect, which a test enables to show that it is
-  // detected.
+  // special sequence number marks a member that is not a participant of a round, but whose values
+  // are overwritten by the round's mean. That is a deliberate defect, which a test enables to show
+  // that it is detected.
   static constexpr uint32_t kOverwritten = UINT32_MAX;
 
   // `replica_group` describes all workers of the job, not just this group, and gives access to this
   // node's copies of the model. `sender` sends messages, and `self` is this worker. `context` holds
-  // the codec, which compresses values, and its buffers. It must outlive this object, or be nullptr
-  // if values are not compressed.
+  // the codec, which compresses values, and its buffers. `context` must outlive this object, or be
+  // nullptr if values are not compressed.
   GroupMember(ReplicaGroup& replica_group, GroupSender& sender, WorkerId self,
               std::shared_ptr<const GroupPlan> plan, LinkCodecContext* context);
 
   // Reports to the controller that the worker has finished a step, or, if `idle` is set, all its
   // steps in the pass over the data that has the number `pass`.
   void report_ready(bool idle, uint32_t pass);
-  // Joins its group in the next plan and repeats its last report to the new controller.
+  // Moves this worker to the group that `plan` assigns it to. Unless the worker is in a step, this
+  // repeats its last report to the new controller.
   // REQUIRES: no round or trade is in progress.
   void adopt_plan(std::shared_ptr<const GroupPlan> plan);
   // Throws InvalidMessage for an invalid message. REQUIRES: the message was sent under this
   // member's current plan.
   void on_message(const GroupMessage& message, Outbox& out);
 
-  // Whether all rounds and trades that the worker or its group began are over. REQUIRES: the worker
-  // has reported that it is idle.
+  // Whether all rounds and trades that this worker's group began are over. REQUIRES: the worker has
+  // reported that it is idle.
   bool exchanges_complete() const { return drained_ == last_report_.sequence; }
   const GroupPlan& plan() const { return *plan_; }
   uint32_t group() const { return group_; }

@@ -19,7 +19,7 @@ namespace hemiola {
 using Groups = std::vector<std::vector<uint32_t>>;
 
 struct GroupPlan {
-  uint32_t number = 0;  // how many regroupings came before it
+  uint32_t number = 0;  // 0 for the first plan, and one more after each regrouping
   Groups groups;        // each is sorted; its first worker, the *controller*, coordinates it
 
   uint32_t group_of(WorkerId worker) const;
@@ -64,11 +64,12 @@ struct GroupState {
   uint32_t ready = 0;   // members that have finished a step and wait for a round
   uint32_t idle = 0;    // members that have run out of training data in this epoch
   uint32_t quorum = 0;  // how many members a round of averaging needs
-  // The members that are ready or idle have recently averaged only with each other, and the rest
-  // only among themselves (meetings.h). Reaching `quorum` then does not start a round.
+  // The group has split: the ready and idle members form one set that averages together, and at
+  // least two other members have averaged with each other but not with that set (meetings.h).
+  // Reaching `quorum` then does not start a round.
   bool is_split = false;
   bool mean_requested = false;  // another group waits for the mean of this group's models
-  bool timed_out = false;       // a ready member has waited too long
+  bool timed_out = false;       // a ready member has waited for the configured timeout, if any
 };
 
 struct CloseDecision {
@@ -81,8 +82,8 @@ struct CloseDecision {
 // another group needs their mean.
 CloseDecision decide_close(const GroupState& state);
 
-// The group to trade with in this round, or `group` itself if there is none. `groups` is the number
-// of groups. Groups are paired at random.
+// The group with which `group` trades after its round of averaging number `round`, or `group`
+// itself if there is none. `groups` is the number of groups. Groups are paired at random.
 uint32_t trade_partner(uint32_t group, uint32_t groups, uint64_t round, uint64_t seed);
 
 // A contiguous range of the model's parameters.

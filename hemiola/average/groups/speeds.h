@@ -26,9 +26,9 @@ class GroupSpeeds {
 
   // Stores the step times of one group. Plans are numbered, and the argument `plan` is the number
   // of the one under which the times were measured; they are ignored unless that is the current
-  // plan. Returns true if the times have led to a plan that promises more steps per second, which
-  // plan() returns from then on; all speeds must then be measured again. Throws InvalidMessage
-  // for an unknown worker.
+  // plan. Returns true if the times have led to a new plan, which requires an estimated gain of at
+  // least 10% in steps per second. plan() then returns the new plan, and all speeds must be
+  // measured again. Throws InvalidMessage for an unknown worker.
   bool report(uint32_t plan, std::span<const StepTime> times);
 
   const GroupPlan& plan() const { return plan_; }

@@ -1,7 +1,7 @@
 // The headers of the messages with which workers average their replicas (copies of the model). The
-// payload that follows a header is described where it is sent. The *scheme* is the job's method of
-// averaging, such as local SGD or gossip, and a *round* is one exchange under it. Long vectors are
-// sent in pieces, called *chunks*.
+// payload that follows a header is described in the code that sends it. The *scheme* is the job's
+// method of averaging, such as local SGD or gossip, and a *round* is one exchange under it. Long
+// vectors are sent in pieces, called *chunks*.
 #pragma once
 
 #include <stdexcept>
@@ -30,7 +30,7 @@ inline std::span<const float> floats_of(const Bytes& bytes) {
 // copyable type, which is sent as the bytes that it has in memory.
 template <Packed Head>
 struct WorkerMessage {
-  Kind kind{};  // the type of the message
+  Kind kind{};  // the type of the message, such as Kind::idle
   Head head;
   Bytes tail;  // the payload after the header
 
@@ -84,8 +84,10 @@ enum Lane : uint32_t {
 
 // Kind::chunk_part: in an all-reduce (schemes/reduction.h), a node's contribution to one chunk of
 // the vector, sent to the node that adds up that chunk (its owner). The all-reduce computes a
-// weighted mean, and a contribution of weight 0 has no floats.
-// Kind::chunk_mean: the mean of the chunk, sent by its owner to all nodes.
+// weighted mean. A contribution's weight is usually the number of replicas or training examples
+// that it covers, and one of weight 0 has no floats.
+// Kind::chunk_mean: the mean of the chunk, sent by its owner to all nodes. The scheme `merge`
+// (schemes/merging.h) reuses `weight` in this message for a correction to the model's intercept.
 struct ChunkHead {
   uint32_t lane = 0;   // distinguishes concurrent all-reduces
   uint32_t round = 0;  // numbers the successive all-reduces of a lane

@@ -1,13 +1,14 @@
 // The settings of a training run under an *averaging scheme*, a method of synchronisation in which
-// workers train their own copies of the model and average them. One such exchange is a *round*. All
-// nodes must use the same settings. rule.h lists the schemes, of which these occur below:
+// workers train their own copies of the model's parameters (their *values*) and average them. One
+// such averaging is a *round*. All nodes (processes) must use the same settings. rule.h lists the
+// schemes, of which these occur below:
 //
 //   gossip          a worker proposes to average with one partner, which answers with its values
-//   pushsum         workers send shares of their values and of a weight (the *mass*) to neighbours
+//   pushsum         workers send parts of their values and of a weight (the *mass*) to neighbours
 //   consensus       a worker averages with all its neighbours in the communication graph
-//   backup workers  a worker averages with those of its neighbours that are ready in time
-//   groups          a small group averages once enough members are ready; groups also average
-//                   with each other
+//   backup workers  a worker averages with its ready neighbours, without waiting for all of them
+//   groups          a small group averages once a set number of members are ready; groups also
+//                   average with each other
 //   outer           local SGD in which a second (outer) optimiser applies the workers' mean change
 //   diloco          like outer, but nobody waits for slow workers or for the exchange
 //   merge           local SGD in which frequently used parameters are synchronised more often
@@ -46,8 +47,8 @@ enum class AverageSabotage : uint8_t {
   drops_progress,  // diloco: a round's result overwrites the steps made since the round began
 };
 
-// A model of any size is exchanged in chunks, of which at most `window` are in flight on a link, so
-// that the buffers do not grow with the model. Tests make both numbers small.
+// A model of any size is exchanged in chunks, of which at most `window` are in flight between two
+// nodes, so that the buffers do not grow with the model. Tests make both numbers small.
 struct Chunking {
   size_t values = size_t{32} << 10;  // the number of floats in a chunk
   uint32_t window = 16;              // chunks
@@ -102,24 +103,25 @@ struct AverageOptions {
   // How to weight a stale step, which is one during which averaging changed the worker's values.
   DelayRule delay;
 
-  // consensus, backup workers: whether a worker that missed rounds takes larger steps, so that the
-  // data of slow workers weigh as much as those of others. A step is multiplied by 1 plus the
-  // number of rounds just missed. That acts like a higher learning rate, so the factor is capped at
-  // `max_correction`.
+  // consensus, backup workers: whether a worker that missed rounds (was not ready for them) takes
+  // larger steps, so that the data of slow workers weigh as much as those of others. A step is
+  // multiplied by 1 plus the number of rounds just missed. That acts like a higher learning rate,
+  // so the factor is capped at `max_correction`.
   bool correct_participation = false;
   double max_correction = 4;
 
   // Whether workers that have no data left in the epoch, and have taken no step since the last
-  // round, still count when the mean of all workers is taken. If they do not, the steps of a worker
-  // that trains alone get the weight 1 instead of 1/n, for n workers. That harms a neural network,
-  // but helps rarely updated parameters, such as the embeddings of rare words.
+  // round, still count when the mean of all workers is taken. If they do not, and only one of n
+  // workers still has data, its steps get the weight 1 instead of 1/n. The larger weight harms a
+  // neural network, but helps rarely updated parameters, such as the embeddings of rare words.
   bool idle_workers_count = false;
 
   // merge: how the nodes combine their changes (schemes/merging.h).
   MergePlan merge;
-  // merge: the nominal number of rounds per pass over the data, and the resulting number of
-  // examples that a node trains on between two rounds. Under MergePlan::Rule::adagrad, the actual
-  // interval may start shorter and grow during training.
+  // merge: the number of rounds per pass over the data, and the resulting number of examples that a
+  // node trains on between two rounds. If the changes are combined by the rule for models trained
+  // with AdaGrad (MergePlan::Rule::adagrad), the actual interval may start shorter and grow during
+  // training.
   uint32_t merge_rounds = 1;
   uint64_t merge_after = 1;
 

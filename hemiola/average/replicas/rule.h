@@ -16,18 +16,19 @@ struct AverageRule {
     allreduce,  // the exact mean of all workers, after every step
     local,      // the same after every `every` steps; for every = 0 see merges()
     outer,      // like local, but a second (outer) optimiser applies the replicas' mean change
-    diloco,     // like outer, but nobody waits for a slow worker or for the exchange
+    diloco,     // like outer, but training continues during the averaging, and the
+                // averaging does not wait for a slow worker
     groups,     // in a group of `members` workers, those that have finished a step (are *ready*)
                 // average once there are `quorum` of them; the groups average with each other
                 // asynchronously (Yan and Shao 2015)
-    gossip,     // two workers average when a step ends (AD-PSGD, Lian et al. 2018)
+    gossip,     // each worker averages with a random partner (AD-PSGD, Lian et al. 2018)
     pushsum,    // each worker sends fractions of its parameters and of a normalising scalar to
                 // its neighbours in a directed graph of the workers (SGP, Assran et al. 2019)
     consensus,  // each worker takes the weighted mean with all its neighbours in a graph of the
                 // workers (D-PSGD, Lian et al. 2017)
     backup,     // like consensus, but only with the neighbours that have finished their step
-                // when the wait for slow workers ends (schemes/close_rule.h); the setting
-                // calls it backup_workers (cb-DyBW, Xiong et al. 2021)
+                // by a time that schemes/close_rule.h chooses; its name in `sync.scheme` is
+                // backup_workers (cb-DyBW, Xiong et al. 2021)
   };
 
   Kind kind = Kind::allreduce;
@@ -37,7 +38,7 @@ struct AverageRule {
   uint32_t max_lag = 4;  // pushsum: how many steps a sender may lag before its receiver waits
 
   // Whether this is the scheme `merge`, under which the workers of a node share one replica, and
-  // the nodes combine the changes to their replicas several times per epoch (schemes/merging.h).
+  // the nodes periodically combine the changes to their replicas (schemes/merging.h).
   bool merges() const { return kind == Kind::local && every == 0; }
 
   // Whether each averaging gives all replicas the same values, apart from the training steps that

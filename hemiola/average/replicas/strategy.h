@@ -104,7 +104,8 @@ class ReplicaGroup {
 
   struct State {
     // The request in which the worker is blocked, if any (calls.h): it has finished a step, has
-    // become idle, or waits for the exact mean of all replicas. The others are null.
+    // become idle, or waits for an all-reduce to compute the mean of all replicas. The others are
+    // null.
     StepCall* step = nullptr;
     IdleCall* idle = nullptr;
     MeanCall* mean = nullptr;
@@ -112,7 +113,7 @@ class ReplicaGroup {
     bool idle_announced = false;  // other nodes know that it is idle
     uint32_t changes = 0;         // exchanges since the worker was released
     Instant since;                // when the worker made that request
-    Instant warned_at;            // when a long wait was last logged; at first `since`
+    Instant warned_at;            // the last warning of a wait of 10 s or more; at first `since`
 
     // Whether the values include everything that the worker has trained.
     bool has_all_changes() const { return idle || (step && is_collected); }
@@ -121,8 +122,8 @@ class ReplicaGroup {
   const State& state(WorkerId worker) const { return states_[worker.value - local_[0].value]; }
 
   // Sets the worker's model (its rows) to values() / mass; see Strategy::masses(). If the mass is
-  // below 1, the model instead becomes values() + (1 - mass) * the previous model, because the
-  // division would amplify the worker's steps.
+  // below 1, the model instead becomes values() + (1 - mass) * the previous model, because dividing
+  // by such a mass would enlarge the worker's updates.
   void update_rows(WorkerId worker, std::span<const double> masses);
   // Computes the same model as update_rows(), but stores it in the values, whose mass is then 1.
   void fold_in_masses(WorkerId worker, std::span<const double> masses);
@@ -141,8 +142,8 @@ class Strategy {
   virtual ~Strategy() = default;
 
   // Whether stepped() will use the worker's values. If not, the step's changes stay in the worker's
-  // rows and nothing is copied, unless an exchange has changed the values or the options scale
-  // steps by their delay (delay.h).
+  // rows and nothing is copied, unless an exchange has changed the values or the options give less
+  // weight to delayed steps (see expected_delay()).
   virtual bool needs_values(WorkerId) const { return true; }
   // The worker has finished a step and is blocked.
   virtual void stepped(WorkerId worker, Instant now, Outbox& out) = 0;
@@ -150,18 +151,20 @@ class Strategy {
   virtual void became_idle(WorkerId worker, Instant now, Outbox& out) = 0;
   // All workers of the job are idle; the next pass begins.
   virtual void all_idle() {}
-  // The values of all workers have been replaced by their exact mean, while nothing was in flight.
-  // This happens only to *borrowed* replicas, which are arrays of the user's training program
-  // rather than memory that Hemiola owns (replica.h).
+  // The values of all workers have been replaced by the mean of all replicas, while nothing was in
+  // flight. This happens only to *borrowed* replicas, which are arrays of the user's training
+  // program rather than memory that Hemiola owns (replica.h).
   virtual void continue_from_mean() {}
   // The scheme `merge` (schemes/merging.h) is a variant of local SGD that exchanges frequently used
   // rows more often than others. Under it, a pass ends with a round that combines the nodes'
-  // changes to all rows, instead of with a mean. This function begins that round and returns true;
-  // has_merged() says when it is complete. All other schemes return false.
+  // changes to all rows, whereas other schemes compute the mean of all replicas. This function
+  // begins that round and returns true; has_merged() says when it is complete. All other schemes
+  // return false.
   virtual bool merge_all(Outbox&) { return false; }
   virtual bool has_merged() const { return false; }
   virtual void on_message(const Envelope& message, Instant now, Outbox& out) = 0;
-  // A timer that the strategy has set with Outbox::wake_at() has fired. The number is its tag.
+  // A timer that the strategy has set with Outbox::wake_at() has fired. The first argument is the
+  // number that was passed to wake_at() to identify it.
   virtual void on_timer(uint64_t, Instant, Outbox&) {}
 
   // Whether all exchanges that this idle worker began are complete.
@@ -171,12 +174,13 @@ class Strategy {
   virtual bool all_exchanges_complete() const { return true; }
   // Each node announces when its workers are idle. Returns whether every node must receive these
   // announcements directly from their senders. Only a direct announcement shows that all earlier
-  // messages of its sender have arrived. If this returns false, node 0 collects the announcements.
+  // messages of its sender have arrived. If this returns false, only node 0 receives them, and it
+  // informs the other nodes.
   virtual bool needs_idle_from_each_node() const { return true; }
   // Under push-sum, a gossip scheme in which workers send shares of their values one way, each
   // chunk has a scalar weight, its *mass*. The worker's model is its values divided by the mass of
   // their chunk. Over all workers, the masses of a chunk add up to the number of workers when
-  // nothing is in flight. Empty: all are 1.
+  // nothing is in flight. An empty result means that all masses are 1.
   virtual std::span<const double> masses(WorkerId) const { return {}; }
   // The factor by which the changes of the worker's last step are multiplied when they are
   // collected. A scheme can thus give more weight to a slow worker that has missed rounds.

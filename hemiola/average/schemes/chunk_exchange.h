@@ -35,12 +35,14 @@ class ChunkExchange {
       : replica_group_(replica_group), links_(links), self_(self), round_(round) {}
 
   // Adds `partner` to the exchange, and sends it only the first chunk, as a message of the type
-  // `kind`. Here and below, `out` collects the messages to send.
+  // `kind`, which can mark it as the proposal or the acceptance of an exchange. Here and below,
+  // `out` collects the messages to send.
   void begin(WorkerId partner, float weight, Kind kind, Outbox& out);
-  // Sends all partners the chunks that the window allows, as messages of the type Kind::mix.
+  // Sends all partners the chunks that the window allows, as Kind::mix, the message type for
+  // ordinary chunks.
   void send_window(Outbox& out);
-  // Keeps a chunk for mix(). It does not touch the values, and may precede begin(). Throws
-  // InvalidMessage unless the message is a valid next chunk.
+  // Keeps a chunk for mix(). This call does not touch the values, and may precede begin(). Throws
+  // InvalidMessage if the chunk is malformed or out of order.
   void receive(const PeerMessage& message);
   // Mixes the chunks that have arrived from all partners, and sends further ones. Returns whether
   // the exchange is complete. REQUIRES: begin() has been called for every partner.

@@ -11,13 +11,12 @@
 // - Nobody waits for a slow worker. A round opens when the fastest worker has taken H steps. Each
 //   other worker contributes when its current step ends, however few steps it has taken, and its
 //   change is weighted by the number of examples that it was trained on. If its step does not end
-//   within the time that the fastest worker needs for about five steps (at most 3/4 of the time
-//   between the last two rounds), the round goes ahead without it, and its change is left for the
-//   next round.
+//   within the fraction min(5/H, 3/4) of the time between the starts of this round and the previous
+//   one, the round goes ahead without it, and its change is left for the next round.
 // - Nobody waits for the network. The workers continue while the chunks of a round travel, and
-//   apply those that have arrived whenever a step ends (as in Streaming DiLoCo, 2025). A worker
+//   apply the means that have arrived whenever a step ends (as in Streaming DiLoCo, 2025). A worker
 //   waits only if the next round is due before the last one is complete.
-// - Changes are compressed, by default to 4 bits.
+// - Changes are compressed, by default to 4 bits per value.
 //
 // When the mean of a chunk has arrived, a worker computes
 //
@@ -68,7 +67,7 @@ class Diloco final : public Strategy {
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
   // The time that a round waits for slow workers is over. `tag` identifies the round.
   void on_timer(uint64_t tag, Instant now, Outbox& out) override;
-  // All replicas have been replaced by their exact mean, which becomes the shared model.
+  // The caller has replaced all replicas by their exact mean, which becomes the shared model.
   void continue_from_mean() override;
   // These two say that no round is in progress.
   bool exchanges_complete(WorkerId) const override { return !is_open_; }

@@ -4,8 +4,8 @@
 //
 // A pass over the data may end only when no exchange of models is in flight, but each worker sees
 // only its neighbours. A worker that runs out of data therefore sends a query, which names a round,
-// along a spanning tree. The receiver forwards it to its other tree neighbours. It answers when it
-// has itself finished all rounds before the named one, and those neighbours have answered.
+// along a spanning tree. The receiver forwards the query to its other tree neighbours, and answers
+// when it has itself finished all rounds before the named one, and those neighbours have answered.
 #pragma once
 
 #include <cstdint>

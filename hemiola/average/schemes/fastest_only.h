@@ -1,9 +1,9 @@
 // A deliberately wrong method of model averaging, which tests switch on (with
 // AverageSabotage::fastest_only) to show that their checks catch it. The workers are the vertices
 // of a communication graph. After a step, each worker averages with the neighbour whose replica
-// (copy of the model) arrived first, but the averaging is one-sided: it changes only the worker's
-// own replica. All replicas become equal, but their common value is not the mean of the original
-// ones.
+// (copy of the model) is the next to arrive, but the averaging is one-sided: it changes only the
+// worker's own replica. The replicas converge, but their common value is not the mean of the
+// original ones.
 #pragma once
 
 #include <string>

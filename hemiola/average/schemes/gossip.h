@@ -49,9 +49,10 @@ class Gossip final : public Strategy {
   // `replica_group` holds the copies of the model that this node's workers train.
   explicit Gossip(ReplicaGroup& replica_group);
 
-  // A worker may train in memory that is separate from its values. This method says whether its
-  // latest changes must be copied into its values before stepped(). That is needed only for a step
-  // after which it proposes. The worker answers proposals with the values last copied.
+  // A worker may keep its replica in two buffers: one that training updates, and its values, which
+  // exchanges use. This method says whether the latest updates must be copied into its values
+  // before stepped(). That is needed only for a step after which it proposes. The worker answers
+  // proposals with the values last copied.
   bool needs_values(WorkerId worker) const override;
   // Called when the worker has finished a step.
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
@@ -61,8 +62,8 @@ class Gossip final : public Strategy {
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
   bool exchanges_complete(WorkerId worker) const override { return !member(worker).exchange; }
   // Whether this node has also completed the exchanges that others have proposed. This is checked
-  // separately, because a proposer is finished once it has sent its last chunks, which its partner
-  // may still be waiting for.
+  // separately, because a proposer can finish an exchange while its last chunks are still on their
+  // way to its partner.
   bool all_exchanges_complete() const override;
   // A node need not hear from each other node directly that its workers are idle. It is enough that
   // node 0 collects these announcements.

@@ -17,10 +17,10 @@
 // - A difference d that decodes to q is applied as `scale` times q, where `scale` is the ratio of
 //   dot products d.q / q.q. This moves the copy towards the values under any codec, biased or not.
 // - The `share` s is the fraction of |d|^2 that the message removes. A mix is weighted by s^2,
-//   using the smaller s of the two directions; see agreement(). With a larger weight, changes that
-//   the codec delivers late are exchanged repeatedly and overshoot. For example, with the weight s,
-//   six fully connected workers diverge if the codec sends only the largest tenth of the
-//   differences.
+//   using the smaller s of the two directions; see agreement(). The public copies lag behind the
+//   values, so with a larger weight the workers correct the same gap between their values
+//   repeatedly, and overshoot. For example, with the weight s, six fully connected workers diverge
+//   if the codec sends only the largest tenth of the differences.
 #pragma once
 
 #include <algorithm>
@@ -36,8 +36,8 @@
 
 namespace hemiola {
 
-// The codec and the buffers that all links of a node share. Only the node's event loop thread uses
-// them.
+// The codec and the buffers that all links of a node (a process with one or more workers) share.
+// Only the node's event loop thread uses them.
 struct LinkCodecContext {
   std::unique_ptr<const Codec> codec;
   std::span<const float> start;  // the initial public copy, which is the same for all workers
@@ -52,8 +52,9 @@ struct LinkCodecContext {
 // REQUIRES: training has not begun.
 std::unique_ptr<LinkCodecContext> make_link_codec_context(ReplicaGroup& replica_group);
 
-// A valid chunk from a peer. With a codec, `floats` are the decoded difference, and `scale` and
-// `share` are as described at the top. Without a codec, `floats` are the peer's values.
+// A valid chunk from the peer, the worker at the other end of a link. With a codec, `floats` are
+// the decoded difference, and `scale` and `share` are as described at the top. Without a codec,
+// `floats` are the peer's values.
 struct ReceivedChunk {
   uint32_t chunk = 0;
   Bytes floats;
@@ -67,8 +68,8 @@ class LinkCopies {
   // `context` outlives this.
   LinkCopies(LinkCodecContext& context, WorkerId own, WorkerId peer);
 
-  // Appends the next message about a chunk to `out`, and applies it to this end's public copy.
-  // `values` are those of the chunk.
+  // Appends the next message about a chunk to `out`, and applies it to mine(), this worker's public
+  // copy. `values` are those of the chunk.
   void encode(uint32_t chunk, std::span<const float> values, Writer& out);
 
   // Decodes a message from the peer. Throws InvalidMessage if it is invalid.
@@ -83,7 +84,7 @@ class LinkCopies {
   // first call.
   std::span<const float> mine(uint32_t chunk) const { return chunks_[chunk].mine; }
   std::span<const float> theirs(uint32_t chunk) const { return chunks_[chunk].theirs; }
-  // From 0 to 1: the share of the difference that the last encode() sent.
+  // From 0 to 1: the `share` s of the message from the last encode().
   float share_sent(uint32_t chunk) const { return chunks_[chunk].my_share; }
   // The factor s^2 by which a mix is weighted, from 0 to 1. It is equal at both ends once they have
   // applied the same messages.

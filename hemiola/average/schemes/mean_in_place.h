@@ -3,15 +3,16 @@
 // called the replica's *rows*. For the all-reduce, the same parameters are laid out as one flat
 // vector, the replica's *values*. replicas/replica.h describes both layouts.
 //
-// The program evaluates and saves the model in its own arrays, so the mean replaces the replicas,
-// and training continues from it. With one worker in a node, the all-reduce runs directly on that
-// worker's values, and needs no memory beyond the few chunks of that vector that are in flight.
+// The mean is written into the rows, because the program reads those when it evaluates or saves the
+// model. Training then continues from the mean. With one worker in a node, the all-reduce runs
+// directly on that worker's values, and needs no memory beyond the messages in flight, whose size
+// reduction.h limits.
 //
 // Two more vectors are averaged at the same time, each by an all-reduce of its own. The first has
 // the replicas' *statistics*, which are untrained state such as the running variance of batch
 // normalisation. The second is the momentum of the *outer optimiser*, with which a method such as
-// DiLoCo applies the workers' mean change. It is averaged only after a change of the set of nodes,
-// because a new node lacks it.
+// DiLoCo applies the mean of the workers' parameter changes to the model. The momentum is averaged
+// only after a change of the set of nodes, because a new node lacks it.
 #pragma once
 
 #include <span>
@@ -36,7 +37,7 @@ class MeanInPlace {
   MeanInPlace(ReplicaSet& replicas, bool membership_changed);
 
   // A *lane* is a number in each message that tells concurrent all-reduces apart. Returns whether
-  // this one belongs to one of the three all-reduces above.
+  // `lane` belongs to one of the three all-reduces above.
   static bool uses(uint32_t lane) {
     return lane == kLaneOfMean || lane == kLaneOfStatistics || lane == kLaneOfOuterMomentum;
   }
@@ -64,7 +65,7 @@ class MeanInPlace {
 
   std::vector<Part> parts_;  // empty between two means
   bool are_equal_ = false;
-  std::vector<float> sum_;  // of the values, if the node has several workers
+  std::vector<float> sum_;  // the sum of the values of this node's workers, if there are several
   // The mean statistics of this node's workers, which the all-reduce replaces by those of the job.
   std::vector<float> statistics_;
 };

@@ -28,9 +28,11 @@ class MeanRounds final : public Strategy {
  public:
   explicit MeanRounds(ReplicaGroup& replica_group);
 
-  // Whether the step that the worker has just finished is its H-th, so that its replica is needed.
+  // Whether the step that the worker has just finished is its H-th since the last round, so that
+  // its replica is needed.
   bool needs_values(WorkerId worker) const override;
-  // The worker has finished a step. It continues at once, or after a round if one is due.
+  // The worker has finished a step. After its H-th step it waits for a round, and otherwise it
+  // continues at once.
   void stepped(WorkerId worker, Instant now, Outbox& out) override;
   void became_idle(WorkerId worker, Instant now, Outbox& out) override;
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
@@ -41,8 +43,8 @@ class MeanRounds final : public Strategy {
   }
   // Whom the worker waits for, as text for a warning: "node 2" or "worker 3".
   std::string waits_for(WorkerId worker) const override;
-  // Called before the set of nodes changes. Adds the compression errors that have not been sent yet
-  // to the replicas, so that they are not lost.
+  // Called before the set of nodes changes. Adds to the replicas what the codec has omitted and
+  // would have sent later (error feedback), so that it is not lost.
   void prepare_handover() override;
   // Lists the state that a checkpoint must hold besides the replicas, such as the momentum.
   void state(StateFields& fields) override;
@@ -52,7 +54,8 @@ class MeanRounds final : public Strategy {
   uint32_t& steps(WorkerId worker) {
     return steps_[worker.value - replica_group_.local()[0].value];
   }
-  // Joins a round if one is due and no worker of this node is computing.
+  // Joins a round if no worker of this node is computing, and either one of them waits for the
+  // round or another node has begun it.
   void try_round(Outbox& out);
   // Sets part_ from the replicas of these workers.
   void gather(std::span<const WorkerId> parts);

@@ -11,12 +11,13 @@
 //   training steps added dS to S, and let c = rate * dS / sqrt(S + dS), where `rate` is
 //   proportional to the learning rate (see MergePlan::rate). With a constant gradient these steps
 //   would cover about c times the distance to the optimum. Since the gradient shrinks on the way,
-//   they cover about c / (1 + c) of it. The sum of the changes is scaled to the distance that one
-//   process would have covered by taking the steps of all nodes. The nodes' dS are added unscaled.
-//   If a row has several parameters, each with its own S, a node's change is weighted by
-//   sqrt(S + dS), because AdaGrad's first step is as long for a tiny gradient as for a large one.
-//   If the caller provides the curvature (the second derivative of an epoch's loss), its product
-//   with the node's fraction of all examples replaces dS in the numerator of c.
+//   they cover about c / (1 + c) of it. The same formula, applied to the steps of all nodes
+//   together, gives the fraction that one process would have covered. The sum of the changes is
+//   multiplied by that fraction, and divided by the sum of the nodes' fractions. The nodes' dS are
+//   added unscaled. If a row has several parameters, each with its own S, a node's change is
+//   weighted by sqrt(S + dS), because AdaGrad's first step is as long for a tiny gradient as for a
+//   large one. If the caller provides the curvature (the second derivative of an epoch's loss), its
+//   product with the node's fraction of all examples replaces dS in the numerator of c.
 // - short_sum: for embeddings without AdaGrad's S. A row's changes add up while the Euclidean norm
 //   of their sum is at most 1.2. A larger sum is clipped to that norm, or to the largest norm of
 //   one node's change if that is more.
@@ -30,8 +31,8 @@
 
 namespace hemiola {
 
-// `plan` holds the rule and its parameters. Throws Error if its arrays do not match the tables'
-// sizes, or if it needs AdaGrad sums that the tables lack.
+// `plan` holds the rule and its parameters. Throws Error if one of its per-row arrays does not
+// match a table's number of rows, or if the rule needs AdaGrad sums that the tables lack.
 void check_merge_plan(const MergePlan& plan, std::span<const TableSpec> tables);
 
 // Call begin(), then add() for each node, and then end(). All spans hold the same rows of one

@@ -7,9 +7,10 @@
 //
 // Under `backup_workers` (Xiong et al., arXiv 2102.06280, 2021) any worker may *close* a round
 // early, so that no further worker joins it. It does so when both ends of an edge of a spanning
-// tree have finished their step, and that edge has not been used recently (close_rule.h). The
-// decision is flooded along the graph. The workers that are *ready* by then, which means that they
-// have finished their step, mix with those of their neighbours that are also ready. The others
+// tree have finished their step, and they have not yet mixed with each other in the current
+// *cycle*, a series of rounds that lasts until every edge of the tree has been used (close_rule.h).
+// The decision is flooded along the graph. The workers that are *ready* by then, which means that
+// they have finished their step, mix with those of their neighbours that are also ready. The others
 // continue computing on unchanged replicas, and take part in the first round that closes after they
 // finish. Once a round is closed, nobody waits for a computation.
 //
@@ -55,7 +56,6 @@ Graph mixing_graph(const ReplicaGroup& replica_group);
 // One worker's record of a round in which it took part.
 struct MixRecord {
   uint32_t round = 0;
-  // Rounds are grouped into *cycles*, in each of which every edge of a spanning tree is used.
   uint32_t cycle = 0;  // the first round of its cycle (close_rule.h), as far as the worker knew
   std::vector<uint8_t> used;  // by neighbour; 0 if the neighbour missed the round
   MixRow row;                 // the weights with which it mixed
@@ -81,12 +81,13 @@ class NeighbourRounds final : public Strategy {
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
   // For a worker that became idle in round r: whether all workers have finished all rounds < r.
   bool exchanges_complete(WorkerId worker) const override;
-  // Whether no worker of this node is in a round. An idle worker may have joined a round of the
-  // next pass, and must not compute until that round has ended.
+  // Whether no worker of this node is taking part in a round. An idle worker may have joined a
+  // round of the next pass, and must not compute until that round has ended.
   bool all_exchanges_complete() const override;
   // The factor by which the update of the worker's last step is multiplied. It is 1, unless the
   // setting sync.participation is "corrected", which compensates for missed rounds. Then it is 1
-  // plus the number of rounds that the worker has missed since it last took part, up to a limit.
+  // plus the number of rounds that the worker has missed since it last took part, but at most
+  // AverageOptions::max_correction (4 by default).
   float step_weight(WorkerId worker) const override;
   // Whom the worker waits for, as text for a warning: "worker 3".
   std::string waits_for(WorkerId worker) const override;
@@ -97,7 +98,7 @@ class NeighbourRounds final : public Strategy {
   const Participation& participation(WorkerId worker) const { return member(worker).participation; }
   std::span<const float> values(WorkerId worker) const { return replica_group_.values(worker); }
   uint32_t round(WorkerId worker) const { return member(worker).round; }
-  // The last rounds of the worker, oldest first.
+  // The last rounds in which the worker took part, oldest first.
   const std::deque<MixRecord>& recent(WorkerId worker) const { return member(worker).recent; }
 
  private:
@@ -154,17 +155,17 @@ class NeighbourRounds final : public Strategy {
   void mark_ready(Member& m, Outbox& out);
   // Closes the current round if the scheme allows that now.
   void try_close_round(Member& m, Outbox& out);
-  // Records that the rounds before `closed` are closed, and passes that on to the neighbours other
-  // than `received_from`. If the last of these rounds is the worker's current one and it is neither
-  // ready nor idle, it does not pass that on, because the `skip` that it will send implies it.
+  // Records that the rounds before `closed` are closed, and tells the neighbours other than
+  // `received_from`. A worker that is neither ready nor idle does not tell them if the last closed
+  // round is its current one, because the `skip` that it will send has the same effect.
   void raise_closed(Member& m, uint32_t closed, WorkerId received_from, Outbox& out);
   void skip_round(Member& m, Outbox& out);
   // Sends and mixes the chunks that it can. Returns true once all are mixed.
   bool exchange(Member& m, Outbox& out);
   void end_round(Member& m, Outbox& out);
   void next_round(Member& m);
-  // Sends a message without values of the model, such as `done` or `skip`. `extra` is a second
-  // round number, which only some messages of Member::rule need.
+  // Sends a message without values of the model, such as `done` or `skip`. Only Member::rule needs
+  // `extra`, to report the round after the last use of a tree edge below the sender.
   void send_control(const Member& m, WorkerId to, Kind kind, uint32_t round, Outbox& out,
                     uint32_t extra = 0);
   // Sends the control messages that Member::rule and Member::ended_rounds have queued.

@@ -10,29 +10,32 @@
 // change, whatever the graph and the delays. See Assran, Loizou, Ballas, Rabbat: Stochastic
 // Gradient Push (ICML 2019), and Kempe, Dobra, Gehrke (FOCS 2003).
 //
-// The worker's model is x / w. If w is below 1, it is instead x + (1 - w) times the previous model,
-// because x / w would amplify each step by 1 / w and diverge. For a constant w this is descent with
-// momentum 1 - w (Defazio: Momentum via Primal Averaging, 2020). Each step's update is added to x
-// in full, so the data of all workers have the same weight.
+// The worker's model is x / w. If w is below 1, it is instead x + (1 - w) times the model that the
+// worker used in its last step, because x / w would amplify each step by 1 / w and diverge. For a
+// constant w this is descent with momentum 1 - w (Defazio: Momentum via Primal Averaging, 2020).
+// Each step's update is added to x in full, so the data of all workers have the same weight.
 //
 // Chunks. A push travels in *chunks*, which are ranges of the parameter values, and the worker may
 // take further steps meanwhile. Each chunk is split at the moment when it is sent, so it has a mass
 // of its own. A worker sends its pushes one after the other. The receiver answers the last chunk
 // with the push's acknowledgement, and each earlier chunk with a reply of kind `chunk_taken`. Only
-// a fixed number of those earlier chunks, the *window*, may be unanswered on a link (from one
-// worker to another). Below, a *message* is a whole push, which arrives when its last chunk does.
+// a fixed number of those earlier chunks, the *window* (16 by default), may be unanswered on a link
+// (from one worker to another). Below, a *message* is a whole push, which arrives when its last
+// chunk does.
 //
 // Bounded delay. A worker begins step t + 1 only when it has all messages of the steps up to t - N,
 // so it never sends much more mass than it receives. A worker that has no work left in the pass
 // over the data is *idle*. It takes no steps of its own, but it still pushes for every step up to
-// the latest for which it has received a message, and keeps the same bound on the delay. The others
-// therefore neither run out of mass nor wait for it for ever.
+// the latest for which it has received a message, and it too pushes for step t + 1 only when it has
+// all messages up to t - N. The others therefore neither run out of mass nor wait for an idle
+// worker for ever.
 //
 // No deadlock. Let s be the earliest step such that somebody waits for a message of step s. Workers
 // that still compute wait for nothing earlier, so they will push s. Let R be the idle workers that
-// have not pushed s. If the message's sender is in R, an edge leaves R in the graph of step s. As
-// many edges enter R as leave it, so a worker in R receives a message of step s from outside. It
-// then pushes s too, since it waits for nothing earlier. R thus shrinks until the message is sent.
+// have not pushed s. If the message's sender is in R, an edge leaves R in the graph of step s. Each
+// worker's in-degree equals its out-degree, so as many edges enter R as leave it, and a worker in R
+// receives a message of step s from outside. It then pushes s too, since it waits for nothing
+// earlier. R thus shrinks until the message is sent.
 //
 // Termination. If a message makes an idle worker push, the worker acknowledges it only after its
 // own pushes have been acknowledged (Dijkstra, Scholten: Termination Detection for Diffusing
@@ -41,8 +44,9 @@
 // Compression. With a codec (lossy compression), both ends of a link keep an approximate copy c of
 // the sender's model x / w (link_copies.h), and the sender transmits the difference x / w - c. If
 // the encoded chunk removes the fraction f of the squared norm of that difference, let m be f^2
-// times the mass that an uncompressed share would carry. Mass m and values m * c then move to the
-// receiver. Both sums are preserved, and the codec's error stays with the sender.
+// times the mass that an uncompressed share would carry. Both ends add the decoded difference to c.
+// Mass m and values m * c then move to the receiver. Both sums are preserved, and the codec's error
+// stays with the sender.
 #pragma once
 
 #include <map>
@@ -73,7 +77,7 @@ class PushSum final : public Strategy {
   // Called when all workers' values have been replaced by their exact mean. Resets the masses to 1.
   void continue_from_mean() override;
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
-  void state(StateFields& fields) override;  // lists x and the masses for a checkpoint
+  void state(StateFields& fields) override;  // names x and the masses as checkpoint state
   // Whether all of the worker's pushes have been sent and acknowledged.
   bool exchanges_complete(WorkerId worker) const override {
     return !member(worker).has_open_push();
@@ -84,7 +88,8 @@ class PushSum final : public Strategy {
   // How many times other workers change a worker's values during one of its steps, on average.
   double expected_delay() const override { return expected_delay_; }
 
-  // A histogram of how many steps a message was behind the worker that got it, which is at most N.
+  // A histogram, over the received messages, of the receiver's latest pushed step minus the step of
+  // the message. This difference is at most N.
   const StalenessHistogram& lateness() const { return lateness_; }
   // The number of steps for which the worker has begun to push.
   uint32_t steps(WorkerId worker) const { return member(worker).steps; }
@@ -98,7 +103,7 @@ class PushSum final : public Strategy {
   };
   // The chunks that this node's workers have sent and that have not been answered yet.
   std::vector<ShareHead> open() const;
-  // Whether the receiver, which is a worker of this node, has added that chunk.
+  // Whether the receiver, which is a worker of this node, has added that chunk to its x.
   bool has(const ShareHead& pushed) const;
 
  private:
@@ -131,7 +136,7 @@ class PushSum final : public Strategy {
   }
   const Graph& graph(uint32_t step) const { return graphs_[step % graphs_.size()]; }
 
-  // The first step from `least` on whose graph has an edge from `from` to `to`.
+  // The first step, not earlier than `least`, whose graph has an edge from `from` to `to`.
   uint32_t next_step(WorkerId from, WorkerId to, uint32_t least) const;
   // A sender whose message must arrive before this worker's next step.
   std::optional<WorkerId> late_sender(WorkerId worker) const;

@@ -6,14 +6,14 @@
 // nodes, each sends 2 (n - 1) / n times the vector, and the latency is two hops. A short vector is
 // instead sent whole to every node, in one hop.
 //
-// Blocks are cut into chunks so that adding and sending overlap. Only a window of kWindowBytes is
-// in flight to each owner, and the next chunk is sent when the mean of an earlier one arrives. The
-// data in use thus stay in the CPU caches however long the vector is.
+// Blocks are cut into chunks so that adding and sending overlap. At most kWindowBytes (the
+// *window*) are in flight to each owner, and the next chunk is sent when the mean of an earlier one
+// arrives. The data in use thus stay in the CPU caches however long the vector is.
 //
 // One all-reduce is called a *round*. Reductions that run at the same time are told apart by a
 // number in each message, their *lane*. In the lane kLaneOfRounds, which averages the model during
-// training, a node that begins a round sends a message to every other node. This is how a node
-// whose workers have all run out of data learns that it must take part; see begun_by_others().
+// training, a node that begins a round sends a message to every other node. This is how a node that
+// has run out of training data learns that it must take part; see begun_by_others().
 //
 // With a codec (lossy compression), both the parts and the means are encoded, so a value is encoded
 // twice whatever the number of nodes. The owner also uses the decoded mean, so that all nodes stay
@@ -51,7 +51,7 @@ class Reduction {
 
   // Begins the next round with this node's vector, and appends the messages to send to `out`. The
   // mean is the sum of all nodes' values divided by the sum of their weights; values with weight 0
-  // are ignored. The caller must not touch `values` until the round is complete, when they hold the
+  // are ignored. The caller must not touch `values` until the round is complete. They then hold the
   // mean. Returns true if it completes immediately.
   bool begin(std::span<float> values, double weight, Outbox& out);
   // Normally the values given to begin() are already multiplied by their weight. After this call
@@ -74,9 +74,9 @@ class Reduction {
 
   // Called when no further round follows. Adds the residuals of a biased codec, which are the
   // errors that it has not sent yet, to `sum`, which is laid out like the values. The residuals of
-  // this node's own block are errors of means and not of parts, so they are first multiplied by
-  // weight(). The others are added unchanged. The messages of an incomplete round count as not
-  // sent. Returns false if there is no biased codec.
+  // this node's own block are errors of means, which were divided by weight(), so they are first
+  // multiplied by it. The others are added unchanged. If a round is incomplete, the residuals from
+  // before that round are used. Returns false if there is no biased codec.
   bool drain_residual(std::span<float> sum);
 
   uint32_t round() const { return round_; }  // the current one, or the next
@@ -123,8 +123,9 @@ class Reduction {
 
   const Place place_;
   const uint32_t lane_;
-  // How many nodes own a block. Normally all do. If that would make the blocks of a large job tiny,
-  // only the first nodes own one. In kLaneOfRounds, all nodes always do.
+  // How many nodes own a block. In kLaneOfRounds, or with up to 8 nodes, all do. Otherwise the
+  // owners are the first nodes: at least one, and as many as can each own
+  // max(chunk_floats / 16, 16) floats.
   const uint32_t owners_;
   const bool is_short_;
   const size_t window_;  // in chunks

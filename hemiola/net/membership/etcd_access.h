@@ -19,8 +19,8 @@ struct EtcdAccess {
 // slashes. Throws Error if the list is malformed.
 std::vector<std::string> etcd_endpoints(const std::string& list);
 
-// Throws Error if the settings contradict each other or a file cannot be used. It does not
-// connect to etcd.
+// Throws Error if `endpoints` is malformed, only one of `cert` and `key` is set, a file is given
+// together with an http:// endpoint, or a file cannot be loaded. It does not connect to etcd.
 void check_etcd_access(const EtcdAccess& access);
 
 }  // namespace hemiola::net

@@ -1,4 +1,4 @@
-// Reads and writes one key of an etcd cluster, over the JSON gateway of API version 3.
+// Reads and writes individual keys of an etcd cluster, over the JSON gateway of API version 3.
 //
 // Source: etcd.io/docs/v3.4/dev-guide/api_grpc_gateway: POST /v3/kv/range, /v3/kv/txn,
 // /v3/lease/grant, /v3/lease/keepalive. Keys and values are in base64, and 64-bit numbers are
@@ -29,10 +29,10 @@ class EtcdClient {
   EtcdClient(const EtcdAccess& access, const std::atomic<bool>* ended);
   ~EtcdClient();
 
-  // A linearisable read.
+  // A linearisable read of the key's value and metadata.
   std::optional<KeyEntry> get(const std::string& key);
-  // Compare-and-swap: writes if the key still has this revision (0 for a missing key), and returns
-  // whether it did. The key is attached to `lease`.
+  // Compare-and-swap: writes if `revision` is still that of the key's last change (0 for a missing
+  // key), and returns whether it did. The key is attached to `lease`.
   std::optional<bool> compare_and_swap(const std::string& key, int64_t revision,
                                        const std::string& value, int64_t lease);
 

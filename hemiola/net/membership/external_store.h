@@ -8,9 +8,9 @@
 // One key holds the membership as serialised by encode_membership(). A node *proposes* a new
 // membership by a compare-and-swap on the key's revision (version number). The key has a *lease*,
 // which deletes it unless somebody renews it in time. The members do that, so when all of them have
-// failed, the key soon expires and the job can start afresh. After a graceful shutdown, the key
-// records for one day that the job has ended; the first membership of a new run (execution) of the
-// job may replace that.
+// failed, the key soon expires and the job can start afresh. If the job ends without an error, the
+// key records this for one day, unless a new run (execution) of the job overwrites it with its
+// first membership.
 //
 // Values are signed with the job's secret, a password that its nodes share (membership_signer.h). A
 // value that is not authentic is treated like a missing key, because whoever can write the key can
@@ -19,9 +19,10 @@
 // compare-and-swap like any other proposal of a membership, so only one of several competing
 // repairs and proposals succeeds.
 //
-// A process that may have missed a change of the membership waits longer than the others before it
-// reports that the key is gone. This keeps a node that has been removed in the meantime from
-// restoring its outdated membership while the members are still running.
+// A process may have missed a change of the membership, for example while it was suspended. Such a
+// process waits for two seconds before it reports that the key is gone. This keeps a node that has
+// been removed in the meantime from restoring its outdated membership while the members are still
+// running.
 #pragma once
 
 #include <cstdint>

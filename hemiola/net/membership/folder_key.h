@@ -6,9 +6,9 @@
 // exists, and the file server decides that. So each write of the key is a file whose name is its
 // revision (the number of the write), and the file with the highest revision holds the current
 // value. To replace revision 7, a process writes a temporary file and links it to the name 8, which
-// only one process can do. The files are never removed, because a slow process could otherwise
-// create a revision for the second time. The cache of the file system's client may delay what a
-// process reads, but a write that is based on an outdated read fails.
+// only one process can do. The processes never remove these files, because a slow one could
+// otherwise create a revision for the second time. The cache of the file system's client may delay
+// what a process reads, but a write that is based on an outdated read fails.
 //
 // A file begins with the duration of its lease, after which the value expires. The lease runs from
 // the file's modification time. Readers compare that time with the modification time of a file that
@@ -16,11 +16,12 @@
 // writes an empty value as the next revision, which makes the expiry the same event for all
 // processes.
 //
-// If files are deleted, a reader likewise writes an empty value after the highest revision that it
-// has seen, so it never returns to an older value. Unlike in etcd, however, a revision number can
-// be used again once its file is gone. An attacker with write access could thus remove the files
-// during one execution of a job, and put them back during the next, which would then read an old
-// value. The key's own folder is therefore created with permissions only for the user who owns it.
+// If someone else deletes files, a reader likewise writes an empty value after the highest revision
+// that it has seen, so it never returns to an older value. Unlike in etcd, however, a revision
+// number can be used again once its file is gone. An attacker with write access could thus remove
+// the files during one execution of a job, and put them back during the next, which would then read
+// an old value. The sub-folder with the key's files is therefore created with permissions only for
+// the user who owns it.
 #pragma once
 
 #include <memory>

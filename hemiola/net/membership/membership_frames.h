@@ -3,10 +3,10 @@
 // the process that starts the nodes, provides that service on a Unix socket. Each version of the
 // membership has a number, its *generation*.
 //
-// In both directions a frame consists of a generation and a membership, preceded by their length in
-// bytes. A node sends a frame to propose a new membership, and the generation is then that of the
-// membership to replace. The service sends a frame to report the stored membership, with that
-// membership's own generation.
+// In both directions a frame consists of a generation and a membership, preceded by their total
+// length in bytes. A node sends a frame to propose a new membership, and the generation is then
+// that of the membership to replace. The service sends a frame to report the stored membership,
+// with that membership's own generation.
 #pragma once
 
 #include <functional>

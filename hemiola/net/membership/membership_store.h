@@ -34,9 +34,10 @@ class MembershipStore {
   // that the proposal names. Any thread may call this, and it does not block. A proposal is lost if
   // the store cannot be reached.
   virtual void propose(Outbox::Proposal proposal) = 0;
-  // Every node calls this when it exits because the job is over. The node that leads the job exits
-  // last, and then records in the store that the job is over (Membership::over), and whether it has
-  // `finished` all its work. This blocks only briefly.
+  // Every node calls this when it exits because the job is over. With etcd or a folder, the call
+  // blocks for at most 2 seconds, and on the node that leads the job, which exits last, it records
+  // in the store that the job is over (Membership::over) and whether the job has `finished` all its
+  // work. With the launcher's service it does nothing.
   virtual void job_over(NodeId /*self*/, bool /*finished*/) {}
 };
 
@@ -48,8 +49,8 @@ std::unique_ptr<MembershipStore> membership_service_at(const std::string& path);
 // cannot listen.
 [[noreturn]] void serve_membership_store(const std::string& path);
 std::string membership_file(const std::string& path);  // returns path + ".view"
-// The membership in that file, which is readable even while no service runs; failing that, the one
-// that the service holds. Returns nullopt if there is none yet.
+// Returns the membership in that file, which is readable even while no service runs. If the file
+// has none, it asks the service. Returns nullopt if there is none yet.
 std::optional<Membership> membership_stored_at(const std::string& path);
 
 }  // namespace hemiola::net

@@ -10,8 +10,8 @@
 
 namespace hemiola::net {
 
-// The value of a key, with metadata as in etcd. A revision is a counter that grows with every
-// write. A missing key has revision 0.
+// The value of a key, with metadata as in etcd. A revision is a number that grows with every write
+// of the key, not necessarily by 1. A missing key has revision 0.
 struct KeyEntry {
   std::string value;
   int64_t revision = 0;  // of its last change

@@ -3,8 +3,9 @@
 // machine serves it. The calls concern *tables*, which are matrices of parameters whose rows are
 // distributed over the nodes.
 //
-// A worker need not wait for most calls, so a few of each kind may be in flight. The call objects
-// are reused, because they hold long lists that would be expensive to allocate.
+// A worker need not wait for most calls, so up to 2, 4 or 8 of them, depending on their kind, may
+// be in flight. The call objects are reused, because they hold long lists that would be expensive
+// to allocate.
 #pragma once
 
 #include <deque>
@@ -24,8 +25,8 @@ class CallPoster {
   // `tables` is the node's state of all tables, and `port` is the worker's interface to the event
   // loop. `stats` has an element for each table.
   CallPoster(TableSet& tables, WorkerPort& port, std::vector<TableStats>& stats);
-  // Waits for the calls in flight, and stores the updates that they have not delivered in the
-  // TableSet, which outlives a change of the membership (the set of nodes).
+  // Waits for the calls in flight, and stores any updates that the state machine has not taken from
+  // them in the TableSet, which outlives a change of the membership (the set of nodes).
   ~CallPoster();
 
   WorkerId worker() const { return port_.worker(); }
@@ -46,7 +47,8 @@ class CallPoster {
   // Waits for the call, and adds the time for which the worker was blocked to the field `kind` of
   // the statistics of `table`.
   void wait(TableCall& call, TableId table, Duration TableStats::*kind);
-  // Returns when this node's cached copies of other nodes' rows contain this worker's pushes.
+  // Returns when this node's cached copies of other nodes' rows contain the updates of this
+  // worker's PushCalls.
   void wait_for_pushes();
   // Returns when all FlushCalls in flight are done.
   void wait_for_flushes();

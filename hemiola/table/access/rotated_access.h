@@ -1,9 +1,9 @@
 // A worker's access to a *rotated* table. That is a matrix of parameters which is cut into a few
 // large partitions, each of which moves as a whole to the node that needs it next, as in
-// distributed SGD for matrix factorisation (DSGD; see rotation/rotation.h). Each key names a
-// partition, so here a "row" is a whole partition. A step uses only a few partitions, so every
-// access is a request to the node's event loop, which knows where they are. table_access.h
-// describes the methods in full.
+// distributed SGD for matrix factorisation (DSGD; see rotation/rotation.h). A key is the number of
+// a partition, and here a "row" is a whole partition. A training step uses only a few partitions,
+// so every access is a request to the node's event loop, the thread that handles its messages and
+// knows where the partitions are. table_access.h describes the methods in full.
 #pragma once
 
 #include "hemiola/table/access/table_access.h"
@@ -35,7 +35,7 @@ class RotatedAccess final : public TableAccess {
   // whether the worker will read or write them.
   void rows(ReadTime time, std::span<const Key> keys, Access access,
             std::span<float*> out) override;
-  // Sets out[i] to 1 if this node currently owns partition keys[i], and otherwise to 0.
+  // Sets out[i] to 1 if partition keys[i] is currently on this node, and otherwise to 0.
   void is_available(ReadTime time, std::span<const Key> keys, std::span<uint8_t> out) override;
   // The worker will use `keys` soon. Returns those that the event loop should prefetch, which are
   // all of them, without repetitions.

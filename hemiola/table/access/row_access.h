@@ -1,15 +1,15 @@
 // A worker's access to a distributed parameter table whose rows are cached one by one
-// (row_service.h). Tables whose rows move between nodes in whole groups use another class. Rows are
-// addressed by keys, and each is stored by one node, its owner.
+// (row_service.h). Tables whose rows move between nodes in whole groups use RotatedAccess instead.
+// Rows are addressed by keys, and each is stored by one node, its owner.
 //
 // The worker looks for each row in the partitions (groups of rows) that its node owns, and then in
 // the node's cache. It asks the node's event loop to fetch only the remaining rows. The worker also
 // applies its pushes (updates) to the node's own rows (those that it owns) itself, so the workers
 // of a node do all this in parallel.
 //
-// A ReadTime says how fresh the rows must be. A table is *local* (NodeTable::is_local) if this node
-// is the only one and its workers bypass the event loop. table_access.h describes the public
-// methods in detail.
+// A ReadTime says which training steps' updates the rows must contain. A table is *local*
+// (NodeTable::is_local) if this node is the only one and its workers apply all their updates
+// themselves, without the event loop. table_access.h describes the public methods in detail.
 #pragma once
 
 #include "hemiola/table/access/table_access.h"
@@ -24,19 +24,19 @@ class RowAccess final : public TableAccess {
   RowAccess(TableSet& tables, NodeTable& table, CallPoster& calls, TableStats& stats);
   ~RowAccess() override;
 
-  // A *pull* copies rows into the array that `out` describes. These return nullptr when it is
-  // complete, and otherwise a request that the event loop must serve before continue_pull() is
-  // called. `kind` says whether the node may *subscribe* to the rows, so that their owners send it
-  // later changes.
+  // A *pull* copies rows into the array that `out` describes. Both methods return nullptr when the
+  // pull is complete, and otherwise a request that the event loop must serve before continue_pull()
+  // is called. `kind` says whether the node may *subscribe* to the rows, so that their owners send
+  // it later changes.
   FetchCall* begin_pull(ReadTime time, ReadKind kind, std::span<const Key> keys,
                         RowTargets out) override;
   FetchCall* continue_pull() override;
-  // A push waits only in prepare_push(), which fetches the rows into the cache if even own rows are
-  // used through it. That is so for a deterministic table with several workers, whose owners apply
-  // updates only at the end of a training step. push() then takes the same keys, with the learning
-  // rate in `step`. If reports_pushes() is true, it fills `report` for the event loop with the
-  // updates that it has not applied itself and, if reports_changes(), with the own rows that it has
-  // changed.
+  // A push waits only in prepare_push(), and only if the job has several workers and the table must
+  // be bitwise reproducible. Owners then apply updates only at the end of a training step, so
+  // prepare_push() fetches the rows into the cache, where the worker can see its own updates.
+  // push() takes the same keys, with the learning rate in `step`. If reports_pushes() is true, it
+  // fills `report` for the event loop with the updates that it has not applied itself and, if
+  // reports_changes(), with the own rows that it has changed.
   void prepare_push(ReadTime time, std::span<const Key> keys) override;
   void push(std::span<const Key> keys, std::span<const float> updates, OptimizerStep step,
             TablePush* report) override;
@@ -72,8 +72,8 @@ class RowAccess final : public TableAccess {
   // are sparse, which means that they create rows on first use. A pull that may have to wait copies
   // this node's rows after the wait, when they are fresher.
   bool copies_while_finding() const { return table_.is_local && table_.options.spec.sparse(); }
-  // Looks the keys up among this node's own rows, and fills own_. With `creates` it may create
-  // missing rows.
+  // Looks the keys up among this node's own rows, and fills own_. With `creates` it also creates
+  // missing rows (RowFinder::find_or_create()), unless own rows are used through the cache.
   void find_own(std::span<const Key> keys, bool creates);
   // Fills remote_keys_ and remote_positions_, and lists in `fetch_` the own rows that are leased
   // out (see missing_rows()).
@@ -88,8 +88,8 @@ class RowAccess final : public TableAccess {
   size_t missing_rows() const { return fetch_.keys.size() + fetch_.leased_out.size(); }
   // Counts the missing rows in stats_, after they have arrived.
   void count_fetched(ReadTime time);
-  // A long pull is done in parts. This reads parts of `pull_` until one has missing rows, and then
-  // returns `fetch_`. It returns nullptr when the pull is complete.
+  // A pull is done in parts of about 4 MiB. This reads parts of `pull_` until one has missing rows,
+  // and then returns `fetch_`. It returns nullptr when the pull is complete.
   FetchCall* pull_parts();
   // Copies the fetched rows and this node's own rows of the current part.
   void finish_part();

@@ -31,8 +31,8 @@ class TableAccess {
   // A pull goes as far as it can without waiting, so that the worker can wait for the rows of
   // several tables at once. begin_pull() and continue_pull() return nullptr if all rows have been
   // written to `out`. Otherwise they return a request for missing rows, which the event loop must
-  // complete before continue_pull() is called. `kind` says whether the node may subscribe to later
-  // changes of the rows, or takes only temporary copies.
+  // complete before continue_pull() is called. `kind` says whether the node may subscribe to the
+  // rows, so that their owners send it later changes, or only reads their current values.
   virtual FetchCall* begin_pull(ReadTime time, ReadKind kind, std::span<const Key> keys,
                                 RowTargets out) = 0;
   virtual FetchCall* continue_pull() = 0;
@@ -56,7 +56,7 @@ class TableAccess {
   // know about, for example to prefetch them.
   virtual std::vector<Key> keys_to_announce(std::span<const Key> keys) = 0;
   // Ends the worker's use of the pointers from rows(), and moves the list of these rows into
-  // `uses`, which must be empty. From it the event loop learns which rows may have changed.
+  // `uses`, which must be empty. The list tells the event loop which rows may have changed.
   virtual void release_rows(RowUses& uses) = 0;
   // Whether release_rows() has any rows to list.
   virtual bool holds_rows() const = 0;

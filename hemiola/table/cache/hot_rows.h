@@ -18,9 +18,9 @@ namespace hemiola::table {
 
 class HotRows {
  public:
-  // `wanted` is the number of hot rows, and the most used ones are chosen. If it has the special
-  // value Placement::kByThreshold (0), all rows whose use exceeds a threshold (kHotThreshold) are
-  // hot instead. There are never more than `limit`.
+  // `wanted` is the number of hot rows, and the most used ones are chosen. If `wanted` is
+  // Placement::kByThreshold (0), the rows with at least kHotThreshold uses per training step are
+  // hot instead, up to 16,384 of them. There are never more than `limit` hot rows.
   HotRows(uint32_t wanted, size_t limit);
 
   // Counts one use of each of these rows.
@@ -34,8 +34,8 @@ class HotRows {
     std::vector<Key> hot;
     std::vector<Key> cold;
   };
-  // Chooses the hot rows anew if enough uses have been counted since the last time. Otherwise the
-  // result is empty.
+  // Chooses the hot rows anew if `window_` uses have been counted since the last time. Otherwise
+  // the result is empty. `window_` doubles with each choice, up to a limit.
   Change reselect();
 
  private:

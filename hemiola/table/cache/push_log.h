@@ -5,7 +5,7 @@
 //
 // The log has two uses. If an owner fails, its backup may lack the latest pushes, so they are sent
 // again. And a row that arrives from its owner may lack this node's pushes that were still in
-// flight, so they are applied to it once more, which lets a worker read its own writes.
+// flight, so they are applied to the received copy, which lets a worker read its own writes.
 //
 // Pushes are numbered from 1, and the numbers continue across changes of the membership (the set of
 // nodes). Each such change begins a new *generation*.
@@ -54,10 +54,10 @@ class PushLog {
   bool is_safe_through(uint64_t number) const { return number < first_; }
 
   size_t bytes() const { return bytes_; }  // of the pushes that are not safe yet
-  // The owner to which most of those bytes were sent.
+  // The owner to which the largest share of those bytes was sent.
   NodeId slowest_owner() const;
 
-  // Called after a change of the membership, with the number of nodes. Forgets where the pushes
+  // Called after a change of the membership, with the new number of nodes. Forgets where the pushes
   // were sent. The caller then resends pushes_to_resend(), calls sent() for each, and ends with
   // trim().
   void begin_generation(uint32_t nodes);

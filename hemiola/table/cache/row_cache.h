@@ -3,10 +3,11 @@
 // training), where each has its own. Each copy has an *entry* with its metadata, and an index maps
 // the keys of rows to entries.
 //
-// A copy has a *value*, which workers read and change in place, and usually a *base*: the value
+// A copy has a *value*, which workers read and change in place, and it may have a *base*: the value
 // that its owner knows, or will know when this node's pushes (messages with updates) have arrived.
-// The difference between value and base is what has not been sent to the owner yet. A worker *pins*
-// the copies to which it holds pointers, and these are not evicted.
+// The difference between value and base is what has not been sent to the owner yet. Copies have no
+// base if every update is sent to the owner at once. A worker *pins* the copies to which it holds
+// pointers, and these are not evicted.
 //
 // Thread safety: only the node's event loop, which handles its messages, changes the index and the
 // entries, under the exclusive lock if the change concerns what workers read: the index, an entry's
@@ -54,8 +55,8 @@ struct alignas(16) CacheEntry {
   std::atomic<bool> used{false};  // accessed since the last refresh or check for eviction
   State state = State::free;
   bool has_value = false;        // a value has arrived from the owner, even if it is now invalid
-  bool dirty = false;            // it may have unsent changes, and is listed for sending
-  bool announced = false;        // it was prefetched, and probably will be prefetched again
+  bool dirty = false;            // it is in the list of copies that may have unsent changes
+  bool announced = false;        // it was requested ahead of its use, and probably will be again
   bool subscribing = false;      // a subscription or a lease has been requested
   uint8_t unused_refreshes = 0;  // how many consecutive refreshes no worker has used
   float residual = 0;  // the largest rounding error that lossy compression has left unsent
@@ -68,8 +69,8 @@ class RowCache {
  public:
   static constexpr uint32_t kNoSlot = KeyIndex::kAbsent;
 
-  // The memory that a copy costs: its floats, its entry, its share of the index, and the entry in
-  // its owner's list of subscribers.
+  // The memory that a copy costs: its floats, its entry, its share of the index, and its owner's
+  // record of the subscription.
   static size_t bytes_per_row(uint32_t row_length, bool with_base);
 
   // `row_length` is in floats and `capacity` in rows. `with_base` says whether copies have a base,
@@ -112,8 +113,9 @@ class RowCache {
   }
   [[gnu::always_inline]] void prefetch_key(Key key) const { index_.prefetch(key); }
 
-  // The copy contains all updates of clocks below the result. For a subscription, the owner's last
-  // round of refreshes also counts.
+  // The copy contains all updates of clocks below the result. A subscribed or leased copy is at
+  // least as complete as its owner's last round of refreshes, even if the round did not include its
+  // row.
   Clock complete(const CacheEntry& copy) const {
     return copy.is_subscribed() ? std::max(copy.complete, rounds_[copy.owner.value])
                                 : copy.complete;

@@ -12,7 +12,7 @@
 //   there is one, and normally sent at once. In two cases an update of a cached copy is instead
 //   sent later, like a change in place. One is that the copy is leased. The other is that the table
 //   applies updates by plain addition (RowFormat::adds()) and also does one of the following: it
-//   uses lossy compression, moves rows between nodes, or replicates rows.
+//   uses lossy compression, leases rows, or copies some or all rows to every node.
 //
 // Every push is numbered and kept in a log. A row that arrives from its owner may lack this node's
 // latest pushes, so each copy lists the logged updates of its row, and the missing ones are applied
@@ -34,9 +34,9 @@ class UpdateSender {
   // `context` provides the means to send messages, and `table` is this node's part of the table.
   UpdateSender(Context& context, NodeTable& table, RowCache& cache);
 
-  // The following calls collect records (updates of single rows), and finish() sends them. Call it
-  // before any other message about these rows is sent, and before the calling state machine has
-  // finished handling its current event.
+  // The following calls collect records (updates of single rows), and finish() sends them. Call
+  // finish() before any other message about these rows is sent, and before control returns to the
+  // node's event loop.
 
   // Names the worker and the clock (its step number) of the following updates. Under the
   // bit-for-bit reproducible synchronisation scheme `bsp strict`, owners use them to apply updates
@@ -47,7 +47,7 @@ class UpdateSender {
   // Marks these copies as dirty, which means that a worker may have changed them in place.
   void mark_dirty(std::span<const uint32_t> slots);
   // At the end of a step: sends the changes of copies that are not leased, unless the table's
-  // caching policy (CachePolicy) lets them accumulate for a few more steps.
+  // caching policy (CachePolicy) lets them accumulate, for at most 16 steps per worker.
   void send_due();
   // Sends the changes of copies that are not leased, without letting them accumulate.
   void send_unleased();
@@ -83,8 +83,8 @@ class UpdateSender {
   };
 
   void mark_dirty(uint32_t slot);
-  // Keeps a list of slots from growing without limit. When the list is long, this removes
-  // duplicates and the slots for which `belongs` is false.
+  // Keeps a list of slots from growing without limit. When it has more than about two entries per
+  // cached copy, this removes duplicates and the slots for which `belongs` is false.
   void compact(std::vector<uint32_t>& slots, bool (*belongs)(const CacheEntry&)) const;
   void send_change(uint32_t slot, bool exactly);  // `exactly`: without compression
   // Sends the change in `delta_` with the table's lossy compression. The change has already been

@@ -1,8 +1,8 @@
 // The rows of one distributed parameter table that this node's workers will use soon, or use all
 // the time. If another node owns such a *wanted* row, this node keeps a cached copy of it or a
-// *lease*, the right to delay sending changes of the row to its owner. The class does not apply if
-// the table's *placement*, its policy for copying and moving rows (options/placement.h), is
-// "static", under which rows never move.
+// *lease*, the right to change its copy without reporting each change to the owner. No row is
+// wanted if the table's *placement*, its policy for copying and moving rows (options/placement.h),
+// is "static", under which rows never move.
 //
 // A row is wanted while an *intent* for it is active. An intent is a worker's announcement that it
 // will use the row (intents.h). A row is also wanted while it is *hot*, that is, among the most
@@ -19,8 +19,9 @@ namespace hemiola::table {
 class WantedRows {
  public:
   // `policy` says how the table is cached. At most half of the `cache_capacity` rows may be hot.
-  // `placement.hot` is the number of hot rows, or Placement::kByThreshold to choose those that are
-  // used far more often than the others. With Placement::kAll, all rows are copied and none is hot.
+  // `placement.hot` is the number of hot rows, or Placement::kByThreshold to choose those whose
+  // uses per training step reach a fixed threshold. With Placement::kAll, all rows are copied and
+  // none is hot.
   WantedRows(const CachePolicy& policy, const Placement& placement, size_t cache_capacity)
       : shares_(policy.shares_wanted_rows()) {
     if (policy.has_hot_rows()) hot_rows.emplace(placement.hot, cache_capacity / 2);
@@ -43,8 +44,8 @@ class WantedRows {
 
   bool is_hot(Key key) const { return hot_rows && hot_rows->is_hot(key); }
   bool is_wanted(Key key) const { return intents_.find(key) != KeyIndex::kAbsent || is_hot(key); }
-  // Whether this node keeps using the row even if another node wants it. If so, the other node can
-  // get a copy but no lease.
+  // Whether this node keeps a copy of the row even if another node wants it. If so, the other node
+  // can get a copy but no lease.
   bool must_share(Key key) const { return shares_ ? is_wanted(key) : is_hot(key); }
 
   std::optional<HotRows> hot_rows;  // empty unless the placement keeps copies of hot rows

@@ -3,11 +3,12 @@
 //
 // A remote access costs far more than a local one, and the best remedy depends on how a model uses
 // its rows. All placements share one mechanism. A row has exactly one *owner*, the node with its
-// authoritative value. A node announces which rows it will use, and that announcement is called an
-// *intent* (cache/intents.h). The node then either gets cached copies that the owner keeps up to
-// date while the intent lasts, or the rows *move* to it. A move does not change the owner: the node
-// may change the row as if it were its own, until the owner takes it back for another node. In this
-// list of the placements, the *hottest* rows are those that are used most:
+// authoritative value. A node announces which rows it will use in which training steps, and that
+// announcement is called an *intent* (cache/intents.h). The node then either gets cached copies
+// that the owner keeps up to date during those steps, or the rows *move* to it. A move is a lease
+// and does not change the owner. The node updates the row locally, and sends its changes back when
+// the owner recalls the row for another node, if not before. The placements are as follows, where
+// the *hottest* rows are those that are used most:
 //
 //   static      rows stay with their owners; other nodes cache them while they use them
 //   relocate    a row moves to the node that announced it last (Lapse)
@@ -37,7 +38,7 @@ struct Placement {
   Kind kind = Kind::fixed;
   // For `replicate` and `nups`: how many of its most used rows each node keeps copies of. With kAll
   // it keeps every row from its first use on. With kByThreshold it counts its accesses, and keeps
-  // the rows that are used far more often than the others.
+  // the rows that are used at least once per 50 training steps on average (cache/hot_rows.h).
   uint32_t hot = kByThreshold;
 
   // Rows may move to the nodes that use them.

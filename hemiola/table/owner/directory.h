@@ -1,5 +1,5 @@
 // Each row of a parameter matrix is stored by one node, its *owner*, and other nodes may cache it.
-// In this directory the owner records who has subscribed to a row (and so gets its changes), whose
+// In a Directory the owner records who has subscribed to a row (and so gets its changes), whose
 // copy lacks a change, and who holds the row's *lease*. A lease is the right to change the row
 // without telling the owner, until the owner *recalls* it by asking the holder to give it back.
 // Only rows with subscribers have an entry, so the size of the other nodes' caches bounds the size
@@ -25,7 +25,7 @@ class Directory {
     OwnedRow row;  // where the row is in the owner's memory
     uint32_t subscribers = 0;
     std::optional<NodeId> holder;  // the node with the lease; it is the only subscriber
-    bool recalling = false;        // until the holder has answered the recall
+    bool recalling = false;        // a recall was sent and has not been answered yet
   };
 
   explicit Directory(uint32_t nodes);
@@ -38,7 +38,7 @@ class Directory {
   Entry& operator[](EntryId id) { return entries_[id]; }
 
   void subscribe(EntryId id, NodeId node);
-  // Also ends the node's lease.
+  // Also ends the lease if `node` holds it.
   void unsubscribe(EntryId id, NodeId node);
   void set_holder(EntryId id, std::optional<NodeId> holder);
   // REQUIRES: the entry has a subscriber.

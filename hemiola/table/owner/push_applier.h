@@ -1,17 +1,17 @@
 // Applies the pushes (batches of updates) of all nodes to the rows of a parameter table that this
-// node owns, as a shard of a parameter server does. It acknowledges to each sender which of its
+// node owns in its role as a parameter server. It acknowledges to each sender which of its
 // pushes have arrived, and which are *safe*, that is, also contained in all backups of the rows on
 // other nodes.
 //
 // Each sender numbers its pushes, and they arrive in that order, so the number of the last one
-// applied says which of them the rows contain. After the set of nodes has changed, senders resend
-// what was not safe, and each partition (group of rows) skips the pushes that it contains already.
-// For that, it keeps such a number for each sender too, in CopyState::watermarks
-// (store/partition.h).
+// applied says which pushes have been applied to the rows. After the set of nodes has changed,
+// senders resend what was not safe, and each partition (group of rows) skips the pushes that it
+// contains already. Each partition therefore has its own record of each sender's last push, in
+// CopyState::watermarks (store/partition.h).
 //
 // A strict (bitwise reproducible) table holds pushes back until all workers have finished the step
-// (also called the *clock*) that made them, and then applies them in the order of their workers, so
-// that sums are rounded in the same way in every run.
+// that made them (a step's number is its *clock*), and then applies them in the order of the
+// workers' ids, so that sums are rounded in the same way in every run.
 #pragma once
 
 #include <functional>
@@ -45,9 +45,10 @@ class PushApplier {
 
   // By node, the number of its last push that the rows contain.
   const std::vector<uint64_t>& applied() const { return applied_; }
-  // Reports that the pushes of each node n up to the number safe[n] have become safe.
+  // Call this when the pushes of each node n up to the number safe[n] have become safe.
   void set_safe(const std::vector<uint64_t>& safe);
-  // Sends the acknowledgements that are urgent, or that can be piggybacked on another message.
+  // Sends the acknowledgements that a sender may be waiting for, and those that can be piggybacked
+  // on another message.
   void poll();
 
  private:
@@ -58,7 +59,7 @@ class PushApplier {
   };
   struct Sender {
     PushStatus status;            // which of its pushes have arrived, and which are safe
-    size_t unreported_bytes = 0;  // received since it was last told that all its pushes are safe
+    size_t unreported_bytes = 0;  // received since the last ack that said all pushes are safe
     // `status` has changed, and has not been sent yet.
     bool ack_is_pending = false;
     bool is_urgent = false;  // the sender may be waiting for that acknowledgement

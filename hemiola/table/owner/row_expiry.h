@@ -3,11 +3,11 @@
 // that one node stores.
 //
 // Workers count their steps from 0 again whenever the set of nodes changes, so an update cannot
-// record its time. It only sets the row's *growth column*, an extra float at its end
-// (store/row_format.h), to 0. From time to time the workers agree on how many steps the job has
-// taken so far (runtime/expiry_schedule.h), and an *expiry check* replaces each 0 by that number,
-// which becomes the row's *date*. A date is therefore never earlier than the row's last update, and
-// a check that is repeated after a failure changes nothing.
+// record the job's step at which it was made. It only sets the row's *growth column*, an extra
+// float at the end of the row (store/row_format.h), to 0. From time to time the workers agree on
+// how many steps the job has taken so far (runtime/expiry_schedule.h), and an *expiry check*
+// replaces each 0 by that number, which becomes the row's *date*. A date is therefore never earlier
+// than the row's last update, and a check that is repeated after a failure changes nothing.
 #pragma once
 
 #include <vector>

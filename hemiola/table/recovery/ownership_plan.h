@@ -4,12 +4,13 @@
 // of the partitions of which they have copies), so all nodes come to the same result without
 // further messages.
 //
-// The newest copy of a partition is its *source*. It lists its recently changed rows, and another
-// copy is *current* if these rows suffice to bring it up to date. A partition goes to its *home*,
-// the node that owns it when the load is balanced (layout.h), if the transfer is quick: because the
-// table is small, or the home has a current copy. Otherwise it goes to a node that stays in the job
-// and has the source or a current copy, if there is one, so that workers need not wait. It is then
-// copied to its home while they train.
+// The newest copy of a partition is its *source*. It lists the rows that have changed since a
+// certain version (CopyRecord::base_version). Another copy is *current* if it has at least that
+// version, so that these rows bring it up to date. A partition goes to its *home*, the node that
+// owns it when the partitions are spread evenly (layout.h), if the transfer is quick: because the
+// table is small, or the home has a current copy. Otherwise it goes to a node that is not leaving
+// and has the source or a current copy, if there is one, so that workers need not wait. The
+// partition is then copied to its home during training.
 #pragma once
 
 #include <optional>
@@ -33,7 +34,7 @@ struct PartitionPlan {
   std::vector<Copy> current;
   // The nodes whose copies are too old to be current.
   std::vector<NodeId> stale;
-  // None of the copies is that of the previous owner.
+  // The previous owner's copy is in none of the inventories.
   bool lost_its_owner = false;
 };
 
@@ -46,7 +47,7 @@ struct OwnershipPlan {
 };
 
 // `inventories` has a list for each node that stays or is leaving, and `homes` is indexed by
-// partition. `place` gives the number of nodes that stay, whose lists come first. REQUIRES: all
+// partition. `place.nodes` is the number of nodes that stay, whose lists come first. REQUIRES: all
 // listed partitions exist.
 OwnershipPlan plan_ownership(std::span<const std::vector<CopyRecord>> inventories,
                              std::span<const NodeId> homes, const Place& place,

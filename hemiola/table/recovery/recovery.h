@@ -1,5 +1,5 @@
-// Brings the tables of parameters into a working state after a change of the membership (the set of
-// nodes). A table is divided into *partitions*, groups of rows that are owned and backed up as a
+// Makes the tables of parameters ready for training again after a change of the membership (the set
+// of nodes). A table is divided into *partitions*, groups of rows that are owned and backed up as a
 // unit: one node, the owner, holds their authoritative values, and another may keep a backup.
 //
 // 1. Every node tells every other which copies of partitions it has: its *inventory*.
@@ -12,8 +12,8 @@
 //    surviving node counts exactly once.
 //
 // This class does the first two steps, and then starts each table's TableService, which serves
-// reads and updates during training. Nodes reach that point at different times, so this class holds
-// back the messages that arrive too early.
+// reads and updates during training. Nodes start their services at different times, so this class
+// holds back the messages that arrive too early.
 #pragma once
 
 #include <deque>
@@ -28,7 +28,7 @@ namespace hemiola::table {
 
 class Recovery {
  public:
-  // `context` is the state that the components of this node's tables share. `lost_rows` supplies
+  // `context` holds this node's tables and its message queues. `lost_rows` supplies
   // the partitions of which no node has a copy, for example from a checkpoint.
   Recovery(Context& context, std::span<const std::unique_ptr<TableService>> services,
            RowSource* lost_rows);

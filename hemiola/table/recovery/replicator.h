@@ -2,16 +2,16 @@
 // a group of rows of a table (a matrix of parameters). Its *owner* is the node that applies the
 // updates to it, and a row's *slot* is its position in the partition's memory.
 //
-// If the job keeps backups against failures, a partition has a follower on the node after its owner
-// in the job's list of nodes, wrapping around. It also has one at its *home*, the node that should
-// own it for the load to be balanced, if that is not yet its owner (recovery/layout.h). Followers
-// are updated in two ways, and workers wait for neither:
+// If the job stores each row on two nodes in order to survive failures, a partition has a follower
+// on the node after its owner in the job's list of nodes, wrapping around. It also has one at its
+// *home*, the node that should own it for the load to be balanced, if the home is not yet its owner
+// (recovery/layout.h). Followers are updated in two ways, both of which run in the background:
 //
 // - A *sweep* sends a snapshot of the changed rows of every changed partition to its followers.
 //   Sweeps are at least the time TableOptions::sync_interval apart, so a row that changes often is
-//   sent only once in each.
+//   sent only once per sweep.
 // - A *repair* sends a whole partition to a node that should be a follower but is not one yet. When
-//   that has arrived, the copies on nodes that should no longer have one are dropped.
+//   the partition has arrived, the copies on nodes that should no longer have one are dropped.
 //
 // A *push* is a numbered batch of updates that a node sends to the owner. The sender keeps it in a
 // log until the owner reports it *safe*, that is, contained in all copies. Invariant: a copy of a
@@ -45,10 +45,10 @@ class Replicator {
   Replicator(Context& context, NodeTable& table, const std::vector<uint64_t>& applied);
 
   // `copies` has an element for each partition of the table. With `repairs_may_pause`, repairs
-  // pause while TableSet::pause_copying is set, which happens when the job is running out of
-  // memory. Pass true only if no worker waits for the repairs.
+  // pause while TableSet::pause_copying is set, which happens when the job is about to end for lack
+  // of memory. Pass false if the workers do not start until the repairs are complete.
   void set_copies(std::vector<OtherCopies> copies, bool repairs_may_pause);
-  // Begins to send. REQUIRES: `applied` is accurate for all owned partitions.
+  // Begins to send. REQUIRES: every owned partition contains all pushes up to `applied`.
   void start() { started_ = true; }
 
   // Marks a row that this node owns as changed, so that the next sweep sends it.
@@ -83,10 +83,10 @@ class Replicator {
   bool handle(const ReceivedSection& section);
   // Sends the sweeps and repairs that are due.
   void poll();
-  // Call this when the set of nodes has changed, which ends a *generation*. For the recovery that
-  // follows, it records in each partition (CopyState in store/partition.h) which pushes the
-  // partition contains, and which changed rows its followers may lack. REQUIRES: set_copies() was
-  // called.
+  // Call this when the set of nodes has changed. (A *generation* is the time between two such
+  // changes.) For the recovery that follows, it records in each partition (CopyState in
+  // store/partition.h) which pushes the partition contains, and which changed rows its followers
+  // may lack. REQUIRES: set_copies() was called.
   void end_generation();
 
  private:
@@ -130,7 +130,7 @@ class Replicator {
   bool repairs_may_pause_ = false;
   bool started_ = false;
 
-  std::deque<uint32_t> changed_partitions_;  // some may have been sent by a repair since
+  std::deque<uint32_t> changed_partitions_;  // may list some that a repair has already sent
   std::optional<Sweep> sweep_;               // the sweep that is being sent
   size_t left_in_sweep_ = 0;                 // how many of changed_partitions_ it has yet to send
   // The last sweep that has begun, the last that all followers have acknowledged, and safe_sweep().

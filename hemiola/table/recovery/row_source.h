@@ -12,8 +12,8 @@ namespace hemiola {
 
 // A table is a matrix of parameters, and a key identifies one of its rows. This interface always
 // uses the table ids and keys that the model has declared. Hemiola may split a table into several
-// internal tables, which store each partition as a single row. Their ids and keys never appear
-// here. TableSet::model_table_of() converts such an internal id to the model's.
+// internal tables, which store each partition as a single row. The ids and keys of those internal
+// tables never appear here. TableSet::model_table_of() converts such an internal id to the model's.
 class RowSource {
  public:
   using Visit = std::function<void(Key, std::span<const float> row)>;
@@ -23,8 +23,8 @@ class RowSource {
   // The number of the newest source (checkpoint) that this node has. Later sources have higher
   // numbers, and 0 means none.
   virtual uint32_t newest() { return 0; }
-  // Does a limited part of the work of open(), so that the caller can send heartbeats in between.
-  // Returns true when open() will be quick.
+  // Does the next piece of the slow work of open(), such as verifying a checkpoint's checksums, so
+  // that the caller can send heartbeats between calls. Returns true when none of that work is left.
   virtual bool prepare(uint32_t /*number*/) { return true; }
   // Opens source `number`. The caller passes the highest newest() of all nodes, so that all nodes
   // use the same source. Returns its name for log messages ("the checkpoint of epoch 3"). An empty

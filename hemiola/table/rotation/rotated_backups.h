@@ -2,17 +2,17 @@
 // as a whole to the node that needs them, which then *owns* them (rotation.h). Each node sends its
 // backups to one other node, its *backup node*.
 //
-// A partition is large and changes all the time, so it is backed up as a whole and seldom, in
-// *rounds*. The successive states of a partition have increasing version numbers, and for each
-// partition this class knows the version that will contain this node's last change. The change is
-// *safe*, which means that it survives the failure of one node, when any node announces that it has
-// received a backup of that version or a later one.
+// A partition is large and changes all the time, so it is backed up as a whole, in *rounds* that
+// are normally a second or more apart. A partition's version number grows whenever its owner sends
+// it, and for each partition this class knows the first version that contains this node's last
+// change. The change is *safe*, which means that it survives the failure of one node, when any node
+// announces that it has received a backup of that version or a later one.
 //
 // A round also backs up the partitions that the node has changed and then passed on to another
-// node. To save messages in a job with many nodes, such a backup is *quiet*: its receiver announces
-// it only to its sender, instead of to all nodes. A quiet backup is also delayed for a moment. At
-// the end of a pass over the data all nodes begin a round, so the partition's present owner usually
-// backs up a later version meanwhile, and the quiet backup can be left out.
+// node. To save messages in a job with more than 32 nodes, such a backup is *quiet*: its receiver
+// announces it only to its sender, instead of to all nodes. A quiet backup is also delayed by up to
+// 20 ms. At the end of a pass over the data all nodes begin a round, so the partition's present
+// owner usually backs up a later version meanwhile, and the quiet backup can be left out.
 #pragma once
 
 #include <deque>

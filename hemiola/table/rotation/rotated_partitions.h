@@ -22,8 +22,8 @@ struct RotatedPartition {
   // this node owns the partition, this is the number of the latest snapshot. Otherwise it is the
   // number of the one in `retained`.
   uint64_t version = 0;
-  // The latest version that is known to be backed up. A node keeps its backups on the next one in
-  // the list of nodes, so this means that two consecutive nodes have the version.
+  // The latest version that is known to be backed up. This means that the node that took the
+  // snapshot has sent it to the next node in the list of nodes, which has confirmed its arrival.
   uint64_t safe_version = 0;
 
   // `working` has the values that workers change. If the partition moves away during a training

@@ -2,15 +2,15 @@
 // rows) move to the node that needs them.
 //
 // Under rotation (as in DSGD and NOMAD, two algorithms for matrix factorisation) the job's
-// scheduler gives the training data that update a partition to one node at a time, so the partition
-// can travel to the updates and no update needs to travel. The node that has a partition now is its
-// *owner*. A node that needs a partition asks the partition's *home*, a fixed node, which forwards
-// the request to the last owner that it knows. The owner answers at once: with the partition
-// itself, or with a copy for a worker that only reads. A partition has a *version* number, which
-// grows with every move.
+// scheduler, which assigns training data to workers, gives the data that update a partition to one
+// node at a time, so the partition can travel to the updates and no update needs to travel. The
+// node that has a partition now is its *owner*. A node that needs a partition asks the partition's
+// *home*, a fixed node, which forwards the request to the last owner that it knows. The owner
+// answers at once: with the partition itself, or with a copy for a worker that only reads. A
+// partition has a *version* number, which grows with every move.
 //
-// In a large job the workers take turns without the scheduler: a worker sends a *reservation* for a
-// partition, and is *granted* it when no other worker uses it (reservations.h).
+// In a job of 64 or more nodes the workers may take turns without the scheduler: a worker sends a
+// *reservation* for a partition, and is *granted* it when no other worker uses it (reservations.h).
 //
 // If a partition moves away while workers still write to it, they continue on a local copy. Their
 // further changes are the *residue*. The node fetches the partition again and adds the residue to
@@ -18,10 +18,11 @@
 // partition never waits for the owner's workers to end their steps.
 //
 // If the job keeps backups of partitions on other nodes, a node that gives a partition away retains
-// its copy. At each commit, which makes the updates so far durable (safe_points.h), a node sends
-// the partitions that it has changed to the node with the next rank, in one *round* of backups.
-// The receiver announces that this version of a partition is now on two nodes, and all nodes drop
-// their older copies. After a failure the newest surviving copy becomes the partition.
+// its copy. At each commit, which lets the updates so far survive the failure of one node
+// (safe_points.h), a node sends the partitions that it has changed to the next node in the list of
+// the job's nodes, in one *round* of backups. The receiver announces that this version of a
+// partition is now on two nodes, and all nodes drop their older copies. After a failure the newest
+// surviving copy becomes the partition.
 //
 // table_service.h describes the public methods in detail.
 #pragma once
@@ -47,13 +48,15 @@ class Rotation final : public TableService {
   // Recovery after a change of the set of nodes, in this order. Each node lists the copies that it
   // has (its *inventory*), plan() reads the lists of all nodes, and hand_over() makes the holder of
   // each partition's newest copy its owner. `lost_rows` supplies the rows of which no copy
-  // survives. plan() returns false if a list is malformed. hand_over() returns false if it has to
-  // be called again.
+  // survives. plan() returns false if a list is malformed. hand_over() returns false while
+  // `lost_rows` is not ready to supply rows, and must then be called again.
   void write_inventory(Writer& writer) const override;
   bool plan(std::span<const Bytes> inventories) override;
   bool hand_over(LostRows& lost_rows) override;
   void start() override;  // called when all nodes have their partitions
-  // Whether the recovery has come far enough for this node's workers to train.
+  // Whether this node's workers may resume. That is so after start(), once all residues have been
+  // added and the partitions of leaving nodes have arrived. A table of at most `large_bytes` (see
+  // its options) also needs is_replicated().
   bool is_ready_for_workers() const override;
   // Whether the partitions have their backups again.
   bool is_replicated() const override;
@@ -61,8 +64,9 @@ class Rotation final : public TableService {
   void end_generation() override;
 
   // handle() processes a *section*, the part of another node's message that concerns this table,
-  // and returns false if it is malformed. poll() sends whatever is due. advance() reports the
-  // progress of the slowest worker, which does not matter here.
+  // and returns false if it is malformed. poll() sends pending backups and, on a node that is
+  // leaving the job, its partitions. advance() reports the progress of the slowest worker, which
+  // does not matter here.
   bool handle(const ReceivedSection& section) override;
   void poll() override;
   void advance(Clock, bool) override {}
@@ -70,8 +74,8 @@ class Rotation final : public TableService {
   // The requests of this node's workers. fetch() gets pointers to the partitions whose numbers are
   // in `call.keys`. intend() announces which partitions a worker will use soon, flush() ends the
   // worker's use of those that it has fetched, and the request given to reserve() completes when
-  // the worker is granted one of the partitions that it wants. flush() ignores `uses`, the list of
-  // single rows that the worker has used.
+  // the worker is granted one of the partitions that it wants. flush() ignores `uses`, which only
+  // other kinds of table need.
   void fetch(FetchCall& call) override;
   void push(const TableCall&, TablePush&) override {}  // workers add to a partition themselves
   void intend(const TableCall& call, std::vector<Intent>& intents) override;
@@ -131,7 +135,7 @@ class Rotation final : public TableService {
   void on_request(const PartitionRequest& request);
   void on_reservation(const PartitionRequest& reservation);
   // Completes the worker's ReserveCall, if it waits in one and has been granted a partition.
-  // `last_holder`, the node that last owned the partition, is stored in the call's `waited_for`.
+  // `last_holder`, the node that last owned the partition, is reported in the call for statistics.
   void serve_reserve_call(WorkerId worker, NodeId last_holder);
   // Sends a partition to `to`. If that answers a reservation, `granted_to` is the worker that made
   // it.
@@ -155,8 +159,8 @@ class Rotation final : public TableService {
   RotatedBackups backups_;
   Reservations reservations_;
   std::map<WorkerId, ReserveCall*> reserve_calls_;  // the pending reserve() of each waiting worker
-  // Partitions that a reservation has brought here while an ordinary request for them was under
-  // way. That request may still move them, so is_delivered() is false while this set is not empty.
+  // Partitions that a reservation has brought here while a request() for them was under way. That
+  // request may still move them, so is_delivered() is false while this set is not empty.
   std::set<uint32_t> overtaken_requests_;
   // By partition and node: the copies that the nodes reported when the set of nodes last changed.
   std::vector<std::vector<RotatedRecord>> records_;
@@ -171,7 +175,7 @@ class Rotation final : public TableService {
   // if it is leaving itself, those that it has sent.
   std::set<uint32_t> in_transit_;
   uint64_t first_round_ = 0;  // the first round of backups since the set of nodes changed
-  // The partition and the start of the request whose round trip is being measured.
+  // The request whose round trip is being measured: its partition, and when it was sent.
   std::optional<std::pair<uint32_t, Instant>> timed_request_;
   PartitionBuffer spare_;  // an unused buffer, kept to save an allocation
 };

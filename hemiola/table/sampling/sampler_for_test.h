@@ -51,7 +51,8 @@ class RowsForTest final : public SampledRows {
 };
 
 // Describes the uniform distribution over the keys first .. first + count - 1. The fields of a
-// SamplerSpec are a name, the table, the first key, the number of keys, and their weights, if any.
+// SamplerSpec are a name, the table, the first key, the number of keys, and their relative
+// probabilities (null if these are all equal).
 inline SamplerSpec uniform_keys(uint32_t count, uint32_t first = 0) {
   return {"uniform", TableId{0}, Key{first}, count, nullptr};
 }
@@ -78,9 +79,9 @@ inline double deviation(double chi_square, double degrees) {
 }
 
 // The *misfit* is the deviation() of the chi-square sum for observed `counts` per cell (category of
-// the test), whose expected proportions are `shares`. Infinite if a cell of which nothing is
-// expected has a count. The chi-square sum is divided by `weight`, for samplers that use each draw
-// that many times.
+// the test), whose expected proportions are `shares`. It is infinite if a cell whose share is 0 has
+// a nonzero count. The chi-square sum is divided by `weight`, for samplers that use each draw that
+// many times.
 inline double misfit(const std::vector<double>& counts, const std::vector<double>& shares,
                      double weight = 1) {
   double total = 0, mass = 0, sum = 0;

@@ -3,8 +3,8 @@
 //
 // A sparse table, which creates rows as new keys appear, has 1,024 partitions, each with its own
 // chunks, so large chunks would waste megabytes on a table with few rows. Small chunks would make a
-// large table slow, because its lists of chunks would not fit into the processor's cache. The
-// chunks therefore double in size up to a limit:
+// large table slow, because the partitions' lists of chunks would not fit into the processor's
+// cache. The chunks therefore double in size up to a limit:
 //
 //   rows in each chunk, for first_bits = 2 and last_bits = 5:   4  4  8  16  32  32  32 ...
 #pragma once

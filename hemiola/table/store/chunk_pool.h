@@ -3,7 +3,8 @@
 //
 // Workers keep pointers to rows, so storage grows by adding chunks instead of reallocating. Rows
 // are accessed at random, which is much faster on huge pages. The chunks are therefore cut from
-// large memory mappings, and a freed chunk returns its pages to the system.
+// memory mappings of about 64 MB (smaller ones while less than 1 MB is in use). A freed chunk
+// returns its pages to the system.
 #pragma once
 
 #include <vector>
@@ -22,7 +23,7 @@ class ChunkPool {
 
  private:
   const size_t bytes_;                   // the size of a chunk, rounded up to a multiple of 64
-  std::vector<Arena<std::byte>> slabs_;  // the large mappings
+  std::vector<Arena<std::byte>> slabs_;  // the memory mappings
   size_t used_in_last_slab_ = 0;         // bytes
   size_t chunks_in_use_ = 0;
   std::vector<void*> free_;  // freed chunks, for reuse

@@ -11,8 +11,8 @@
 
 namespace hemiola::table {
 
-// Reuses its memory from one list to the next. If a list equals a recent one, it also reuses the
-// result.
+// Reuses its memory from one list to the next. It also remembers the results for up to four recent
+// lists, and reuses them if a list comes again.
 class DistinctKeys {
  public:
   // Processes a list. The other methods then describe this list.
@@ -39,7 +39,7 @@ class DistinctKeys {
 
   void compute(std::span<const Key> all, Result& result);
 
-  RecentLists<Result> recent_;  // the results for the last few lists
+  RecentLists<Result> recent_;  // the remembered results
   std::span<const Key> keys_;
   std::span<const uint32_t> inverse_indices_;
   std::vector<uint32_t> first_positions_, repetitions_;

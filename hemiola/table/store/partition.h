@@ -5,9 +5,9 @@
 //
 // Rows have numbered slots. In a dense table, whose keys are 0 to n - 1, the slot follows from the
 // key. In a sparse table, where every 64-bit number is a key, rows get their slots in the order of
-// their creation, each row is stored directly after its key, and a hash index finds the slot. All
-// copies of a partition have the same slots, so a backup needs no index until it becomes the owner.
-// Memory for rows is allocated in *chunks*, each of which holds consecutive slots.
+// their creation. Each such row is stored directly after its key, and a hash index finds the slot.
+// All copies of a partition have the same slots, so a backup needs no index until it becomes the
+// owner. Memory for rows is allocated in *chunks*, each of which holds consecutive slots.
 #pragma once
 
 #include <atomic>
@@ -23,12 +23,12 @@ namespace hemiola::table {
 
 // A row in the memory of the node that owns it. The pointers are valid until the set of nodes
 // changes, or until rows *expire*, that is, are removed because they have not been updated for a
-// long time.
+// configured number of training steps.
 struct OwnedRow {
   // Bits of `flags`. Only the node's event loop, the thread that handles its messages, writes them.
   static constexpr uint8_t kChanged = 1;      // the row is listed in CopyState::changed
-  static constexpr uint8_t kInDirectory = 2;  // other nodes may cache it and expect its changes
-  static constexpr uint8_t kLeased = 4;       // another node may hold unsent updates of it
+  static constexpr uint8_t kInDirectory = 2;  // its changes must be sent to nodes that cache it
+  static constexpr uint8_t kLeased = 4;       // another node may update it and report that later
 
   float* values = nullptr;  // nullptr: the row does not exist, or this node is not its owner
   std::atomic<uint8_t>* flags = nullptr;  // nullptr if the job has no other node
@@ -51,10 +51,11 @@ using Watermarks = std::map<uint64_t, uint64_t>;
 // recovery/replicator.h describes how the owner keeps the other copies up to date.
 struct CopyState {
   // Grows whenever the owner takes a snapshot, of the changed rows or of all rows, to send to
-  // another node. Copies of equal version have equal rows.
+  // another node. Copies of equal version have equal rows, except for the owner's changes since
+  // that snapshot.
   uint64_t version = 0;
-  // Another copy whose version is at least base_version differs from this copy only in the
-  // `changed` slots and in new rows.
+  // Another copy whose version lies between base_version and `version`, inclusive, differs from
+  // this copy only in the `changed` slots and in new rows.
   uint64_t base_version = 0;
   std::vector<uint32_t> changed;
   bool is_primary = false;  // this node, as the owner, was the last to change this copy

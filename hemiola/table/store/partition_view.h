@@ -13,8 +13,8 @@
 namespace hemiola {
 
 // The view points to the rows and does not copy them. It stays valid until the job's set of nodes
-// changes, or until the table removes rows that have not been updated for a long time. Its values
-// are constant while no worker trains.
+// changes, or until the table removes rows that have not been updated for a long time. The rows'
+// values are constant while no worker trains.
 struct PartitionView {
   // The partition's number within its table. store/partitioning.h describes how a table is divided,
   // and rotation/rotation.h covers tables whose partitions move to the node that needs them.

@@ -4,8 +4,8 @@
 //
 // Nobody keeps a directory of where each row is. The partition follows from the row's *key* (its
 // id), and each node has a list of the partitions' owners. A sparse table, in which every 64-bit
-// number is a key, hashes its keys. A dense table, whose keys are 0 to n - 1, assigns them
-// round-robin, which spreads the low keys, often the most used ones, over all nodes.
+// number is a key, hashes its keys. A dense table, whose keys are 0 to n - 1, assigns them to the
+// partitions round-robin, which spreads the low keys, often the most used ones, over all nodes.
 #pragma once
 
 #include <algorithm>

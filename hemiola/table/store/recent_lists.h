@@ -1,4 +1,4 @@
-// Remembers what was computed for the last few lists of keys. A key identifies a row of parameters
+// Remembers what was computed for the last four lists of keys. A key identifies a row of parameters
 // in a table of the parameter server.
 //
 // A training step usually names the same list of keys three times: to prefetch the rows, to pull
@@ -29,8 +29,8 @@ class RecentLists {
   }
 
   // Remembers this list in place of the oldest one. Returns the old list's result, which the caller
-  // overwrites, so that its memory is reused. A list that is too short or too long is not
-  // remembered, and gets the scratch result unremembered_.
+  // overwrites, so that its memory is reused. A list with fewer than kShortest or more than
+  // kLongest keys is not remembered, and gets the scratch result unremembered_.
   Result& add(std::span<const Key> keys) {
     if (keys.size() < kShortest || keys.size() > kLongest) return unremembered_;
     Entry& entry = entries_[added_++ % entries_.size()];

@@ -4,7 +4,7 @@
 //
 // An update usually follows a read of the same keys, so find_or_create() reuses the result of the
 // earlier find(). That result stays correct until the table removes rows that have not been updated
-// for a long time, because only such a removal moves rows in memory.
+// for a configured number of training steps, because only such a removal moves rows in memory.
 #pragma once
 
 #include <utility>
@@ -17,7 +17,7 @@ namespace hemiola::table {
 // Both methods return one OwnedRow for each key, whose `values` points to the row's floats. find()
 // sets that pointer to null for rows that do not exist or that this node does not own.
 // find_or_create() also creates the missing rows that this node owns, except those whose keys have
-// had fewer than `admit_after` updates, a setting of the table (RowStore::create_missing()). A
+// had fewer updates than the table's setting `admit_after` requires (RowStore::create_missing()). A
 // returned span is valid until the next call.
 //
 // If `copies` is given, find() also copies the rows that it finds into the array that `copies`
@@ -54,7 +54,7 @@ class RowFinder {
 
   RowStore* store_;
   uint64_t removals_ = 0;  // the store's count of removals when recent_ was last checked
-  // The results of find() for the last few lists of keys.
+  // The results of find() for the last four lists of keys.
   RecentLists<std::vector<OwnedRow>> recent_;
 };
 

@@ -4,8 +4,9 @@
 // (*pushing*) updates to its owner.
 //
 // A table with GrowthLimits (options that limit its number of rows) may *admit* (create) a row only
-// after a number of pushes to its key, dropping the earlier ones, and may remove rows that are no
-// longer updated. The last float of each row, its *growth column*, serves both purposes:
+// after a number of pushes to its key, dropping the earlier ones, and may remove rows that have not
+// been updated for a configured number of training steps. The last float of each row, its *growth
+// column*, serves both purposes:
 //
 // - It is negative in a cached copy of a row that is not admitted yet, where it is minus the number
 //   of pushes that the row still needs. The copy thus drops the same updates as the owner, and a
@@ -27,7 +28,7 @@ namespace hemiola::table {
 
 enum class UpdateKind : uint32_t {
   delta,        // is added to the whole row
-  coded_delta,  // the same with the table's lossy compression
+  coded_delta,  // the same, compressed lossily as TableOptions::coding specifies
   // A gradient of the row's parameters, which the table's optimizer applies. Under GrowthLimits a
   // table without an optimizer uses this kind too, and adds the update to the parameters.
   gradient,

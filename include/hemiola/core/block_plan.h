@@ -55,16 +55,17 @@ struct BlockPlan {
   // scheduler then only keeps them in different row groups, and can assign many blocks at once.
   bool workers_reserve_columns = false;
 
-  // If true, a block goes to the same node in every pass, as long as that node keeps up with the
-  // others. It has no effect with `in_order`.
+  // If true, a block goes to the same node in every pass, unless another node runs out of its own
+  // blocks and takes it. This has no effect with `in_order`.
   bool stays = false;
 
   // If each row group updates one partition: for each partition, the rank of the node on which it
-  // should normally stay. If it is empty, the partitions are assigned to the nodes round-robin.
+  // should normally stay. If the list is empty, the partitions are assigned to the nodes
+  // round-robin.
   std::vector<uint32_t> homes;
   // The cost, expressed in examples, of moving a row group's partition to another node to balance
-  // the load. The scheduler weighs it against the number of examples in the row group, so
-  // partitions with few examples stay where they are.
+  // the load. Between passes, for example, the scheduler moves a partition only if the examples of
+  // its row group in 16 passes add up to at least this number.
   uint32_t min_examples_to_move = 0;
 
   uint64_t examples() const {

@@ -2,7 +2,8 @@
 //
 // - A broken invariant is a bug in Hemiola. HEMIOLA_CHECK aborts the process, because its state can
 //   no longer be trusted, and the other nodes treat that like any failure of a node.
-// - A wrong setting, file or call throws Error (error.h), whose text says how to correct it.
+// - An invalid setting, an invalid file or a misuse of the API throws Error (error.h), whose text
+//   says how to correct it.
 // - When a worker has to stop in the middle of a blocking call, that call throws JobEnded.
 #pragma once
 

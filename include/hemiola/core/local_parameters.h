@@ -34,7 +34,7 @@ class LocalTables {
   LocalTables(std::span<const TableSpec> specs, std::span<const Parameters::Direct> rows);
 
   size_t size() const { return tables_.size(); }
-  // The address of the table's first row, and the distance between rows.
+  // The address of the table's first row, and the distance between rows in floats.
   Parameters::Direct all(TableId table) const;
   std::span<float> row(TableId table, Key key) const;
   Latches& latches(TableId table) const { return *tables_[table.value].latches; }
@@ -66,7 +66,7 @@ class LocalParameters : public Parameters {
         samplers_(samplers.begin(), samplers.end()),
         random_(seed) {}
 
-  // From now on the samples depend only on `seed`.
+  // From now on the keys that are drawn depend only on `seed`.
   void reseed(uint64_t seed) { random_ = Random(seed); }
 
   std::optional<Direct> direct(TableId table) override;
@@ -74,7 +74,7 @@ class LocalParameters : public Parameters {
   void rows(TableId table, std::span<const Key> keys, Access access,
             std::span<float*> out) override;
   // All rows are here already, so this only counts the keys. The last two arguments are the range
-  // of steps that will need the rows.
+  // of steps that will need the rows, counted from the current step.
   void prefetch(TableId, std::span<const Key> keys, uint32_t, uint32_t) override {
     prefetched_ += keys.size();
   }

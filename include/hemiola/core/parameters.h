@@ -18,9 +18,10 @@
 //   params.step(examples_in_batch);                    // the pointers are no longer valid
 //
 // The steps belong to a block, the part of the training data that the worker has been assigned.
-// When a node fails, leaves or joins, a call that waits may abort the current block by throwing an
-// exception, and the block is then processed again. Let that exception pass, and do not hold a
-// latch (a spin lock on a row) while you call any method of this class.
+// When a node fails, leaves or joins, a method that waits, such as rows() or step(), may abort the
+// current block by throwing an exception, and the block is then processed again. Let that exception
+// propagate, and do not hold a latch (a spin lock on a row) while you call any method of this
+// class.
 //
 // Thread safety: each worker has its own Parameters and uses it from one thread.
 #pragma once
@@ -60,9 +61,9 @@ class Parameters {
 
   virtual ~Parameters() = default;
 
-  // Returns the whole table as an array if all its rows are on this node and never move. The
-  // training code may then index the rows without calling rows(). The result does not change while
-  // the job runs.
+  // Returns the whole table as an array if the training code may index its rows without calling
+  // rows(), which requires that all of them are on this node and stay there. Call it again in each
+  // block, because the result can change when a node joins the job.
   virtual std::optional<Direct> direct(TableId table) = 0;
 
   // Sets out[i] to the row of keys[i]; keys may repeat. Blocks until all these rows are on this
@@ -116,7 +117,8 @@ class Parameters {
   virtual void step(size_t examples) = 0;
 
   // The training code may use the following two fields to carry data into its next block; the
-  // engine does not interpret them. They may be empty at the start of any block.
+  // engine does not interpret them. They may be empty at the start of any block, because a worker
+  // may get a new Parameters object when a node fails, leaves or joins.
 
   // The samples that have been requested for this worker's next block (which Work::next in work.h
   // names).

@@ -2,7 +2,7 @@
 //
 // A table is a matrix of floats whose rows are distributed over the nodes and addressed by a Key. A
 // row holds the values of the model, optionally followed by the optimiser's state for them, so that
-// both move together. All nodes declare the same tables.
+// both move between nodes together. All nodes declare the same tables.
 //
 //   // 16 values for each item, followed by 16 of AdaGrad's sums.
 //   TableSpec items{.name = "items", .rows = 10'000, .row_length = 32, .value_columns = 16,
@@ -55,8 +55,8 @@ struct TableSpec {
 };
 
 // Divides the rows first .. first + rows - 1 of a table round-robin into `count` partitions: row
-// first + i belongs to partition i % count. Under the synchronisation scheme `rotate`, a partition
-// moves as a whole to the node that needs it next.
+// first + i belongs to partition i % count. With the setting sync.scheme=rotate, the nodes take
+// turns training on a partition, which moves as a whole to the node that needs it next.
 struct RowPartitions {
   std::string name;  // what the rows stand for, such as "users"
   uint32_t first = 0, rows = 0, count = 1;
@@ -64,8 +64,8 @@ struct RowPartitions {
   uint32_t rows_in(uint32_t partition) const { return (rows - partition + count - 1) / count; }
 };
 
-// The distance between consecutive rows in floats. Rows are padded to cache lines where that wastes
-// little memory.
+// The distance between consecutive rows in floats. Rows are padded to cache lines if that makes
+// them at most an eighth longer.
 uint32_t row_stride(uint32_t row_length);
 
 // Writes the initial value of a row, which has `row_length` floats.

@@ -33,11 +33,11 @@ struct Id {
   friend constexpr auto operator<=>(Id, Id) = default;
 };
 
-using NodeId = Id<struct NodeTag, uint32_t>;            // a node process; stable while it runs
+using NodeId = Id<struct NodeTag, uint32_t>;            // a node; fixed for the life of its process
 using WorkerId = Id<struct WorkerTag, uint32_t>;        // index of a worker in the whole job
 using TableId = Id<struct TableTag, uint32_t>;          // index in the job's list of tables
 using Key = Id<struct KeyTag, uint64_t>;                // the id of a row in a table
-using Generation = Id<struct GenerationTag, uint32_t>;  // the version of the set of nodes
+using Generation = Id<struct GenerationTag, uint32_t>;  // grows when the set of nodes changes
 
 // A worker's logical clock, which counts its training steps. A staleness bound, which limits how
 // far a worker may be ahead of the slowest one, is a difference of these clocks. A worker that

@@ -14,9 +14,9 @@ namespace hemiola {
 
 // The block that a worker is to process now, and what is known about its later blocks.
 //
-// The later blocks are hints for prefetching their rows or data. They may go to another worker
-// after all, for example after a node has failed or joined, so the result of a block must not
-// depend on them.
+// The later blocks are hints for prefetching the data or table rows that they use. They may go to
+// another worker after all, for example after a node has failed or joined, so the result of a block
+// must not depend on them.
 struct Work {
   // The number of the block, which is its index in the list of all blocks (BlockPlan::blocks).
   uint32_t block = 0;
@@ -26,7 +26,7 @@ struct Work {
   std::optional<uint32_t> next;
   // The last of the blocks that are already planned for this worker, which may be `block` itself.
   // Under the synchronisation scheme "rotate", where partitions (groups of rows of a table) move to
-  // the node that needs them next, it tells which partition to request early.
+  // the node that needs them next, the worker requests the partitions of that block early.
   std::optional<uint32_t> last_known = {};
 };
 
@@ -34,7 +34,7 @@ struct Work {
 // worker's part of a round of maintenance on the tables, which runs while nobody trains. For
 // example, a topic model recomputes its topic counts after a failure has left a block half done.
 //
-// All workers do their parts of a round, and in the next round each of them sees what the others
+// All workers do their parts of a round, and in the next round each worker sees what the others
 // did. After a failure a hook may run again from its first round, so it must be safe to repeat.
 struct Hook {
   enum class When : uint8_t {
@@ -42,8 +42,8 @@ struct Hook {
     // joined. Some blocks may have been processed in part.
     start,
     // At the end of Run::for_each_block(). The hook also runs in any other collective operation (a
-    // call that all workers make together), such as the end of Run::blocks(), if updates have been
-    // added to a table since the previous collective operation.
+    // call that all workers make together), such as the end of a loop over Run::blocks(), if
+    // updates have been added to a table since the previous collective operation.
     epoch,
     // Before a model or a checkpoint is written.
     save,

@@ -56,7 +56,7 @@ class BigBytes {
   void reserve(size_t size) {
     if (size > capacity_) grow(size);
   }
-  // Writes the bytes to this file, syncs it and maps it read-only.
+  // Writes the bytes to the file `path`, syncs it and maps it read-only.
   void save(const std::string& path);
   // Releases the resident pages of a mapped file. Other threads may keep reading, which loads the
   // pages again.

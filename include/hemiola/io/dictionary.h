@@ -16,8 +16,8 @@
 
 namespace hemiola {
 
-// This hash must never change, because the files that cache parsed data sets and the choice of
-// held-out examples depend on it.
+// This hash must never change, because it decides which examples are held out, and the files that
+// cache parsed data sets depend on it.
 uint64_t hash_of(std::string_view text);
 
 class Dictionary {

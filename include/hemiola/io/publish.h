@@ -5,7 +5,8 @@
 //   file.write(text.data(), text.size());
 //   file.commit();
 //
-// A symbolic link at the path is replaced and not followed, because the folder may be untrusted.
+// A symbolic link at the path is replaced and not followed, because someone else may have put it
+// there to have another file overwritten.
 #pragma once
 
 #include <cstddef>

@@ -28,7 +28,7 @@ struct TensorInfo {
   DType dtype = DType::f32;
   std::vector<uint64_t> shape;
 
-  uint64_t bytes() const;  // REQUIRES: no overflow, which SafetensorsFile has checked
+  uint64_t bytes() const;  // REQUIRES: the size fits in 64 bits, as SafetensorsFile checks
 };
 
 using TextPairs = std::map<std::string, std::string>;
@@ -104,7 +104,7 @@ class SafetensorsFile {
   uint64_t size_ = 0;
   uint64_t data_begin_ = 0;
   std::vector<TensorInfo> tensors_;
-  std::vector<uint64_t> begin_;  // by tensor, counted from data_begin_
+  std::vector<uint64_t> begin_;  // each tensor's offset from data_begin_
   TextPairs metadata_;
 };
 

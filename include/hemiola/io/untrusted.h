@@ -23,15 +23,15 @@ void refuse_special_files_below(const std::string& path);
 
 // Like open(2), but it fails with EINVAL for anything other than a regular file, and never blocks.
 int open_regular_file(const std::string& path, int flags);
-// The content of a regular file; empty if there is none or it cannot be read.
+// The content of a regular file; empty if `path` is not a regular file or cannot be read.
 std::string read_regular_file(const std::string& path);
 
 // A cache of parsed training data holds arrays of indexes that training uses without checking them,
 // so a cache that was made elsewhere must not be used. mark_as_made_here() creates a file in the
-// cache's `folder`, and records that file's inode number and change time. The file system chooses
-// both, so copying the folder or extracting it from an archive does not keep them. The function
-// throws DiskError if it cannot write. was_made_here() checks that the file still has the recorded
-// values.
+// cache's `folder`, and records that file's inode number and change time in a second file. The file
+// system chooses both values, so copying the folder or extracting it from an archive does not keep
+// them. The function throws DiskError if it cannot write. was_made_here() checks that the first
+// file still has the recorded values.
 void mark_as_made_here(const std::string& folder);
 bool was_made_here(const std::string& folder);
 

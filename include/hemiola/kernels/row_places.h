@@ -16,8 +16,8 @@ struct RowPlaces {
   size_t stride = 0;
 
   // Always inlined, because kernels are compiled once for each instruction set. The linker would
-  // keep only one out-of-line copy for all of them, which might use instructions that the CPU lacks
-  // (see vec_kernels.h).
+  // keep only one out-of-line copy of this function, and that copy might use instructions that the
+  // CPU lacks (see vec_kernels.h).
   [[gnu::always_inline]] float* operator[](size_t i) const {
     return at ? at[i] : base + i * stride;
   }

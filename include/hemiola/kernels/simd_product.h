@@ -143,7 +143,7 @@ struct Packed {
     }
   }
 
-  // Packs the transpose of `rows`, which is n x depth. `packed` is a k x n matrix, of which this
+  // Packs the transpose of the n x depth matrix `rows`. `packed` is a k x n matrix, of which this
   // fills `depth` rows, beginning with row `first`. If `rows` is scattered in memory (rows.at is
   // not null), fetch<0>() prefetches its next rows for reading.
   static void pack_columns(const RowPlaces& rows, size_t n, size_t depth, size_t first, size_t k,

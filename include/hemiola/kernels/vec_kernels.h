@@ -1,5 +1,5 @@
 // Vectorised operations on arrays of floats (kernels), as a struct of function pointers. There is
-// one instance for each instruction set, and vec.h selects the best one for the processor.
+// one instance for each instruction set, and vec.h selects the widest that the processor supports.
 //
 // A file that is compiled for several instruction sets must not include headers with inline
 // functions. The linker keeps only one copy of such a function, and might keep one with
@@ -15,8 +15,8 @@ namespace hemiola {
 // reads and writes each float once, and the last writer wins. No kernel calls other code, blocks or
 // throws.
 struct VecKernels {
-  // `plain` is a scalar reference for tests, and `baseline` runs on every processor of the
-  // architecture.
+  // `plain` is a scalar reference for tests, and `baseline` runs on every processor of the build's
+  // target architecture.
   static const VecKernels plain, baseline, avx2, avx512;
 
   void (*copy)(float* to, const float* from, size_t n) = nullptr;
@@ -27,7 +27,7 @@ struct VecKernels {
 
   // `value` is a node's cached copy of a row of parameters, and `base` is what that copy was when
   // it was last synchronised. This extracts the local changes: delta = value - base, then base =
-  // value. Returns whether any delta differs from +0.
+  // value. Returns whether any delta has a nonzero bit, as even -0.0 does.
   bool (*take_delta)(const float* value, float* base, float* delta, size_t n) = nullptr;
 
   // Brings such a copy up to date with the newly received values `fresh`, and keeps its local

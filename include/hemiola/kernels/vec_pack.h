@@ -28,8 +28,8 @@ constexpr size_t kWidth = HEMIOLA_SIMD;
 
 #define HEMIOLA_INLINE inline __attribute__((always_inline))
 
-// W floats in a register. `Value` is the register, `Place` is the same in memory (it needs no
-// alignment), and `Bits` has an integer in each lane.
+// W floats in a register. `Value` is the register, `Place` is the type for loads and stores (it
+// needs no alignment), and `Bits` has an integer in each lane.
 template <size_t W>
 struct Pack {
   typedef float Value __attribute__((vector_size(W * 4)));
@@ -48,9 +48,10 @@ template <size_t W>
 using Floats = typename Pack<W>::Value;
 
 // HEMIOLA_LOAD declares the variable `name` and loads W floats into it. The empty asm statement
-// makes the register the only source of the value. The compiler then cannot reload it after another
-// thread has changed it, nor turn a loop into a call of memcpy, in which the thread sanitizer would
-// report a race. Such races are intended, because threads may update parameters without locks.
+// hides from the compiler that the value came from memory. The compiler then cannot reload it after
+// another thread has changed it, nor turn a loop into a call of memcpy, in which the thread
+// sanitizer would report a race. Such races are intended, because threads may update parameters
+// without locks.
 #define HEMIOLA_LOAD(W, name, from)                                                       \
   typename Pack<W>::Value name = *reinterpret_cast<const typename Pack<W>::Place*>(from); \
   asm("" : HEMIOLA_VECTOR_REGISTER(name))

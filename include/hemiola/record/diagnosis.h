@@ -2,10 +2,10 @@
 // *record* (record.h): measurements over time of how the workers (training threads) spent their
 // time and how much the nodes sent.
 //
-// Each possible cause is examined separately, and counts only if its effect is large enough to
-// matter. The findings are then ordered by the share of the workers' time that they cost, with a
-// preference for those that name a node, a network link or a row of parameters. The first one is
-// the opening sentence of the run's HTML report, and is also printed when the run ends.
+// Each possible cause is examined separately, and counts only if its effect reaches a threshold.
+// The findings are then ordered by the share of the workers' time that they cost. For slow_node,
+// stalls, slow_link and hot_row, which are easier to fix, that share counts five times. The first
+// finding is the opening sentence of the run's HTML report, and is also printed when the run ends.
 //
 //   const record::Diagnosis diagnosis = record::diagnose(record::read_record("runs/train/3"));
 //   const record::Finding& first = diagnosis.findings[0];
@@ -23,16 +23,16 @@
 namespace hemiola::record {
 
 enum class Bottleneck : uint8_t {
-  none,          // the workers have mostly computed, or the run was too short to tell
-  slow_node,     // one node takes much longer for the same work than the others
-  stalls,        // one node, or several, have repeatedly paused for a while
+  none,          // no other cause applies, or the run has taken fewer than 5 steps
+  slow_node,     // a node has under 60 % of the others' speed (80 % if it makes them wait)
+  stalls,        // a node has lost at least 10 % of its time to pauses or unusually long steps
   slow_link,     // too little bandwidth, or too much latency
   hot_row,       // workers were mostly waiting for one row of a distributed parameter matrix
   small_steps,   // a training step has too little work for the cost of synchronising it
-  uneven_work,   // workers wait for each other, although none is slower
-  evaluation,    // evaluating the model has taken much of the time
-  saving,        // writing checkpoints or the model has taken much of the time
-  node_changes,  // adapting to nodes that failed, left or joined has taken much of the time
+  uneven_work,   // workers wait for each other, although no node trains more slowly
+  evaluation,    // evaluating the model has taken at least 30 % of the time
+  saving,        // writing checkpoints or the model has taken at least 30 % of the time
+  node_changes,  // adapting to nodes that failed, left or joined took at least 30 % of the time
 };
 inline constexpr std::array<std::string_view, 10> kBottleneckNames = {
     "none",        "slow_node",   "stalls",     "slow_link", "hot_row",

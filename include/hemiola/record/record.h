@@ -46,7 +46,7 @@ enum class Activity : uint8_t {
   evaluating,
   communicating,  // blocked while messages were prepared, under way or processed
   waiting,        // blocked because another worker had not yet done what this one needed
-  stalled,        // its process was suspended, or a step took far longer than usual
+  stalled,        // its process was suspended, or a step took over 4 times its usual time + 20 ms
   saving,         // a checkpoint or the model
   paused,         // the set of nodes was changing
 };
@@ -58,7 +58,7 @@ struct WorkerUsage {
   std::array<double, kActivityNames.size()> seconds{};  // by Activity
   double examples = 0;
   double steps = 0;  // a micro-batch (a part of a batch) counts as one step
-  // The time spent `waiting`, by the node that was waited for. An Interval keeps only the
+  // The time spent `waiting`, by the node that was waited for. An Interval keeps only the three
   // nodes with the longest waits; the complete sums are in ProcessRecord::peers.
   std::map<uint32_t, double> waited_for;
 
@@ -79,9 +79,10 @@ struct ProcessUsage {
   double rows_local = 0;    // this node stores it
   double rows_cached = 0;   // a cached copy was within the staleness bound
   double rows_fetched = 0;  // the worker had to wait for it
-  // staleness_sum / staleness_count is the mean number of steps by which the rows that were read
-  // lagged behind their reader. If the workers average their own copies of the model instead, it is
-  // the mean number of averaging operations that changed a copy during a step.
+  // staleness_sum / staleness_count is the mean staleness of the reads: the number of steps,
+  // counted back from the reading worker's current one, whose updates the row may lack. If the
+  // workers average their own copies of the model instead, it is the mean number of times per step
+  // that averaging changed a copy.
   double staleness_sum = 0;
   double staleness_count = 0;
 
@@ -163,7 +164,8 @@ struct Incident {
 inline constexpr std::array<std::string_view, 4> kIncidentNames = {"failed", "left", "joined",
                                                                    "checkpoint"};
 
-// The measurements of one process. A node has several if its process failed and was replaced.
+// The measurements of one process. A node is a member of the job and runs one process at a time, so
+// it has several of these if its process failed and was replaced.
 struct ProcessRecord {
   uint32_t node = 0;
   std::string host;
@@ -189,7 +191,7 @@ struct ProcessRecord {
   StepTimes step_times;
   std::vector<HotRow> hot_rows;
   double fetch_seconds = 0;         // time blocked while fetching rows, in hot_rows or not
-  std::vector<Incident> incidents;  // those that it has seen while it was the leader
+  std::vector<Incident> incidents;  // those that this process has seen while it was the leader
 
   // The sums over all intervals, and over all workers.
   WorkerUsage total() const;
@@ -229,9 +231,9 @@ struct RunFacts {
   std::string failure;  // why it has failed
   uint32_t epochs = 0;  // complete ones
   // These are known when the run has ended. `rows_lost` counts the table rows that were lost in
-  // failures, and so went back to a checkpoint, a backup or their initial values. `replicas_lost`
-  // counts replicas (workers' own copies of the model) whose node failed before their latest steps
-  // were averaged.
+  // failures, and so went back to a checkpoint, a copy on another node or their initial values.
+  // `replicas_lost` counts replicas (workers' own copies of the model) whose node failed before
+  // their latest steps were averaged.
   uint64_t rows_lost = 0;
   uint32_t replicas_lost = 0;
   // The metrics of the resulting model. "loss" comes first, if there is one.
@@ -255,10 +257,11 @@ struct RunRecord {
   RunFacts facts;
   std::vector<ProcessRecord> processes;  // ordered by node, and then by time
 
-  double seconds() const;  // the time up to which it goes
+  double seconds() const;  // the time at which the measurements end
   // The incidents of all processes, in order of time.
   std::vector<Incident> incidents() const;
-  // Adds a process, or replaces an older record of it. Adding the same one again changes nothing.
+  // Adds a process's measurements, which replace older ones of the same process. Adding the same
+  // one again changes nothing.
   void merge(ProcessRecord process);
 };
 

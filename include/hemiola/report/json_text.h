@@ -1,4 +1,4 @@
-// Reads and writes flat sets of named numbers as JSON, such as those in summary.json, the file with
+// Reads and writes maps from names to numbers as JSON, such as those in summary.json, the file with
 // the results of a training run.
 #pragma once
 

@@ -31,8 +31,9 @@ std::string checkpoint_name(uint32_t sequence);  // "ckpt-000007"
 std::string part_file(uint32_t node);
 
 // Returns the path of the sub-folder `checkpoints` of the run's folder `run`. If the setting
-// checkpoint.dir puts the checkpoints elsewhere, this is a symbolic link to a folder whose name
-// ends with the run's random id (see run_folder.h). Throws Error for a link to any other place.
+// checkpoint.dir puts the checkpoints elsewhere, that path is a symbolic link to a folder whose
+// name ends with the run's random id (see run_folder.h). Throws Error for a link to any other
+// place.
 std::string checkpoints_of_run(const std::string& run);
 
 // Lists the checkpoints in `folder`, oldest first. Damaged ones are included, and symbolic links
@@ -63,7 +64,7 @@ std::optional<GoodCheckpoint> newest_good(
     const std::string& folder, const std::function<void(const std::string& why)>& refused);
 
 // The checkpoints at `path`, which is a folder of checkpoints, a run's folder, or one checkpoint.
-// Throws Error if there is none.
+// Throws Error if it finds no checkpoint.
 std::vector<CheckpointPlace> resolve_checkpoints(const std::string& path);
 // Like newest_good() above, but chooses among `places`, which are ordered oldest first.
 std::optional<GoodCheckpoint> newest_good(
@@ -78,17 +79,18 @@ struct NumberRange {
   uint32_t from = 0, upto = 0;  // [from, upto)
   bool has(uint32_t number) const { return from <= number && number < upto; }
 };
-// Removes the checkpoints with numbers below `newest`, but keeps the latest `keep - 1` usable ones
-// among them. A checkpoint counts as usable if it has a manifest and its number is not in
-// `useless`, the range of those known to be damaged. The manifest is deleted first, so an
-// interrupted removal leaves a folder that is recognisably incomplete. Errors are ignored.
+// Removes the checkpoints that are older than number `newest`, the one just written, but keeps the
+// latest `keep - 1` usable ones among them. A checkpoint counts as usable if it has a manifest and
+// its number is not in `useless`, the range of those known to be damaged. The manifest is deleted
+// first, so an interrupted removal leaves a folder that is recognisably incomplete. Errors are
+// ignored.
 // REQUIRES: no checkpoint is being written.
 void remove_old(const std::string& folder, uint32_t newest, uint32_t keep, const FileStore& store,
                 NumberRange useless = {});
 // Removes one checkpoint in the same way. `checkpoint` is the path of its folder.
 void remove_checkpoint(const std::string& checkpoint, const FileStore& store);
 // Frees disk space by removing the oldest checkpoint, but never the newest one that passes
-// verification. Returns the removed path, or an empty string if there is none.
+// verification. Returns the removed path, or an empty string if nothing was removed.
 // REQUIRES: no checkpoint is being written.
 std::string remove_spare_checkpoint(const std::string& folder);
 

@@ -56,8 +56,8 @@ class ModelReader {
   // Returns the rows in the order of their numbers, without the optimiser's state. Throws Error for
   // a sparse table.
   Matrix values(const StoredTable& table) const;
-  // Visits each stored row once, in no particular order and in bounded memory. `values` lacks the
-  // optimiser's state, and is valid only during the call.
+  // Visits each stored row once, in no particular order and in bounded memory. `values` does not
+  // include the optimiser's state, and is valid only during the call.
   using RowVisitor = std::function<void(uint64_t id, std::span<const float> values)>;
   void each_row(const StoredTable& table, const RowVisitor& visit) const;
   // Maps the names of the rows, such as words or the users' ids in the training data, to row

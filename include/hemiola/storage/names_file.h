@@ -1,6 +1,6 @@
 // Reads and writes names.TABLE.txt, where TABLE is the name of a table (a matrix of parameters).
 // The file has one line with the name of each row, such as the word whose vector the row is. It
-// lets a reader of a model or checkpoint find rows by name (see row_names.h).
+// lets a program that loads a model or checkpoint find rows by name (see row_names.h).
 #pragma once
 
 #include <memory>
@@ -19,10 +19,10 @@ namespace hemiola {
 using Drafts = std::vector<std::unique_ptr<Publisher>>;
 
 // Writes the file into `folder` through `store`, an interface to the file system, and returns the
-// file's name, size and checksum. If row 17 has no name, its line is "#17". The names come from
-// `table.names`. If that is not set, nothing is written and the result is StoredFile{}. If `drafts`
-// is given, the file is added to that list instead of being committed. Throws Error if the disk
-// fails.
+// file's name, size and checksum. If row 17 has no name, its line is "#17". The names come from the
+// function `table.names`. If that is null, nothing is written and the result is StoredFile{}. If
+// `drafts` is given, the file is added to that list instead of being committed. Throws Error if the
+// disk fails.
 StoredFile write_names(const std::string& folder, const JobTable& table,
                        const FileStore& store = disk(), Drafts* drafts = nullptr);
 

@@ -11,9 +11,9 @@
 namespace hemiola {
 
 // Throws Error if a name that Hemiola uses in the folder is a symbolic link, a pipe or a device.
-// After this check, writing and deleting the run's files cannot affect files elsewhere. The one
-// exception is that the subfolder for checkpoints may be a link. The user's own files in the folder
-// may be of any kind.
+// After this check, writing and deleting the run's files cannot affect files elsewhere. Only the
+// subfolder for checkpoints may be a link to another place. The user's own files in the folder may
+// be of any kind.
 void check_run_folder(const std::string& folder);
 
 // Extracts the run's id, a random text that tells runs apart (run_folder.h), from the content of
@@ -21,16 +21,17 @@ void check_run_folder(const std::string& folder);
 // an empty string if the file is empty, and throws Error if it was not written by a run.
 std::string run_id_in(const std::string& lock_text, const std::string& path);
 
-// Saves `text`, the job's settings, as `job.toml` in the run's folder. This is for a run that the
-// user has started by naming only a data file, and not a file of settings. Returns false, and
-// changes nothing, if the folder has a `job.toml` that no run has written.
+// Saves `text`, the job's settings, as `job.toml` in the run's folder. This is for a run whose
+// settings were inferred from a data file, because the user gave no file of settings. A comment in
+// the first line marks the file as written by a run. Returns false, and changes nothing, if the
+// folder has a `job.toml` that no run has written.
 bool write_job_of_run(const std::string& folder, const std::string& text);
 // Removes `job.toml` if a run has written it.
 void remove_job_of_run(const std::string& folder);
 
 // Writes record.json (the run's performance measurements over time) or report.html (the page that
 // presents them), as `name` says. Throws Error if it cannot, or if the folder has a file of that
-// name that no run has written.
+// name that no run has written, which is judged by the file's first bytes.
 void write_file_of_run(const std::string& folder, std::string_view name, const std::string& text);
 // Removes report.html if a run has written it.
 void remove_report(const std::string& folder);

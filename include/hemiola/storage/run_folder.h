@@ -33,14 +33,14 @@ class RunFolder {
   // Continues the run in `folder`, which no other process may be using.
   static RunFolder resume(const std::string& folder);
   // Joins the run with this run id, which another process has begun. If this machine has a
-  // different run in `folder`, the next free number is used instead; if the folder's name is not a
-  // number, this is an error.
+  // different run in `folder`, it uses the next free number instead, or throws Error if the
+  // folder's name is not a number.
   static RunFolder join(const std::string& folder, const std::string& run_id);
-  // Deletes a run that is not running, including its checkpoints if they are stored elsewhere.
+  // Deletes a run that is not running, including its checkpoints, even those outside `folder`.
   // Files that the run has not written are kept.
   static void remove(const std::string& folder);
 
-  // If the run has produced no results, its last process removes the folder.
+  // If the run has produced no results (see has_run()), its last process removes the folder.
   ~RunFolder();
   RunFolder(RunFolder&& other) noexcept;
   RunFolder& operator=(RunFolder&&) = delete;

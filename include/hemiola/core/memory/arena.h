@@ -1,9 +1,9 @@
 // A large zero-initialised array that uses physical memory only for the pages that are touched.
 //
 // A node reserves room for all rows of a parameter table, although it may only ever hold a few of
-// them. A std::vector would write, and so allocate, every page. A large Arena is instead mapped
-// from the kernel, which provides zeroed pages on demand. Its address never changes, so pointers to
-// rows stay valid.
+// them. A std::vector would write, and so allocate, every page. An Arena of 1 MiB or more is
+// instead mapped from the kernel, which provides zeroed pages on demand. Its address never changes,
+// so pointers to rows stay valid.
 #pragma once
 
 #include <cstddef>
@@ -13,8 +13,8 @@
 
 namespace hemiola {
 
-// Owns `bytes` zeroed bytes that are aligned to 64. Pass `sparse` if many pages will stay
-// untouched, which turns off huge pages.
+// Owns `bytes` zeroed bytes that are aligned to 64. `sparse` turns off huge pages, so that touching
+// scattered bytes does not allocate a huge page for each.
 class ArenaBytes {
  public:
   ArenaBytes() = default;

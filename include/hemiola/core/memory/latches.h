@@ -1,5 +1,5 @@
-// Latches are short-lived spin locks. They protect the rows of a table (a matrix of model
-// parameters) that several threads update.
+// Latches are spin locks that are held only briefly. They protect the rows of a table (a matrix of
+// model parameters) that several threads update.
 //
 // A lock in every row would cost memory and cache misses. A table instead has 256 latches, and the
 // address of a row selects one of them (lock striping). If latches are not needed, because there is

@@ -12,8 +12,9 @@ namespace hemiola {
 // word into the other.
 size_t edit_distance(std::string_view a, std::string_view b);
 
-// The closest name in `known`, or nothing if none is close enough. A known name is also compared by
-// the part after its last dot, so that `epochs` finds the setting `train.epochs`.
+// The closest name in `known`, or nothing if its edit distance exceeds both 1 and a third of the
+// length of `typed`. A wrong or missing prefix up to the last dot counts as a single edit, so that
+// `epochs` finds the setting `train.epochs`.
 std::optional<std::string> nearest_name(std::string_view typed,
                                         std::span<const std::string_view> known);
 

@@ -57,8 +57,8 @@ class Setting {
   Setting& automatic() { return automatic_ = true, *this; }
   // The setting is a text that may also be a number, which needs no quotes: 0.9 or "cosine".
   Setting& or_number() { return or_number_ = true, *this; }
-  // The setting names a file, or several separated by commas. In a job file, relative paths begin
-  // at the folder of that file.
+  // The setting names a file, or several separated by commas. In a job file, a relative path is
+  // resolved against the folder of that file.
   Setting& path(bool several = false) { return path_ = several ? Path::several : Path::one, *this; }
 
   const std::string& key() const { return key_; }
