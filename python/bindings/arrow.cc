@@ -66,6 +66,8 @@ nb::object number_at(const char* format, const Array& a, int64_t i) {
       return nb::int_(a.get<int64_t>(i));
     case 'L':
       return nb::int_(a.get<uint64_t>(i));
+    case 'e':
+      return nb::float_(PyFloat_Unpack2(a.buffers[1] + 2 * i, /*little_endian=*/1));
     case 'f':
       return nb::float_(a.get<float>(i));
     case 'g':

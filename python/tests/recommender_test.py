@@ -43,6 +43,7 @@ FORMS = {
     "parquet": lambda df: in_file("r.parquet", df.to_parquet),
     "arrow": lambda df: pa.concat_tables([pa.table(df)[:777], pa.table(df)[777:]]),
     "dictionary": lambda df: pa.table(df.astype({"who": "category", "stars": "int8"})),
+    "float16": lambda df: pa.table(df.astype({"stars": "float16"})),
     "polars": pl.from_pandas,
     "duckdb": lambda df: duckdb.from_df(df).select("who, what, stars::decimal(3, 1) as stars"),
     "categories": lambda df: df.astype({"who": "category", "what": float}),
