@@ -17,6 +17,24 @@ void keep_largest(std::map<uint32_t, double>& waited_for) {
   }
 }
 
+// Adds the times of `other` to `rows`. Keeps the rows with the longest times, as many as the longer
+// of the two lists has.
+void add_hot_rows(std::vector<HotRow>& rows, const std::vector<HotRow>& other) {
+  const size_t kept = std::max(rows.size(), other.size());
+  for (const HotRow& row : other) {
+    const auto same = std::ranges::find_if(rows, [&](const HotRow& known) {
+      return known.key == row.key && known.table == row.table;
+    });
+    if (same == rows.end()) {
+      rows.push_back(row);
+    } else {
+      same->seconds += row.seconds;
+    }
+  }
+  std::ranges::stable_sort(rows, std::greater(), &HotRow::seconds);
+  rows.resize(std::min(rows.size(), kept));
+}
+
 // Adds `later`, the next process of the same node, to `into`.
 void combine(ProcessRecord& into, ProcessRecord later) {
   const double seconds = std::max(into.interval_seconds, later.interval_seconds);
@@ -33,6 +51,8 @@ void combine(ProcessRecord& into, ProcessRecord later) {
   into.transfer_seconds += later.transfer_seconds;
   into.transfer_bytes += later.transfer_bytes;
   into.step_times.add(later.step_times);
+  add_hot_rows(into.hot_rows, later.hot_rows);
+  into.fetch_seconds += later.fetch_seconds;
   into.incidents.insert(into.incidents.end(), later.incidents.begin(), later.incidents.end());
   const size_t excess = std::max(into.incidents.size(), kMaxIncidents) - kMaxIncidents;
   into.incidents.erase(into.incidents.begin(), into.incidents.begin() + std::ptrdiff_t(excess));

@@ -39,6 +39,25 @@ TEST(Record, A_node_that_fails_repeatedly_has_a_bounded_record_with_correct_tota
   EXPECT_EQ(processes, 500);
 }
 
+TEST(Record, Combining_the_processes_of_a_node_keeps_the_rows_that_blocked_them_longest) {
+  RunRecord run;
+  for (uint32_t i = 0; i < 100; ++i) {
+    ProcessRecord process = computing_process(3, 10 * i, 10 * i + 8);
+    process.hot_rows = {{"users", 7, 2}, {"items", i, 1}};
+    process.fetch_seconds = 4;
+    run.merge(process);
+  }
+  double hot_seconds = 0, fetch_seconds = 0;
+  for (const ProcessRecord& process : run.processes) {
+    ASSERT_EQ(process.hot_rows.size(), 2u);
+    EXPECT_EQ(process.hot_rows[0].table, "users");
+    hot_seconds += process.hot_rows[0].seconds;
+    fetch_seconds += process.fetch_seconds;
+  }
+  EXPECT_EQ(hot_seconds, 200);
+  EXPECT_EQ(fetch_seconds, 400);
+}
+
 TEST(Record, A_process_that_received_nothing_from_a_peer_does_not_change_its_latency) {
   Peer peer{.messages_received = 3, .latency = 0.05};
   peer.add({.waited_seconds = 1});
