@@ -74,9 +74,6 @@ std::optional<std::string> refusal(const ClusterOptions& here, NodeId from, cons
       !mismatch.empty()) {
     return node_name + " runs a different job: " + mismatch;
   }
-  if (join.job_hash != here.job_hash) {
-    return node_name + " runs a different job: its job file or data differ from those of node 0";
-  }
   if (join.workers == 0 || join.workers > 65536) {
     return fmt::format("{} has {} workers, but must have 1 to 65536", node_name, join.workers);
   }

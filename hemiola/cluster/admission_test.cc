@@ -9,13 +9,11 @@ class Admission : public testing::Test {
  protected:
   Admission() {
     leader_options_.nodes = 4;
-    leader_options_.job_hash = 5;
     leader_options_.job_summary = "model.dim = 16\nsync.scheme = bsp\n";
     join_.rank = NodeId{2};
     join_.nodes = 4;
     join_.workers = 1;
     join_.instance = 20;
-    join_.job_hash = 5;
     join_.address = "tcp:c:1";
     join_.job_summary = leader_options_.job_summary;
   }
@@ -52,12 +50,6 @@ TEST_F(Admission, Other_settings_are_refused_and_the_first_difference_is_named) 
       "node 2 runs a different job: model.dim = 32 there and model.dim = 16 here, and 1 more");
   join_.job_summary = "sync.scheme = bsp\n";
   EXPECT_EQ(verdict(), "node 2 runs a different job: no model.dim there and model.dim = 16 here");
-}
-
-TEST_F(Admission, A_difference_that_no_setting_shows_is_refused_by_the_hash) {
-  join_.job_hash = 6;
-  EXPECT_EQ(verdict(),
-            "node 2 runs a different job: its job file or data differ from those of node 0");
 }
 
 TEST_F(Admission, A_rank_that_is_taken_is_refused_unless_the_same_process_asks_again) {

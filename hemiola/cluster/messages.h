@@ -52,11 +52,9 @@ struct Join {
   uint32_t nodes = 0;    // how many nodes the job starts with, in the sender's settings
   uint32_t workers = 0;  // how many workers the sender has
   uint64_t instance = 0;
-  // Nodes work together only if their `job_hash` and `job_summary` match. The summary lists
-  // settings as text, so that a refusal can name what differs, and the hash covers whatever else
-  // must be equal.
-  uint64_t job_hash = 0;
   std::string address;  // where other nodes can connect to the sender
+  // The sender's settings, which must equal the leader's. They are sent as text, so that a refusal
+  // can name what differs.
   std::string job_summary;
   // The sender is still loading its data, and will send another Join afterwards.
   bool is_loading_data = false;

@@ -21,7 +21,7 @@ Membership two_nodes() {
 // Returns the kind and the body of one message of each kind.
 std::vector<std::pair<Kind, Bytes>> samples() {
   Join join;
-  join.rank = NodeId{1}, join.nodes = 2, join.workers = 3, join.instance = 9, join.job_hash = 11;
+  join.rank = NodeId{1}, join.nodes = 2, join.workers = 3, join.instance = 9;
   join.address = "tcp:b:1", join.job_summary = "dim = 16\nseed = 7\n";
   ProgressLog progress_log;
   progress_log.add(0, {3, {1, 2}});
@@ -99,7 +99,6 @@ TEST(ClusterMessages, Every_kind_of_message_survives_encoding_and_decoding) {
   const auto join = Join::decode(all[0].second).value();
   EXPECT_EQ(join.rank, NodeId{1});
   EXPECT_EQ(join.instance, 9u);
-  EXPECT_EQ(join.job_hash, 11u);
   EXPECT_EQ(join.job_summary, "dim = 16\nseed = 7\n");
   EXPECT_EQ(decode_membership(all[1].second)->members[1].address, "tcp:b:1");
   const char* expected[] = {

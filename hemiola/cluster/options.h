@@ -55,10 +55,8 @@ struct ClusterOptions {
   std::string address;     // where the peers of this node reach it
   std::string rendezvous;  // the address at which node 0 listens
 
-  // Two nodes work together only if they have the same `job_hash` and the same `job_summary`. The
-  // summary has one setting "key = value" per line, so that an error message can name what differs.
-  // The hash is for anything else that must be equal, but only tests set it.
-  uint64_t job_hash = 0;
+  // Two nodes work together only if they have the same summary. It has one setting "key = value"
+  // per line, so that an error message can name what differs.
   std::string job_summary;
 
   // A nonzero number, such as the process id, that distinguishes processes with the same NodeId.

@@ -119,8 +119,6 @@ class Scenario {
       o.instance = std::stoull(value);
     } else if (key == "summary") {
       o.job_summary = value;
-    } else if (key == "hash") {
-      o.job_hash = std::stoull(value);
     } else if (key == "reads") {
       o.loads_data_first = value == "yes";
     } else if (key == "join_timeout") {

@@ -47,7 +47,6 @@ void ClusterStateMachine::send_join(Outbox& out) {
   join.nodes = options_.nodes;
   join.workers = options_.workers;
   join.instance = options_.instance;
-  join.job_hash = options_.job_hash;
   join.address = options_.address;
   join.job_summary = options_.job_summary;
   join.is_loading_data = status_.is_loading();
