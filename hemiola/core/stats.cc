@@ -25,7 +25,6 @@ StalenessHistogram& StalenessHistogram::operator+=(const StalenessHistogram& oth
 TableStats& TableStats::operator+=(const TableStats& other) {
   local_rows += other.local_rows;
   remote_rows += other.remote_rows;
-  pulled_rows += other.pulled_rows;
   pushed_rows += other.pushed_rows;
   bytes_out += other.bytes_out;
   missed_rows += other.missed_rows;
@@ -53,7 +52,7 @@ WorkerStats& WorkerStats::operator+=(const WorkerStats& other) {
 
 namespace {
 
-constexpr size_t kCounts = 7, kWaits = 2, kBuckets = StalenessHistogram::kBuckets;
+constexpr size_t kCounts = 6, kWaits = 2, kBuckets = StalenessHistogram::kBuckets;
 
 }  // namespace
 
@@ -72,7 +71,7 @@ std::vector<double> StatsSum::pack(const WorkerStats& stats, WorkerId worker) co
   for (size_t i = 0; i < tables_; ++i) {
     const TableStats table = i < stats.tables.size() ? stats.tables[i] : TableStats{};
     HEMIOLA_CHECK(table.waited_for.size() <= nodes_);
-    put(table.local_rows), put(table.remote_rows), put(table.pulled_rows), put(table.pushed_rows);
+    put(table.local_rows), put(table.remote_rows), put(table.pushed_rows);
     put(table.bytes_out), put(table.missed_rows), put(table.moved_rows);
     for (uint64_t reads : table.staleness.buckets_) put(reads);
     put(table.staleness.sum_);
@@ -95,7 +94,6 @@ WorkerStats StatsSum::unpack(std::span<const double> sums) const {
   for (TableStats& table : stats.tables) {
     table.local_rows = count();
     table.remote_rows = count();
-    table.pulled_rows = count();
     table.pushed_rows = count();
     table.bytes_out = count();
     table.missed_rows = count();

@@ -57,7 +57,6 @@ struct TableStats {
   // without telling the owner. Under the synchronisation scheme `rotate`, which passes groups of
   // rows from node to node, this counts the groups that have arrived.
   uint64_t moved_rows = 0;
-  uint64_t pulled_rows = 0;  // rows requested from other nodes; equal to missed_rows
   uint64_t pushed_rows = 0;  // updates of rows that were passed on to the rows' owners
   // The bytes of the requests and updates that were sent. The owners' answers count only in the
   // job's total traffic.

@@ -62,7 +62,8 @@ WorkerStats some_stats(uint64_t seed) {
   for (TableStats& table : stats.tables) {
     table.local_rows = seed * 10 + 1;
     table.remote_rows = seed * 10 + 2;
-    table.pulled_rows = seed * 10 + 3;
+    table.missed_rows = seed * 10 + 3;
+    table.moved_rows = seed * 10 + 5;
     table.pushed_rows = seed * 10 + 4;
     table.bytes_out = seed << 40;
     table.staleness.add(static_cast<int32_t>(seed * 7), seed + 1);
@@ -78,7 +79,8 @@ WorkerStats some_stats(uint64_t seed) {
 void expect_same(const TableStats& a, const TableStats& b) {
   EXPECT_EQ(a.local_rows, b.local_rows);
   EXPECT_EQ(a.remote_rows, b.remote_rows);
-  EXPECT_EQ(a.pulled_rows, b.pulled_rows);
+  EXPECT_EQ(a.missed_rows, b.missed_rows);
+  EXPECT_EQ(a.moved_rows, b.moved_rows);
   EXPECT_EQ(a.pushed_rows, b.pushed_rows);
   EXPECT_EQ(a.bytes_out, b.bytes_out);
   EXPECT_EQ(a.staleness, b.staleness);

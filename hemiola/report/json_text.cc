@@ -24,9 +24,11 @@ Json::Object epoch_json(const EpochRecord& e) {
 }
 
 Json::Object rows_json(const TableStats& stats) {
-  return {{"local", stats.local_rows},   {"remote", stats.remote_rows},
-          {"missed", stats.missed_rows}, {"moved", stats.moved_rows},
-          {"pulled", stats.pulled_rows}, {"pushed", stats.pushed_rows}};
+  return {{"local", stats.local_rows},
+          {"remote", stats.remote_rows},
+          {"missed", stats.missed_rows},
+          {"moved", stats.moved_rows},
+          {"pushed", stats.pushed_rows}};
 }
 
 Json::Object staleness_json(const StalenessHistogram& h) {

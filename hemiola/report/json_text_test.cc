@@ -24,7 +24,7 @@ TEST(JsonText, The_summary_has_every_key_of_the_format) {
                           "seconds",   "cpu_seconds", "time",       "compute",
                           "wait_rows", "wait_clock",  "average",    "idle",
                           "rows",      "local",       "remote",     "missed",
-                          "moved",     "pulled",      "bytes_sent", "messages",
+                          "moved",     "pushed",      "bytes_sent", "messages",
                           "staleness", "mean",        "max",        "membership_changes",
                           "epochs",    "epoch",       "loss",       "metrics",
                           "final"}) {

@@ -19,7 +19,6 @@ void RotatedAccess::rows(ReadTime time, std::span<const Key> keys, Access access
   stats_.local_rows += keys.size() - fetch_.fetched;
   stats_.remote_rows += fetch_.fetched;
   stats_.missed_rows += fetch_.fetched;
-  stats_.pulled_rows += fetch_.fetched;
 }
 
 FetchCall* RotatedAccess::begin_pull(ReadTime time, ReadKind, std::span<const Key> keys,

@@ -80,7 +80,6 @@ void RowAccess::count_fetched(ReadTime time) {
   const size_t missing = missing_rows();
   stats_.missed_rows += missing;
   stats_.remote_rows += missing;
-  stats_.pulled_rows += missing;
   stats_.bytes_out += missing * table_.format.key_bytes();
   const auto guard = cache_.lock_shared();
   for (size_t i = 0; i < fetch_.keys.size(); ++i) {
