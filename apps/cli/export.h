@@ -12,7 +12,7 @@ struct ExportOptions {
   // The name of the table to export. If it is empty, all tables are exported, or in the word2vec
   // formats only the first.
   std::string table;
-  // The file to write, or a folder if there are several files. If it is empty, they go to the
+  // The file to write, or a folder if there are several files. If it is empty, the files go to the
   // subfolder `export` of the run's output folder.
   std::string out;
 };

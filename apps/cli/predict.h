@@ -12,8 +12,9 @@
 namespace hemiola {
 
 // Writes the answers to `out`. If `options` ask for it, the queries are read from `in`, one per
-// line. Returns the exit status: 1 if some lines of the input could not be answered. Those are
-// reported to `errors`, and the others are answered. Throws Error for all other mistakes.
+// line. Returns the exit status: 1 if some lines of the input could not be answered. Such lines are
+// reported to `errors`, and the remaining lines are still answered. Throws Error for any other
+// problem, such as invalid options or a model that cannot be read.
 int predict(const PredictOptions& options, std::istream& in, std::ostream& out,
             std::ostream& errors);
 

@@ -1,6 +1,6 @@
 // Finds the computing time per example for `hemiola sim JOB`, which the simulator needs to advance
-// virtual time. It comes from the step times that an earlier real (not simulated) run of a similar
-// job has saved in its output folder.
+// virtual time. The value comes from the step times that an earlier real (not simulated) run of a
+// similar job has saved in its output folder.
 #pragma once
 
 #include <optional>
@@ -16,10 +16,10 @@ struct RecordedCost {
 };
 
 // Looks in the folder `runs` for the newest real run with the same model settings, optimizer and
-// source of training data as `job`. That run must also have had one node if the job has one, and
-// several if the job has several. This is because a single node keeps the model's parameters in a
-// plain array, whereas several nodes must look them up, which is slower. Returns nothing if there
-// is no such run.
+// training data (the same path or generator) as `job`. The run and the job must also either both
+// use a single node or both use several. This is because a single node keeps the model's parameters
+// in a plain array, whereas several nodes must look them up, which is slower. Returns nothing if
+// there is no such run.
 std::optional<RecordedCost> recorded_cost(const Job& job, const std::string& runs);
 
 }  // namespace hemiola

@@ -13,8 +13,9 @@
 namespace hemiola {
 
 struct ReportOptions {
-  // Each run is given as a job's name (for its newest run with a record), as NAME/7 (for run number
-  // 7 of the job NAME), or as the path of its folder. `report` takes exactly one.
+  // The runs of a training job are numbered. Each run is given as the job's name (for its newest
+  // run with a record), as NAME/7 (for run 7 of the job NAME), or as the path of its folder.
+  // `report` takes exactly one.
   std::vector<std::string> runs;
   // The file to write. If it is empty, `report` writes report.html in the run's folder, and
   // `compare` writes comparison.html in the current directory.

@@ -10,8 +10,8 @@
 
 namespace hemiola {
 
-// The caller fills the member that its model trains on. Loading moves the data out of that member,
-// so an object can be used for only one job.
+// The caller fills the member that its model trains on. The training job moves the data out of
+// `ratings` or `text`, so an object can be used for only one job.
 struct MemoryData {
   MemoryData() = default;
   MemoryData(const MemoryData&) = delete;

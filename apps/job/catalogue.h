@@ -25,8 +25,8 @@ size_t section_index(const Setting& setting);
 // One entry of the catalogue. A key has several entries if models give it different defaults or
 // descriptions.
 struct KnownSetting {
-  // Only the key, description and other declared properties may be used. The variable that held the
-  // setting's value no longer exists.
+  // The setting's value must not be read or written, because the variable that held it no longer
+  // exists. Its key, description, unit and so on remain valid.
   Setting setting;
   std::string default_text;         // its default value, as text
   std::vector<std::string> models;  // models that have the setting
@@ -39,9 +39,9 @@ std::span<const KnownSetting> known_settings();
 // accepted. Returns nullptr for an unknown key.
 const KnownSetting* find_known(std::string_view key);
 
-// Lists the values of a job's `settings`, with one line for each section. It omits settings that
-// are empty or have no effect given the values of the others, and those for which `shown` returns
-// false.
+// Lists the values of a job's `settings`, with one line for each section. It omits settings whose
+// value is an empty string or map, those that have no effect given the values of the others, and
+// those for which `shown` returns false.
 std::string effective_settings_text(Settings& settings,
                                     const std::function<bool(const Setting&)>& shown);
 

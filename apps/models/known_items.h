@@ -18,7 +18,7 @@ void sort_pairs(std::vector<UserItem>& pairs);
 
 // An index into the text in which each user's known items are saved. A recommender model writes
 // that text in Task::known() (task.h). The text has a line "USER: ITEM ITEM ..." for each user, in
-// any order.
+// any order. USER and ITEM are numeric ids, counted from 0.
 class KnownItems {
  public:
   // Formats one user's line of that text.
@@ -47,7 +47,7 @@ class KnownItems {
  private:
   static constexpr size_t kNone = SIZE_MAX;
 
-  // Calls use(item) for each item up to the end of the line, and returns the start of the next.
+  // Calls use(item) for each item up to the end of the line, and returns the next line's start.
   template <class Use>
   const char* for_items(const char* line, Use use) const;
 

@@ -1,10 +1,10 @@
 // Queries to a saved model, as `hemiola predict` and the Python package ask them.
 //
 // Every model supports nearest neighbours and analogies, since these need only its embedding
-// vectors. Those are the *rows* of its parameter matrices (*tables*), and each has a name, such as
-// a word or a user's id. Other queries belong to particular models: the missing entity of a triple
-// in a knowledge graph, the best items for a user, or the words of a topic. predictor_for() makes
-// the Predictor for one kind of query, which can then answer any number of them.
+// vectors. These vectors are the *rows* of its parameter matrices (*tables*), and each has a name,
+// such as a word or a user's id. Other queries belong to particular models: the missing entity of a
+// triple in a knowledge graph, the best items for a user, or the words of a topic. predictor_for()
+// makes the Predictor for one kind of query, which can then answer any number of them.
 #pragma once
 
 #include <cstdint>
@@ -25,8 +25,9 @@ struct PredictOptions {
   std::string folder;  // a training run's output folder, or the model's folder inside it
   std::string table;   // for `near` and `analogy`; empty: the model's first parameter table
 
-  // The query. The value "-" stands for a value that is read from the input, which has one query
-  // per line. If several options are "-", a line has their values in this order, separated by tabs.
+  // The query. The value "-" stands for a value that is read from the standard input, which has one
+  // query per line. If several options are "-", a line has their values in this order, separated by
+  // tabs.
   std::optional<std::string> near;     // the name of a row, whose nearest neighbours are wanted
   std::optional<std::string> analogy;  // "man king woman": man is to king as woman to ?
   std::optional<std::string> head, relation, tail;  // two of them; the answer is the third
@@ -60,9 +61,9 @@ class Predictor {
   // The name of its scores in the output: "cosine", "score" or "rating".
   virtual const char* score_name() const = 0;
 
-  // Returns at most `top` answers, the best first. `parts` are the values of the query, such as a
-  // user and an item, in the order of the fields of PredictOptions. Throws Error, for example for
-  // an unknown name.
+  // Returns at most `top` answers, the best first. `parts` has one string for each query field that
+  // is set in PredictOptions, such as `user` and `item`, in the order of the fields. Throws Error,
+  // for example for an unknown name.
   virtual std::vector<Answer> answer(std::span<const std::string> parts, uint32_t top) = 0;
 };
 

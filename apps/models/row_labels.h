@@ -19,15 +19,15 @@ class RowLabels {
   bool has_names() const { return names_.size() > 0; }
 
   // The row's name. If rows have no names, the label is a number such as "17". In a recommender's
-  // table, which has the users' rows followed by the items', it is then "user 17" or "item 3". In a
-  // linear model's table, which has a row for each feature, it is the feature's index in the data
-  // file, or "bias" for the last row.
+  // table, which has the users' rows followed by the items', such a label is "user 17" or "item 3".
+  // In a linear model's table, which has a row for each feature, it is the feature's index in the
+  // data file, or "bias" for the last row.
   std::string label(uint32_t row) const;
 
   // The row with this label, or Dictionary::kNone if there is none.
   uint32_t row_of(std::string_view label) const;
 
-  // Like row_of(), but also accepts a bare id, such as "17" for "user 17", if only one row has it.
+  // Like row_of(), but also accepts "17" for "user 17" or "item 17", if only one of the two exists.
   // If there is no such row, it throws an Error that suggests similar names.
   uint32_t find(std::string_view label) const;
 

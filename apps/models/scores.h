@@ -37,12 +37,12 @@ struct ScoredFile {
   std::string examples;         // what the examples are called, such as "ratings"
   std::vector<Metric> quality;  // empty: the file has no labels
   uint64_t evaluated = 0;       // the number of examples that `quality` covers
-  // Examples with an id, such as a user's, that the model does not know. They get a default score
-  // or NaN.
+  // Examples with an id, such as a user's, that the model does not know. They get NaN or, from a
+  // recommender, a baseline such as the mean rating plus the item's bias.
   uint64_t unscored = 0;
   std::string first_unscored_reason;  // such as "no user 17 in the training data"
   uint64_t unlabelled = 0;            // examples whose label is none of the model's classes
-  std::string label;                  // the first such label; empty if the model does not report it
+  std::string label;                  // the first unknown label; not every model sets it
   std::string note;                   // any further remark for the user
 };
 

@@ -1,5 +1,5 @@
 // A pseudo-random permutation of 0 .. n-1, which is the order of the examples in an epoch. It is
-// computed and not stored, so it needs no memory and any worker can evaluate any part of it.
+// computed and not stored, so it needs no memory and any thread can evaluate any part of it.
 //
 // An index is written as two digits whose bases are about sqrt(n). A Feistel network scrambles
 // these digits, and is applied again until the result is below n (Black, Rogaway: Ciphers with

@@ -17,15 +17,15 @@ namespace hemiola {
 // How the workers of a job share what they learn.
 struct Parallelism {
   // The number of workers on all nodes. Under `merge` (see below), the workers of a node count as
-  // one. The number is 1 if all workers update one model in shared memory, and also under `rotate`,
-  // where no two workers change the same rows at once.
+  // one. The number is 1 if all workers are threads of one node that update one shared model, and
+  // also under `rotate`, where no two workers change the same rows at once.
   uint32_t workers = 1;
   bool averages = false;  // each worker has a replica, and their mean is the model
   // A *scheme* is the way in which workers synchronise. `merge` and outer(H) are variants of local
   // SGD. Under `merge`, nodes combine their changes of often used rows more often than those of
   // rare ones, and outer(H) averages every H steps. Under `rotate`, groups of rows move from node
   // to node, as in DSGD (distributed SGD for matrix factorisation).
-  bool merges = false;  // the scheme is `merge`; AdaGrad's updates are as large as in one process
+  bool merges = false;  // the scheme is `merge`, which leaves AdaGrad's learning rate unscaled
   bool outer = false;   // the scheme is outer(H); a second optimiser applies the mean change
   uint32_t rotating_nodes = 1;  // under the scheme `rotate`: the number of nodes; otherwise 1
   bool scales = true;           // the setting train.scaling; if false, nothing is adapted
@@ -57,7 +57,8 @@ StepScaling step_scaling_for_rows(const Parallelism& parallelism, uint32_t batch
 
 // For the scheme `merge`. Converts the number of uses of each row in an epoch into the number of
 // times that nodes combine their changes of it in that epoch: sqrt(uses / uses_for_one_merge). For
-// a given amount of traffic, this square-root rule keeps the rows freshest.
+// a given amount of traffic, this square-root rule minimises the mean staleness of the rows that
+// are read.
 std::vector<float> merges_per_epoch(std::vector<float> uses, float uses_for_one_merge);
 
 // The sentence that apply_step_scaling() returns. `set` is the batch size before scaling.

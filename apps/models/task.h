@@ -38,7 +38,8 @@
 
 namespace hemiola {
 
-// The training loss, summed over examples. The loss of each example is taken before its own update.
+// The training loss, summed over examples. The loss of each example is computed before the model is
+// updated with that example.
 struct LossSum {
   double sum = 0;
   double examples = 0;
@@ -61,8 +62,8 @@ class Task {
   virtual std::vector<RowPartitions> partitions() const { return {}; }
 
   // For each table, what its rows stand for, such as users followed by items. Training that resumes
-  // from a checkpoint needs this to match rows when the data have grown. Empty for tables whose
-  // rows do not depend on the data.
+  // from a checkpoint needs this to match rows when the data have gained new users or items, for
+  // example. Empty for tables whose rows do not depend on the data.
   virtual std::vector<std::vector<RowKind>> row_kinds() const { return {}; }
 
   // Named numbers that are saved with the model because predictions need them, such as the mean
@@ -90,12 +91,13 @@ class Task {
   // block, and `params` gives access to the tables.
   virtual LossSum train(const Work& work, Parameters& params) const = 0;
 
-  // A hook does maintenance on the tables while nobody trains (core/work.h). Hook::When names the
-  // occasion: when training starts or the set of nodes has changed, after an epoch, or before the
-  // model is saved. A hook runs in hook_rounds() rounds, in each of which every worker calls
-  // run_hook() and sees what all workers did in the earlier rounds. Hooks run only under schemes in
-  // which all workers update the same tables, not under those that average separate copies of the
-  // model. run_hook() must not call params.step().
+  // A hook is a function that works on the tables while no worker trains, for example to recompute
+  // a topic model's counts after a failure (core/work.h). Hook::When names the occasion: when
+  // training starts or the set of nodes has changed, after an epoch, or before the model is saved.
+  // A hook runs in hook_rounds() rounds, in each of which every worker calls run_hook() and sees
+  // what all workers did in the earlier rounds. Hooks run only under schemes in which all workers
+  // update the same tables, not under those that average separate copies of the model. run_hook()
+  // must not call params.step().
   virtual uint32_t hook_rounds(Hook::When) const { return 0; }
   virtual void run_hook(const Hook&, Parameters&) const {}
 

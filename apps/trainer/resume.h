@@ -22,7 +22,7 @@ void require_compatible(const Manifest& manifest, const Job& job);
 // Decides whether a resumed training continues at the checkpoint's epoch or counts its epochs from
 // the beginning again. Hemiola's library asks for this decision through the callback
 // Description::on_resume. `other_data` says that the data differ from those of the checkpoint,
-// `loaded` is the model with its loaded data, and `plan` says how long to train.
+// `loaded` holds the model's training code and its data, and `plan` says how long to train.
 //
 // Throws Error if a setting whose value was chosen automatically from the data differs from the
 // checkpoint's. That can happen only when the nodes coordinate through etcd, where a node loads its

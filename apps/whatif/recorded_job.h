@@ -1,6 +1,7 @@
 // Predicts the throughput that an earlier training job would reach on a different cluster or with
-// another *scheme* (method of synchronising the model), by simulating the job itself. The input is
-// the job's *record*, the file of settings and measurements that it has written.
+// another *scheme* (method of synchronising the model), by simulating the training of its real
+// model. The input is the job's *record*, the file of settings and measurements that it has
+// written.
 //
 // Usually such predictions simulate a synthetic workload that imitates the job and needs no data
 // (replay.h). That does not work for two schemes whose messages depend on the data: "rotate", which
@@ -8,7 +9,7 @@
 // synchronises frequently used rows more often. But if the job has trained one of Hemiola's
 // built-in models, its record has all its settings, including the paths of its data. So the
 // simulator trains the real model on the real data, with the recorded computing time per example,
-// for just long enough to measure the throughput. It does not evaluate or save anything.
+// for at most two epochs, and measures the throughput. It does not evaluate or save anything.
 //
 // The record may come from an untrusted source (SECURITY.md). Only settings that describe the
 // model, its training and the reading of its data are taken from it, so a simulation writes no file
@@ -40,17 +41,18 @@ class RecordedJob {
   Job job_for(const Scheme& scheme, size_t nodes) const;
 
   // `machines` gives the speeds of the simulated nodes and of their links. Equal arguments give
-  // equal results. Throws Error if the data cannot be read, or if the simulation would need too
-  // much memory or time.
+  // equal results. Throws Error if the data cannot be read, or if the simulation would exceed the
+  // limits on its size and duration (recorded_job.cc).
   Throughput simulate(const Scheme& scheme, const Machines& machines) const;
 
  private:
-  // Adds the files that one setting names to data_ and data_bytes_.
+  // Adds `paths`, a comma-separated list that may have wildcards, to data_, and the sizes of its
+  // files to data_bytes_.
   void add_data(const std::string& paths);
 
   // The settings that all simulations share. job_for() adds the scheme and the number of nodes.
   JobText settings_;
-  // The number of examples in one step of a worker in the recorded job.
+  // The number of examples in one step of a training thread in the recorded job.
   double examples_per_step_;
   std::vector<std::string> data_;
   uint64_t data_bytes_ = 0;

@@ -1,6 +1,6 @@
-// A small simulator for tests of the cluster state machine (state_machine.h), which joins nodes
-// into a job and hands out work. It has nodes in memory, connections that keep order, and a clock
-// that the test moves. It logs what happens and checks the invariants.
+// A small simulator for tests of the cluster state machine (state_machine.h), which connects the
+// nodes of a job and assigns work to them. It has nodes in memory, connections that keep order, and
+// a simulated clock that the test advances. It logs what happens and checks the invariants.
 #pragma once
 
 #include <deque>
@@ -21,10 +21,10 @@ namespace hemiola {
 // 5 of the data to worker 3 in the first pass over the data.
 std::string describe(Kind kind, const Bytes& body);
 
-// Checks that nodes agree on memberships and sums, start only when connected, and learn of the
-// job's end at most once, and that no block is assigned twice in a pass. The harness calls these
-// functions to report what has happened. Those that return a string describe the first violation,
-// or return "".
+// Checks that nodes agree on the list of the job's nodes and on the results of all-reduces, start
+// their workers only when they are connected to their peers, and learn of the job's end at most
+// once, and that no block is assigned twice in a pass. The harness calls these functions to report
+// what has happened. Those that return a string describe the first violation, or return "".
 class Invariants {
  public:
   // The node has been started or restarted, so it may learn of the job's end again.
@@ -66,7 +66,8 @@ class Harness {
   // connection has opened or failed. Returns false if there is none.
   bool deliver_one(Random& random);
   void deliver_all();
-  // Moves the clock, fires timers in order and delivers all that follows.
+  // Advances the clock by `d` and fires the timers that become due, in order. It calls
+  // deliver_all() at the start and after each timer.
   void advance(Duration d);
   // Moves the clock to the next timer and fires it, but delivers nothing. Returns false if there is
   // no timer.
@@ -80,12 +81,12 @@ class Harness {
   void block(uint32_t a, uint32_t b) { blocked_.insert(std::minmax(a, b)); }
   // Discards the messages that are on their way between two nodes.
   void drop_messages(uint32_t a, uint32_t b);
-  // Suspends the node until thaw().
+  // Until thaw(), no events are delivered to the node and its timers do not fire.
   void freeze(uint32_t node) { nodes_[node].frozen = true; }
   void thaw(uint32_t node);
 
   // Makes a request (calls.h) to the state machine on behalf of the worker, such as for its next
-  // block. The harness keeps a reference to `call`.
+  // block. The harness keeps `call` alive.
   void post(std::shared_ptr<ClusterCall> call, WorkerId worker);
   // The latest call of the worker, if it is complete.
   ClusterCall* completed(WorkerId worker);
@@ -104,7 +105,7 @@ class Harness {
 
   uint32_t nodes() const { return static_cast<uint32_t>(nodes_.size()); }
   uint32_t node_of_worker(WorkerId worker) const;
-  // Whether the node's workers have started, which happens some time after start().
+  // Whether the node's workers have started, which requires that all nodes have joined the job.
   bool started(uint32_t node) const { return nodes_[node].started; }
   // How the job has ended, once the node has learnt of that.
   const std::optional<JobOver>& over(uint32_t node) const { return nodes_[node].over; }
@@ -144,7 +145,8 @@ class Harness {
   };
   using Queue = std::pair<uint32_t, uint32_t>;  // from, to
 
-  // Gives the event to the node's state machines, and carries out the effects that they ask for.
+  // Gives the event to the node's state machines, and carries out the actions that they ask for,
+  // such as sending messages and setting timers.
   void run(uint32_t node, Event event);
   void carry_out(uint32_t node, Outbox& out);
   void on_notice(uint32_t node, const Notice& notice);  // logs and checks a notice

@@ -36,8 +36,9 @@ class History {
   // True until this node has begun to work, or has adopted the history of a node that has.
   bool empty() const { return working_.empty(); }
 
-  // Records that the nodes of `membership` begin to work. The other arguments are added to the
-  // Counts of the same names, except in the first call, which ignores them.
+  // Records that the nodes of `membership` begin to work, that is, start or resume training. The
+  // other arguments are added to the Counts of the same names, except in the first call, which
+  // ignores them.
   void begun(const Membership& membership, double paused, uint64_t blocks_reassigned,
              const RowsRecovered& rows);
 
@@ -49,11 +50,13 @@ class History {
   void resume_with(const RowsRecovered& rows) { counts_.rows = rows; }
 
   // How long the job had already run, since its very first start, when it resumed from a
-  // checkpoint. A checkpoint in the middle of a pass over the data saves a History in which this is
-  // the running time at that checkpoint.
+  // checkpoint. In the History that is saved with a checkpoint in the middle of a pass over the
+  // data, it is the job's running time at that checkpoint.
   Duration resumed_at;
 
-  // Adopts another node's history if it is more recent.
+  // Adopts another node's history if it counts more changes of the membership. An empty() history
+  // also adopts one that is not empty, has a later `resumed_at`, or counts more rows that may have
+  // lost updates.
   void merge(const History& other);
 
   void encode(Writer& out) const;

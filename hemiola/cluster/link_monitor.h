@@ -1,12 +1,12 @@
 // Tracks the failed links (connections) between the members (nodes) of a fault-tolerant training
-// job. The *membership* is the list of the job's nodes, longest-serving first. A node decides who
-// is removed if it is the first in that list, or if it can reach none of the nodes before it. The
-// deciding node holds a *roll call* (roll_call.h), in which it asks all members which of their
-// links work.
+// job. The *membership* is the list of the job's nodes, longest-serving first. A node decides which
+// members are removed from that list if it is the first in it, or if it can reach none of the nodes
+// before it. The deciding node holds a *roll call* (roll_call.h), in which it asks all members
+// which of their links work.
 //
 // This class sends nothing itself. The cluster state machine, which manages the membership, calls
-// review() whenever something may have changed, and then sends the heartbeats and proposes the
-// membership that the result calls for.
+// review() whenever something may have changed, and then sends any heartbeats that are needed. If
+// decide() removes nodes, it proposes a membership without them.
 #pragma once
 
 #include <map>
@@ -39,7 +39,8 @@ class LinkMonitor {
 
   // Call this just before the membership is replaced by `next`. `connected` has the peers to which
   // this node has a connection. In a large job (by default, more than 8 nodes), links that do not
-  // involve the first member are opened only when they are needed.
+  // involve the first member are opened only when they are needed, so a missing connection need not
+  // be a failure.
   void change_membership(const Membership& next, const std::set<NodeId>& connected,
                          bool is_large_job, Instant now);
   // Records the list of bad links (failed, missing heartbeats, or not connected yet) in a member's
@@ -58,13 +59,14 @@ class LinkMonitor {
 
   bool holds_roll_call() const { return roll_call_.has_value(); }
   // Begins a roll call, or asks all members again in the current one. The question travels in this
-  // node's heartbeats, which are numbered. Only answers to number `heartbeat` or a later one count.
-  // `recovered` says that a failed link works again.
+  // node's heartbeats, which are numbered. `heartbeat` is the number of the first heartbeat whose
+  // answers count. `recovered` says that a failed link works again, in which case decide() waits to
+  // see whether others recover too.
   void begin_round(uint64_t heartbeat, bool recovered, Instant now);
   void end_roll_call();
-  // Chooses who stays. Returns nullopt while answers are missing, or while the roll call waits to
-  // see whether more links fail or recover. `own` is from review(). `has_state` says that this node
-  // has the model, or that training has not begun. REQUIRES: holds_roll_call().
+  // Chooses the nodes that remain members. Returns nullopt while answers are missing, or while the
+  // roll call waits to see whether more links fail or recover. `own` is from review(). `has_state`
+  // says that this node has the model, or that training has not begun. REQUIRES: holds_roll_call().
   std::optional<Survivors> decide(const LinkReport& own, bool has_state, Instant now);
   // Returns a log message for each node that `survivors` leaves out, which says why it is removed.
   std::map<NodeId, std::string> reasons_for(const Survivors& survivors,
@@ -73,7 +75,8 @@ class LinkMonitor {
   // Why the nodes that the roll call last chose were not a quorum, which is at least half of the
   // members whose processes are not known to have ended. It is empty if they were a quorum.
   const std::string& why_no_quorum() const { return why_no_quorum_; }
-  // The same, but also for a node that holds no roll call and sees that it is in a minority.
+  // Returns why_no_quorum() if that is not empty. Otherwise it returns a similar message if the
+  // nodes that this node can reach are not a quorum, and an empty string if they are.
   std::string why_cut_off(Instant now) const;
 
  private:

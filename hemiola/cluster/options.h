@@ -15,8 +15,8 @@ enum class OnSilence : uint8_t { wait, end, remove };
 
 // Where the membership (the list of the job's nodes) is stored; it changes only by
 // compare-and-swap. With `leader` it is in the leader, the first node of the list, whose failure
-// then ends the job. With `store` it is in a membership store outside of the nodes (etcd, or a
-// service of the process that has started the nodes).
+// then ends the job. With `store` it is in a membership store outside of the nodes (etcd, a shared
+// folder, or a service of Hemiola's own launcher).
 enum class MembershipStorage : uint8_t { leader, store };
 
 // Deliberate defects, which tests enable to show that their checks would detect them. Blocks are
@@ -27,7 +27,7 @@ enum class ClusterSabotage : uint8_t {
   none,
   reassigns_finished_blocks,  // after a membership change
   successor_ignores_blocks,   // the next leader in line ignores reports of finished blocks
-  leaves_at_once,             // a leaving node does not hand its parameters over to the others
+  leaves_at_once,             // a leaving node does not hand over the model parameters it stores
   // A new leader drops the requests to join or leave that came before it knew that it leads.
   drops_early_requests,
   ignores_quorum,  // any side of a network partition removes the others, however small it is
@@ -67,17 +67,19 @@ struct ClusterOptions {
   // A job is *on alert* while every node sends heartbeats to every other. With up to this many
   // nodes it always is. In a larger job, most links are opened on demand (peer_connections.h), and
   // the job is on alert only while something is wrong, such as a failed link or an unanswered
-  // probe (ping). At other times each node exchanges heartbeats with the leader, and probes a few
-  // other nodes in turn (heartbeat_plan.h).
+  // probe (ping). At other times each node exchanges heartbeats with the leader, and probes other
+  // nodes in turn, up to two per heartbeat (heartbeat_plan.h).
   uint32_t max_nodes_always_alert = 8;
-  Duration silence_warn = seconds(3);     // log a peer's silence after this,
-  Duration silence_repeat = seconds(10);  // and log it again after this
+  Duration silence_warn = seconds(3);     // a peer's silence is logged when it is this long
+  Duration silence_repeat = seconds(10);  // the interval at which it is logged again
   OnSilence on_silence = OnSilence::wait;
   // Under OnSilence::end, the job ends after a silence of this length. Under OnSilence::remove, the
-  // peer is removed then, or sooner if the silence is much longer than its earlier ones.
+  // peer is removed then, or sooner if the silence has lasted 2 s and also four times the longest
+  // recent gap between its heartbeats.
   Duration silence_limit = seconds(30);
-  // For how long a healthy node may be busy with a single event, such as a loop over all parameters
-  // of a large model. This time is subtracted from a silence before the limits above apply.
+  // For how long a healthy node may be too busy to send heartbeats, for example in a loop over all
+  // parameters of a large model. This time is subtracted from a silence before the limits above
+  // apply.
   Duration busy_allowance{};
 
   // The job survives the failure of nodes, and new nodes may join.
@@ -86,19 +88,20 @@ struct ClusterOptions {
   // The job continues even if a failure has reset some parameters to their initial values.
   bool allow_row_reset = false;
   MembershipStorage membership_storage = MembershipStorage::leader;
-  // How long a job that cannot continue waits for the membership store, for half of the job's nodes
-  // to be reachable, or for space on a disk.
+  // How long a job that cannot continue waits for the membership store, for a quorum (half of the
+  // nodes that may still be running) to be reachable, or for space on a disk.
   Duration patience = seconds(600);
-  TimeLimit time_limit;  // the job shuts down gracefully this long after it began or resumed
-  // How long a failed link may take to recover if both its ends are running.
+  TimeLimit time_limit;  // the job saves its progress and ends this long after it began or resumed
+  // If it is unclear whether a node or only a link has failed, no node is removed until no link has
+  // failed or recovered for this long.
   Duration link_recovery_timeout = seconds(1);
   Duration connect_timeout = seconds(10);  // how long the first connection to a peer may take
   // How many of this node's other state machines, such as that of the parameter server, hold
   // parameters of the model. Before work starts, each must report that workers can use its
   // parameters.
   uint32_t state_machines = 0;
-  // The node is still loading its training data when it starts, and signals with a Prepared event
-  // that it has finished.
+  // The node is still loading its training data when it starts, and tells the state machine when it
+  // has finished (with the event Prepared of core/state_machine.h).
   bool loads_data_first = false;
 
   // Identifies this execution of the job. If this node creates the first membership, it stores the
@@ -116,8 +119,8 @@ inline uint32_t max_nodes(const ClusterOptions& o) {
   return o.max_nodes > 0 ? o.max_nodes : o.nodes;
 }
 
-// Registers these options in `s` as the settings of the section [cluster] of a job file, except for
-// those that say how nodes reach each other.
+// Registers these options in `s` as the settings of the section [cluster] of a job's configuration
+// file, except for those that say how nodes reach each other.
 void declare(Settings& s, ClusterOptions& o);
 
 // Throws Error when the settings make no sense.

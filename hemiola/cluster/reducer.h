@@ -29,8 +29,8 @@ class Reducer {
     std::optional<ReducePart> sum;  // of the whole range, if this was the round's last part
     std::string error;              // why the part is invalid; empty if it is not
   };
-  // Adds a part to its round. A part that is marked as resent is ignored if it has been added
-  // before. REQUIRES: covers(part).
+  // Adds a part to its round. A part that was sent again after a broken connection (`part.resent`)
+  // is ignored if it has been added before. REQUIRES: covers(part).
   Result add(ReducePart part, Instant now);
 
   // The oldest incomplete round, when its first part arrived, and the workers whose parts are

@@ -20,10 +20,10 @@
 // (kNoWorker), the whole node has failed. JobOver is emitted once, and after it the state machine
 // neither reads nor completes any call.
 //
-// A node can join while it is still loading its data (ClusterOptions::loads_data_first). The first
-// members wait for each other's data, however long that takes. A running job admits a node only
-// after its Prepared event, which says that the data are loaded, so that training never waits for a
-// newcomer's data.
+// A node can join while it is still loading its data (ClusterOptions::loads_data_first). The
+// initial members wait until all of them have loaded their data, however long that takes. A running
+// job admits a node only after its Prepared event, which says that the data are loaded, so that
+// training never waits for a newcomer's data.
 //
 // If the job survives failures (ClusterOptions::survives_failures), a roll call, which asks all
 // members which of their links work (roll_call.h), decides which nodes have failed, and the next
@@ -31,16 +31,17 @@
 // membership yet; then the connection is made again.
 //
 // The rows of the model's parameter tables (matrices) are divided among the nodes. They are
-// *rebalanced*, so that each node owns a fair share again, only when a new membership begins. When
-// rows have been copied to the nodes that should own them (the notice RebalanceReady), the leader
-// proposes a membership with the same members. The leader postpones this proposal during another
-// change of the membership or a shutdown, or while the membership cannot be stored, because it is
-// never urgent. If another membership begins first, the rebalancing is no longer pending.
+// *rebalanced*, so that each node owns about the same share again, only when a new membership
+// begins. When rows have been copied to the nodes that should own them (the notice RebalanceReady),
+// the leader proposes a membership with the same members. The leader postpones this proposal during
+// another change of the membership or a shutdown, or while the membership store (see below) is
+// unavailable, because rebalancing is never urgent. If another membership begins first, the
+// rebalancing is no longer pending.
 //
 // The leader decides why a job ends, so that all nodes give the same reason. Other nodes report
-// what they observe and wait briefly for its answer. A node ends on its own only if it has lost the
-// leader and no member can take over, which requires a *membership store*: a service outside of the
-// nodes, such as etcd, that holds the membership.
+// what they observe and wait up to ClusterOptions::end_wait for its answer. A node ends on its own
+// only if it has lost the leader and no member can take over, which requires a *membership store*:
+// a service outside of the nodes, such as etcd, that holds the membership.
 //
 // This class holds the node's phase and makes the decisions. These classes keep the state on which
 // the decisions rest:
@@ -112,11 +113,12 @@ class ClusterStateMachine : public StateMachine {
   // While this is set on the leader, nodes that ask to leave have to wait.
   void defer_departures(bool defers) { defers_departures_ = defers; }
   // Sets how to find out whether this node has joined a running job and still waits for the model.
-  // Such a node delays removing members, so that one with the model can do so first (roll_call.h).
+  // If such a node runs a roll call, it waits before it proposes a membership, so that a node that
+  // has the model can propose one first (roll_call.h).
   void set_model_check(std::function<bool()> lacks_model) { lacks_model_ = std::move(lacks_model); }
   // Sets the record of finished work from which the job resumes. Call it before the first event. If
-  // the node has other state machines that must be initialised before work starts
-  // (ClusterOptions::state_machines), it may instead be called from the callback that
+  // the node has other state machines that hold model parameters, such as that of the parameter
+  // server (ClusterOptions::state_machines), it may instead be called from the callback that
   // recreates them for a new membership (NodeCore::on_renew in core/node_core.h).
   // REQUIRES: this node has not reported that it is ready to start work under the current
   // membership.
@@ -154,7 +156,8 @@ class ClusterStateMachine : public StateMachine {
     int deferrals = 0;
   };
   // A failure that is waiting to be reported to the leader, or for the leader's answer. At the
-  // deadline this node stops waiting: it reports the failure or, if it has done so, ends with it.
+  // deadline this node stops waiting: it reports the failure or, if it has done so already, shuts
+  // down with the failure as the reason.
   struct PendingFailure {
     Failed failed;
     Instant deadline;
@@ -188,7 +191,8 @@ class ClusterStateMachine : public StateMachine {
   // Whether this node now exchanges heartbeats with all others. That is always so, except in a
   // *large* job: one that survives failures and has more than
   // ClusterOptions::max_nodes_always_alert nodes. There, nodes other than the leader do it only
-  // outside the phase `running`, or while some link has failed or the heartbeats on it are late.
+  // outside the phase `running`, or while some link has failed or a heartbeat or the answer to a
+  // ping is overdue (FailureDetector::is_overdue).
   bool is_on_alert(Instant now) const;
   // Tells the failure detector from whom to expect heartbeats, and returns those peers.
   std::vector<NodeId> choose_heartbeat_peers(Instant now);
@@ -197,7 +201,8 @@ class ClusterStateMachine : public StateMachine {
 
   // Joining, and changes of the membership: state_machine_membership.cc.
   void join_through(NodeId leader, const std::string& address, Instant now, Outbox& out);
-  void redial_leader_if_gone(Instant now, Outbox& out);  // if it has long been silent
+  // Dials the leader again if it has been silent for ClusterOptions::join_timeout.
+  void redial_leader_if_gone(Instant now, Outbox& out);
   void send_join(Outbox& out);
   void log_wait_to_join(Instant now, Outbox& out);
   void on_prepared(const Prepared& prepared, Instant now, Outbox& out);
@@ -213,7 +218,7 @@ class ClusterStateMachine : public StateMachine {
   // Handles an answer of the membership store.
   void on_stored(const Membership& membership, Instant now, Outbox& out);
   void form_first_membership(Instant now, Outbox& out);
-  // Stores the membership again, after the store has lost it or gone back to version `stored`.
+  // Stores the membership again, after the store has lost it or gone back to generation `stored`.
   void restore_membership(Generation stored, Outbox& out);
 
   // Failed links in a job that survives failures: state_machine_failures.cc.
@@ -229,7 +234,7 @@ class ClusterStateMachine : public StateMachine {
   // call.
   void review_links(Instant now, Outbox& out);
   // Sends a heartbeat at once to the peers whose links have just failed or recovered, and to the
-  // longest-serving member that this node reaches, because that member holds the roll call.
+  // longest-serving member that this node reaches, because that member runs the roll call.
   void announce_links(std::set<NodeId> changed, Instant now, Outbox& out);
   void end_roll_call(Instant now, Outbox& out);
   // `survivors` is the roll call's decision on which members stay, and `own` is the state of this
@@ -271,7 +276,7 @@ class ClusterStateMachine : public StateMachine {
   NodeStatus status_;
   WorkerCalls calls_;
   SumTree sum_tree_;
-  std::optional<Coordinator> coordinator_;  // on the leader, or on a candidate for leader
+  std::optional<Coordinator> coordinator_;  // on the leader, or a node that tries to replace it
 
   Joining joining_;
   Readiness readiness_;

@@ -4,13 +4,15 @@
 // removed from the *membership*, the ordered list of the job's nodes. Removing a node as soon as
 // another reports it as silent would let one node that receives nothing evict all healthy ones.
 // Instead one node, the *deciding node*, makes the choice once, from the reports of all nodes that
-// it can reach. A report lists a node's *bad* links, which have failed, are missing heartbeats, or
-// are not connected yet. Its other links are *good*. The choice has two steps:
+// it can reach. A node decides if it cannot reach any node that is earlier in the membership, so
+// failed links can lead to several deciding nodes. A report lists a node's *bad* links, which have
+// failed, are missing heartbeats, or are not connected yet. Its other links are *good*. The choice
+// has two steps:
 //
 //  1. A node to which none of the reporting nodes has a good link is *unreachable*, and is removed.
 //  2. If failed links remain, one end of each is removed. In order of importance, the choice keeps
 //     a quorum (see below), does not remove two neighbours in the membership, removes few nodes,
-//     and keeps the deciding node and the oldest members.
+//     and keeps the deciding node and the earliest members in the list.
 //
 // Neighbours matter because each member stores some *rows* of the model's parameters, and the next
 // member in the list holds their backup. The list is a ring, so the first member follows the last.
@@ -22,9 +24,9 @@
 // among them. If it removes itself and one of those links has failed, the next change of the
 // membership must remove another node, before any row has a new backup. Two rules keep that from
 // losing rows. First, two nodes count as neighbours if they were neighbours in any membership since
-// the nodes last trained. Second, waiting_may_save_rows is set if the choice keeps two nodes that
-// have not reported and that could not be removed without losing rows. The deciding node can then
-// wait, so that a node with more reports decides first.
+// training last started or resumed. Second, waiting_may_save_rows is set if the choice keeps two
+// nodes that have not reported, and removing either of them as well would lose rows. The deciding
+// node can then wait, so that another deciding node, which may have more reports, decides first.
 //
 // The survivors have a quorum if they are at least half of the members that may still be running.
 // Two halves can both have one; the service that stores the membership then accepts only the new
@@ -62,8 +64,8 @@ struct Survivors {
   // see.
   bool waiting_may_save_rows = false;
   // True if a removed node was, in an earlier membership, the neighbour of a node that is removed
-  // too or has left the membership since the members last trained. That also loses rows. False if
-  // two current neighbours are removed.
+  // too or has left the membership since training last started or resumed. That also loses rows.
+  // False if two current neighbours are removed.
   bool removes_former_neighbour = false;
   uint32_t staying = 0;           // members that are not removed
   uint32_t possibly_running = 0;  // members that are not known to have exited

@@ -4,9 +4,9 @@
 //
 // Most calls become a message to the leader, the node that coordinates the job, and stay pending
 // until its answer arrives. The log is kept up to date from the blocks (parts of the training data)
-// that workers finish, and from the results that the leader sends after each *pass*, which is one
-// loop over all blocks, such as an epoch, or another call that all workers make together, such as a
-// barrier.
+// that workers finish, and from the sums, such as the total loss, that the leader sends after each
+// *pass*. A pass is one loop over all blocks, such as an epoch. Any other call that all workers
+// make together, such as a barrier, counts as a pass without blocks.
 #pragma once
 
 #include <map>
@@ -31,7 +31,7 @@ class WorkerCalls {
       : options_(options), membership_(membership) {}
 
   const ProgressLog& log() const { return log_; }
-  // True if this node has trained in this job, or has heard from a node that has.
+  // True if this node's log records that the job's nodes have begun to work.
   bool knows_of_work() const { return !log_.history().empty(); }
   // How many blocks this node's workers have received but not finished since start_work().
   size_t unfinished_blocks() const { return unfinished_blocks_.size(); }
@@ -43,7 +43,8 @@ class WorkerCalls {
   void resume_from(ProgressLog log);
   // Call this after the membership has been replaced.
   void on_membership_changed();
-  // The workers start under the current membership. Merges the leader's `log` into this node's.
+  // Call this when the workers start under the current membership. It merges the leader's `log`
+  // into this node's.
   void start_work(const ProgressLog& log);
   // Empties the log when the node leaves the job. The log would miss later work, so the job must
   // not be continued from it.
@@ -55,9 +56,9 @@ class WorkerCalls {
   void on_job_over(bool ok, Outbox& out);
 
   // Calls of workers. request_blocks() asks the leader for work. take_fixed_block() instead takes
-  // the next of the blocks that were assigned to the worker in advance, or none if
-  // `job_is_stopping`. reduce() sums over all workers, and finish() says that a worker has done all
-  // its work. Messages and completed calls are appended to `out`.
+  // the next of the blocks that were assigned to the worker in advance, or none if the job is
+  // ending early (`job_is_stopping`). reduce() sums over all workers, and finish() says that a
+  // worker has done all its work. Messages and completed calls are appended to `out`.
   // REQUIRES: start_work() was called under the current membership.
   void request_blocks(NextBlock& call, Instant now, Outbox& out);
   void take_fixed_block(NextBlock& call, bool job_is_stopping, Outbox& out);
@@ -72,15 +73,15 @@ class WorkerCalls {
   void on_give_block(const GiveBlock& give, Outbox& out);
   void on_reduce_sum(const ReduceSum& sum, Outbox& out);
 
-  // Writes a diagnostic message that says what long-blocked workers are waiting for, according to
-  // the leader's latest heartbeat.
+  // Writes a diagnostic message that says what a worker is waiting for, according to the leader's
+  // latest heartbeat, once its call has been pending for ClusterOptions::log_wait.
   void log_long_waits(const Heartbeat& leader_status, Instant now, Outbox& out);
 
  private:
   struct PendingCall {
     ClusterCall* call = nullptr;
     Instant since;
-    bool logged = false;  // its long wait has been logged
+    bool logged = false;  // log_long_waits() has reported it
   };
   // How far a worker has come in a pass whose blocks are assigned in advance (NextBlock::fixed).
   struct FixedShare {
@@ -106,8 +107,8 @@ class WorkerCalls {
 
   std::vector<PendingCall> pending_;  // in the order in which the calls arrived
   std::map<WorkerId, FixedShare> fixed_shares_;
-  // Every request for blocks carries a hash of the list of all blocks. The latest list is kept, so
-  // that it is hashed only once.
+  // Every request for blocks carries a hash of the list of all blocks, so that the leader can check
+  // that it has the same list. The latest list is kept, so that it is hashed only once.
   std::shared_ptr<const BlockPlan> plan_;
   uint64_t plan_hash_ = 0;
 };

@@ -13,8 +13,9 @@ namespace hemiola {
 // - 8, 4 and 2 bits: unbiased quantisation. Consecutive values are grouped into buckets, and each
 //   value is rounded up or down at random to one of 2^bits - 1 levels between plus and minus the
 //   largest magnitude in its bucket. That magnitude never exceeds the bucket's Euclidean norm, so
-//   the bounds of QSGD hold (Alistarh, Grubic, Li, Tomioka, Vojnovic: QSGD, NIPS 2017, theorem
-//   3.2). QSGD itself scales by the norm, which wastes more levels on values that do not occur.
+//   the variance bounds of QSGD hold (Alistarh, Grubic, Li, Tomioka, Vojnovic: QSGD, NIPS 2017,
+//   theorem 3.2). QSGD itself scales by the norm, which wastes more levels on values that do not
+//   occur.
 // - 1 bit: the signs, times the mean magnitude of the bucket. Karimireddy, Rebjock, Stich, Jaggi:
 //   Error Feedback Fixes SignSGD (ICML 2019).
 //
@@ -29,9 +30,9 @@ std::unique_ptr<const Codec> topk_codec(double share);
 
 // Treats the vector as a sequence of matrices with these `shapes`, and approximates each by the
 // product of two factors of rank `rank`. They are computed by one step of a subspace (power)
-// iteration, which starts from its result for the previous vector. Vogels, Karimireddy, Jaggi:
-// PowerSGD (NeurIPS 2019), algorithm 1. A matrix that would not get smaller is sent as it is.
-// REQUIRES: rank > 0.
+// iteration, which starts from the right factor that was computed for the previous vector. Vogels,
+// Karimireddy, Jaggi: PowerSGD (NeurIPS 2019), algorithm 1. A matrix that would not get smaller is
+// sent as it is. REQUIRES: rank > 0.
 std::unique_ptr<const Codec> lowrank_codec(size_t rank, std::vector<MatrixShape> shapes);
 
 }  // namespace hemiola

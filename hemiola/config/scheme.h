@@ -20,8 +20,8 @@ struct Scheme {
   StalenessRule staleness;  // the bound on the staleness of a row, if there is one
   // Which replicas are averaged, and when. Empty if the scheme uses tables.
   std::optional<AverageRule> average;
-  // The scheme "rotate": groups of rows move to the node that needs them next, and there is no
-  // staleness bound.
+  // The scheme "rotate": a table's rows are divided into groups, each group moves to the node that
+  // will update it next, and there is no staleness bound.
   bool rotate = false;
 
   std::string name() const;  // the value of the setting, as parse_scheme() reads it

@@ -48,9 +48,9 @@ struct SyncOptions {
   // Whether the scheme averages replicas instead of sharing rows of tables.
   bool averages() const { return scheme->average.has_value(); }
   // Whether whole partitions (groups of rows) move to the node that works on them next (the
-  // placement "rotate"). If `placements` has entries, it ignores `placement` and returns whether
-  // any entry is "rotate". In a model with several tables, other tables may have another placement,
-  // which placement_of() returns.
+  // placement "rotate"). If `placements` has entries, this function ignores `placement` and returns
+  // whether any entry is "rotate". In a model with several tables, other tables may have another
+  // placement, which placement_of() returns.
   bool rotates() const;
   size_t cache_bytes() const { return static_cast<size_t>(cache_mb * (1 << 20)); }
   StalenessRule staleness_of(const std::string& table) const;
@@ -64,7 +64,7 @@ struct SyncContext {
   Workload workload;  // properties of the model that decide which schemes fit it
   uint32_t nodes = 1;
   bool may_lose_nodes = false;  // nodes may be lost or join while the job runs
-  // The user has given a setting that calls for a scheme with tables (see is_table_setting()).
+  // The user has given a setting that applies only to shared tables (see is_table_setting()).
   bool asks_for_tables = false;
   // Whether the user has written the setting with this key.
   std::function<bool(std::string_view)> is_given = [](std::string_view) { return false; };

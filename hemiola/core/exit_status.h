@@ -16,8 +16,7 @@
 //  - a node that was not told that the job has ended reads the outcome from the service (such as
 //    etcd) that stores the list of the job's nodes.
 //
-// Every way of running a job passes its JobOver to the functions below. docs/reference/endings.md
-// is the description for users.
+// docs/reference/endings.md describes the exit codes for users.
 #pragma once
 
 #include "hemiola/core/state_machine.h"
@@ -27,7 +26,7 @@ namespace hemiola {
 inline constexpr int kDoneStatus = 0;
 inline constexpr int kFailedStatus = 1;  // another try cannot help
 inline constexpr int kRetryStatus = 75;  // retry: machines, links or a disk failed (EX_TEMPFAIL)
-inline constexpr int kStoppedEarlyStatus = 130;  // unfinished, because somebody asked it to stop
+inline constexpr int kStoppedEarlyStatus = 130;  // stopped on request or by a time limit
 
 // Only for a node's report to Hemiola's own launcher (the supervisor process that starts the
 // nodes), which decides whether to replace the node.
@@ -56,7 +55,7 @@ inline int exit_status(const JobOver& over) {
 }
 
 // The exit code of a node that Hemiola's own launcher has started. The launcher itself exits with 0
-// only if a node did.
+// only if a node has exited with 0.
 inline int exit_status_for_launcher(const JobOver& over) {
   if (over.left) return kLeftStatus;
   if (!over.ok && over.node_only_failure) return kNodeOnlyFailureStatus;

@@ -2,18 +2,18 @@
 //
 // Nodes fail, leave and join while a job runs, and all protocols must agree on who takes part. So a
 // membership is never edited. It is replaced as a whole by one with a larger generation number, and
-// all state machines of a node switch to the new one together.
+// all protocols on a node switch to the new one together.
 //
 // Members are ordered by how long they have been in the job, and a member's index in this order is
 // its rank. The member of rank 0 is the leader, which assigns work and decides who joins and
 // leaves.
 //
-// A node that leaves gracefully stays in `leaving` until the members have started the new
-// generation, so that it can hand over its state. It is no longer responsible for any of the
-// model's parameters, and its workers have stopped. Members and leaving nodes together are the
-// participants. A participant's position is its rank if it is a member, and the leaving nodes
-// follow. For example, if node 1 of the nodes 0 to 3 leaves, then nodes 0, 2 and 3 have the ranks
-// 0, 1 and 2, and node 1 follows them at position 3.
+// A node that leaves gracefully stays in `leaving` until the members have resumed training in the
+// new generation and have copied the parameters that they need from it. It is no longer responsible
+// for any of the model's parameters, and its workers have stopped. Members and leaving nodes
+// together are the participants. A participant's position is its rank if it is a member, and the
+// leaving nodes follow. For example, if node 1 of the nodes 0 to 3 leaves, then nodes 0, 2 and 3
+// have the ranks 0, 1 and 2, and node 1 follows them at position 3.
 #pragma once
 
 #include <optional>
@@ -39,8 +39,9 @@ struct Membership {
   std::vector<Member> leaving;
   // Whether training has begun, that is, workers have already run in an earlier generation.
   bool begun = false;
-  // Identifies the run (this execution of the job). Among other things it encodes the run's id and
-  // the path of its output folder. The first leader sets it, and later ones keep it.
+  // Identifies the run (this execution of the job). It encodes the run's id, its output folder, the
+  // checkpoint to resume from, and any error in choosing these. The first leader sets it, and later
+  // ones keep it.
   std::string run;
   // Meaningful only if over(): the job has done all its work and was not stopped early.
   bool finished = false;
@@ -82,7 +83,7 @@ struct Membership {
     return false;
   }
   // Whether the job has shut down gracefully. The membership store (the service that records the
-  // current membership) then holds an empty one.
+  // current membership) then holds a membership without participants.
   bool over() const { return generation > Generation{0} && participants() == 0; }
 };
 

@@ -1,9 +1,11 @@
-// The envelope of a message between nodes, and the list of all message kinds.
+// The struct Envelope, which holds a message between nodes with its header fields, and the list of
+// all message kinds. A *node* is a process of a training job, and a *worker* is a training thread.
 //
-// All protocols of a node share one link (connection) to each peer. The upper byte of a Kind
-// selects the state machine that receives the message, and the generation in the envelope (a number
-// that increases whenever a node fails, leaves or joins) lets a node discard messages from before
-// such a change. Each protocol defines the bodies in its own messages.h.
+// All protocols of a node share one link (connection) to each peer. Each protocol is implemented by
+// a state machine. The upper byte of a Kind selects the one that receives the message, and the
+// generation in the envelope (a number that increases whenever a node fails, leaves or joins) lets
+// a node discard messages from before such a change. Each protocol defines the bodies in its own
+// messages.h.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +16,7 @@
 namespace hemiola {
 
 // Increase this whenever the layout or the meaning of anything that is sent between nodes changes.
-// Nodes with different versions refuse each other and name both versions.
+// Nodes with different versions refuse to connect, with an error that names both versions.
 inline constexpr uint16_t kWireVersion = 26;
 // What a link adds to the body of each message (net/framing.h).
 inline constexpr size_t kFrameHeaderBytes = 44;
@@ -45,7 +47,7 @@ enum class Kind : uint16_t {
   // part of the training data that is assigned to one worker.
   join = 0x0101,         // a node asks to join the job
   membership = 0x0102,   // the leader's list of the job's nodes
-  ready = 0x0103,        // a node has its links to its peers, and its part of the model
+  ready = 0x0103,        // a node has the links that it needs, and can serve its parameters
   start = 0x0104,        // all nodes are ready, so work continues
   heartbeat = 0x0105,    // the sender is alive
   failed = 0x0106,       // a node reports a failure that may end the job
@@ -69,14 +71,14 @@ enum class Kind : uint16_t {
   chunk_part = 0x0302,     // all-reduce: one node's contribution to a chunk
   chunk_mean = 0x0303,     // all-reduce: the mean of a chunk
   average_acked = 0x0305,  // only acknowledges messages
-  chunk_taken = 0x0306,    // the sender has processed a chunk
-  // Averaging with the neighbours in a graph. If slow workers may be left out, the rounds are
-  // grouped into cycles. A cycle lasts until every edge of a spanning tree has been used, that is,
-  // until the two ends of each edge have averaged with each other.
+  chunk_taken = 0x0306,    // flow control: the sender has processed a chunk
+  // Averaging with the neighbours in a graph. If a round may go ahead without the slow workers, the
+  // rounds are grouped into cycles. A cycle lasts until every edge of a spanning tree has been
+  // used, that is, until the two ends of each edge have averaged with each other.
   mix = 0x0310,           // the sender's values of a chunk
   skip = 0x0311,          // the sender does not take part in this round
   done = 0x0312,          // the sender takes part in this round
-  close = 0x0313,         // no further worker may join this round
+  close = 0x0313,         // workers that are still computing must skip this round
   subtree_used = 0x0314,  // all edges in the sender's subtree have been used in this cycle
   cycle = 0x0315,         // all edges of the tree have been used, so a new cycle begins
   ask_ended = 0x0317,     // asks whether all workers have finished the earlier rounds
@@ -88,13 +90,13 @@ enum class Kind : uint16_t {
   push = 0x0330,     // push-sum: a share of the sender's replica
   // Averaging in groups of workers (average/groups/messages.h). Here a block is a range of the
   // model, whose mean one member of the group computes.
-  member_ready = 0x0340,  // a member has finished a step, or has run out of data
+  member_ready = 0x0340,  // a group member has finished a step, or has run out of data
   begin_round = 0x0341,   // a round begins
   block = 0x0342,         // the sender's values of a block
   block_delta = 0x0343,   // the change that brings the receiver's values of a block to the mean
   trade = 0x0344,         // the group will average with another group
   block_mean = 0x0345,    // a group's mean of a block, for the other group
-  regroup = 0x0346,       // a new division into groups, for the first worker of each group
+  regroup = 0x0346,       // a new division into groups, for each group's coordinator
   speeds = 0x0347,        // the step time of each member
   drained = 0x0348,       // to a member out of data: its group has no averaging under way
   regrouped = 0x034a,     // the new division into groups, for the members
@@ -109,8 +111,8 @@ enum class Kind : uint16_t {
   // waiting for the others.
   steps_acked = 0x0501,           // only acknowledges messages
   step_status = 0x0502,           // a node's progress, sent after the set of nodes has changed
-  open_step = 0x0503,             // the job is now working on this step
-  arrival = 0x0504,               // a node has reached a step or a collective operation
+  open_step = 0x0503,             // the leader announces the current step
+  arrival = 0x0504,               // a node is ready to begin a step or a collective operation
   proceed = 0x0505,               // the node may continue after its arrival
   steps_failed = 0x0506,          // the job cannot continue
   assignment = 0x0510,            // micro-batches for a node to compute
@@ -127,7 +129,7 @@ enum class Kind : uint16_t {
   state_chunk = 0x0531,           // a piece of that state
   state_chunk_received = 0x0532,  // confirms a piece
   state_received = 0x0533,        // the node has the whole state
-  local_step_begun = 0x0540,      // a node has reached a local step
+  local_step_begun = 0x0540,      // a node begins a local step
   local_step_plan = 0x0541,       // the node's micro-batches in a local step
 
   // Collects the performance measurements of all nodes, and synchronises their clocks
@@ -142,12 +144,12 @@ constexpr StateMachineId machine_of(Kind kind) {
   return static_cast<StateMachineId>(static_cast<uint16_t>(kind) >> 8);
 }
 
-// The position of a message in the stream between two nodes, which allows resending after a
-// reconnection (core/streams.h).
+// The position of a message in the sequence of messages from one node to another, which allows
+// resending after a reconnection (core/streams.h).
 struct StreamHead {
   // The message's sequence number. A message that only acknowledges repeats the previous number.
   uint32_t number = 0;
-  uint32_t acked = 0;  // the last message that the sender has received from the other side
+  uint32_t acked = 0;  // the number of the last message that the sender has received in return
 };
 
 // Identifies the request of a worker, such as a barrier or a read of rows, that began a chain of

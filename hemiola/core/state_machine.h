@@ -104,11 +104,12 @@ struct Prepared {
   ErrorCode code = ErrorCode::invalid_input;  // of the error
   // How many of this node's state machines hold parameters of the model, and must report StateReady
   // before work starts. That depends on the method by which workers synchronise the model, which
-  // may have been chosen only after loading. Unless this number is 0, it replaces the configured
-  // one (ClusterOptions::state_machines). Nodes check that they agree on it, as with the digest.
+  // may have been chosen only after loading. Unless this number is 0, it overrides the number that
+  // the node was started with (ClusterOptions::state_machines). Nodes check that they agree on it,
+  // as with the digest.
   uint32_t state_machines = 0;
 };
-// The user or the system asks this node, or the whole job, to shut down gracefully.
+// This node, or the whole job, is asked to shut down gracefully, for example by SIGTERM.
 struct LeaveAsked {
   bool whole_job = false;
   // True if the computer stays available, so the node may stay for as long as the job needs it. If
@@ -145,7 +146,8 @@ struct StateFailed {
 //
 // On StopWorkers, the driver stops this node's workers: it discards their calls, and wait() throws
 // the exception JobEnded. It then sends WorkersStopped. The state machines of the tables and
-// replicas get no more events, because the next generation replaces them (core/node_core.h).
+// replicas get no more events, because new ones are created for the next generation
+// (core/node_core.h).
 struct StopWorkers {};
 // A new generation begins with these nodes.
 struct MembershipChanged {
@@ -164,7 +166,7 @@ struct RowsRecovered {
   uint64_t initial = 0;          // no copy was left: they have their initial values again
   uint64_t maybe_stale = 0;      // from backups, but a failed node may have had newer values
 
-  // Rows that lack, or may lack, updates from training that the job had recorded as finished.
+  // Rows that lack, or may lack, updates from data that the job already counts as trained on.
   uint64_t lost() const { return from_checkpoint + initial + maybe_stale; }
 
   RowsRecovered& operator+=(const RowsRecovered& other) {
@@ -202,7 +204,8 @@ struct JobOver {
   // The job is unfinished but can be resumed. It was asked to stop (if `ok`), or computers or links
   // have failed.
   bool early = false;
-  // Only this node ends. It has shut down gracefully and has handed over its state.
+  // Only this node ends. It has shut down gracefully and has handed over its part of the model, or
+  // it has found that the job ended while it was absent.
   bool left = false;
   // Only this node ends, because one of its workers has failed. The others continue.
   bool node_only_failure = false;

@@ -23,8 +23,8 @@ inline std::string read_all(const std::string& path) {
   return {std::istreambuf_iterator<char>(file), {}};
 }
 
-// Compresses at level 6. 15 + 16 asks zlib for a window of 2^15 bytes and a gzip header, and 8 is
-// its default memory level.
+// Compresses at level 6. The argument 15 + 16 asks zlib for a window of 2^15 bytes and a gzip
+// header, and 8 is its default memory level.
 inline std::string gzip(const std::string& text) {
   z_stream zip{};
   HEMIOLA_CHECK(deflateInit2(&zip, 6, Z_DEFLATED, 15 + 16, 8, Z_DEFAULT_STRATEGY) == Z_OK);

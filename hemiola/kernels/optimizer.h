@@ -13,11 +13,11 @@
 
 namespace hemiola {
 
-// The part of an optimizer that changes during training. It is sent along with each *push*, the
+// The hyperparameters that change during training. They are sent along with each *push*, the
 // operation by which a worker sends gradients to a table.
 struct OptimizerStep {
   float learning_rate = 0;
-  // The learning rate, which for Adam is multiplied by the bias correction
+  // Equals learning_rate, except that for Adam it is multiplied by the bias correction
   // sqrt(1 - beta2^t) / (1 - beta1^t), where t is the number of the push.
   float step_size = 0;
 };

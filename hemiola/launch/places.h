@@ -1,13 +1,13 @@
 // Where the nodes of a job run, listen and find each other, if Hemiola's own launcher (the
 // supervisor) starts them.
 //
-// On one machine the nodes use Unix sockets in a private folder, and a helper process stores the
-// membership, which is the list of the job's nodes. On several hosts they use TCP, and the
-// supervisor itself holds the membership, which the nodes reach over ssh (remote_link.h). In both
-// cases a job's settings may instead have the membership stored in etcd or in a folder on a shared
-// file system. LaunchPlaces hides these differences from the supervisor: it writes the *start-up
-// message* for each new process, which tells it how to join (startup_message.h), and it reads the
-// membership wherever that is stored.
+// On one machine the nodes use Unix sockets in a temporary folder that only the user can access,
+// and a helper process, which the supervisor starts, stores the membership, which is the list of
+// the job's nodes. On several hosts they use TCP, and the supervisor itself holds the membership,
+// which the nodes reach over ssh (remote_link.h). In both cases a job's settings may instead have
+// the membership stored in etcd or in a folder on a shared file system. LaunchPlaces hides these
+// differences from the supervisor: it writes the *start-up message* for each new process, which
+// tells it how to join (startup_message.h), and it reads the membership wherever that is stored.
 #pragma once
 
 #include <cstdint>
@@ -27,10 +27,10 @@ class LaunchPlaces {
  public:
   // `config` has the job's settings, `flags` has the output folder and the id of this execution of
   // the job and says what to print, and `options` has the hosts and the command to start. `config`
-  // and `options` must outlive this object. Throws Error if a host is unknown.
+  // and `options` must outlive this object. Throws Error if a host name cannot be resolved.
   LaunchPlaces(const EngineConfig& config, const Flags& flags, const LaunchOptions& options);
 
-  // A private folder for sockets.
+  // The temporary folder for sockets.
   const std::string& folder() const { return folder_.path(); }
   // The socket on which the helper process serves the membership; empty if there is no such
   // process.
@@ -41,8 +41,8 @@ class LaunchPlaces {
   bool user_program() const { return common_.user_program; }
 
   // The membership that is currently stored. Its generation (version number) is 0 if the nodes have
-  // not stored one yet. Returns nothing if the job never stores a membership, or if the service
-  // that stores it does not answer.
+  // not stored one yet. Returns nothing if the job needs no stored membership because it cannot
+  // continue after losing a node, or if the service that stores it does not answer.
   std::optional<Membership> stored_membership() const;
   // Whether the nodes have stored a first membership. Also true if stored_membership() returns
   // nothing.
@@ -52,7 +52,7 @@ class LaunchPlaces {
   NodeCommand command_for(uint32_t node) const;
   // The start-up message for a new process of this node, which has been restarted `restarts` times.
   // `later` is set if the process joins a job that has already begun. Each process gets a new
-  // address, because its predecessor may still be using the old one.
+  // address, because the node's previous process may still be using the old one.
   StartupMessage startup_message_for(uint32_t node, bool later, uint32_t restarts);
 
  private:

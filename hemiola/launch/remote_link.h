@@ -1,21 +1,21 @@
-// The link between the supervisor, which starts and restarts the nodes of a job, and the *wrapper*
-// of a node on another host. The wrapper is the process that ssh starts there, and it starts the
-// node.
+// The link between the supervisor, which starts and restarts the nodes (processes) of a training
+// job, and the *wrapper* of a node on another host. The wrapper is the process that ssh starts
+// there, and it starts the node.
 //
-// The supervisor stores the membership (the list of nodes) of a job on several hosts and accepts or
-// rejects changes to it, so that the job survives the loss of any node. The hosts may not be able
-// to connect to the supervisor's machine, which can be a laptop behind a firewall. A node's
-// proposals to change the membership, as after a failure, therefore travel over the ssh connection
-// that has started the node, which is also authenticated and encrypted already:
+// When a job runs on several hosts, the supervisor stores its membership (the list of nodes) and
+// accepts or rejects changes to it, so that the job survives the loss of any node. The hosts may
+// not be able to connect to the supervisor's machine, which can be a laptop behind a firewall. A
+// node's proposals to change the membership, as after a failure, therefore travel over the ssh
+// connection that has started the node, which is also authenticated and encrypted already:
 //
 //   supervisor -- ssh -- wrapper -- Unix socket -- node
 //
 // ssh offers one stream in each direction. The supervisor first sends the node's *start-up message*
 // with the job's settings (startup_message.h). After that, both streams carry frames: a byte for
 // the kind, the payload's size in four bytes, and the payload. Two kinds carry the node's standard
-// output and its *events*, which are lines of JSON that report the progress of the run. A login
+// output and its *events*, which are lines of JSON that report the progress of the job. A login
 // script may print text before the wrapper starts, so the wrapper begins with a fixed text, the
-// *greeting*, and whatever precedes that counts as output.
+// *greeting*, and whatever precedes that is treated as the node's standard output.
 //
 // Both ends send heartbeats, because ssh may take many minutes to notice that a machine is gone.
 // Neither end ever blocks on the other.
@@ -32,8 +32,8 @@
 
 namespace hemiola {
 
-// Bytes for a file descriptor that may not be able to take them yet. They are dropped if the
-// descriptor's reader is gone.
+// Buffers bytes until they can be written to a file descriptor without blocking. They are dropped
+// if the descriptor's reader is gone.
 class WriteQueue {
  public:
   explicit WriteQueue(int fd) : fd_(fd) {}

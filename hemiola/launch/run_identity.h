@@ -1,10 +1,10 @@
 // Identifies a run (one execution of a job) by the folder that it writes to and the checkpoint that
 // it resumes from.
 //
-// One process decides this for all nodes. Hemiola's own launcher process, the supervisor, passes
-// the decision on to each node that it starts. Under an external launcher such as Slurm, node 0
-// decides, and the others receive the decision with the list of the job's nodes, so the nodes need
-// not share a file system.
+// One process chooses the folder and the checkpoint for all nodes. Hemiola's own launcher process,
+// the supervisor, passes the decision on to each node that it starts. Under an external launcher
+// such as Slurm, node 0 decides, and the others receive the decision with the list of the job's
+// nodes, so the nodes need not share a file system.
 #pragma once
 
 #include <string>
@@ -21,8 +21,9 @@ std::string encode_run_identity(const Flags& flags);
 // The inverse of encode_run_identity(). Returns false if `text` is malformed.
 bool decode_run_identity(const std::string& text, Flags& flags);
 
-// Where this run's checkpoints are: in the run's folder, or under the folder that the setting
-// `checkpoint.dir` names, if it is set.
+// The folder of this run's checkpoints, which by default is inside the run's folder. If the setting
+// `checkpoint.dir` is set, it is that folder's subfolder JOBNAME-RUNID, or that folder itself if
+// the run has no id.
 std::string checkpoint_folder(const EngineConfig& config, const Flags& flags);
 
 }  // namespace hemiola

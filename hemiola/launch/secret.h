@@ -3,8 +3,8 @@
 //
 // Hemiola's own launcher, the supervisor, generates a new secret for each job and sends it to its
 // nodes. Under an external launcher such as Slurm, the nodes must find the same secret by
-// themselves: in a file that the user names, or, on one machine, in a file that only their user can
-// read.
+// themselves: in a file that the user names, or, on one machine, in a file that only the user who
+// runs them can read.
 #pragma once
 
 #include <string>
@@ -23,7 +23,8 @@ std::string read_secret_file(const std::string& file);
 // in any order and may be restarted. Creates the folder, and refuses one that other users can
 // access. Throws Error.
 std::string secret_of_user(const std::string& folder);
-// The same with a folder in /tmp, because $XDG_RUNTIME_DIR depends on how a process was started.
+// The same with a folder in /tmp. It does not use $XDG_RUNTIME_DIR, because nodes that were started
+// in different ways may have different values of that variable.
 std::string secret_of_user();
 
 }  // namespace hemiola

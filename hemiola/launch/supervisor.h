@@ -6,27 +6,28 @@
 // supervisor does that. It takes no part in training. It starts one process per node
 // (node_process.h), sends each a start-up message with the job's settings and how to join it
 // (startup_message.h), and then waits in a single-threaded loop for the nodes' status reports,
-// their exits, signals and the user's requests to add or remove nodes (control_socket.h). It also
-// stores the *membership*, which is the list of the job's nodes, so that the job survives the loss
-// of any node. places.h describes where the membership is kept.
+// their exits, signals and the user's requests to add or remove nodes (control_socket.h). By
+// default it or a helper process also stores the *membership*, which is the list of the job's
+// nodes, so that the job survives the loss of any node (places.h).
 //
 // When a process ends, the supervisor acts on how it has ended:
 //
-//   - The job has finished or was stopped early: the supervisor waits for the other processes, and
-//     kills those that are not in the membership.
+//   - The job has finished or has shut down on request: the supervisor waits for the other
+//     processes, and kills those that are not in the membership.
 //   - The node has left on request: the supervisor does nothing.
 //   - The process was killed, or the other nodes have removed it from the membership: the
-//     supervisor starts a replacement, unless several successive processes of the node have failed
-//     soon after starting. But if no other process in the membership is still running, it restarts
-//     all nodes from the newest checkpoint instead.
+//     supervisor starts a replacement, unless three successive processes of the node have each
+//     ended within 2 seconds of starting. But if no other process in the membership is still
+//     running, it restarts all nodes from the newest checkpoint instead.
 //   - The process was started to join the running job and has failed, or one of its workers has
-//     thrown an exception that concerns only this node: the job continues without the node.
-//   - Any other failure: the supervisor gives the other processes a moment to report their errors,
-//     and then kills them.
+//     thrown an exception that concerns only this node (as a rule, any exception that is not of
+//     Hemiola's class Error): the job continues without the node.
+//   - Any other failure: the supervisor gives the other processes 1.5 seconds to report their
+//     errors, and then kills them.
 //
-// The first SIGINT, SIGTERM, SIGHUP or SIGUSR1 asks the nodes to shut down gracefully; a second one
-// kills them. Every decision is based on structured reports of how a node has ended, exit statuses
-// and the stored membership, and none on the text of a message.
+// The first SIGINT, SIGTERM, SIGHUP or SIGUSR1 asks the nodes to save their progress and shut down;
+// a second one kills them. Every decision is based on structured reports of how a node has ended,
+// exit statuses and the stored membership, and none on the text of a message.
 #pragma once
 
 #include <functional>
@@ -37,10 +38,10 @@
 
 namespace hemiola {
 
-// Finds the newest usable checkpoint of the run (this execution of the job), and returns the flags
+// Finds the newest intact checkpoint of the run (this execution of the job), and returns the flags
 // that make a node resume from it. The supervisor calls it before it restarts all nodes. If there
 // is none, it may either return an empty result or throw Error. In both cases the job restarts from
-// the same state as at its previous start.
+// the checkpoint or initial model with which it last started.
 using FindCheckpoint = std::function<ResumeFlags()>;
 
 // Runs the job with config.cluster.nodes processes and returns its exit code, after printing the

@@ -4,7 +4,8 @@
 // The supervisor passes the connection's file descriptor in the environment variable
 // HEMIOLA_CONTROL_FD, so the node may be the process that the supervisor has started or, if that is
 // a shell script, a process that the script starts. In typical use, net::LeaveRequests listens on
-// the connection while the node runs, for the supervisor's requests to leave or to end the job:
+// the connection while the node runs, for the supervisor's requests that this node leave the job,
+// or that the whole job end:
 //
 //   if (SupervisorLink* link = SupervisorLink::of_this_process()) {
 //     net::LeaveRequests requests(net::LeaveRequests::StartedBy::launcher, link->fd());
@@ -12,8 +13,8 @@
 //   }
 //
 // `StartedBy::launcher` says that a supervisor has started the process. Such a process takes part
-// in one job. It receives one *start-up message*, which has the job's settings, and only its
-// first call of report() counts.
+// in one job. It receives one *start-up message*, which has the job's settings, and the supervisor
+// ignores every call of report() after the first.
 #pragma once
 
 #include <exception>
@@ -43,8 +44,8 @@ class SupervisorLink {
   int fd() const { return fd_; }
 
   // Reports how the job has ended for this node. Call it when the job's outputs, such as the model,
-  // are on disk, because the supervisor takes a success to mean that they are. The supervisor
-  // prints the reason of a failure.
+  // are on disk, because the supervisor treats a report of success as proof that they have been
+  // saved. The supervisor prints the reason of a failure.
   void report(const JobOver& over);
   // Reports an error that has kept the node from joining the job, or from completing it.
   void report(const std::exception& error);

@@ -11,7 +11,7 @@ namespace hemiola {
 double process_cpu_seconds();  // of all threads, including their time in the kernel
 double thread_cpu_seconds();   // of the calling thread
 double resident_bytes();       // the physical memory that this process occupies
-uint32_t usable_cores();       // those in its CPU affinity mask; 0 if that is unknown
+uint32_t usable_cores();       // the cores in this process's CPU affinity mask; 0 if unknown
 std::string host_name();
 double unix_time();  // in seconds
 

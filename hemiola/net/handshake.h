@@ -1,7 +1,7 @@
-// The handshake in which two nodes prove to each other that they know the job's secret. No message
-// buffers are allocated for a connection until the handshake has succeeded, so unauthenticated
-// clients cannot exhaust memory. The *dialler* is the node that opens the connection, and the
-// *acceptor* is the other one.
+// The handshake in which two nodes prove to each other that they know the job's secret, a password
+// that all nodes of the job share. No message buffers are allocated for a connection until the
+// handshake has succeeded, so unauthenticated clients cannot exhaust memory. The *dialler* is the
+// node that opens the connection, and the *acceptor* is the other one.
 //
 //   dialler                      acceptor
 //   hello, nonce d    ------->
@@ -29,9 +29,9 @@
 namespace hemiola::net {
 
 // Why a connection is refused. Most values name the property on which the two nodes disagree;
-// `version` is that of the wire protocol, `job` the job's name, `nodes` the number of nodes in the
-// job, and `rank` the NodeId of one of the two. `busy` means that the two already have a
-// connection.
+// `version` is that of the wire protocol, `job` the job's name, and `nodes` the number of nodes in
+// the job. `rank` means that a NodeId in a hello is invalid or is not the expected one. `busy`
+// means that the two already have a connection.
 enum class Refusal : uint8_t { none, version, job, nodes, secret, rank, encryption, busy };
 
 // One message of the handshake, packed and little-endian. `magic`, `version` and `step` keep their

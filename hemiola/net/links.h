@@ -8,7 +8,7 @@
 // all dial at once do not displace each other. Beyond that, a new connection evicts an older one
 // (eviction.h).
 //
-// Thread safety: only the thread that is running the node's event loop (loop_lock.h) may use it.
+// Thread safety: only the thread that is running the node's event loop (loop_lock.h) may use Links.
 // The LinkSink, which is told of arriving messages and of links that come up or break, is called
 // only from ready(), continue_reading(), tick() and remove_broken_connections(), and may itself
 // call send() and dial().
@@ -61,7 +61,7 @@ struct LinkStats {
 
 class Links {
  public:
-  // `options`, `poller` and `sink` must outlive it.
+  // `options`, `poller` and `sink` must outlive this object.
   Links(const LinksOptions& options, Listener listener, Poller& poller, LinkSink& sink);
   ~Links();
 
@@ -70,8 +70,8 @@ class Links {
   void dial(const Outbox::Dial& request, Instant now);
 
   // Stops any attempt to connect to the peer, and closes the link. Queued bytes are sent first as
-  // far as the socket takes them without blocking.
-  // peer_lost may follow.
+  // far as the socket takes them without blocking. If the link was up, the sink may later get
+  // peer_lost().
   void hang_up(NodeId peer);
 
   // Queues a message for the next flush(). If there is no link yet, the message waits while the
@@ -98,8 +98,8 @@ class Links {
   void tick(Instant now);
   Instant next_tick() const { return next_tick_; }
 
-  // Bytes that wait to be sent, without the large, low-priority messages of synchronous training
-  // ("bulk" in link.h).
+  // Bytes that wait to be sent, without *bulk* messages. Those are the messages of synchronous
+  // data-parallel training, such as gradients, which are sent only when no other message waits.
   size_t backlog() const { return backlog_; }
   const LinkStats& stats() const { return stats_; }
   size_t connections() const { return connections_.size(); }
@@ -118,7 +118,8 @@ class Links {
   // Registers a new connection. `where` describes its other end, for error messages.
   Connection& open(Fd fd, bool tcp, Handshake handshake, std::string where, Instant now);
   void accept_waiting(Instant now);
-  // Evicts strangers until there is room for another. Returns false if none may be evicted.
+  // Evicts strangers until there is room for another. Returns false if that is impossible because
+  // all remaining ones have proved that they know the secret.
   bool make_room_for_stranger(Instant now);
   // Makes one attempt to connect to the peer.
   void try_connect(NodeId peer, Instant now);
@@ -135,8 +136,9 @@ class Links {
   // a hang-up, so reading continues even after a short read.
   void receive(Connection& connection, bool to_the_end, Instant now);
   void on_message(Connection& connection, Envelope&& envelope);
-  // Called when bytes of a bulk message (see backlog()) arrive. If the peer's heartbeat is late, it
-  // gives the sink an empty one, because those bytes show that the peer has not failed.
+  // Called when bytes of a bulk message (see backlog()) arrive. If the peer's last heartbeat is at
+  // least 500 ms old, this gives the sink an empty heartbeat message, because those bytes show that
+  // the peer has not failed.
   void stand_in_for_heartbeat(Connection& connection, Instant now);
   // Removes and returns the messages that were queued while the peer had no link.
   std::vector<WaitingMessage> take_waiting(Peer& peer);

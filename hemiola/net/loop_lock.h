@@ -3,8 +3,8 @@
 // messages.
 //
 // All operations are sequentially consistent, and the class Node, which implements the loop, relies
-// on that: a thread that queues a request for the loop and fails to take the lock may return,
-// because the holder checks the queue again after it has released the lock.
+// on that: a thread that queues a request for the loop and fails to take the lock need not wait for
+// it, because the holder checks the queue again after it has released the lock.
 #pragma once
 
 #include <atomic>

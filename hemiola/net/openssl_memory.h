@@ -1,4 +1,4 @@
-// OpenSSL reports a lack of memory through return values, also in functions that cannot fail for
+// OpenSSL reports a lack of memory through return values, even in functions that cannot fail for
 // any other reason, such as those that compute a digest.
 #pragma once
 

@@ -1,10 +1,10 @@
-// Decides whether a worker thread that waits for an answer from another node polls briefly (spins)
-// before it sleeps.
+// Decides whether a worker thread that waits for an answer from another node polls (spins) before
+// it sleeps. By default, polling lasts up to 20 microseconds.
 //
-// Sleeping and being woken costs both processes a few microseconds, and tens of microseconds on an
-// idle core, which is often more than the answer takes. But polling without success wastes the
-// whole polling time. After four unsuccessful polls in a row, a worker therefore polls only at
-// every 32nd wait.
+// Sleeping and being woken costs the waiting process and the answering one a few microseconds, and
+// tens of microseconds on an idle core, which is often more than the answer takes. But polling
+// without success wastes the whole polling time. After four unsuccessful polls in a row, a worker
+// therefore polls only at every 32nd wait.
 #pragma once
 
 #include <cstdint>

@@ -6,8 +6,8 @@
 // so it is done only in collective operations, which are calls that all workers make together, such
 // as a barrier. There the workers also agree on the job's count of steps: each has added its own
 // steps to the count that they last agreed on, and all take the largest result. A check visits
-// every row and sends the table's backups anew, so a table is checked only when that count has
-// passed the next multiple of `expire_after` / 4.
+// every row and may have to send all rows to their backups again, so a table is checked only when
+// that count has passed the next multiple of `expire_after` / 4.
 //
 // The count may fall behind the steps really taken, as in a run that resumes in the middle of an
 // epoch, but it never advances without a step. So rows may expire late, but not early

@@ -1,11 +1,12 @@
 // Ends a job before the kernel would kill it for lack of memory, and tells the user how many nodes
 // it needs.
 //
-// A model that is known to be too large is refused at the start. But tables (matrices of parameters
-// whose rows are spread over the nodes) also grow while a job runs. A *sparse* table gets a row for
-// each new id in the data, and each node's share grows when another node is lost. Every node
-// therefore has a MemoryWatch, and a node that runs short stops the whole job, which writes a
-// checkpoint and fails with ErrorCode::out_of_memory. run_files.h implements this stop.
+// A job fails at the start if its model is known not to fit into the nodes' memory. But tables
+// (matrices of parameters whose rows are spread over the nodes) also grow while a job runs. A
+// *sparse* table gets a row for each new id in the data, and each node's share grows when another
+// node is lost. Every node therefore has a MemoryWatch, and a node whose rows outgrow its memory
+// stops the whole job, which writes a checkpoint and fails with ErrorCode::out_of_memory.
+// run_files.h implements this stop.
 //
 // The rows of a node, with its backups of other nodes' rows, may take four fifths of its memory.
 // The rest is for the user's program, cached copies of other nodes' rows, messages, and the rows
@@ -30,14 +31,16 @@ uint64_t memory_of_machine();
 // The bytes that a node may use: the setting cluster.memory_mb, or else memory_of_machine().
 uint64_t memory_limit(const EngineConfig& config);
 // The bytes that a node may use if all nodes of the job run on this machine. Unless
-// cluster.memory_mb is set, each gets an equal share of their parent process's memory limit.
+// cluster.memory_mb is set, each gets an equal share of the memory that the process which started
+// them may use.
 uint64_t memory_limit_on_one_machine(const EngineConfig& config);
 
 // Throws Error if the configured method of synchronisation keeps replicas (complete copies of the
 // model) that need more than `memory` bytes on each node.
 void check_memory(const EngineConfig& config, std::span<const TableSpec> tables, uint64_t memory);
-// Throws Error, with the number of nodes that would be enough, if the job's nodes cannot hold the
-// tables. The size of a sparse table is taken from the checkpoint `resumed`, which may be null.
+// Throws Error, with the number of nodes that would be enough, if the job's nodes, with `memory`
+// bytes each, cannot hold the tables. The size of a sparse table is taken from the checkpoint
+// `resumed`, which may be null.
 void require_room_for_tables(const EngineConfig& config, std::span<const TableSpec> tables,
                              const Manifest* resumed, uint64_t memory);
 
@@ -79,13 +82,14 @@ class MemoryWatch {
     uint64_t incoming_bytes = 0;  // of rows that other nodes are about to send
   };
   // Returns true only in the call that first finds the node short of memory. That happens only
-  // after its rows have grown, so a job whose tables keep their size is never stopped. The job has
-  // `nodes` nodes.
+  // after its rows have grown by more than 1 % of limit() since the first call, so a job whose
+  // tables keep their size is never stopped. The job has `nodes` nodes.
   bool runs_short(Rows rows, uint32_t nodes, Instant now);
   bool is_short() const { return is_short_; }
   uint64_t limit() const { return limit_; }
-  // The bytes that the node's rows may take. It is lowered when the kernel reports too little free
-  // memory.
+  // The bytes that the node's rows may take. It is lowered when the free memory that the kernel
+  // reports falls below a reserve for stopping the job, which is usually a tenth of the total
+  // memory, and at most 4 GiB.
   uint64_t room() const { return room_; }
 
  private:

@@ -19,7 +19,7 @@ namespace hemiola::runtime {
 class MeteredWorker {
  public:
   // `recorder` may be null, and must otherwise outlive this. `index` is the worker's number within
-  // its node. Each step is made to take `slowdown` times as long, to imitate a slow node.
+  // its node. Each training step is made to take `slowdown` times as long, to imitate a slow node.
   MeteredWorker(record::NodeRecorder* recorder, size_t index, double slowdown)
       : recorder_(recorder),
         meter_(recorder ? &recorder->meter(index) : nullptr),
@@ -56,10 +56,10 @@ class MeteredWorker {
     Port(WorkerPort& real, MeteredWorker& worker) : real_(real), worker_(worker) {}
 
     // Only the calls between start_measuring() and stop_measuring() are measured, because earlier
-    // and later ones come from another thread (worker_slot.h). `row_reads` returns the counts of
-    // the rows (vectors of a parameter matrix) that the worker has read so far in this generation.
-    // `has_keys` is false if parameters move between nodes in whole groups of rows instead of row
-    // by row, and then neither reads nor waiting times are recorded for rows.
+    // and later ones come from another thread (worker_slot.h). `row_reads` returns how many
+    // local, cached and fetched rows (vectors of a parameter matrix) the worker has read so far in
+    // this generation, and how stale they were. `has_keys` is false if whole partitions of a matrix
+    // rotate among the nodes, and then neither reads nor waiting times are recorded for rows.
     void start_measuring(std::function<record::ProcessUsage()> row_reads, bool has_keys);
     void stop_measuring() { is_measuring_ = false; }
 
@@ -84,7 +84,7 @@ class MeteredWorker {
     std::function<record::ProcessUsage()> row_reads_;
     record::ProcessUsage reported_reads_;  // the totals that the meter has already been given
     Instant next_reads_;                   // when row_reads_ is to be called again
-    Duration owed_sleep_;                  // slowdown that is still too short to sleep for
+    Duration owed_sleep_;                  // slowdown not yet slept; adds up until it is 1 ms
     Random random_{1};                     // for attribute_wait_to_row()
   };
 

@@ -11,7 +11,7 @@
 // ProgramCounters and of the variables that the program has registered with Run::state(), where Run
 // is the program's interface to Hemiola. Each iteration of the loop Run::epochs() makes a restart
 // point, and so does each call of Run::commit(), which is for the program's own loops. Restart
-// points cost no message, because they travel with the result of the next pass.
+// points need no messages of their own, because they are added to those of the next pass.
 #pragma once
 
 #include <cstdint>
@@ -46,8 +46,8 @@ struct ProgramCounters {
 
   // The next two are flags. They are not bool, so that the encoding has no padding.
 
-  // Before the next step, all workers must pause for a collective operation, in which they can
-  // write a checkpoint or stop.
+  // Before the next step, all workers must pause for a collective operation, for example because a
+  // checkpoint is due or the job has been asked to stop.
   uint16_t pause_is_due = 0;
   // The job has switched from exact steps to local steps, in which each node trains its own copy of
   // the model (local_steps.h).
@@ -57,7 +57,7 @@ struct ProgramCounters {
 struct ProgramPosition {
   // The iteration of epochs() that is running.
   struct Epoch {
-    uint32_t index = 0, count = 0;  // it is number `index` of `count` epochs
+    uint32_t index = 0, count = 0;  // its number, from 0, and the total number of epochs
     double began = 0;               // in seconds since the job began
   };
 
@@ -66,7 +66,8 @@ struct ProgramPosition {
   std::vector<RestartPoint> unsent_restart_points;  // those made since the last pass
 
   // The next two fields are used only with exact steps (step_loops.h).
-  // In a process that joins: the unsent restart points of the worker that has sent it the model.
+  // A process that joins gets the model from another worker, together with these restart points,
+  // which that worker has made since its last pass.
   std::vector<RestartPoint> inherited_restart_points;
   // The generation (the sequence number of the membership) in which this worker last waited for all
   // others to reach the current step or collective operation. It need not wait again in that
@@ -84,9 +85,9 @@ struct ProgramPosition {
   // (`changed`), or has taken a training step (`stepped`).
   bool changed = false, stepped = false;
   // The last collective operation was Run::for_each_block() or Run::evaluate(), which give the
-  // program direct (zero-copy) access to the parameter tables and end with all updates applied. An
-  // evaluation or the end of an epoch that comes next therefore needs no barrier of its own. It is
-  // an error if the program has updated a table or taken a step in between
+  // program direct (zero-copy) access to the parameter tables and end with all updates applied. If
+  // Run::evaluate() or the end of an epoch comes next, it therefore needs no barrier of its own. It
+  // is an error if the program has updated a table or taken a step in between
   // (Operations::ensure_updates_applied).
   bool after_zero_copy = false;
 
@@ -102,8 +103,8 @@ struct LoopState {
   bool left = false;       // the loop has ended, after its last iteration or earlier
   ProgramCounters counters = {};
   std::map<std::string, std::string> variables = {};  // the registered ones, by name
-  // In a loop within another one: the encoded EpochRecords that were made since the outer loop's
-  // restart point.
+  // Set only for a loop over steps inside another loop, such as that over epochs. It has the
+  // encoded EpochRecords that were made since the outer loop's restart point.
   std::string records_of_outer_loop = {};
 };
 

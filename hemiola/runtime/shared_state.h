@@ -43,8 +43,9 @@ class SharedState {
 
   // Returns when all workers of the job have called it.
   virtual void barrier() = 0;
-  // Runs the program's hooks, its maintenance functions for the tables, for an occasion such as the
-  // end of an epoch. All workers call it. Hooks run only under schemes with tables.
+  // Runs the hooks that the program has registered for an occasion such as the end of an epoch. A
+  // hook is a callback that may read and update the tables while no worker trains. All workers call
+  // run_hooks(). Hooks run only under schemes with tables.
   virtual void run_hooks(Hook::When) {}
   // Begins the pass with this number. The number seeds the samplers, which draw random rows such as
   // negative samples, so that their draws do not depend on earlier passes.
@@ -55,13 +56,13 @@ class SharedState {
 
   // request_safe_point() returns a sequence number that covers all of this worker's updates so far.
   // Once safe_point() has reached that number, these updates survive the failure of this node. With
-  // `wait`, request_safe_point() blocks until they do. Both return 0 if the job keeps no backups of
-  // updates.
+  // `wait`, request_safe_point() blocks until they do. Both return 0 if the job does not back up
+  // updates on other nodes.
   virtual uint64_t request_safe_point(bool /*wait*/) { return 0; }
   virtual uint64_t safe_point() const { return 0; }
 
-  // Prepares the model for being read as a whole. With tables, it runs the hooks that precede
-  // saving. Every worker calls it after end_pass().
+  // Prepares the model for being saved. With tables, it runs the hooks that precede saving. Every
+  // worker calls it after end_pass().
   virtual void gather() {}
   // Throws NonFiniteValue unless all values are finite in the model's rows that this node owns or,
   // with replicas, in the mean of the replicas. REQUIRES: gather() has been called.
@@ -84,14 +85,15 @@ class SharedState {
     double distance2 = 0, mean2 = 0;
   };
   virtual Spread spread() const { return {}; }
-  // A hash of this worker's replica at the last end_pass(). Only the scheme `allreduce` has one. It
-  // averages after every step, so the hashes of all workers must be equal.
+  // A hash of this worker's replica at the last end_pass(). Only the scheme `allreduce` computes
+  // it. That scheme averages after every step, so the hashes of all workers must be equal.
   virtual std::optional<uint64_t> fingerprint() const { return {}; }
   // With replicas: a histogram of this worker's steps by their *delay*, which is how often
-  // exchanges with other workers changed its replica while the step was being computed.
+  // averaging with other workers changed its replica while the step was being computed.
   virtual DelayHistogram delays() const { return {}; }
-  // The number of averaging rounds on this node, by the reason why a round stopped waiting for more
-  // workers. An example is "all were ready", which means that all workers were waiting to average.
+  // Counts this node's averaging rounds by the reason why they could proceed, since some schemes
+  // average without waiting for every worker. For example, "all were ready" means that all workers
+  // were waiting to average.
   virtual std::map<std::string, uint64_t> rounds() const { return {}; }
 };
 

@@ -28,9 +28,10 @@ struct StateNote {
   // The results of the last complete step, such as its number of examples, but not the summed
   // tensors.
   steps::StepOutcome last_step;
-  // A RestartPoint holds the counters and variables from which a process can continue one of the
-  // program's loops. This list has the RestartPoints that have not been sent to the other nodes
-  // yet.
+  // A RestartPoint holds what a process needs to continue one of the program's loops: the position
+  // in the loop, and the variables that the program has registered for saving. New RestartPoints
+  // are sent to the other nodes with the next collective operation. This list has those that are
+  // still unsent.
   std::vector<RestartPoint> restart_points;
 };
 

@@ -19,15 +19,15 @@ namespace hemiola::runtime {
 class TableParameters : public Parameters {
  public:
   // Each step() advances the worker's clock, the count of its steps by which staleness is measured.
-  // `cost` holds the simulated computing time and the injected faults of a step, and `port` lets
-  // the worker spend that time or stall. `after_step` is called with each step's number of
-  // examples.
+  // `cost` holds the injected faults of a step and, in a simulated job, its computing time. `port`
+  // is the worker's interface to its node, through which it waits for that time or stalls.
+  // `after_step` is called with each step's number of examples.
   TableParameters(Client& client, WorkerPort& port, const StepCost& cost,
                   std::function<void(size_t)> after_step);
 
-  // Returns the whole table as one array, if that is possible. Among other conditions, all its rows
-  // must be on this node and never move, and updates must be added to the rows without an
-  // optimiser.
+  // Returns the whole table as one array, or nothing if its rows must be accessed with rows(). The
+  // array is available only if this has always been the only node of the job, the table has a fixed
+  // number of rows, and updates are added to them without an optimiser.
   std::optional<Direct> direct(TableId table) override { return client_.direct(table); }
   // Sets out[i] to the row of keys[i]. `access` says whether the worker will also change the rows.
   // The pointers are valid until step() or release_rows().
@@ -37,7 +37,7 @@ class TableParameters : public Parameters {
   }
   void release_rows() override { client_.release_rows(); }
   // Copies the rows to `out`, one after the other. The number of columns to copy follows from the
-  // size of `out`, so the argument that gives it is unused.
+  // size of `out`, so the unnamed argument, which also gives that number, is unused.
   void copy_rows(TableId table, std::span<const Key> keys, size_t, std::span<float> out) override {
     client_.pull(table, keys, out);
   }
@@ -46,8 +46,8 @@ class TableParameters : public Parameters {
     client_.intend(table, keys, from_now(first), from_now(last));
   }
   // Announces that the steps first .. last - 1 will draw `n` random keys, such as negative samples,
-  // from the probability distribution with the number `sampler`. Passing the result to sample()
-  // gives the keys.
+  // from the probability distribution with the number `sampler`. To get the keys, pass the return
+  // value to sample().
   Samples prepare_sample(uint32_t sampler, uint32_t n, uint32_t first, uint32_t last) override {
     return {client_.prepare_sample(sampler, n, from_now(first), from_now(last)).ticket};
   }

@@ -35,7 +35,7 @@ struct NetworkModel {
   uint32_t frame_bytes = 32;
   Duration detection_delay = milliseconds(1);  // a node notices a lost connection within this time
 
-  // Throws Error for values that make no sense.
+  // Throws Error if a time or a bandwidth is negative, or `tail_chance` is outside [0, 1].
   void validate() const;
 };
 
@@ -45,7 +45,7 @@ struct NetworkModel {
 struct Link {
   int64_t free_at = 0;        // when the sender may start the next message
   int64_t last_arrival = 0;   // later messages arrive after this
-  int64_t last_admitted = 0;  // when the receiver's card is done with the last arrived message
+  int64_t last_admitted = 0;  // when the receiver's card is done with this link's latest message
   // A clog is an injected fault that temporarily raises the latency.
   int64_t clogged_until = 0;
   int64_t clog = 0;      // added to the latency until clogged_until
@@ -54,10 +54,10 @@ struct Link {
   // Grows when the messages in flight are lost. Messages that were sent under an older value are
   // dropped.
   uint32_t generation = 0;
-  uint32_t ended = 0;             // how many connections the sending end has closed itself
+  uint32_t ended = 0;             // how often the sending end has closed its connection
   bool open = false;              // the sending end has a connection
   bool connecting = false;        // a connection is being set up
-  bool dialled = false;           // the sending end has asked to connect; messages await `open`
+  bool dialled = false;           // the sending end has asked to connect; messages queue meanwhile
   bool was_open = false;          // there has been a connection before
   bool is_half_open = false;      // the sending end has not noticed yet that its connection is gone
   std::vector<uint32_t> waiting;  // slots of messages that wait for the connection, in order

@@ -1,7 +1,7 @@
 // A worker of the simulated job. It runs the same blocking code as a real worker thread, but on a
 // fiber (a coroutine with its own stack, fiber.h). The class implements WorkerPort, a worker's
-// interface to its node. Through it, that code posts *calls* (requests to the node's event loop),
-// waits for their completion, and lets the simulator's virtual time pass.
+// interface to its node. Through this interface, the worker's code posts *calls* (requests to the
+// node's event loop), waits for their completion, and lets the simulator's virtual time pass.
 #pragma once
 
 #include <functional>
@@ -16,9 +16,9 @@ namespace hemiola::sim {
 // The simulator, which holds all nodes and the virtual clock (world.h).
 class World;
 
-// Virtual time stands still while a worker runs. Small costs, such as that of now(), add up to a
-// *lead*, by which the worker's own time is ahead of the world's clock. The world's clock catches
-// up when the worker next blocks.
+// Virtual time stands still while a worker runs. The virtual time that now() and post() cost adds
+// up to a *lead*, by which the worker's own time is ahead of the world's clock. The world's clock
+// catches up when the worker next blocks.
 class Worker final : public WorkerPort {
  public:
   // `index` is its position in World's list of workers. `incarnation` says to which of the node's
@@ -58,14 +58,15 @@ class Worker final : public WorkerPort {
   NodeId node_;
   uint32_t index_;
   uint32_t incarnation_;
-  Random random_;  // its own, so its randomly injected delays do not depend on other workers
+  // Varies the duration of spend(). Each worker has its own, so that it does not affect the others.
+  Random random_;
   Fiber fiber_;
 
   State state_ = State::ready;
   Call* waiting_for_ = nullptr;
   Instant since_;  // when it blocked
   int64_t lead_ns_ = 0;
-  int64_t last_post_ns_ = 0;  // when its last call reaches the event loop; strictly increasing
+  int64_t last_post_ns_ = 0;  // when its newest call reaches the event loop; strictly increasing
   // A simulated fault can freeze a node for a while, which prolongs a spend() in progress. This is
   // the node's total frozen time when this worker's spend() began or was last prolonged.
   int64_t frozen_ns_ = 0;

@@ -42,16 +42,16 @@ class Accumulator {
   // `weight`, usually the number of examples, so that their result is a weighted mean instead of a
   // plain sum. `terms` is the number of micro-batches in the step. `ranges` holds, for each tensor,
   // the range of magnitudes that its fixed-point integers represent (fixed_point.h). Returns the
-  // largest floating-point exponent in each tensor, from which the nodes later tell whether that
-  // range was suitable.
+  // largest floating-point exponent in each tensor, from which the nodes later tell whether the
+  // integers have overflowed or lost too much precision.
   // REQUIRES: each tensor has its declared size, or is empty, in which case it adds nothing.
   std::vector<Exponent> add(std::span<const std::span<const float>> tensors, double weight,
                             std::span<const Range> ranges, uint32_t terms);
-  // Sets the node's sum to zero. It takes no time, because the next add() overwrites the memory.
+  // Sets the node's sum to zero. It does not touch the values, because the next add() overwrites
+  // the memory.
   void clear();
-  // Returns the memory to the operating system. It is for a job that takes no further exact steps,
-  // because each node trains its own copy of the model from now on. result() may still be read, but
-  // may hold zeros.
+  // Returns the memory to the operating system. It is called when a job switches from exact steps
+  // to a method such as local SGD. result() may still be read, but may hold zeros.
   void release_memory();
 
   // Whether any tensor that overlaps the chunk has a sum in this step, which requires that some

@@ -4,8 +4,8 @@
 // Floating-point addition rounds, so a sum depends on the order of its terms. Integer addition does
 // not. Each value is therefore converted to a 64-bit integer, and all nodes must agree on the
 // *unit*, the value that the integer 1 stands for, before they have seen the values. The unit is a
-// power of two that is chosen for each tensor from the largest value of earlier steps, with room to
-// grow.
+// power of two that is chosen for each tensor from the largest value of earlier steps, with a
+// margin for larger values.
 //
 // Afterwards the nodes know the largest value that there really was. If it was too large for the
 // range, or so small that too few bits were left for it, the step is repeated with a range that
@@ -27,7 +27,7 @@ inline constexpr Exponent kAllZero = 0;      // all values are zero or denormal
 inline constexpr Exponent kNotFinite = 255;  // infinity or NaN
 
 struct Range {
-  // Values up to 2^10 times the largest recent one fit.
+  // A range has room for values up to 2^10 times the largest value of the previous step.
   static constexpr int kHeadroom = 10;
   // As an integer, the largest value must have at least this many bits, which is a few more than a
   // float has.
@@ -47,7 +47,7 @@ struct Range {
 
   // Returns the exponent of the floats that would be converted to integers between 2^62 and 2^63,
   // which determines the unit. That exponent is limit + ceil(log2(terms)), which leaves room for a
-  // sum of `terms` values.
+  // sum of `terms` values, one from each micro-batch.
   int top(uint32_t terms) const;
   // The value of the integer 1.
   double unit(uint32_t terms) const;

@@ -13,7 +13,7 @@
 //
 // - The program calls add() after the leader has granted its request to add a micro-batch
 //   (Claim in messages.h), and before the program reports the micro-batch as added.
-// - The program uses the result after the commit of a step, until it reaches the next step.
+// - The program uses the result after the commit of a step, until it asks to begin the next step.
 #pragma once
 
 #include <map>
@@ -44,16 +44,16 @@ struct NodeSteps {
                               accumulator.add(what.tensors, weight, open.ranges, micro_batches));
   }
 
-  const Options options;    // of the protocol; equal on all nodes
+  const Options options;    // the protocol's settings, which are equal on all nodes
   Accumulator accumulator;  // sums the gradients
 
-  // The program has the job's model, or will get it from `snapshot`.
+  // The program has an up-to-date copy of the model, or will get it from `snapshot`.
   bool has_model = false;
   // A program's state (model and optimiser) from another node or from a checkpoint, until the
-  // program takes it.
+  // program loads it.
   std::optional<Snapshot> snapshot;
 
-  // The open step's number and, for each tensor, the range of the fixed-point numbers in which its
+  // The open step's number and, for each tensor, the scale of the fixed-point numbers in which its
   // gradients are summed.
   OpenStep open;
   std::vector<MicroBatchReport> added;  // the micro-batches of the open step in the accumulator

@@ -8,13 +8,13 @@
 // count one twice. A step therefore goes as follows:
 //
 //   1. Each node's *program*, which is the user's training loop, announces that it has *arrived* at
-//      the step (meeting.h), and the leader, the node that coordinates the job, assigns it
-//      micro-batches (scheduler.h).
+//      the step, that is, is ready to begin it (meeting.h). The leader, the node that coordinates
+//      the job, assigns it micro-batches (scheduler.h).
 //   2. A slow node's micro-batch may also be given to a second node, but a gradient cannot be
 //      removed from a sum. So a node *claims* a micro-batch, by asking the leader for permission,
-//      before it adds the gradient to its own sum, the *accumulator* (accumulator.h). In a large
-//      job, the leader gives that permission for several micro-batches in advance, as a *lease*
-//      (lease.h).
+//      before it adds the gradient to its own sum, the *accumulator* (accumulator.h). If claims
+//      would come too often (with many nodes or short micro-batches), the leader gives that
+//      permission for several micro-batches in advance, as a *lease* (lease.h).
 //   3. When all micro-batches are added, the leader checks that the gradients fit the ranges of the
 //      fixed-point numbers in which they are summed (fixed_point.h). The nodes then add up their
 //      sums (chunked_sum.h).
@@ -23,11 +23,12 @@
 //      programs see the result.
 //
 // Points 3 and 4 need nothing from the programs, so a node whose program is still busy with a
-// duplicated micro-batch delays nobody.
+// micro-batch that another node has finished first delays nobody.
 //
 // The class also serves *local steps*, in which each node trains its own copy of the model and no
-// gradients are summed. Of the above, they use only the announcements of arrival. The leader sends
-// a *plan* for each local step, with each node's *share* of its micro-batches (local_planner.h).
+// gradients are summed. Of the protocol above, local steps use only the announcements of arrival.
+// The leader sends a *plan* for each local step, with each node's *share* of the step's
+// micro-batches (local_planner.h).
 //
 // A state machine lives for one *generation*, the time between two changes of the set of nodes (the
 // members), and starts from what the previous generation's state machine has left in NodeSteps, the
@@ -55,8 +56,8 @@ namespace hemiola::steps {
 
 class StepStateMachine : public StateMachine {
  public:
-  // `steps` must outlive this. `members` are the ids of the nodes, and `self` is this node's rank,
-  // its index in `members`. `cluster` has callbacks into the state machine that manages the
+  // `steps` must outlive this object. `members` are the ids of the nodes, and `self` is this node's
+  // rank, its index in `members`. `cluster` has callbacks into the state machine that manages the
   // members. The node has one worker thread, which runs the program.
   StepStateMachine(NodeSteps& steps, NodeId self, const std::vector<NodeId>& members,
                    ClusterLink cluster);
@@ -91,7 +92,7 @@ class StepStateMachine : public StateMachine {
   Streams streams_;                         // reliable, ordered delivery to the other nodes
   std::optional<Coordinator> coordinator_;  // on the leader
   ChunkedSum sum_;                          // adds up the accumulators of all nodes
-  StepOutcome outcome_of_sum_;              // of the step being summed: all but the gradients
+  StepOutcome outcome_of_sum_;              // the summed step's totals, such as its example count
   // These three transfer the program's state (its model and optimiser) to a node that lacks it.
   StateReceiver receiver_;
   std::optional<Snapshot> received_;

@@ -1,8 +1,8 @@
 // Writes consistent checkpoints of a distributed training run, in bounded memory. The model is
 // either in *tables*, matrices of parameters whose rows are spread over the nodes, or in
 // *replicas*, the workers' own copies of it. A checkpoint consists of *shards*, which are files
-// with one node's share of the state, and a *manifest* that lists them. A node's *part* is its
-// shards with a partial manifest that lists only these. Training pauses while the state is copied
+// with one node's share of the state, and a *manifest* that lists them. A node's *part* consists of
+// its shards and a partial manifest that lists only them. Training pauses while the state is copied
 // into a pool of buffers. If a node's state is larger than the pool, the pause lasts until enough
 // has been written to disk for the rest to fit.
 //
@@ -44,8 +44,8 @@
 namespace hemiola {
 
 // Each node has one instance for the whole run, which its workers share. The node's first worker
-// acts for the node; the others only take part in the all-reduce sums (`Sum`) that synchronise the
-// steps above. A `port` is a worker's interface to its node.
+// copies the node's state; the others only take part in the all-reduce sums (`Sum`) that
+// synchronise the steps above. A `port` is a worker's interface to its node.
 class Checkpoints {
  public:
   using Log = std::function<void(Level, const std::string&)>;
@@ -53,9 +53,9 @@ class Checkpoints {
   using OnSaved = std::function<void(const std::string& folder)>;
 
   // `base_manifest` holds the fields of the manifest that are the same in all checkpoints of the
-  // run. `data` describes the tables and the training data. It refers to the names of the tables'
-  // rows, which must outlive this object. `store` is the file system to write to. `elapsed` is the
-  // training time in seconds before the run was resumed.
+  // run. `data` describes the tables and the training data. It does not own the names of the
+  // tables' rows, so they must outlive this object. `store` is the file system to write to.
+  // `elapsed` is the training time in seconds before the run was resumed.
   Checkpoints(CheckpointOptions options, Manifest base_manifest, JobData data, double elapsed,
               Log log, const FileStore& store = disk(), OnSaved on_saved = {});
   // Waits for the checkpoint that is being written.
@@ -76,17 +76,18 @@ class Checkpoints {
     const TableSet& tables;
     ReplicaSet* replicas = nullptr;  // whole copies of the model, if the job averages them
     uint64_t examples = 0;           // the number of examples in a pass over the data
-    // If it is set, all workers call it before the state is copied. It brings the model up to date
-    // for saving, for example by averaging the replicas, and may throw if the model is not finite.
+    // If it is set, all workers call it before the state is copied. It prepares the model for
+    // saving, for example by averaging the replicas, and may throw if the model is not finite.
     std::function<void()> prepare_model;
     std::function<std::vector<EpochRecord>()> epochs;  // returns each epoch's times and metrics
-    // How many rows of failed nodes have been restored from backups or a checkpoint, or reset to
-    // initial values. It is saved so that a resumed run still reports the rows that lost updates.
+    // How many rows of failed nodes have been restored from copies on other nodes or from a
+    // checkpoint, or reset to initial values. It is saved so that a resumed run still reports the
+    // rows whose updates were lost.
     RowsRecovered recovered{};
     const Contents* snapshot = nullptr;  // if set, it is written instead of the current state
     // Returns the state of the user's training code. If it is set, the first worker of node 0 calls
-    // it when a checkpoint is really taken. The byte ranges that it returns must stay valid until
-    // take_if_due() returns.
+    // it, but only if take_if_due() takes a checkpoint. The byte ranges that it returns must stay
+    // valid until take_if_due() returns.
     std::function<ProgramState()> program_state;
   };
   // A function that adds up a vector of doubles over all workers of the job.
@@ -96,8 +97,9 @@ class Checkpoints {
   // updates have been applied to the tables, and no averaging of replicas is in progress.
   void take_if_due(const Point& point, WorkerPort& port, const Sum& sum);
   // A collective like take_if_due(), which copies the state into memory for later use as
-  // Point::snapshot. A bitwise reproducible run keeps the state at the start of each epoch in this
-  // way. Returns nothing if no consistent copy could be made.
+  // Point::snapshot. A bitwise reproducible run calls it at the start of each epoch, so that a
+  // checkpoint taken during the epoch lets a resumed run repeat the whole epoch. Returns nothing if
+  // rows kept moving between nodes, so that they could not be copied.
   std::optional<Contents> make_snapshot(const Point& point, WorkerPort& port, const Sum& sum);
   // A collective that waits for the checkpoint being written. Returns true on all workers if
   // writing has failed because a disk was full. `place` gives this node's rank and its number of
@@ -111,15 +113,16 @@ class Checkpoints {
     return every > 0 && elapsed - last_elapsed_ >= every && seconds >= every / 4;
   }
 
-  // Call this when the set of nodes changes. Node 0 then waits only briefly for the other nodes'
-  // parts, because those of a failed node never arrive.
+  // Call this when the set of nodes changes. Node 0 then waits at most
+  // CheckpointOptions::short_part_timeout_seconds for each other node's part, because the part of a
+  // failed node never arrives.
   void on_membership_change() { short_timeout_ = true; }
   // Call this when the run has ended, successfully or not. Waits for the checkpoint being written.
-  // Unless `ok`, node 0 waits only briefly for the other nodes' parts.
+  // Unless `ok`, node 0 uses the same short timeout as after on_membership_change().
   void finish(bool ok);
 
   // Numbers of the checkpoints that this node began to write and that may still exist, in order.
-  // REQUIRES: no worker runs.
+  // REQUIRES: no worker is in take_if_due(), which changes the list.
   const std::vector<uint32_t>& begun() const { return begun_; }
   const std::string& folder() const { return options_.folder; }
   const Manifest& base_manifest() const { return base_manifest_; }
@@ -178,12 +181,12 @@ class Checkpoints {
   CheckpointTotals totals_;
   std::atomic<uint64_t> written_{0}, failed_{0}, bytes_{0};
   std::atomic<bool> part_failed_{false};    // this node's part has failed since the last agree()
-  std::atomic<bool> short_timeout_{false};  // node 0 waits only briefly for missing parts
+  std::atomic<bool> short_timeout_{false};  // see on_membership_change()
   std::atomic<bool> parts_lost_{false};     // missing parts will never arrive
   // Whether the latest checkpoint failed because the disk was full, and whether the run's final one
   // is complete.
   std::atomic<bool> was_full_{false}, has_last_{false};
-  bool warned_of_unshared_folder_ = false;  // that some node cannot see the folder
+  bool warned_of_unshared_folder_ = false;  // that is, a folder that some node cannot see
   Background background_;                   // the background thread and its pool of buffers
 };
 

@@ -38,7 +38,7 @@ struct CheckpointOptions {
   uint32_t buffers = 64;
   // Each node writes its own part of a checkpoint. These timeouts say how long node 0 waits for
   // another node's part after it has written its own, before it gives the checkpoint up. The short
-  // one applies once it knows that a node may have failed.
+  // one applies once node 0 knows that a node may have failed.
   double part_timeout_seconds = 60, short_part_timeout_seconds = 2;
 };
 

@@ -30,8 +30,8 @@ namespace hemiola {
 //   2. Each node renames its shards. finish() then *publishes* the manifest, that is, gives it its
 //      final name.
 //
-// An old model thus stays until every node has written its part of the new one. Repeating the steps
-// replaces the model.
+// An old model thus stays until every node has written its part of the new one. The same object can
+// run the steps again, which replaces the saved model.
 //
 // REQUIRES: no worker trains from the first step until finish().
 class ModelSaver {
@@ -54,7 +54,7 @@ class ModelSaver {
   // On node 0: returns the set_epoch() value of the model in the folder, or 0 if there is none.
   uint32_t epoch_in_folder() const;
 
-  // Sets the content that step 0 writes the next time it runs, one entry for each table. It comes
+  // Sets the rows that step 0 writes the next time it runs, one entry for each table. They come
   // from tables_at_rest() (shard.h), which waits until no rows are in transit between nodes.
   // Without this call step 0 writes the rows that the node owns at that time.
   void set_shards(std::vector<ShardContent> shards) { contents_ = std::move(shards); }
@@ -107,7 +107,7 @@ class ModelSaver {
   Drafts drafts_;
   std::string failure_;  // why saving has failed on this node; empty if it has not
   ErrorCode failure_code_ = ErrorCode::invalid_input;
-  std::optional<std::string> fenced_;  // the text of the folder's manifest at the time of fence()
+  std::optional<std::string> fenced_;  // the manifest that fence() saw; step 1 fails if it changes
   uint64_t bytes_ = 0;
 };
 

@@ -45,8 +45,8 @@ struct TableCall : Call {
 
 class DistinctKeys;
 
-// A pull may subscribe to later changes of the rows that it fetches, which makes their owner create
-// any of them that do not exist yet. A look-up takes only temporary copies, and so never creates a
+// A pull may subscribe to later changes of the rows that it fetches. The owner creates a subscribed
+// row if it does not exist yet. A look-up takes only temporary copies, and so never creates a
 // row of a sparse table, which is a table that stores only the rows that have been used.
 enum class ReadKind : uint8_t { pull, lookup };
 
@@ -63,16 +63,16 @@ struct FetchCall : TableCall {
   // Rows of this node that another node has *leased*, which means that it may change them without
   // reporting each update. These leases must end before the call is done.
   std::vector<Key> leased_out;
-  // Fetches from other tables, which are not posted themselves. They are handled together with this
-  // call, so that their requests to one node share a network message, and this call is done when
-  // all are.
+  // Fetches from other tables, which are not posted as separate calls. They are handled together
+  // with this call, so that their requests to one node share a network message, and this call is
+  // done when all are.
   std::vector<FetchCall*> companions;
   // The list of keys as the training code passed it, in which keys may repeat. The pointer may be
   // null. The list serves only to measure which rows the workers wait for.
   const DistinctKeys* requested = nullptr;
 
   // Out, for each of `keys`: the row, and its slot (index) in the cache. The slot is *pinned*, that
-  // is, protected from eviction while the worker points to it.
+  // is, protected from eviction while the worker holds a pointer to its row.
   std::vector<float*> rows;
   std::vector<uint32_t> slots;
   size_t fetched = 0;  // in a rotated table: how many partitions were not on this node
@@ -96,7 +96,8 @@ struct TablePush {
 };
 
 // Done when the updates have been applied to this node's cached copies and are on their way to the
-// owners. It waits longer if too many updates are in flight.
+// owners. For *backpressure*, it also waits while more than 24 MB of the updates that this node has
+// sent for one table are unconfirmed. Tables with bitwise reproducible training are exempt.
 struct PushCall : TableCall {
   PushCall() : TableCall(Operation::push) {}
 
@@ -112,8 +113,8 @@ struct IntendCall : TableCall {
 };
 
 // Releases the rotated partition that the worker got from its last such call, and reserves others
-// (rotation/reservations.h). Done when one of the `wanted` partitions is granted, that is, is free
-// for this worker to train on, or at once if none is wanted.
+// (rotation/reservations.h). Done when one of the `wanted` partitions is granted, that is, is on
+// this node and is granted to no other worker, or at once if none is wanted.
 struct ReserveCall : TableCall {
   ReserveCall() : TableCall(Operation::reserve) {}
 
@@ -122,17 +123,18 @@ struct ReserveCall : TableCall {
   std::optional<Key> granted;  // out
 };
 
-// Removes rows that have not been updated for too many steps (owner/row_expiry.h). One call checks
-// so few of this node's partitions that the event loop is not held up for long. It is done at once.
+// Removes rows that have not been updated for the table's `expire_after` steps
+// (owner/row_expiry.h). One call checks whole partitions until it has covered 16 MB, so that the
+// event loop can still send heartbeats. It is done at once.
 struct ExpireCall : TableCall {
   ExpireCall() : TableCall(Operation::expire) {}
 
   TableId table;
-  uint64_t step = 0;            // the job's current count of steps
+  uint64_t step = 0;            // the job's step count, on which all workers have agreed
   uint32_t next_partition = 0;  // in and out: the first one that has not been checked
 };
 
-// What a worker has done with the pointers to one table's rows, which it now gives up.
+// The rows of one table that a worker has accessed through pointers, which it will no longer use.
 struct RowUses {
   std::vector<OwnedRow> owned;    // rows of this node that it may have changed
   std::vector<uint32_t> written;  // pinned slots of the cache that it may have changed
@@ -143,13 +145,14 @@ struct RowUses {
 
 // Hands the worker's changes to the state machine, which then acts according to `operation`:
 //
-// tick:       The worker is at `clock` from now on. Done when the staleness bound lets it go on.
+// tick:       The worker is at `clock` from now on. Done when its lead over the slowest worker is
+//             within the staleness bound, and there is no backpressure (see PushCall).
 // barrier:    Done when all workers of the job have called it. `clock` is then the one at which all
 //             continue.
 // safe_point: Sets the field `safe_point` to a sequence number for the changes so far. Once
 //             TableSet::safe_point has reached it, they are in the backups (copies of the rows on a
 //             second node). With `wait`, the call is done only then.
-// release:    Only hands over the changes. Done at once, unless too many updates are in flight.
+// release:    Only hands over the changes. Done as soon as there is no backpressure.
 struct FlushCall : TableCall {
   FlushCall() : TableCall(Operation::tick) {}
 

@@ -1,7 +1,7 @@
 // A node's TableStateMachine (state_machine.h) runs the protocol by which nodes read and update the
 // tables, which are matrices of parameters whose rows are distributed over the nodes. Context is
 // the state that the components of that state machine share while it handles an event, such as a
-// message, a timer or a worker's request.
+// message, a timer or a request from a worker (a training thread).
 #pragma once
 
 #include <optional>
@@ -18,11 +18,12 @@ struct Context {
       : tables(table_set), place(table_set.place()), frames(place) {}
 
   // Requests a timer event at this time or earlier. The request is forgotten at the next event, so
-  // a component must repeat it each time the state machine polls that component for pending work.
+  // a component must repeat it in every event for as long as it needs the timer.
   void wake_at(Instant when) { wake = std::min(wake.value_or(when), when); }
 
   TableSet& tables;  // this node's part of the tables
-  // This node's rank (its position among the current nodes), and the numbers of nodes and workers.
+  // This node's rank (its position among the current nodes), the number of nodes, and the number of
+  // workers per node.
   const Place place;
   // Sends and receives the messages (frames) that are exchanged with other nodes.
   Frames frames;

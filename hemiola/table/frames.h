@@ -51,7 +51,8 @@ class Frames {
   // Appends the sections of the frame in `envelope` to received(). Returns false if the frame is
   // malformed.
   bool receive(const Envelope& envelope);
-  // Does the same for what this node has sent to itself. Returns whether received() has anything.
+  // Appends the sections that this node has sent to itself to received(). Returns whether
+  // received() has anything.
   bool receive_own();
   std::deque<ReceivedSection>& received() { return received_; }
 

@@ -5,7 +5,8 @@
 //
 // There are two kinds of table:
 // - An ordinary table has a `store` of the rows that this node owns, and `caches` of other nodes'
-//   rows. Its `log` keeps the updates that were sent to other owners and may have to be sent again.
+//   rows. Its `log` keeps the updates that were sent to other owners and must be sent again if one
+//   of them fails.
 // - In a `rotated` table, partitions move as a whole to the node that needs them next
 //   (rotation/rotation.h).
 #pragma once
@@ -34,14 +35,14 @@ struct NodeTable {
   // Whether each cached copy of a row also stores its *base*, which is its value before this node's
   // changes. The base is needed if workers change the copies themselves, which they do when updates
   // are simply added to rows (adds()), or when an owner may *lease* a row to another node
-  // (moves()), which then changes its copy as if the row were its own. The owner stays the same.
-  // Otherwise each update is sent to the row's owner at once.
+  // (moves()), which then changes its copy as if the row were its own. A lease does not change the
+  // owner. Without bases, each update is sent to the row's owner at once.
   static bool copies_have_bases(const TableOptions& options) {
     return RowFormat(options).adds() || options.placement.moves();
   }
   // The workers of a node share one cache, except in a strict (bitwise reproducible) table. There
-  // they must not see each other's updates early, so each has its own, which also holds copies of
-  // the node's own rows.
+  // they must not see each other's updates before the step ends, so each has its own, which also
+  // holds copies of the node's own rows.
   static uint32_t cache_count(const TableOptions& options, const Place& place) {
     return options.staleness.strict ? place.workers_per_node : 1;
   }
@@ -73,7 +74,7 @@ struct NodeTable {
   // Whether workers bypass the event loop, because this node is the only one and has all rows. It
   // is false for a rotated table, and for a strict table with several workers.
   bool is_local = false;
-  // How often a row or a rotated partition has moved to this node in this generation.
+  // How often in this generation a row was leased, or a rotated partition moved, to this node.
   std::atomic<uint64_t> relocations{0};
 
   // Keeps the changes that workers could not pass to the event loop before the generation ended.
@@ -88,7 +89,8 @@ struct NodeTable {
 };
 
 // Overwrites the initial values of `partition`, whose index is `number`, with rows from `source`,
-// such as a checkpoint. `model_table` is the id under which the source knows the table. Returns how
+// such as a checkpoint. `model_table` is the table's id in the source, which can differ from
+// NodeTable::id because one table of the model may be split into several NodeTables. Returns how
 // many of the partition's rows the source had.
 uint64_t load_partition(Partition& partition, uint32_t number, const TableSpec& spec,
                         TableId model_table, RowSource& source);

@@ -25,10 +25,12 @@ namespace hemiola {
 class TableStateMachine : public StateMachine {
  public:
   // On the event Connected, which says that messages can be sent to all nodes, the state machine
-  // runs the recovery if necessary, which settles who owns each partition. It puts the notice
-  // StateReady into the Outbox (see on()) when workers may start. A node that is leaving also has
-  // this state machine, which then only transfers its rows to the others. `lost_rows` supplies
-  // partitions that no node has any more, from a checkpoint. The arguments must outlive this.
+  // runs the recovery, which settles who owns each partition, if the membership has changed since
+  // training began. It puts StateReady, an event for the rest of this node, into the Outbox (see
+  // on()) when workers may start. A node that is leaving also has this state machine, which then
+  // only transfers its rows to the others. `lost_rows` supplies partitions that no node has any
+  // more, from a checkpoint.
+  // The arguments must outlive this.
   explicit TableStateMachine(TableSet& tables, RowSource* lost_rows = nullptr);
   ~TableStateMachine() override;
 
@@ -36,8 +38,9 @@ class TableStateMachine : public StateMachine {
   void on(Event& event, Instant now, Outbox& out) override;
 
   // Moves all updates that are not in the backups yet into the TableSet, which holds this node's
-  // data, for the next generation. REQUIRES: the workers' Clients (their handles to the tables) are
-  // destroyed. Afterwards this object must get no more events.
+  // data and outlives this object, so that the next generation still has them. REQUIRES: the
+  // workers' Clients (their handles to the tables) are destroyed. Afterwards this object must get
+  // no more events.
   void end_generation();
 
   // How many rows of failed nodes this node has recovered. Valid once it has reported StateReady.

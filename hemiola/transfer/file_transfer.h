@@ -44,8 +44,8 @@ class FileTransfer {
   std::string read(const std::string& name) const;
   // Reads up to kFileChunk bytes from `offset` on. If `waits_for_reconnect` is set, it waits for
   // the answer without a time limit, and resends the request after a broken connection. Otherwise
-  // it fails when the connection breaks, or when no answer comes for a few seconds while the set of
-  // nodes changes.
+  // it fails when the connection breaks, or when it has waited 5 seconds during a change of the
+  // job's set of nodes.
   FileAnswer read_chunk(const std::string& name, uint64_t offset, bool waits_for_reconnect) const;
 
  private:

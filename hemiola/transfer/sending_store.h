@@ -1,10 +1,10 @@
 // Each run (one execution of a training job) has a *run folder*, the directory for its output. The
 // saved model and the checkpoints must end up on the machine of the leader, the node that
-// coordinates the job, even if other nodes cannot see its folders. SendingStore is a FileStore (the
-// interface through which files are written) that hides the difference: a file is written locally
-// under a temporary name, and the rename that would give it its final name uploads it to the leader
-// instead. If the upload fails, for example because the leader has left, the file is renamed
-// locally.
+// coordinates the job, even if other nodes cannot access that machine's folders. SendingStore is a
+// FileStore (the interface through which files are written) that works with or without such access.
+// Without it, a file is written locally under a temporary name, and the rename that would give it
+// its final name uploads it to the leader instead. If the upload fails, for example because the
+// leader has left the job, the file is renamed locally.
 //
 // To detect a shared folder, each node writes a marker file into its run folder. The file holds a
 // number that identifies the node's process. A node that finds the leader's marker in its own
@@ -25,11 +25,12 @@ namespace hemiola {
 
 class SendingStore final : public FileStore {
  public:
-  // `run_call` posts a request to the node's event loop and waits for it. `instance` is the number
-  // that identifies this process.
+  // `run_call` posts a request to the node's event loop and waits until it is complete. `instance`
+  // is the number that identifies this process.
   SendingStore(CallRunner run_call, NodeId self, uint64_t instance)
       : run_call_(std::move(run_call)), self_{.node = self, .instance = instance} {}
-  // Removes the marker file, and the folders that uploads have left empty.
+  // Removes the marker file, and the local folders that are empty because their files were deleted
+  // after being uploaded.
   ~SendingStore() override;
 
   // Sets the local paths of the run folder and of the checkpoint folder, and writes the marker

@@ -49,7 +49,7 @@ struct Simulation {
   };
 
   // A *miniature* is a small model that stands for a large one, whose timing can thus be simulated
-  // with little memory. The network and the processors treat each of its floats as several.
+  // with little memory. Its messages are timed as if they had the large model's size.
   struct Miniature {
     // How many floats each float of a gradient or a replica (a full copy of the model) stands for.
     double dense_scale = 1;
@@ -78,8 +78,8 @@ struct Simulation {
   // The default of `ns_per_byte` depends on Config::scheme.
   double seconds_per_message = 1e-6;
   std::optional<double> ns_per_byte = {};
-  // The least time to pass a worker's request to its node's communication thread, or the answer
-  // back.
+  // Passing a worker's request to its node's communication thread, or the answer back, takes a
+  // random time between one and two times this value.
   double hand_over_seconds = 1e-6;
   Miniature miniature = {};
   // Gets the size of every message that a node sends. It must not use the Run.
@@ -95,7 +95,7 @@ struct Frontend {
   // Which node of the job this process is and where it meets the others, if an external launcher
   // such as Slurm has started it; see find_place() in launch.h.
   std::optional<LaunchPlace> place = {};
-  uint32_t epochs = 0;  // planned epochs, for messages; 0: unknown
+  uint32_t epochs = 0;  // planned epochs, for log output and reserving disk space; 0: unknown
   // Throws Error if the job must not start from the checkpoint or saved model that the Manifest
   // describes.
   std::function<void(const Manifest&)> check_resume = {};
@@ -126,11 +126,11 @@ struct Config {
   // starts from the beginning. An empty string means the newest run of this job; see also
   // kResumeIfAny.
   std::optional<std::string> resume = {};
-  // For checkpoints that are kept elsewhere, such as in an object store. It copies the newest one
-  // to this machine and returns its folder, which must be the same path on all nodes, or an empty
-  // string if there is none. If the job has no other checkpoint, it resumes from the folder that
-  // this function returns on node 0. That also holds under `hemiola run`. Nodes that join a running
-  // job need not call the function.
+  // For checkpoints that are kept elsewhere, such as in an object store. This function copies the
+  // newest one to this machine and returns its folder, which must be the same path on all nodes, or
+  // an empty string if there is none. Unless `resume` has found a checkpoint, the job resumes from
+  // the folder that this function returns on node 0. That also holds under `hemiola run`. Nodes
+  // that join a running job need not call the function.
   std::function<std::string()> fetch_checkpoint = {};
   bool writes_files = true;  // false: the run has no folder at all
   bool saves_model = true;   // whether Run::finish() saves the model's parameters

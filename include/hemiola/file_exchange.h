@@ -41,12 +41,12 @@ class FileExchange {
   // longer in use.
   virtual void offer(Locator locate) = 0;
 
-  // Copies a file from the first peer that has it. The file appears at `path` complete or not at
-  // all. Throws Error with ErrorCode::unavailable if no peer can send it, DiskError if it cannot be
-  // written, and the exception JobEnded if the job is over.
+  // Asks the peers one after another for a file, and copies it from the first that has it. The file
+  // appears at `path` complete or not at all. Throws Error with ErrorCode::unavailable if no peer
+  // can send it, DiskError if it cannot be written, and the exception JobEnded if the job is over.
   virtual void fetch(const std::string& name, const std::string& path) = 0;
 
-  // Like fetch(), but returns the content. Use it for small files.
+  // Like fetch(), but returns the content, which must fit in memory.
   virtual std::string read(const std::string& name) = 0;
 };
 

@@ -16,11 +16,10 @@
 //   Table users = run.table("users", {.dim = 64, .init = normal(0.1), .optimizer = adagrad(0.05)});
 //   users.push(ids, gradients);
 //
-// This is the copying level of the API: the program works on copies of rows. When a node fails,
-// leaves or joins, the calls of this level are not aborted. They wait until the job has agreed on
-// the new set of nodes, and then continue. The alternative is the zero-copy level,
-// Run::for_each_block(), which gives pointers to the rows in the memory of the engine (this
-// library).
+// This header is the copying API, in which the program works on copies of rows. When a node fails,
+// leaves or joins, calls of this API are not aborted. They wait until the job has agreed on the new
+// set of nodes, and then continue. The alternative is the zero-copy API, Run::for_each_block(),
+// which gives pointers to the rows in the memory of the engine (this library).
 //
 // A *block* is a part of the training data that is assigned to one worker. A *collective operation*
 // is a call that all workers make in the same order, such as a barrier or a loop over blocks. The
@@ -58,8 +57,9 @@ Init normal(double deviation);
 Init values(std::vector<float> row_after_row);
 
 // Sparse tables and tables with an optimizer cannot have `partitions` (see below). Such tables also
-// need a scheme of the parameter-server kind, and not one that averages each worker's own copy
-// (replica) of the model. The default schemes are suitable.
+// need a scheme that adds up all pushes, as "ssp(3)" and the default scheme do. A scheme that
+// averages each worker's own copy (replica) of the model is allowed only if the program has
+// declared a separate replica for it to average (Run::replica).
 struct TableShape {
   // The keys are 0 to rows - 1. With 0 the table is sparse, and any 64-bit number is a key.
   uint64_t rows = 0;
@@ -91,16 +91,16 @@ struct TableShape {
 
   // A key gets a stored row only when it has been pushed to this many times, by all workers
   // together. The number is from 1 to 255. Earlier pushes are dropped, and the key reads as its
-  // initial value. A key that repeats within a push counts once. The counts take bounded memory and
-  // have no backup on another node, so a key may need more pushes if it is very rare, or after the
-  // set of nodes has changed or the job has resumed from a checkpoint.
+  // initial value. A key that repeats within a push counts once. A key may need more pushes,
+  // because the counts are kept in a cache that forgets the least recently pushed keys, and can be
+  // lost when the set of nodes changes or the job resumes from a checkpoint.
   uint64_t admit_after = 1;
   // A row that no push has changed for at least this many training steps is removed, and its key is
-  // treated as new. With 0 rows stay. Between two collective operations, the job's count of steps
-  // grows by the largest number of steps that any one worker has taken. Rows are removed only in
-  // collective operations, so an endless stream of data must be cut into a series of loops over
-  // blocks. If these loops are much shorter than `expire_after`, a row is gone at most about
-  // 1.5 * expire_after steps after its last push.
+  // treated as new. With 0, no row is removed. Between two collective operations, the job's count
+  // of steps grows by the largest number of steps that any one worker has taken. Rows are removed
+  // only in collective operations, so an endless stream of data must be cut into a series of loops
+  // over blocks. If collective operations are at most m steps apart, a row is gone at most
+  // 1.5 * expire_after + 2 * m steps after its last push.
   uint64_t expire_after = 0;
 };
 
@@ -159,19 +159,19 @@ class Table {
   // Returns copies of the rows, after waiting until they are as fresh as the scheme demands. They
   // always contain this worker's own pushes. The state of the table's optimizer is left out.
   Pulled pull(const Keys& keys) const;
-  // The same into the program's own array, which gets a row for each key, one after the other.
+  // Like pull(), but copies into `rows`, which gets a row for each key, one after the other.
   void pull_into(const Keys& keys, std::span<float> rows) const;
   // Like pull(), but it never makes a sparse table store a row, so it is meant for evaluation on
-  // unknown ids. pull() and prefetch() do create a missing row if the scheme or placement lets a
-  // node cache rows for later steps.
+  // unknown ids. Depending on the scheme and the placement, pull() and prefetch() also ask a row's
+  // owner to send later changes, which makes the owner create the row if it is missing.
   Pulled lookup(const Keys& keys) const;
-  // Adds `updates` to the rows, one row after the other. Keys may repeat. If the table has an
-  // optimizer, `updates` are gradients of `dim` floats, and each row takes one step with the sum of
-  // its gradients.
+  // Adds `updates`, which has one row for each key, to the table. Keys may repeat. If the table has
+  // an optimizer, `updates` are gradients of `dim` floats, and each row takes one step with the sum
+  // of its gradients.
   void push(const Keys& keys, std::span<const float> updates) const;
   void push(const Keys& keys, std::initializer_list<float> updates) const;
-  // Changes the optimizer's learning rate for the later pushes of this worker. The rate is restored
-  // in a process that resumes from a checkpoint or replaces a failed one.
+  // Changes the optimizer's learning rate for the later pushes of this worker. The changed rate is
+  // restored in a process that resumes from a checkpoint or replaces a failed one.
   void set_learning_rate(double rate) const;
   // Returns rows that may be changed in place. The changes are pushed at the latest by the next
   // Run::step(), which ends a training step, or the next collective operation. Exact tables and
@@ -183,7 +183,7 @@ class Table {
   // Run::owned_keys().
   std::vector<float> values() const;
 
-  // The table's number in calls of Parameters, the interface of the zero-copy level. Tables are
+  // The table's number in calls of Parameters, the interface of the zero-copy API. Tables are
   // numbered in the order of declaration.
   TableId id() const { return id_; }
 
@@ -213,7 +213,7 @@ class KeySampler {
  public:
   std::vector<int64_t> draw(uint32_t count) const;
 
-  // The sampler's number in Parameters::prepare_sample(), which draws rows at the zero-copy level.
+  // The sampler's number in Parameters::prepare_sample(), which draws rows in the zero-copy API.
   uint32_t id() const { return id_; }
 
  private:

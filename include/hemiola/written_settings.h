@@ -1,11 +1,11 @@
 // Settings as the user wrote them, before they are checked.
 //
 // The same key may be written in several places, such as a job file (the TOML file that configures
-// a training job) and the command line, and it may be the old name of a renamed setting.
-// WrittenSettings reduces such a list to the last entry for each key, under the current names, and
-// copies the values into a Settings object, which lists the keys that exist and the values that
-// they allow (core/text/settings.h). Each entry remembers where it was written, so that an error
-// can point there.
+// a training job) and the command line, and a key or value may have been renamed since an earlier
+// version of Hemiola. WrittenSettings replaces the old names, keeps only the last entry for each
+// key, and copies the values into a Settings object, which lists the keys that exist and the values
+// that they allow (core/text/settings.h). Each entry remembers where it was written, so that an
+// error can point there.
 #pragma once
 
 #include <span>
@@ -28,7 +28,7 @@ struct WrittenSetting {
   bool guessed = false;  // the value was chosen automatically, not by the user
   std::string notice;    // a message for the user if the entry had an old name, or empty
 
-  // Replaces an old key or value by the current one, and sets `notice` if it did.
+  // Replaces a key or value that has been renamed by its new name, and sets `notice` if it did.
   void use_current_names();
 };
 

@@ -1,15 +1,15 @@
-// Wraps hemiola::Run, a worker's handle on a training job (hemiola/run.h), for Python.
-// python/hemiola/_run.py builds the public class on it. The *engine* is Hemiola's C++ library, and
-// `nb` is nanobind.
+// Wraps hemiola::Run (hemiola/run.h) for Python. A Run is the handle on a training job that each
+// *worker* (training thread) has. python/hemiola/_run.py builds the public class on it. The
+// *engine* is Hemiola's C++ library, and `nb` is nanobind.
 //
 // Every call of the engine releases the GIL, because it may wait for other nodes, and the functions
 // that the engine calls back take it again. A Python exception in such a function crosses the
 // engine as a plain C++ exception, which the engine may handle like any other. PythonWorker keeps
 // the Python exception, which is raised when the call returns.
 //
-// Python decides when its objects die, but the engine's loops (the ranges that Run::epochs() and
-// similar methods return) must be destroyed before their Run. So PythonWorker owns all of them, and
-// Python refers to a loop by a number.
+// Python decides when its objects die, but the engine's loops (the C++ ranges that Run::epochs()
+// and similar methods return) must be destroyed before their Run. So PythonWorker owns all of them,
+// and Python refers to a loop by a number.
 #pragma once
 
 #include <cstdint>
@@ -50,14 +50,14 @@ class PythonBuffer {
   std::span<const std::byte> bytes() const {
     return {static_cast<const std::byte*>(view_.buf), static_cast<size_t>(view_.len)};
   }
-  // As in Python's module `struct`.
+  // The type of the elements, in the notation of Python's module `struct`.
   std::string_view format() const { return view_.format ? view_.format : "B"; }
 
  protected:
   Py_buffer view_;
 };
 
-// A contiguous array whose type the Python package has checked. It must be writable unless T is
+// A contiguous array whose type Hemiola's Python code has checked. It must be writable unless T is
 // const.
 template <class T>
 class PythonArray : private PythonBuffer {
@@ -82,8 +82,8 @@ struct JoinedRun {
 
   Run run;
   std::vector<Table> tables;         // matrices of parameters that all workers share
-  std::vector<KeySampler> samplers;  // these draw random rows of a table
-  std::map<uint64_t, std::function<std::optional<uint64_t>()>> loops;  // the open ones, by number
+  std::vector<KeySampler> samplers;  // these draw random row indices of a table
+  std::map<uint64_t, std::function<std::optional<uint64_t>()>> loops;  // by number, until closed
 };
 
 // Thread safety: all methods need the GIL, and one thread at a time may be in a call of the engine.
@@ -147,7 +147,7 @@ class PythonWorker {
   void leave(uint64_t loop);
 
   // Run::state() and Run::once() with Python functions. state() registers an object that is part of
-  // every checkpoint, and once() runs a function in one worker while the others wait.
+  // every checkpoint, and once() runs a function in one worker of the job while the others wait.
   void state(const std::string& name, nb::object save, nb::object load);
   void once(nb::handle function);
   // Registers an array of float32 as this worker's copy of the model, which the engine averages
@@ -182,7 +182,7 @@ class PythonWorker {
   std::string folder() const;
   // Ends this worker's part in the job with a failure, and tells the other nodes.
   void fail(const std::exception& error);
-  // Releases the Run. If finish() has not been called, that counts as a failure.
+  // Releases the Run. If finish() has not been called, it first reports a failure with fail().
   void close();
   bool callback_failed() const { return callback_failed_; }
   bool is_in_call() const { return depth_ > 0; }

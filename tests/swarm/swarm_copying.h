@@ -7,8 +7,8 @@
 // Both programs report two kinds of error to the Watch, the test's object that checks the job's
 // invariants:
 //
-// - Their count of the examples trained on so far, which Hemiola must restore in a restarted
-//   process, is wrong at the start of an epoch.
+// - The program's count of the examples trained on so far, which Hemiola must restore in a
+//   restarted process, is wrong at the start of an epoch.
 // - The sum of the indices of an epoch's blocks, which Hemiola adds up over all workers, shows that
 //   some block was not counted exactly once.
 #pragma once
@@ -32,10 +32,11 @@ struct ProgramContext {
 };
 
 // Adds 1 to rows of a table instead of learning, and records each addition in `ledger`
-// (swarm_count.h). If the trial has a table that promises to apply every push exactly once, the
-// program also checks that promise, until a failure has destroyed rows or this process is no longer
-// part of the job. `hooks` are the test's callbacks, and hooks.trusts_rows() returns false from
-// then on. `run` is the worker's handle on Hemiola's API.
+// (swarm_count.h). If trial.has_exact_table(), the program also pushes to a second table, which
+// must apply every push exactly once even if work is repeated after a failure. It checks that table
+// after each epoch, unless hooks.trusts_rows() returns false because the job has lost rows or this
+// process has been killed or has ended. `hooks` are the test's callbacks. `run` is the worker's
+// handle on Hemiola's API.
 void count_by_copying(Run& run, const ProgramContext& context, Ledger& ledger,
                       const CountHooks& hooks);
 

@@ -1,8 +1,8 @@
 // Watches all processes of a simulated job with random faults (swarm.h), and checks three
 // invariants. First, all nodes see the same membership (list of nodes) under each version number,
 // which is called its generation. Second, no block (part of the data) is processed twice in a pass
-// over the data while the process that first processed it is still in the membership. Third, each
-// example of an epoch is counted once.
+// over the data while the process that first processed it is still in the membership. Third, the
+// number of examples that the job reports for each epoch equals the size of the training data.
 #pragma once
 
 #include <cstdint>
@@ -71,7 +71,7 @@ class Watch {
   // Declares that the test makes this node's workers throw an exception.
   void expect_throws_of(NodeId node) { throwing_node_ = node; }
   // Whether the job has ended for some node that was not removed and did not leave. The test does
-  // not restart such a node, and without it the job cannot start again from scratch.
+  // not restart such a node, and the job needs all nodes in order to start again from scratch.
   bool any_node_exited_for_good() const;
   // Whether any process that has trained is still running.
   bool any_trained_process_runs() const;

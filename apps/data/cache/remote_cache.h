@@ -5,9 +5,9 @@
 // arrays (data_cache.h), to the other nodes. A node that does not see them downloads the whole
 // cache before it trains, verifies the checksum of every 4096 bytes of the arrays, and then gives
 // the download's temporary folder its final name, so that an incomplete cache is never used. It
-// then offers the cache as well, and later runs reuse it as long as the peers' data have the same
-// digest (hash). Data sets that are derived from the training data, such as a transposed copy, are
-// not transferred, because every node can compute them.
+// then offers the cache as well, and later runs reuse it as long as its *digest*, a hash of the
+// parsed data, equals that of the peers' cache. Data sets that are derived from the training data,
+// such as a transposed copy, are not transferred, because every node can compute them.
 //
 // In this example, load() stands for the caller's function that loads the data with the given
 // CacheOptions. Data smaller than `min_bytes` are not cached, and `peers` is the object through
@@ -40,8 +40,9 @@ bool sees_files(const DataOptions& data);
 
 class RemoteCache final : public CachePeers {
  public:
-  // Small data sets are normally not cached. If a peer asks for one, `build_cache` is called in the
-  // exchange's thread, and must load the data again with `min_bytes = 0` and `peers = this`.
+  // If a peer asks for data that were not cached because they are smaller than `min_bytes`,
+  // `build_cache` is called in the exchange's thread, and must load the data again with
+  // `min_bytes = 0` and `peers = this`.
   RemoteCache(std::shared_ptr<FileExchange> exchange, const DataOptions& data,
               std::function<void()> build_cache);
   ~RemoteCache() override;
@@ -53,8 +54,9 @@ class RemoteCache final : public CachePeers {
   void finish_loading() { loaded_ = true; }
 
   // Fills the data set that is being loaded from another node's cache, and returns the digest of
-  // the data. Returns nothing if this node has to read the files itself. `run` is a parallel for
-  // loop, and `visit` enumerates the data set's fields (its arrays, numbers and strings).
+  // the data. Returns nothing if this node sees the files, caching is off, or no peer has the data.
+  // `run` is a parallel for loop, and `visit` enumerates the data set's fields (its arrays, numbers
+  // and strings).
   std::optional<uint64_t> fetch(const CacheOptions& options, const Runner& run,
                                 const VisitFields& visit) override;
   // Lets peers download the cache in `folder`.

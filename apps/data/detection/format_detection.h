@@ -1,4 +1,4 @@
-// Infers what a data file contains from its first lines, so that a user can train on a file without
+// Infers what a data file contains from its first 64 kB, so that a user can train on a file without
 // describing it in a job file (the configuration of a training job). The file's name is not used.
 #pragma once
 
@@ -18,21 +18,23 @@ struct DetectedFormat {
   enum class Content : uint8_t { ratings, clicks, triples, libsvm, text, table, unknown };
 
   Content content = Content::unknown;
-  // `content` is only a guess, because the lines also fit another format. For example, three
-  // columns of numbers may be ratings or triples, and two columns of ids may be clicks or a table.
+  // Whether `content` is only a guess, because the lines also fit another format. For example,
+  // three columns of numbers may be ratings or triples, and two columns of ids may be clicks or a
+  // table.
   bool ambiguous = false;
   Columns columns;    // the separator, and which column holds what; not for libsvm or text
   ColumnNames named;  // these columns' names or numbers, as in the setting data.columns
   // For clicks in a file that also has a numeric column: why that column was not taken for ratings,
   // as part of a message to the user, such as "is always 1".
   std::string why_not_ratings;
-  // The values of the first line in the selected columns (such as user and item), or for
-  // text, a word that is frequent in it.
+  // The values of the first line in the selected columns (such as user and item), or for text, the
+  // most frequent word of over 4 bytes in the first lines (empty if none occurs 5 times).
   std::vector<std::string> sample_values;
   bool two_classes = false;  // for LIBSVM: there are exactly two labels
 };
 
-// Detects the format of the file. Throws Error if it cannot be read, or is not text.
+// Detects the format of the file. If all ratings in the first lines are equal, it reads further to
+// see whether they vary. Throws Error if the file cannot be read, or is not text.
 DetectedFormat detect_file_format(const std::string& path);
 
 // Detects the format from the first bytes of a file.

@@ -15,15 +15,15 @@ namespace hemiola {
 struct Gaps {
   std::vector<uint64_t> at;  // for each gap, the number of records before it
   uint64_t records = 0;      // the number of records (lines with data) in the text
-  // Whether the file's format allows comment lines. That of knowledge-graph triples does not.
+  // Whether the file's format allows comment lines. Files of knowledge-graph triples do not.
   bool comments = true;
 
   void add(const Gaps& next);  // appends the gaps of the next piece of the same file
 };
 
-// Finds the gaps in `text`. `form` describes its format, such as the separator of columns. Leave it
-// unset for LIBSVM files, in which any # begins a comment. With a `form`, comment lines count as
-// gaps only if `comments` is true.
+// Finds the gaps in `text`. `form` describes its format, such as the separator of columns. Leave
+// `form` unset for LIBSVM files, in which any # begins a comment. With a `form`, comment lines
+// count as gaps only if `comments` is true.
 Gaps gaps_in(std::string_view text, const std::optional<RecordForm>& form, bool comments = true);
 
 }  // namespace hemiola

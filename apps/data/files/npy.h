@@ -12,8 +12,8 @@
 
 namespace hemiola {
 
-// Writes a matrix of 32-bit floats incrementally. The file appears atomically on commit(), and not
-// at all without it. Throws Error if the disk fails.
+// Writes a matrix of 32-bit floats incrementally. The file appears only on commit(), and does so
+// atomically. Throws Error if the disk fails.
 class NpyWriter {
  public:
   NpyWriter(std::string path, uint64_t rows, uint64_t columns);

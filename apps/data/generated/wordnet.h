@@ -25,15 +25,15 @@ namespace hemiola {
 struct WordnetOptions {
   std::string folder = "/usr/share/wordnet";
   uint32_t synsets = 40'943;  // at most this many are kept
-  uint32_t valid = 3'034;     // validation triples, as in WN18RR; fewer if few synsets are kept
+  uint32_t valid = 3'034;     // validation triples, as in WN18RR; capped at 10 % of all triples
   uint32_t test = 3'134;      // test triples, likewise
   uint64_t seed = 1;
 };
 
 struct Wordnet {
-  // An entity is named after its first word, its part of speech (n, v, a or r for noun, verb,
-  // adjective or adverb) and the number of the word's meaning: "dog.n.01". All entities of the
-  // validation and test sets occur in the training set.
+  // An entity is named after the first word of its synset, its part of speech (n, v, a or r for
+  // noun, verb, adjective or adverb) and the number of the word's meaning: "dog.n.01". All entities
+  // of the validation and test sets occur in the training set.
   TripleData data;
   // For each entity, its WordNet id, its words and its definition, separated by tabs:
   // "02084071-n TAB dog, domestic dog TAB a member of the genus Canis ...".

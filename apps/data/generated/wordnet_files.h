@@ -13,7 +13,7 @@ namespace hemiola {
 
 struct WordnetSynset {
   char type = 'n';  // n: noun, v: verb, a: adjective, s: satellite adjective, r: adverb
-  // Its byte offset in its data file; with the file, it identifies the synset.
+  // The byte offset in the data file. The file and the offset together identify the synset.
   uint32_t offset = 0;
   // Which meaning of `word` this synset is, counted from 1 in the order of WordNet's index files; 0
   // if they do not list it.

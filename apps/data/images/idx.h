@@ -10,8 +10,8 @@
 namespace hemiola {
 
 // Reads greyscale images and their labels from the files with these paths, which may be compressed.
-// The number of classes is the largest label plus one. If `labels` is empty, all labels and the
-// number of classes are 0. Throws Error, naming the file and the problem.
+// The number of classes is the largest label plus one. If the path `labels` is empty, all labels
+// and the number of classes are 0. Throws Error, naming the file and the problem.
 Images read_idx(const std::string& images, const std::string& labels);
 
 // Writes the images of `set` and their labels to the files with these paths. Throws Error if the

@@ -49,8 +49,8 @@ struct Vocabulary {
 
 struct DocumentOptions {
   std::string vocab;  // the path of a vocabulary file, with a word on each line; may be empty
-  // For text without such a file: drop words rarer than `min_count`, and the `drop_common` most
-  // frequent words.
+  // For text without such a file: drop words that occur fewer than `min_count` times in the
+  // training files, and the `drop_common` most frequent words.
   uint32_t min_count = 5;
   uint32_t drop_common = 0;
 };

@@ -51,13 +51,13 @@ struct TextOptions {
   Spelling spelling = Spelling::as_is;
 };
 
-// Appends a sentence, without normalising it, to a corpus. Call read_text() on the same corpus
-// afterwards, which adds its files and only then drops the rare words.
+// Appends a sentence to a corpus, with its words as written (Spelling::as_is). Call read_text() on
+// the same corpus afterwards, which adds its files and only then drops the rare words.
 void add_sentence(std::string_view words, Corpus& corpus);
 
 // Reads the files in this order as one text into the corpus; the end of a file also ends a
 // sentence. `run` executes the pieces of this work, possibly on several threads. Throws Error if a
-// file cannot be read, or if no word is frequent enough.
+// file cannot be read, or if no word occurs at least `min_count` times.
 void read_text(std::span<const std::string> paths, const TextOptions& options, const Runner& run,
                Corpus& corpus);
 

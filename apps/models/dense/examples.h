@@ -1,6 +1,6 @@
 // Supplies the examples for a neural network (the built-in model that is called "dense") batch by
-// batch, in stored or in shuffled order. A batch is a pure function of the seed, the epoch and its
-// position in the epoch, so any worker can make it.
+// batch, in stored or in shuffled order. A batch is a pure function of the seed, the epoch and the
+// batch's position in the epoch, so any worker can make it.
 #pragma once
 
 #include <cstdint>

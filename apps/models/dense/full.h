@@ -37,7 +37,8 @@ class DenseFull : public DenseLayerOp {
   DenseLayer layer_;
   const DenseKernels& kernels_;
   size_t inputs_, outputs_;
-  // The matrix routines find each element of their left operand by adding two offsets, in floats.
+  // The matrix routines find an element of their left operand by adding the offset of its row and
+  // that of its column. The offsets are counted in floats.
   std::vector<uint32_t> value_offsets_;             // of each value in one example: 0, 1, 2, ...
   std::vector<uint32_t> in_offsets_, out_offsets_;  // of each example in `in` and `out`
   // Scratch space for the right operand of a product, in the layout that the matrix routines need.

@@ -1,6 +1,6 @@
 // The forward and backward pass of a neural network for one batch: class scores, the softmax
 // cross-entropy loss, and the gradients of all weights. This is Hemiola's built-in model `dense`,
-// hence the prefix of the names, but its layers may also be convolutional.
+// which is why the names begin with Dense, but its layers may also be convolutional.
 //
 // Thread safety: belongs to one worker. The constructor and the first forward and backward passes
 // allocate all memory.
@@ -33,7 +33,8 @@ class DenseNet {
   const DensePlanes& input() const { return planes_.front(); }
 
   // Computes the scores of n examples. weights[l] has the addresses of the rows of layer l's weight
-  // matrix. backward() applies the same dropout.
+  // matrix, which has a row for each input and one for the biases. backward() applies the same
+  // dropout.
   void forward(std::span<const RowPlaces> weights, size_t n, const DenseDropout& dropout = {});
   // After forward(): the score of each class for example i. The last layer's output stores them as
   // one image per example, and DensePlanes::image() is the number of floats in an image.
@@ -51,9 +52,9 @@ class DenseNet {
   // Computes the gradients of the mean loss, and returns what outcome() does. Call it after
   // forward() with the same examples.
   Outcome backward(std::span<const RowPlaces> weights, std::span<const uint8_t> labels);
-  // The same, but layers that support it apply an SGD step with the learning rate `rate` directly
-  // to their weights, and updated[l] is set for them. REQUIRES: every weights[l].at is null, which
-  // means that the rows of a layer are evenly spaced in one array.
+  // The same, but the fully connected layers apply an SGD step with the learning rate `rate`
+  // directly to their weights, and updated[l] is set for them. REQUIRES: every weights[l] locates
+  // its rows by a base address and a stride, not by a list of pointers.
   Outcome backward_in_place(std::span<const RowPlaces> weights, std::span<const uint8_t> labels,
                             float rate, std::vector<bool>& updated);
 
@@ -65,7 +66,7 @@ class DenseNet {
  private:
   // Computes the outcome, and the gradient of the loss with respect to the scores.
   Outcome begin_backward(std::span<const uint8_t> labels);
-  // Applies dropout to x, which is the output of layer l for n examples, or its gradient.
+  // Applies dropout to x, which is layer l's output for n examples, or that output's gradient.
   void drop(size_t l, float* x, size_t n) const;
 
   std::vector<DenseLayer> layers_;

@@ -39,8 +39,8 @@ struct DenseLayer {
 
 // Returns a convolution for each entry of `filters`, then a fully connected layer for each entry of
 // `hidden`, then the output layer. Each entry is its layer's number of filters or outputs, and the
-// output layer has `classes` outputs. Throws Error if the image is too small, or a number is 0 or
-// too large.
+// output layer has `classes` outputs. Throws Error if pooling would leave no pixels, or if an entry
+// is not between 1 and 65,536. REQUIRES: `classes` is positive.
 std::vector<DenseLayer> dense_layers(const DenseImageShape& image,
                                      const std::vector<uint32_t>& filters,
                                      const std::vector<uint32_t>& hidden, uint32_t classes);

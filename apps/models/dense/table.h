@@ -1,7 +1,8 @@
 // Turns tabular data, such as CSV files, and sparse examples (LIBSVM's format) into inputs of
 // Hemiola's built-in neural network. The network is called `dense`, hence the prefix of the names
 // here. Each feature is one input, normalised to mean 0 and standard deviation 1 over the training
-// data. A feature that hardly varies is scaled up less, so that its values do not become huge.
+// data. To keep the inputs from becoming huge, the divisor is at least a tenth of the root mean
+// square of the feature's nonzero values.
 #pragma once
 
 #include <string>
@@ -29,7 +30,7 @@ struct DenseTable : NamedExamples {
 // Reads the data into `into`, which must be empty. `data` names the files and their format, and
 // `libsvm` has the options for parsing LIBSVM files. `run` executes a batch of tasks, possibly in
 // parallel. Throws Error for malformed data, naming the file and the line, and if there are more
-// features than a net can have inputs.
+// than 65,536 features.
 void read_dense_table(const DataOptions& data, const LibsvmOptions& libsvm, const Runner& run,
                       DenseTable& into);
 
@@ -43,8 +44,8 @@ struct DenseColumns {
   std::vector<std::string> classes;  // their names
   // For each input, the mean and the standard deviation with which it is normalised.
   std::vector<float> mean, deviation;
-  // A serialised description of the labels and columns of the training file, so that other files
-  // can be read in the same way.
+  // The names and types of the training file's columns, and which of them is the label, as a text,
+  // so that other files can be read in the same way.
   std::string form;
 
   explicit DenseColumns(const DenseTable& table);
@@ -73,7 +74,8 @@ class DenseRecords final : public DenseExamples {
   std::vector<float> mean_, scale_, zeros_;
 };
 
-// Presents the data set as the data on which a net is trained. `table` must outlive the result.
+// Returns the normalised training and test examples in the form that a net is trained on. `table`
+// must outlive the result.
 DenseInput input_of(const DenseTable& table);
 
 }  // namespace hemiola

@@ -1,9 +1,9 @@
 // Chooses the settings of a knowledge graph embedding (KGE) model that the user has left on "auto".
 //
-// No single set of values suits all graphs. A sparse graph, which says little about each entity,
+// No single set of values suits all graphs. A sparse graph, which has few triples for each entity,
 // overfits unless it is regularised strongly, while a dense one has many plausible answers to each
 // query, such as (head, relation, ?), and needs more negative samples to tell them apart. So these
-// settings follow the number of entities and the density, which is the number of triples per
+// settings depend on the number of entities and the density, which is the number of triples per
 // entity. docs/models/kge.md has the formulas and the measurements behind them.
 //
 // A value that the user has set always wins. Otherwise, a run that resumes an earlier one keeps
@@ -49,8 +49,9 @@ class KgeDefaults {
   // Whether `key` is one of these five settings.
   static bool covers(std::string_view key);
 
-  // Completes `options`, and returns the values of the settings that were "auto". `resumed` has the
-  // settings of the run that is resumed, if any. Throws Error if a value taken from it is invalid.
+  // Stores the five settings in `options`, and returns the values of those that were "auto".
+  // `resumed` has the settings of the run that is resumed, if any. Throws Error if a value taken
+  // from it is invalid.
   Values choose(const GraphSize& graph, const Values& resumed, KgeOptions& options) const;
 
  private:

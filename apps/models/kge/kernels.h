@@ -5,8 +5,8 @@
 // A *question* is a triple with a missing entity, such as (head, relation, ?). It is represented by
 // a vector q, and an *answer* is an entity, represented by its embedding e. A *row* is such a
 // vector of floats, and RowPlaces gives the addresses of several rows. The score of an answer e is
-// q.e, or minus the distance of q and e. Rows of complex numbers have all real parts first, then
-// all imaginary parts.
+// the dot product of q and e, or minus the distance between them. Rows of complex numbers have all
+// real parts first, then all imaginary parts.
 #pragma once
 
 #include "hemiola/kernels/row_places.h"
@@ -41,12 +41,14 @@ struct KgeUpdate {
   float n3 = 0;
 };
 
-// Rows of matrices are `ld` floats apart. To *pack* a matrix is to copy it into the order in which
-// a product reads it: it is cut into *panels* of `panel` columns, and each panel has its k rows one
-// after the other. The last panel is padded with zeros.
+// An argument `ld` is the distance in floats between the starts of consecutive rows of a matrix. To
+// *pack* a k x n matrix is to copy it into the order in which multiply() reads it: it is cut into
+// *panels* of `panel` columns, and each panel has its k rows one after the other. The last panel is
+// padded with zeros.
 struct KgeKernels {
-  // kernels/vec.h selects one of these. `plain` is a scalar reference for tests, and `baseline`
-  // uses only the vector instructions that every supported processor has.
+  // kernels_for() in kernels/vec.h selects the one that suits the processor. `plain` is a scalar
+  // reference for tests, and `baseline` uses only the vector instructions that every supported
+  // processor has.
   static const KgeKernels plain, baseline, avx2, avx512;
 
   size_t panel = 0;
@@ -58,12 +60,13 @@ struct KgeKernels {
 
   // c = a b, or c += a b with `add`; a is m x k, and b is the k x n matrix `packed`. Element (i, j)
   // of a is a[i * row_step + j * k_step]. The kernel writes whole panels of c, so the rows of c
-  // need room for n rounded up to a multiple of `panel`. A value of c depends only on its row of a
-  // and column of b, to the last bit.
+  // need room for n rounded up to a multiple of `panel`. The same row of a and column of b give a
+  // bitwise identical value of c, whatever their positions and whatever m and n are.
   void (*multiply)(const float* a, size_t row_step, size_t k_step, size_t m, size_t k,
                    const float* packed, size_t n, float* c, size_t ld, bool add) = nullptr;
   // Scores of n answers, packed as columns, to m questions of k floats. For l1 and moduli only.
-  // Writes whole panels. A score depends only on its question and answer, to the last bit.
+  // Writes whole panels. The same question and answer give a bitwise identical score, whatever
+  // their positions and whatever m and n are.
   void (*distances)(KgeMatch match, const float* q, size_t ld_q, size_t m, size_t k,
                     const float* packed, size_t n, float* scores, size_t ld) = nullptr;
   // w(i, j) is the derivative of the loss with respect to the score of answer j to question i. Adds

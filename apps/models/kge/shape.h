@@ -40,7 +40,7 @@ struct KgeShape {
   // numbers.
   size_t expanded_relation_values = 0;
   uint32_t entities = 0;   // how many there are in the data
-  uint32_t relations = 0;  // likewise; with `reciprocal`, the table has two rows for each
+  uint32_t relations = 0;  // the number in the data; with `reciprocal`, each has two rows
 
   KgeShape(const KgeOptions& options, uint32_t entities, uint32_t relations);
 

@@ -13,8 +13,8 @@ namespace hemiola {
 class KgeSharedTrainer : public KgeTrainer {
  public:
   using KgeTrainer::KgeTrainer;
-  // Takes one optimiser step, and returns the sum of the batch's losses. `params` is the worker's
-  // interface to the stored embeddings.
+  // Takes one optimiser step, and returns the sum of the batch's losses. `params` is the training
+  // thread's interface to the stored embeddings.
   double train(const KgeBatch& batch, Parameters& params) override;
 
  private:
@@ -28,8 +28,8 @@ class KgeSharedTrainer : public KgeTrainer {
     uint32_t from(KgeSide side) const { return side == KgeSide::tail ? head : tail; }
     uint32_t answer(KgeSide side) const { return side == KgeSide::tail ? tail : head; }
   };
-  // A question of the current *chunk*, the part of the batch that is computed at once. `row` is its
-  // index in q_, dq_ and scores_, and `seed` is for dropout.
+  // A question of the current *chunk*, the part of the batch that is computed at once. The member
+  // `row` is the question's index in q_, dq_ and scores_, and `seed` is for dropout.
   struct Question {
     const Slots& slots;
     KgeSide side;
@@ -49,19 +49,19 @@ class KgeSharedTrainer : public KgeTrainer {
   // Combines the question's given entity and relation into its query vector, against which the
   // possible answers are scored, and stores that in q_.
   void compute_vector(const Question& question);
-  // Scores all negatives for the chunk's questions, whose number is `questions`.
+  // Scores all negatives for each question of the chunk. `questions` is the number of questions.
   void score(size_t questions);
   // Returns the question's loss, and replaces its scores by the loss's derivatives.
   double loss_gradients(const Question& question);
-  // Two ways to propagate these derivatives to dq_ and to the negatives' gradients: by matrix
-  // products if uses_products(), and otherwise, as for l1 distances, without them. `first` is set
-  // for the first chunk.
+  // Two ways to propagate these derivatives to dq_ and to the negatives' gradients: the second uses
+  // matrix products and requires uses_products(), and the first is for the other scores, such as l1
+  // distances. `first` is set for the first chunk.
   void backward_by_distances(size_t questions);
   void backward_by_products(size_t questions, bool first);
   // Computes the gradients of the head, the relation and the tail of the question's triple.
   void backward(const Question& question);
-  // If scores are l2 distances, adds the term of the negatives' gradients that is not a matrix
-  // product.
+  // If scores are l2 distances, completes each negative's gradient by subtracting its embedding
+  // times its entry in weight_sums_.
   void finish_negatives();
   // Applies the gradients. `latches` are the locks that protect rows from other threads.
   void update_entities(const KgeBatch& batch, Latches& latches);
@@ -82,8 +82,8 @@ class KgeSharedTrainer : public KgeTrainer {
   // derivative with respect to a score.
   std::vector<float> positive_scores_, positive_weights_, start_scores_, start_weights_;
   // For each question of a chunk: its query vector, that vector's gradient, and the negatives'
-  // scores, which are later replaced by their weights. packed_q_ is q_ in the layout for the matrix
-  // product.
+  // scores, which are later replaced by their weights. packed_q_ is a copy of q_, rearranged for
+  // the kernel that multiplies matrices.
   Arena<float> q_, dq_, scores_, packed_q_;
   // The negatives' embeddings, as the columns of one matrix and as the rows of another.
   Arena<float> columns_, rows_;

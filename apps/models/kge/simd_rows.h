@@ -4,15 +4,15 @@
 // Each struct ...Part is the body of a loop. sweep(n, first, part) (kernels/vec_pack.h) runs the
 // loop over the indices first .. n - 1 by calling run<W>(i), which handles W floats from index i
 // on. `q` is the vector of a query such as (head, relation, ?), which asks for the missing entity
-// of a triple. `e` is that of a candidate entity, and `dq` and `de` are their gradients. A complex
-// row has its real parts first, and its imaginary parts from index `half` on.
+// of a triple. `e` is that of a candidate entity, and `dq` and `de` are their gradients. A row of
+// complex numbers has its real parts first, and its imaginary parts from index `half` on.
 //
 // kWidth is the number of floats in a SIMD register, Floats<W> is a vector of W floats, and Ints<W>
 // one of W integers. On vectors of floats, root() is the square root, inverse_root() its
 // reciprocal, magnitude() the absolute value and larger() the maximum, and all() puts one number
-// into every lane. A Total accumulates a sum. HEMIOLA_LOAD(W, x, p) declares x and loads it from p
-// exactly once, because other threads may change the row meanwhile, and HEMIOLA_STORE(W, p, x)
-// writes x to such a row.
+// into every lane. A Total accumulates a sum. HEMIOLA_LOAD(W, x, p) declares x and loads it from p.
+// The compiler cannot repeat that load, which matters because other threads may change the row
+// meanwhile. HEMIOLA_STORE(W, p, x) writes x to p.
 #pragma once
 
 #include "models/kge/simd_matrix.h"
@@ -164,7 +164,7 @@ struct ByDistancePart {
   }
 };
 
-// Divides each w[j] by its L2 distance, which is -scores[j], and returns the sum of the results.
+// Divides each w[j] by -scores[j], which is an L2 distance, and returns the sum of the results.
 float divide_by_distance(float* w, const float* scores, size_t n) {
   ByDistancePart part{w, scores, {}};
   sweep<kWidth>(n, 0, part);

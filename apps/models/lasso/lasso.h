@@ -8,7 +8,8 @@
 //
 // A block (the unit of work that a worker is assigned) is a set of features, and is processed in
 // one step. Task (models/task.h) is the interface between a model and the generic training loop.
-// Wherever that interface counts examples, this model counts features.
+// It measures blocks and losses by their number of examples, for which this model gives the number
+// of features.
 #pragma once
 
 #include "data/tabular/examples.h"
@@ -21,9 +22,12 @@ struct LassoOptions {
   double l1 = 0;  // 0: a hundredth of the smallest L1 penalty that makes all weights 0
   double l2 = 0;
   // The fraction of the way to its optimum that a weight moves in one update. 0 chooses it
-  // automatically: the whole way, or less when the objective rises.
+  // automatically: it starts at 1, is halved after an epoch in which the objective rose (but not
+  // below 1 / number of blocks), and otherwise slowly returns to 1.
   double rate = 0;
-  uint32_t batch = 0;    // features in a block; 0: depends on `workers`
+  // The number of features in a block. 0 puts all in one block if there is one worker. With several
+  // workers it aims at two blocks for each, but chooses at least 256.
+  uint32_t batch = 0;
   uint32_t workers = 1;  // of the whole job
   uint32_t epochs = 0;   // how long training lasts; 0: until it has converged
 };
@@ -39,8 +43,9 @@ class LassoTask : public Task {
   std::vector<std::vector<RowKind>> row_kinds() const override {
     return {{{"feature", columns_.features()}, {"bias", 1}}};
   }
-  // Writes the text that is saved with the model: the names and types (such as number) of the
-  // data's columns, and which column is the label, so that other files can be read in the same way.
+  // Writes the text that is saved with the model: the names and types (such as numeric or
+  // categorical) of the data's columns, and which column is the label, so that other files can be
+  // read in the same way.
   void known(const std::function<void(std::string_view)>& write) const override {
     write(data_.form);
   }
@@ -63,8 +68,8 @@ class LassoTask : public Task {
   double l1() const { return options_.l1; }
   // The smallest L1 penalty for which all weights are 0.
   double l1_max() const { return l1_max_; }
-  // The L1 penalty in an epoch. It falls from l1_max() to l1() within the first half of the
-  // epochs.
+  // The L1 penalty in an epoch. It falls from l1_max() to l1() within 12 epochs, or within the
+  // first half of LassoOptions::epochs if that is set and is sooner.
   double l1_in(uint32_t epoch) const;
 
  private:

@@ -1,7 +1,7 @@
 // The parameter tables of the topic model LDA (latent Dirichlet allocation). A table is a matrix of
-// floats whose rows workers read and add to. The primary state is the topic of each token (an
-// occurrence of a word), and all counts can be recomputed from it. No table's shape depends on the
-// number of workers.
+// floats whose rows workers read and add to. Training assigns a topic to each token (an occurrence
+// of a word), and all counts can be recomputed from these assignments. No table's shape depends on
+// the number of workers.
 //
 //   words   A row for each word, with the number of its tokens in each topic. The rows of rare
 //           words (see `rare`) are filled only when the model is saved.
@@ -37,7 +37,7 @@ class TopicDigits {
     return (digits + digits_per_float_ - 1) / digits_per_float_;
   }
   // Unpacks the first topics.size() digits of the floats at `from` into `topics`. A corrupt float
-  // may give any topic, or a number that is too large to be one.
+  // may give any topic, or a number beyond the last topic.
   void read(const float* from, std::span<uint16_t> topics) const;
   // Adds the digits for `topics` to the floats at `to`, beginning at digit number `first`. With
   // sign = -1 it subtracts them.
@@ -80,8 +80,8 @@ class LdaLayout {
   uint32_t words() const { return static_cast<uint32_t>(words_.size()); }
   const Word& word(uint32_t w) const { return words_[w]; }
   bool is_rare(uint32_t w) const { return words_[w].tokens <= topics_; }
-  // All words in a shuffled order. A run of consecutive words in this order mixes common and rare
-  // words, but touches few rows of `rare`.
+  // All words in a shuffled order. The lists in `rare` are stored in this order, so rare words that
+  // are close in it share a row or are in adjacent rows.
   std::span<const uint32_t> order() const { return order_; }
 
  private:

@@ -17,8 +17,9 @@ namespace hemiola {
 std::vector<float> mean_example(const SparseSpans& data, std::span<const uint32_t> examples,
                                 uint32_t features);
 
-// Returns for each feature the mean of its squared values, over the examples in which it occurs. A
-// feature that never occurs gets the mean over all features.
+// Returns for each feature the mean of its squared values, over the examples that have an entry for
+// it. A feature without entries gets approximately the mean of the squares of all entries in the
+// sample.
 std::vector<float> mean_squares(const SparseSpans& data, std::span<const uint32_t> examples,
                                 uint32_t features);
 

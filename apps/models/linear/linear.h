@@ -28,10 +28,10 @@ struct LinearData {
   uint32_t features = 0;                // the number of features
   std::map<std::string, double> facts;  // numbers saved with the model, such as the mean label
   std::string form;                     // the format of the training data, saved with the model
-  float unit = 1;                       // the typical size of a label, which scales AdaGrad's steps
+  float unit = 1;  // the standard deviation of numeric labels, which scales AdaGrad's steps
 };
 
-// Statistics of the data. They are cached, because computing them takes a pass over the data.
+// Statistics of the data. They are cached on disk, because computing them reads all examples.
 struct LinearCounts {
   BigArray<uint32_t> uses;  // for each feature, the number of training examples that have it
   uint64_t longest = 0;     // the largest number of features in one example
@@ -42,15 +42,16 @@ struct LinearCounts {
   }
 };
 
-// Fills `counts`. Throws Error if the data do not fit the settings.
+// Fills `counts`. Throws Error if an example's feature indices are out of range or not strictly
+// ascending, or if the loss is logistic and a label is neither -1 nor 1.
 void count(const LinearData& data, const LinearOptions& options, LinearCounts& counts);
 
 // The model together with its training data, in the form that the generic training loop runs. The
 // base class has what is common to all losses, such as the layout of the table.
 class LinearTask : public WeightsTask {
  public:
-  // REQUIRES: the loss is logistic or squared. Throws Error for impossible settings, and if there
-  // are no examples.
+  // REQUIRES: the loss is logistic or squared. Throws Error if the learning rate or l1 is negative,
+  // or if there are no examples.
   LinearTask(const LinearData& data, const LinearOptions& options, const LinearCounts& counts);
   // The same, but computes the counts itself.
   LinearTask(const LinearData& data, const LinearOptions& options);
@@ -98,9 +99,9 @@ class LinearTask : public WeightsTask {
   double train_batches(std::span<const uint32_t> examples, const LinearStep& step,
                        Parameters& params) const;
   // Trains on the first `count` examples of `batch` and returns their loss. The later examples are
-  // there only so that their data can be prefetched. numbers(i) gives the indices in `rows` of the
-  // features of example i. `latches` are the locks of the rows, and `pass` computes the score and
-  // the update of one example.
+  // there only so that their data can be prefetched. `rows` has the addresses of the weights, and
+  // numbers(i) gives the indices in it of the features of example i. `latches` are the locks of the
+  // rows, and `pass` computes the model's output and the update of one example.
   template <class Numbers>
   double train_batch(std::span<const uint32_t> batch, size_t count, const LinearPass::Rows& rows,
                      Numbers numbers, Latches& latches, LinearPass& pass) const;

@@ -21,8 +21,8 @@ struct LoadedExamples {
   // the mean of the labels.
   std::map<std::string, double> facts;
 
-  // For tabular data in which each number is one feature with a single weight (TableUse::plain),
-  // the number of features that encode numbers and dates, which come before all other features. In
+  // With TableUse::plain, which makes each numeric column of tabular data a single feature, this is
+  // the number of features that encode numbers and dates. They come before all other features. In
   // all other cases it is 0.
   uint32_t plain_numbers = 0;
 
@@ -37,7 +37,7 @@ struct LoadedExamples {
 // Examples whose labels are classes, for the softmax loss. Each example may have a weight in the
 // loss.
 struct LoadedClasses {
-  // Owns the examples. It has none if `train` refers to arrays that the calling program has passed
+  // Owns the examples. It is empty if `train` refers to arrays that the calling program has passed
   // in (DataOptions::memory).
   std::shared_ptr<WeightedExamples> set;
   ExampleRows train;  // a view of the training examples
@@ -58,7 +58,8 @@ class ExampleSource {
   // Throws an Error that names the file and line if the data are invalid.
   LoadedExamples load(const DataOptions& data, LinearLoss loss, const RunShape& shape,
                       const Runner& run) const;
-  // The same for the softmax loss. It also reads arrays, from memory or from a safetensors file.
+  // The same for the softmax loss. Besides LIBSVM's format, it reads examples that are given as
+  // arrays of labels and feature values, in memory or in a safetensors file.
   LoadedClasses load_classes(const DataOptions& data, const RunShape& shape,
                              const Runner& run) const;
   // Writes the predictions for the file that `wanted` names, and returns a summary with metrics.

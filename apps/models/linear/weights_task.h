@@ -45,14 +45,14 @@ class WeightsTask : public Task {
   // Returns the plan for `merge`: the nodes' changes to a row are added up, and the sum is scaled
   // down so that it does not overshoot. The scale is computed from AdaGrad's sums and from `rate`,
   // which is the learning rate times the subclass's estimate of how many of an example's features
-  // are redundant, so that their weights all correct the same error. `uses` says for each row how
-  // many examples have its feature.
+  // carry the same information. The weights of such features all correct the same error. `uses`
+  // says for each row how many examples have its feature.
   //
   // In the result, `times` says how often per epoch each row is merged, which is
   // sqrt(uses / kUsesForOneMerge). `examples` is how many examples a node must process between two
   // merges for the cost of merging to be negligible.
   static MergePlan adagrad_merge_plan(float rate, std::vector<float> uses) {
-    constexpr float kUsesForOneMerge = 5;  // at 50, the model is 3 % worse on 16 nodes
+    constexpr float kUsesForOneMerge = 5;  // 50 gave a worse model on 16 nodes
     return {.rule = MergePlan::Rule::adagrad,
             .rate = rate,
             .examples = 32768,

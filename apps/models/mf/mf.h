@@ -8,7 +8,7 @@
 // normalise the ratings (MfScale).
 //
 // The ratings are divided into a grid of blocks (block_grid.h). A block has the ratings
-// of one group of users for one group of items. Training reaches a block's rows in one of three
+// of one group of users for one group of items. Training accesses a block's rows in one of three
 // ways: directly if the whole table is on this node, by fetching them for each batch (fetch.h), or
 // as two whole *partitions*, the rows of its group of users and of its group of items. The third
 // way applies if the job's *scheme*, its method of synchronising the model, is `rotate`. In that
@@ -32,7 +32,7 @@
 
 namespace hemiola {
 
-// Normalises the ratings, so that stars from 1 to 5 and points up to 100 need the same settings.
+// Normalises the ratings, so that the same hyperparameters suit scales of 1 to 5 and 0 to 100.
 struct MfScale {
   float mean = 0;
   float unit = 1;  // a power of two near the ratings' standard deviation
@@ -52,8 +52,9 @@ struct MfOptions {
   // The normalisation that was saved in the checkpoint from which training resumes. If it is not
   // set, it is computed from the ratings.
   std::optional<MfScale> scale;
-  // The number of ratings in a training step. 0 means a whole block, or with several workers about
-  // 1 % of a worker's ratings, which limits the harm of stale rows.
+  // The number of ratings in a training step. With one worker or under `rotate`, 0 means a whole
+  // block. Otherwise it means 1 % of a worker's share of the ratings (more if that is below 256),
+  // which limits the harm of stale rows.
   uint32_t batch = 0;
   // How many groups of users, and of items; 0: chosen from `workers` and the data.
   uint32_t groups = 0;
@@ -121,15 +122,16 @@ class MfTask : public Task {
   double baseline_loss() const override;
   // How the nodes' changes are combined under the scheme `merge`, a variant of local SGD: as their
   // mean, or with AdaGrad as a sum that is scaled down for each row according to the curvature of
-  // the loss. In the MergePlan, 1 is AdaGrad's epsilon, and the learning rate is doubled because
-  // the updates of the user's row and of the item's row both change a prediction.
+  // the loss, as estimated from the sums of squared gradients. In the MergePlan, 1 is AdaGrad's
+  // epsilon, and the learning rate is doubled because the updates of the user's row and of the
+  // item's row both change a prediction.
   MergePlan merge_plan() const override {
     if (options_.optimizer != Optimizer::adagrad) return {};
     return {MergePlan::Rule::adagrad, 2 * options_.rate, 1};
   }
 
   // An evaluation is divided into parts, which the workers share out. Each group of the side that
-  // stays (see items_stay()) makes one or more parts.
+  // stays (see items_stay()) is split into one or more parts.
   uint32_t evaluation_parts() const override { return staying_groups() * parts_of_group_; }
   // Under `rotate`: the partition that this part reads on the side that stays.
   Key partition_for(uint32_t part) const override { return Key{part / parts_of_group_}; }
@@ -170,7 +172,7 @@ class MfTask : public Task {
   double squared_error(std::span<const MfRating> ratings, const MfGroup& users,
                        const MfGroup& items, Parameters& params) const;
   // Trains on some ratings of a block, and locks their rows with `latches` (short-lived locks)
-  // unless these are disabled.
+  // unless the table has only one writer or allows unsynchronised updates, as in Hogwild.
   double train_part(std::span<const MfRating> part, const RowPlaces& users, const RowPlaces& items,
                     const MfStep& step, Latches& latches) const;
 

@@ -28,9 +28,9 @@ class Word2VecPass {
  public:
   using Block = Word2VecWindows::Block;
 
-  // All arguments must outlive it. `next` is the beginning of the worker's next block, whose rows
-  // are requested in advance; it may be empty. `kernels` are the inner loops of the training,
-  // compiled for this CPU.
+  // All arguments must outlive this object. `next` is the beginning of the worker's next block,
+  // whose rows are requested in advance; it may be empty. `kernels` are the inner loops of the
+  // training, compiled for this CPU.
   Word2VecPass(const Word2VecShape& shape, const Word2VecKernels& kernels, const Block& block,
                const Block& next, Parameters& params);
 
@@ -45,7 +45,7 @@ class Word2VecPass {
     Parameters::Samples samples;
   };
 
-  uint32_t draws(const Word2VecSpan& span) const;  // the number of negative samples it needs
+  uint32_t draws(const Word2VecSpan& span) const;  // how many negative samples `span` needs
   // Requests the rows and negative samples for the step that is `ahead` steps from now.
   void request_step(size_t ahead);
   // The part of request_step() that requests the rows of the words in `span`.

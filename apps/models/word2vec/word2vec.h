@@ -2,10 +2,10 @@
 //
 // Two tables (matrices of parameters), "input" (TableId 0), whose rows are the resulting vectors,
 // and "output" (TableId 1), have a row for each word. For a *centre word* and another word within a
-// window around it in the text, training increases the dot product of the input row of one and the
-// output row of the other. It decreases the products with the output rows of a few words drawn at
-// random, which are called *negatives*. A *step* trains on one batch of consecutive words of the
-// text.
+// window around it in the text, training increases the dot product of the other word's input row
+// and the centre word's output row. It decreases the products of that input row with the output
+// rows of a few words drawn at random, which are called *negatives*. A *step* trains on one batch
+// of consecutive words of the text.
 //
 // Source: Mikolov, Sutskever, Chen, Corrado, Dean: "Distributed Representations of Words and
 // Phrases and their Compositionality", NIPS 2013, sections 2.2 (negative sampling) and 2.3

@@ -10,11 +10,11 @@
 //
 // A *round* is one averaging within a group. Members report to the controller when they are ready,
 // and it announces who takes part. The model's values are cut into one slice per participant, as in
-// US patent 11,373,116, claim 1. The code calls a slice a *block*; it is unrelated to blocks of
-// training data. Each participant owns one block. The others send it their values of that block, it
-// computes the mean, and it returns to each sender a delta: the mean minus what that sender sent.
-// The participants add the deltas to their values, and resume training when all participants have
-// done so. The values of a member that was not ready in time are not touched.
+// US patent 11,373,116, claim 1. The code calls a slice a *block*. Each participant owns one block.
+// The others send it their values of that block, it computes the mean, and it returns to each
+// sender a delta: the mean minus what that sender sent. The participants add the deltas to their
+// values, and resume training when all participants have done so. The values of a member that was
+// not ready in time are not touched.
 //
 // A *trade* is an averaging between two groups, for which no worker waits. Each group's latest mean
 // is still spread over the owners of its blocks, and the two groups may have cut it differently. So
@@ -27,9 +27,9 @@
 // has changed the values meanwhile. The mean over all workers is therefore preserved.
 //
 // Workers are regrouped by speed. Controllers report their members' step times to worker 0, which
-// sends them a new *plan* (an assignment of workers to groups) if that promises to make the job
-// sufficiently faster. A controller lets its members change groups once no round or trade is in
-// progress in its group. Messages that belong to an older plan are ignored.
+// sends the controllers a new *plan* (an assignment of workers to groups) if it estimates a gain of
+// at least 10% in steps per second. A controller lets its members change groups once no round or
+// trade is in progress in its group. Messages that belong to an older plan are ignored.
 #pragma once
 
 #include <memory>
@@ -77,7 +77,7 @@ class GroupRounds final : public Strategy {
     GroupMember member;
     std::optional<GroupController> controller;
     std::optional<GroupPlan> next;                // a controller's new plan, not yet in effect
-    uint32_t reported = 0;                        // the round in which it last called report()
+    uint32_t reported = 0;                        // the round of a controller's last report()
     std::vector<GroupMessage> deferred_messages;  // belong to plans that it has not adopted yet
   };
 

@@ -3,10 +3,10 @@
 // groups.
 //
 // Members of a group average by cutting the model's parameters (its *values*) into slices, called
-// *blocks*. The member that owns a block computes its mean, and sends each participant a *delta*,
-// the correction that leads to that mean. The group's first worker, its *controller*, coordinates
-// the averaging. A *plan* is a numbered assignment of workers to groups, which worker 0 may replace
-// according to the workers' speeds.
+// *blocks*. The member that owns a block computes its mean, and sends each member that takes part a
+// *delta*, the correction that leads to that mean. The group's first worker, its *controller*,
+// coordinates the averaging. A *plan* is a numbered assignment of workers to groups, which worker 0
+// may replace according to the workers' speeds.
 //
 // Values travel in *chunks* of bounded size. The range of values that is cut into chunks is called
 // a *segment*. Within a group it is a block, and between two groups it is the range in which a
@@ -24,7 +24,7 @@ namespace hemiola {
 // What members of a group do together.
 enum class GroupWork : uint32_t {
   round,  // a round: the members that have finished a step take their mean
-  trade,  // the group's mean is averaged with another group's
+  trade,  // the mean from the group's last round is averaged with another group's
 };
 
 // The header of every message. The payload that follows it is called the *tail*. The messages and
@@ -37,8 +37,8 @@ enum class GroupWork : uint32_t {
 //   done          to the controller: the member has added all deltas
 //   close         to members: the round or trade is over, because all members have sent `done`
 //   ended         to the controller: the member has seen `close`
-//   drained       to a member without work left: no round or trade that this group began is in
-//                 flight; the header's `id` repeats the `sequence` of that member's last ReadyTail
+//   drained       to a member without work left: all rounds and trades that this group began are
+//                 over; the header's `id` repeats the `sequence` of that member's last ReadyTail
 //   regrouped     to members: the number of the new plan and the workers of all its groups
 //
 // Between members, each about one chunk of a segment (member.h):
@@ -64,7 +64,7 @@ struct GroupHead {
   GroupWork work{};
   uint32_t group = 0;               // the group that began the round or trade
   uint32_t id = 0;                  // the number of the round or trade, counted by that group
-  uint32_t segment = 0, chunk = 0;  // their numbers; only in messages between members
+  uint32_t segment = 0, chunk = 0;  // indices; only in messages between members
 };
 
 // A member has finished a step or, if `idle` is not 0, all its work in this pass over the data.
@@ -94,7 +94,7 @@ class GroupSender {
  public:
   explicit GroupSender(const Place& place) : place_(place) {}
 
-  // Everything that is sent until the next call goes to `out`.
+  // Everything that is sent until the next open() goes to `out`.
   void open(Outbox& out) { out_ = &out; }
 
   // Sends a message of type `kind` with a tail of `bytes` bytes, which `fill(std::byte*)` writes.

@@ -29,7 +29,7 @@ struct AverageCall : Call {
 struct StepCall : AverageCall {
   StepCall() : AverageCall(AverageOp::step) {}
   uint64_t examples = 1;  // in: the training examples that it has processed since its last StepCall
-  // Out: how often exchanges with other workers changed this replica during the step.
+  // Out: how many times exchanges with other workers changed this replica during the step.
   uint32_t delay = 0;
   // Out: the worker may process this many examples before it has to make the next StepCall.
   uint64_t examples_until_next_call = 0;
@@ -42,10 +42,10 @@ struct IdleCall : AverageCall {
 };
 
 // All workers of the job call this after a pass over the data. Completes when every node has the
-// exact mean of all replicas, in ReplicaSet::mean(); the replicas do not change. The scheme `merge`
-// (schemes/merging.h) is an exception. Its nodes periodically combine their changes to some rows of
-// the model's matrices, and this call makes them combine their changes to all rows, which does
-// change the replicas.
+// exact mean of all replicas in a separate vector (ReplicaSet::mean()); the replicas do not change.
+// The scheme `merge` (schemes/merging.h) is an exception. Its nodes periodically combine their
+// changes to some rows of the model's matrices, and this call makes them combine their changes to
+// all rows, which does change the replicas.
 //
 // A replica is *borrowed* if it lies in arrays of the user's training code, on which the scheme
 // works directly (replica.h). Such replicas are overwritten with their mean, and `reasons` is then
@@ -55,9 +55,9 @@ struct MeanCall : AverageCall {
   MeanCall() : AverageCall(AverageOp::mean) {}
   // In, for borrowed replicas: all workers' replicas are equal already, so they need not be sent.
   bool are_equal = false;
-  // In, for borrowed replicas: whether this worker's replica counts in the mean. That of a worker
-  // that has just joined does not. Only the first mean after a change of the set of nodes may leave
-  // a worker out.
+  // In, for borrowed replicas: whether this worker's replica counts in the mean. It is false for a
+  // worker that has just joined. Only the first MeanCall after a change of the set of nodes may
+  // leave a worker out.
   bool has_model = true;
 
   double distance2 = 0;      // out: |this worker's replica - mean|^2

@@ -1,11 +1,11 @@
 // Delay-aware step sizes for training in which workers average their models asynchronously.
 //
 // Under the synchronisation methods `gossip` (pairs of workers average), `pushsum` (workers send
-// weighted shares of their models to neighbours) and `groups` (small groups average), averaging
-// changes a worker's copy of the model while it computes a step, so the step is based on an
-// outdated model. The delay of a step is the number of such changes. A DelayRule multiplies the
-// step's update by a weight. Under `fixed` the weight is always 1, and the other rules give steps
-// with a long delay less weight:
+// their models to neighbours, which mix them into their own but send no model back) and `groups`
+// (small groups average), averaging changes a worker's copy of the model while it computes a step,
+// so the step is based on an outdated model. The delay of a step is the number of such changes. A
+// DelayRule multiplies the step's update by a weight. Under `fixed` the weight is always 1, and the
+// other rules give steps with a long delay less weight:
 //
 // - adaptive: the weight is inversely proportional to the delay, but at most 1. See Mishchenko,
 //   Bach, Even, Woodworth: Asynchronous SGD Beats Minibatch SGD Under Arbitrary Delays (NeurIPS
@@ -37,7 +37,7 @@ struct DelayRule {
   friend bool operator==(const DelayRule&, const DelayRule&) = default;
 };
 
-// "fixed", "adaptive" or "drop(R)". Throws Error.
+// Parses "fixed", "adaptive" or "drop(R)" with R >= 1. Throws Error for any other text.
 DelayRule parse_delay(std::string_view text);
 
 // A histogram of delays. Delays up to 15 have a bucket each, and longer ones share buckets whose

@@ -88,21 +88,22 @@ struct BorrowedMemory {
   std::vector<std::span<float>> parameters;  // the rows of its replica
   // Values that are not trained, such as the running variance of batch normalisation. They are
   // averaged only when the exact mean of all replicas is computed, as for evaluating or saving the
-  // model. The scheme's other exchanges leave them out, because compression or momentum could make
-  // them invalid.
+  // model. The scheme's other exchanges leave them out, because compression or momentum could, for
+  // example, make a variance negative.
   std::vector<std::span<float>> statistics;
 };
 
 class Replica {
  public:
-  // The scheme push-sum (gossip over one-way links) does not use values() directly as the model.
-  // The worker's model is scale * values() + own * (the model of the last update_rows()).
+  // The scheme push-sum (gossip over one-way links) must correct values() for the fractions of the
+  // model that a worker has sent and received. The worker's model is
+  // scale * values() + own * (the model of the last update_rows()).
   struct Blend {
     float scale = 1, own = 0;
   };
 
-  // `floating` means that the worker's changes are added to values() instead of replacing them.
-  // Exchanges may then change values() while the worker computes.
+  // `floating` means that the worker's changes are added to values(), so exchanges may change
+  // values() while the worker computes. Without it, the worker's rows overwrite values().
   Replica(const ReplicaLayout& layout, bool floating);
   // It does not touch `memory` until start_from_rows().
   Replica(BorrowedMemory memory, bool floating);
@@ -115,7 +116,7 @@ class Replica {
   void start_from_rows();
   // Whether start_from_rows() has been called, and forget_values() not since then.
   bool has_started() const { return has_started_; }
-  // Declares that values() are of no use until the next start_from_rows().
+  // Declares that values() must not be used until the next start_from_rows().
   void forget_values() { has_started_ = false; }
 
   // Transfers the worker's changes since the last update_rows() to values(), multiplied by `times`.
@@ -123,8 +124,8 @@ class Replica {
   void collect_changes(float times = 1);
   // Sets the worker's model to values().
   void update_rows();
-  // Sets the worker's model to a blend. `chunking` cuts the values into chunks, and `blends` has
-  // the coefficients of each chunk. REQUIRES: floating.
+  // Sets the worker's model to a blend. `chunking` divides the values into chunks (ranges that are
+  // sent separately), and `blends` has the coefficients of each chunk. REQUIRES: floating.
   void update_rows(const Chunking& chunking, std::span<const Blend> blends);
   // Sets values() to the blend that update_rows() would compute from these arguments. It does not
   // touch the rows. REQUIRES: floating.
@@ -152,7 +153,8 @@ class Replica {
 class ReplicaSet {
  public:
   // `place` holds this node's number and the numbers of nodes and workers. `options` has the
-  // averaging scheme and its settings. Throws Error for a model that cannot be replicated.
+  // averaging scheme and its settings. Throws Error if the model has no parameters or does not fit
+  // `options.merge`.
   ReplicaSet(std::vector<TableSpec> tables, Place place, AverageOptions options);
   // `memory` has one entry for each worker of this node. These replicas are borrowed, and such a
   // set has no layout() and no mean().
@@ -165,7 +167,7 @@ class ReplicaSet {
   const ReplicaLayout& layout() const { return layout_; }
 
   // The membership (the set of nodes) has changed: the workers of this node keep their replicas and
-  // get new numbers.
+  // get new WorkerIds.
   void move_to(Place place) { place_ = place; }
   // Whether this node has joined a running job and has not yet received the mean of the others.
   bool lacks_model() const { return lacks_model_; }
@@ -174,7 +176,7 @@ class ReplicaSet {
   bool joined_running_job() const { return joined_running_job_; }
   void on_joining_running_job() { joined_running_job_ = lacks_model_ = true; }
 
-  // With compression, workers send differences from values that both ends know
+  // With compression, workers send differences from values that sender and receiver both know
   // (schemes/link_copies.h). These shared values start as common_start(), which is the initial
   // model, or the mean at the last membership change.
   std::span<const float> common_start() const { return common_start_; }
@@ -218,7 +220,7 @@ class ReplicaSet {
 uint64_t fingerprint_of(std::span<const float> values);
 
 // Whether the replicas are floating (see Replica): exchanges change a worker's values while it
-// computes, or the scheme multiplies the changes of its steps by a factor.
+// computes, or the scheme multiplies the worker's changes by a factor.
 bool mixes_during_steps(const AverageOptions& options);
 
 }  // namespace hemiola

@@ -8,15 +8,15 @@
 // if information keeps flowing between all workers. Rounds are therefore grouped into cycles, and a
 // cycle ends when every edge of a spanning tree has been *used*, that is, its two ends have
 // averaged with each other. A round closes as soon as a tree edge that is still unused in the cycle
-// has both ends ready. With n workers a cycle lasts at most n - 1 rounds, and a worker misses at
-// most 2 n - 4 consecutive rounds.
+// has both ends ready. With n workers a cycle lasts at most n - 1 rounds, and a worker is left out
+// of at most 2 n - 4 consecutive rounds.
 //
 // This is a decentralised form of DTUR, the distributed threshold-based update rule (Xiong, Yan,
 // Singh, Li, arXiv 2102.06280, 2021). Each worker has its own TreeRule and knows only when its own
 // edges were last used. It sends the message `subtree_used` to its parent when all edges of its
 // subtree have been used in the cycle. The root then sends the message `cycle` down the tree to
 // begin the next cycle, which starts with the round after the last use of a tree edge in the old
-// one. Until `cycle` reaches a worker, all its tree edges still count as used, so it cannot close
+// cycle. Until `cycle` reaches a worker, all its tree edges still count as used, so it cannot close
 // a round of the new cycle prematurely.
 #pragma once
 

@@ -12,8 +12,8 @@
 // each remaining replica is shifted by the mean of all replicas minus the mean of the remaining
 // ones, so that the overall mean does not change.
 //
-// This class is for replicas that Hemiola stores. Those that stay in the arrays of the user's
-// training program are averaged by mean_in_place.h instead.
+// This class is for replicas whose memory Hemiola owns. If the user's training program owns that
+// memory, the replicas are averaged by mean_in_place.h instead.
 #pragma once
 
 #include <span>
@@ -30,7 +30,8 @@ class MeanAtStart {
   // this object.
   explicit MeanAtStart(ReplicaSet& replicas);
 
-  // These append the messages to send to `out`, and return true once the mean is complete.
+  // Both methods append their outgoing messages to `out`, and return true once the mean is
+  // complete.
   bool begin(Outbox& out);
   bool on_message(const Envelope& message, Outbox& out) {
     return reduction_.on_message(message, out);

@@ -2,9 +2,9 @@
 // one copy of the model, and the nodes periodically combine the changes that they have made to it.
 // It suits large sparse models, whose rows of parameters are used at very different rates.
 //
-// The first node that has processed its quota of examples begins a *round*, which is one such
-// exchange, and the others join as soon as their current steps end. Nobody therefore waits for a
-// slow node to fill its quota.
+// Each such exchange is a *round*. All nodes have the same *quota*, a number of examples to process
+// between two rounds. The first node that reaches it begins the next round, and the others join as
+// soon as their current steps end. Nobody therefore waits for a slow node to fill its quota.
 //
 // The model supplies a MergePlan, which says how many times each row should be merged in a *pass*
 // over the data, that is, in an epoch (MergePlan::times). The most frequently used rows take part
@@ -19,15 +19,16 @@
 // continues training from the result. The mean thus stays bitwise equal on all nodes.
 //
 // AdaGrad's step sizes shrink with the square root of time, so for a model that is trained with
-// AdaGrad the interval between rounds grows at that rate: half of the first pass's rounds fall in
-// its first quarter, and the second pass has 0.4 times as many rounds.
+// AdaGrad the interval between rounds grows with the square root of time, up to a limit: half of
+// the first pass's rounds fall in its first quarter, and the second pass has 0.4 times as many
+// rounds.
 //
 // If all predictions are too high, each node lowers them through small changes to many rows, and
 // the sum of these changes would overshoot more in every round. A linear model prevents this by
 // supplying the mean of its inputs (MergePlan::mean_example). Each round then adjusts the
 // *intercept*, the bias term in the model's first table (matrix of parameters). As a result, the
-// average prediction changes by the mean of the nodes' changes to it, weighted by their numbers of
-// examples, and not by their sum.
+// average prediction moves by the mean, and not the sum, of the amounts by which the nodes have
+// moved it. Each node is weighted by its number of examples.
 #pragma once
 
 #include <map>
@@ -44,7 +45,7 @@ namespace hemiola {
 
 class Merging final : public Strategy {
  public:
-  // `replica_group` gives access to the workers and their model. The overridden methods are
+  // `replica_group` gives access to this node's workers and their model. The overridden methods are
   // described in replicas/strategy.h. They send messages by adding them to `out`. REQUIRES: when
   // workers start, the node's model (its replica) equals ReplicaSet::mean().
   explicit Merging(ReplicaGroup& replica_group);
@@ -84,7 +85,7 @@ class Merging final : public Strategy {
   struct List {
     std::vector<std::optional<std::vector<uint32_t>>> keys;  // by table; nullopt: all
     uint32_t chunks = 0;  // the number of chunks into which the rows are cut
-    float times = 0;      // it has the rows whose MergePlan::times is at least this
+    float times = 0;      // holds the rows whose MergePlan::times is at least this
     // The fraction of a pass between the last merge of its rows and the next round.
     float since = 0;
   };
@@ -125,8 +126,9 @@ class Merging final : public Strategy {
   Bytes message_of(const ChunkHead& head, F&& write_slice);
   // Sends a *part*, which is this node's changes to one chunk, to the chunk's node.
   void send_part(uint32_t chunk, Outbox& out);
-  // For each row, the second derivative of a whole pass's loss (MergePlan::curvature), times the
-  // fraction of a pass since the row's last merge. rule_ uses it to scale the sum of the changes.
+  // For each row, the second derivative of a whole pass's loss with respect to the row's parameter
+  // (MergePlan::curvature), times the fraction of a pass since the row's last merge. rule_ uses it
+  // to scale the sum of the changes.
   std::span<const float> curvature_of(const Slice& slice);
   // Combines the nodes' changes to one slice, and returns the result, which is valid until the next
   // call. Adds the slice's contribution to the correction of the intercept to
@@ -148,7 +150,7 @@ class Merging final : public Strategy {
   uint32_t round_ = kFinalRound;       // the one that is under way, or the next
   uint32_t open_chunks_ = 0;           // how many of its chunks are not merged yet
   uint64_t examples_since_round_ = 0;  // on this node
-  uint64_t quota_ = 0;                 // examples after which it begins a round
+  uint64_t quota_ = 0;                 // examples after which this node begins a round
   uint32_t passes_ = 0;                // completed since the set of nodes last changed
   double pass_fraction_ = 0;           // when the round is expected, as a fraction of the pass
   // The workers that have ended a step and wait for the round.

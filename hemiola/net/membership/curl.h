@@ -45,7 +45,7 @@ inline void set_connection_options(CURL* curl, const EtcdAccess& access) {
   set(curl, CURLOPT_HTTP_VERSION, long{CURL_HTTP_VERSION_1_1});
   if (!access.ca.empty()) {
     set(curl, CURLOPT_CAINFO, access.ca.c_str());
-    set(curl, CURLOPT_CAPATH, nullptr);  // or the system's authorities would be trusted as well
+    set(curl, CURLOPT_CAPATH, nullptr);  // do not trust the system's authorities as well
   }
   if (!access.cert.empty()) {
     set(curl, CURLOPT_SSLCERT, access.cert.c_str());

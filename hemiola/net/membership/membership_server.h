@@ -1,7 +1,7 @@
 // The server on the Unix socket at which nodes read the *membership*, the list of the job's nodes,
 // and propose a new membership. The client is membership_service_at() in membership_store.h. This
-// class only carries messages. The code that uses it decides on the proposals, or passes them on to
-// the process that does.
+// class only carries messages. Its caller accepts or refuses the proposals, or forwards them to the
+// process that launched the job.
 #pragma once
 
 #include <poll.h>
@@ -38,7 +38,7 @@ class MembershipServer {
   // Accepts new clients and reads their proposals. Does not block.
   void serve(const OnProposal& on_proposal);
 
-  // Makes this the current membership, and sends it to all clients.
+  // Makes `membership` the current one, and sends it to all clients.
   void publish(const Membership& membership);
   // Answers a client's proposal with the unchanged membership.
   void refuse(int client) const;

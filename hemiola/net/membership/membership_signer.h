@@ -10,12 +10,13 @@
 // key's name and the two numbers with which etcd identifies a write: the revision that created the
 // key, and the key's version, which counts the writes since then. Clients cannot choose these
 // numbers and etcd never repeats a pair, so a value is authentic only as the one write for which it
-// was signed. A folder gives less protection against old values (folder_key.h).
+// was signed. In a folder, an attacker who can delete and restore its files can make a pair repeat,
+// and so bring back an old value (folder_key.h).
 //
 // Whoever reads the key's name or a value can test guesses of the secret against it. The name and
 // the HMACs are therefore computed from the secret by way of PBKDF2, which is deliberately slow. A
-// guess then costs far more than a guess against an intercepted handshake, the exchange in which
-// two nodes authenticate their connection (net/handshake.h).
+// guess then costs far more than a guess against the plain HMACs that two nodes exchange to
+// authenticate their connection (net/handshake.h).
 #pragma once
 
 #include <array>
@@ -39,8 +40,8 @@ class MembershipSigner {
   const std::string& key() const { return key_; }
 
   // Returns `content` with its HMAC, which is valid only as the next write after `replaced`, the
-  // key's current value and revision numbers. REQUIRES: that entry exists, because the revision
-  // that will create a missing key cannot be known in advance.
+  // key's current value and revision numbers. REQUIRES: the key exists, because the revision that
+  // will create a missing key cannot be known in advance.
   std::string sign(const std::string& content, const KeyEntry& replaced) const;
   // The content of the entry, or nothing if its value is not authentic.
   std::optional<std::string> verify(const KeyEntry& entry) const;

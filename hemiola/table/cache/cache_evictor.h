@@ -3,11 +3,12 @@
 // row is its *owner*. A *slot* is the position of a copy in the cache.
 //
 // A *temporary* copy, which the owner does not update, is dropped after the training steps for
-// which it was fetched. A *subscription*, which is a copy that the owner keeps fresh, is dropped
-// when no worker is expected to use the row any more (WantedRows), or when it is refreshed
-// repeatedly without being read. When the cache exceeds its capacity, the CLOCK (second chance)
-// algorithm evicts copies that were not used lately. A copy's unsent changes go to the owner first,
-// so dropping it costs only a later fetch.
+// which it was fetched. A *subscription* is a copy that the owner keeps fresh. Depending on the
+// table's settings (cache_policy.h), it is dropped when no worker is expected to use the row any
+// more (WantedRows), or when it was prefetched and has been refreshed 4 times in succession (6 with
+// lossy compression) without being read. When the cache exceeds its capacity, the CLOCK (second
+// chance) algorithm evicts copies that were not used lately. A copy's unsent changes go to the
+// owner first, so dropping it costs only a later fetch.
 //
 // Time is counted in ticks (ends of steps), summed over all workers that use the cache.
 //
@@ -24,7 +25,7 @@
 
 namespace hemiola::table {
 
-// The caller holds the cache's exclusive lock, and ends each operation with finish() or
+// The caller holds the cache's exclusive lock, and ends each series of calls with finish() or
 // notify_owners().
 class CacheEvictor {
  public:
@@ -47,9 +48,9 @@ class CacheEvictor {
   // A worker has given up its pointers to copies, so some of them may now be evicted.
   void note_unpinned() { size_of_next_search_ = 0; }
 
-  // The owner wants these leases back. Sends their changes and makes them ordinary subscriptions.
-  // Drops those that can be dropped now, except rows that this node keeps using even when another
-  // node wants them (WantedRows::must_share).
+  // The owner ends these leases, because it or another node needs the rows. Sends their changes and
+  // makes them ordinary subscriptions. Drops those that can be dropped now, unless
+  // WantedRows::must_share() says that this node still needs a copy.
   void end_leases(NodeId owner, std::span<const Key> keys);
 
   // Sends the changes of the copies that were dropped, and ends their subscriptions.
@@ -75,10 +76,10 @@ class CacheEvictor {
   // The ticks that pass while each worker takes one step.
   const int64_t ticks_per_clock_;
   int64_t ticks_ = 0;
-  // Slots to review, by tick. A slot may have another copy by then, which does no harm.
+  // Slots to review, by tick. A slot may hold a different row by then, which does no harm.
   std::map<int64_t, std::vector<uint32_t>> reviews_;
   uint32_t hand_ = 0;  // the slot at which the CLOCK algorithm has stopped
-  // finish() looks for copies to evict only if the cache has at least this many. This avoids
+  // finish() tries to evict only if the cache holds at least this many copies. This avoids
   // repeated searches while all copies are in use.
   size_t size_of_next_search_ = 0;
   // By owner, the ended subscriptions that notify_owners() has yet to report.

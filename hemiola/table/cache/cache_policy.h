@@ -1,7 +1,7 @@
 // Decides how nodes cache the rows of a table, which is a matrix of parameters whose rows are each
 // owned by one node. The decisions follow from the table's consistency model (options/staleness.h)
 // and from its *placement*, the policy for which nodes hold which rows (options/placement.h). All
-// combinations use the same protocol, and differ only in the answers below.
+// combinations use the same protocol, and differ only in what this class's methods return.
 //
 // There are three kinds of cached copy. The owner does not track a *temporary* copy, whereas it
 // keeps a *subscription* up to date. A *lease* is a subscription that only one node has. That node
@@ -14,7 +14,7 @@
 //
 //   static      rows stay with their owners, and are cached where they are used
 //   replicate   every node keeps copies of all used rows, or of its Placement::hot most used ones
-//   intent      a row is leased to the only node that wants it; several such nodes get copies
+//   intent      a row is leased if only one node has an intent for it, and copied if several do
 //
 // The other placements, "relocate", "rotate" and "nups" (from the parameter server NuPS), lease a
 // row to the node with the most recent intent for it. "nups" also replicates the most used rows.
@@ -45,7 +45,7 @@ class CachePolicy {
   bool leases() const { return placement_.moves(); }
   // Subscriptions end with the intents that caused them.
   bool follows_intents() const { return placement_.adapts() && !replicates_all(); }
-  // A node that has an intent for a row keeps a copy when another node wants the row too.
+  // A node that has an intent for a row keeps a copy when another node has such an intent too.
   bool shares_wanted_rows() const { return placement_.kind == Placement::Kind::intent; }
 
   // The kind of copy to request for a row that a worker needs now, and has not announced.
@@ -66,15 +66,15 @@ class CachePolicy {
   // earlier would be too stale when it is used.
   int32_t longest_lead() const { return has_subscriptions() ? INT32_MAX : rule_.bound; }
 
-  // For how many clocks a temporary copy is kept; 0: until it is evicted. Under lossy compression
-  // copies are kept, because a node that drops one must first send the owner the rounding errors
-  // that it has accumulated. Without a staleness bound the lifetime is one clock, because nothing
-  // else would make the node fetch the row again.
+  // For how many clocks a temporary copy is kept; 0: until it is evicted. Lossy compression is a
+  // reason to keep it until then, because a node that drops a copy must first send the owner what
+  // compression has left out of its updates. Without a staleness bound the lifetime is one clock,
+  // because nothing else would make the node fetch the row again.
   int32_t lifetime_of_temporary() const {
     if (placement_.adapts() || !rule_.bounded()) return 1;
     return fits_ || lossy_ ? 0 : rule_.bound + 1;
   }
-  // The workers' changes of cached copies may be held back for a few steps, so that repeated
+  // The workers' changes of cached copies may be held back for up to 16 steps, so that repeated
   // changes of a row are sent together.
   bool gathers_changes() const { return placement_.adapts() && !rule_.bounded(); }
 
@@ -88,8 +88,8 @@ class CachePolicy {
   const bool lossy_;  // rows or updates are sent with lossy compression
   const bool fits_;
   // If true, all copies under the placement "static" are subscriptions. A row must exist for as
-  // long as a subscription to it lasts, so a table that delays creating rows or lets unused ones
-  // expire (`options.growth`) has only temporary copies.
+  // long as a subscription to it lasts, so a table that creates a row only after several updates to
+  // it or lets unused ones expire (`options.growth`) has only temporary copies.
   const bool is_eager_;
 };
 

@@ -41,7 +41,7 @@ class Intents {
 
   void add(WorkerId worker, Intent intent);
   // The worker has reached `clock`. Removes and returns the intents that become active. Those that
-  // are already over are dropped.
+  // are already over (`last` is at most `clock`) are dropped.
   std::vector<Intent> activate(WorkerId worker, Clock clock, Instant now);
   // Stores an intent that activate() has returned, so that expire() returns it when it is over.
   void keep(WorkerId worker, Intent intent);

@@ -3,8 +3,8 @@
 //
 // An arriving row must not undo this node's own updates. So the pushes (updates) that had not
 // reached the owner when it sent the row are applied to it again, and so are the local changes that
-// have not been sent yet. Rows from one owner arrive in the order in which it read them, so a read
-// never returns an older value than an earlier read did.
+// have not been sent yet. Rows from one owner arrive in the order in which the owner read them, so
+// a worker never gets an older value than it got before.
 //
 // A pull waits at the owner until the rows contain all updates before a given clock (a count of
 // steps). This cannot deadlock, because a worker only waits for a clock that it has reached itself.
@@ -24,23 +24,24 @@ namespace hemiola::table {
 class RowFetcher {
  public:
   // `context` has what all tables of this node share, such as the outgoing messages. `sender` keeps
-  // this node's pushes, and `evictor` removes rows from the cache. `wanted` says which rows this
-  // node's workers use most. `intents` decides how early to prefetch, and is told how long pulls
-  // take. `table` is this node's state of the table, including its caches. `cache_number` selects
-  // one of these caches. It is 0, except in a table that must be bitwise reproducible, where each
-  // worker has a cache of its own.
+  // a log of this node's pushes, and `evictor` removes rows from the cache. `wanted` says which
+  // rows this node's workers use most. `intents` decides how early to prefetch, and is told how
+  // long pulls take. `table` is this node's state of the table, including its caches.
+  // `cache_number` selects one of these caches. It is 0, except in a table that must be bitwise
+  // reproducible, where each worker has a cache of its own.
   RowFetcher(Context& context, NodeTable& table, uint32_t cache_number, UpdateSender& sender,
              CacheEvictor& evictor, const WantedRows& wanted, Intents& intents);
 
-  // Handles a worker's request for rows, and pulls those that are absent or too stale. Pins the
-  // rows, which protects them from eviction, and adds to `call.missing` the number of rows for
-  // which the worker has to wait.
+  // Handles a worker's request for rows, and pulls those that are not cached or not *fresh*. A copy
+  // is fresh if it contains all updates of clocks below `call.needed`. The function pins the rows,
+  // which protects them from eviction, and adds to `call.missing` the number of rows for which the
+  // worker has to wait.
   void fetch(FetchCall& call);
   // Requests other nodes' rows that will be used during the next `clocks` clocks. `mode` says
   // whether the owner keeps the copies fresh by sending their changes, which is called a
   // *subscription*. Without a subscription, the copies will contain all updates of clocks below
-  // `needed`. The function stops early if too much of the cache is reserved for rows that have not
-  // arrived yet.
+  // `needed`. If the table does not fit into the cache, the function stops once half of the cache
+  // is reserved for rows that have not arrived yet.
   void prefetch(std::span<const Key> keys, CopyMode mode, Clock needed, int64_t clocks);
   // Called when a worker has ended a step. Gives the owners that keep copies fresh a *credit*: the
   // permission to send one more *round*, or batch, of refreshed rows.
@@ -75,7 +76,7 @@ class RowFetcher {
   void install(uint32_t slot, const RowsHead& head, const float* row);
   // Copies the row into the slot, and keeps the local changes that have not been sent yet.
   void set_values(uint32_t slot, const float* row);
-  // Subtracts the rows of `owner` that are now fresh enough from `missing` in the waiting requests.
+  // Subtracts the rows of `owner` that are now fresh from `missing` in the waiting requests.
   void wake_workers(NodeId owner);
   void owe_credit(NodeId owner);  // notes that send_credits() must send `owner` a credit
 

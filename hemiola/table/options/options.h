@@ -35,15 +35,15 @@ enum class Sabotage : uint8_t {
   residual_forgotten,  // the part of an update that lossy compression drops is never sent
   // Leases and rotation. A *lease* is the right of one node, its *holder*, to change a row without
   // telling the owner, until the owner *recalls* the row:
-  recall_skipped,    // the owner serves a leased row, and leases it again, without recalling it
+  recall_skipped,    // the owner sends out a leased row, or leases it again, without recalling it
   write_back_lost,   // a holder gives up a row without sending its changes
   write_back_twice,  // a holder sends the changes of a recalled row twice
-  never_released,    // a node never evicts a copy that the owner keeps refreshing
+  never_released,    // a node never evicts a copy for which the owner keeps sending new values
   // Recovery (a push is safe when the backups contain it):
   backup_skipped,        // pushes are reported safe without being sent to the backup
   resent_push_repeated,  // an owner applies resent pushes that it already has
   resend_skipped,        // pushes that were not safe are not sent again
-  stale_copy_wins,       // a partition's new owner gets the older of two surviving versions
+  stale_copy_wins,       // after a failure, a partition is restored from its oldest copy
   handover_incomplete,   // a partition changes its owner without its last changes
   dropped_too_soon,      // an old backup is dropped before the new one is complete
 };
@@ -80,10 +80,11 @@ struct TableOptions {
   RowCoding coding;
 
   // The least time between two backups of changed rows, so that repeated changes of a row travel
-  // together. Without a staleness bound it is also the least time between two refreshes of cached
-  // copies, unless the placement is "static" (rows never move, and a node caches only those that it
-  // uses). Keep this time short: nodes that change a frequently used row without seeing each
-  // other's changes all correct the same error of the model, and together move the row too far.
+  // together. Without a staleness bound it is also the least time between two messages in which an
+  // owner sends a node new values for its copies, unless the placement is "static" (rows never
+  // move, and a node caches only those that it uses). A longer time can harm training, because
+  // nodes that change a frequently used row without seeing each other's changes all correct the
+  // same error of the model, and together move the row too far.
   Duration sync_interval = milliseconds(10);
   // After a change of the membership (the set of nodes), the workers (training threads) wait until
   // a table of up to this many bytes is spread evenly over the nodes and backed up. The partitions

@@ -15,9 +15,9 @@
 // A draw is *announced* when the worker says ahead of time that it will need it, so that its row
 // can be prefetched. The first word in the last column is the rule's level of conformity to the
 // distribution. `conforming` draws are independent and follow it exactly. `bounded` draws each
-// follow it, but depend on a limited number of others. `long-term` draws match it only in their
-// frequencies over a long time. Under `none` they follow it only as restricted to this node's rows.
-// The levels are defined by Renz-Wieland et al., "NuPS", SIGMOD 2022.
+// follow it, but are dependent within each run of U * G draws. `long-term` draws match it only in
+// their frequencies over a long time. Under `none` they follow it only as restricted to this node's
+// rows. The levels are defined by Renz-Wieland et al., "NuPS", SIGMOD 2022.
 #pragma once
 
 #include <cstdint>

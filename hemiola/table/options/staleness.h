@@ -5,7 +5,7 @@
 // convergence. In the stale synchronous parallel model (SSP) each worker counts its steps with a
 // clock, and may be at most a fixed number of clocks ahead of the slowest. BSP (bulk synchronous
 // parallel) is the bound 0, async has no bound, and ESSP (eager SSP) also refreshes cached rows
-// without being asked, so one rule covers all four.
+// without being asked, so StalenessRule can describe all four.
 //
 // Sources: Ho et al., "More Effective Distributed ML via a Stale Synchronous Parallel Parameter
 // Server", NIPS 2013; eager refresh as in Dai et al., AAAI 2015.
@@ -22,8 +22,8 @@ namespace hemiola {
 // Each row of a table is stored by one node, its *owner*, and other nodes may cache a *copy* of it.
 //
 // bound: a read at clock c sees every update of clocks <= c - bound - 1, of all workers.
-// push: owners send changes to all copies, as in ESSP and async; otherwise only to the copies that
-//       were prefetched.
+// push: owners refresh copies without being asked, as in ESSP and async. A copy that its owner does
+//       not refresh is fetched again when it has become too stale.
 // strict: a worker sees others' updates only of clocks that all workers have finished, and owners
 //         add updates in a fixed order, so that training is reproducible bit for bit.
 struct StalenessRule {
@@ -56,8 +56,9 @@ struct StalenessRule {
   std::string name() const;
 };
 
-// Parses "shared", "bsp", "bsp strict", "ssp(3)", "essp(3)", "async"; throws Error that lists them.
-// "shared" is async among the threads of a single node, which share the table in memory.
+// Parses "shared", "bsp", "bsp strict", "ssp(3)", "essp(3)" or "async". For any other text it
+// throws an Error that lists these forms. "shared" is async among the threads of a single node,
+// which share the table in memory.
 StalenessRule parse_staleness(std::string_view text);
 
 }  // namespace hemiola

@@ -6,13 +6,13 @@
 // contain all updates of earlier clocks. A *subscriber* is a node that has asked for its copies to
 // be kept fresh. It gets the rows that others have changed in batches called *rounds*. A round ends
 // by announcing a clock, which means that the subscriber's copies now contain all updates of
-// earlier clocks. If staleness is bounded, as in SSP, a round is sent whenever that clock advances.
-// One is also sent at each barrier. Any other round needs a *credit*, a permission that the
-// subscriber sends when one of its steps ends. A slow node is therefore not flooded, and a row that
-// changes often is sent only once in each round.
+// earlier clocks. If staleness is bounded, as in SSP, a round is sent whenever this node's rows
+// have received all updates of another clock. One is also sent at each barrier. Any other round
+// needs a *credit*, a permission that the subscriber sends when one of its steps ends. A slow node
+// is therefore not flooded, and a row that changes often is sent only once in each round.
 //
 // A *lease* lets one other node update its own copy of a row and delay sending the changes, even
-// beyond the staleness bound. Nobody can notice that, because the owner recalls the lease before
+// beyond the staleness bound. No read sees the delay, because the owner recalls the lease before
 // anyone else reads the row. Other nodes' pushes (updates) are still applied here and reach the
 // lease's holder in its next round.
 #pragma once
@@ -86,10 +86,10 @@ class RowServer {
   struct Subscriber {
     bool has_credit = false;
     Clock announced_clock;  // the clock that the last round to this node announced
-    Instant next_round;     // the earliest time for a round that needs a credit
+    Instant next_round;     // a rate limit: until then, a credit causes no round with rows
   };
-  // A row to send. If `values` is null, the row has not been created yet and has its initial
-  // values.
+  // A row to send. Rows are allocated on demand. If `values` is null, the row has not been
+  // allocated yet and has its initial values.
   struct Outgoing {
     Key key;
     const float* values = nullptr;
@@ -101,7 +101,7 @@ class RowServer {
   void offer_lease(Directory::EntryId id);
   void send_collected();
   void send_rows(NodeId to, RowsHead head, std::span<const Outgoing> rows);
-  // Returns the initial values to send for a row that has not been created yet. They are valid
+  // Returns the initial values to send for a row that has not been allocated yet. They are valid
   // until the next call.
   const float* missing_row(Key key);
   bool is_round_due(NodeId node);

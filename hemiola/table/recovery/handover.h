@@ -2,7 +2,7 @@
 // partition holds its authoritative values, and another node may keep a backup. After a change of
 // the membership (the set of nodes), an OwnershipPlan says which node will own each partition.
 // Handover carries out one node's part of that plan: it sends partitions to their new owners, takes
-// over those that it will own, and reloads those that are lost, from a checkpoint or with their
+// over those that it will own, and restores lost ones from a checkpoint or resets them to their
 // initial values.
 //
 // The membership may change again at any point of this handover. No copy of a partition is deleted
@@ -33,8 +33,9 @@ class Handover {
   const OwnershipPlan& planned() const { return plan_; }
 
   // Carries out the plan for the next partitions, and returns true once it has dealt with all of
-  // them. It returns false when it has to wait, or to let the node handle other events. `lost_rows`
-  // supplies the partitions of which no node has a copy.
+  // them. It returns false if it must be called again, because send() has to wait or because the
+  // node should handle other events first. `lost_rows` supplies the partitions of which no node has
+  // a copy.
   bool proceed(LostRows& lost_rows);
   // Handles a `handover` message, in which another node sends the rows of a partition. `section`
   // is that message, one of a batch that was sent together (frames.h). Returns false if the message
@@ -47,7 +48,7 @@ class Handover {
 
  private:
   // These take the number of a partition. send() returns false if it must be tried again later,
-  // because too many bytes are in flight to the new owner.
+  // because more than 8 MiB are in flight to the new owner.
   bool send(uint32_t number);
   void reload(uint32_t number, LostRows& lost_rows);
   void own(uint32_t number);  // makes this node the owner

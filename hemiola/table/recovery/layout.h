@@ -7,8 +7,9 @@
 // has failed or left, and gives a fair share to nodes that have joined.
 //
 // The nodes form a ring in the order of the membership. Backups go to the next node in that ring,
-// so two nodes may fail at once unless they are neighbours in it. The code that chooses which nodes
-// to remove from the job after network failures relies on this arrangement (cluster/survivors.h).
+// so no partition is lost when two nodes fail at once, unless they are neighbours in it. The code
+// that chooses which nodes to remove from the job after network failures relies on this arrangement
+// (cluster/survivors.h).
 #pragma once
 
 #include <cstdint>

@@ -25,8 +25,9 @@ class LostRows {
   uint32_t newest_source() const { return source_ ? source_->newest() : 0; }
   // All nodes must use the same source: the newest that any of them has.
   void choose_source(uint32_t number) { chosen_ = number; }
-  // Does a limited part of the work of opening the source. If it returns false, it has scheduled
-  // another event of the node's event loop, in which the caller must call it again.
+  // Does the next part of the slow work of opening the source, such as verifying checksums, so that
+  // the node can send heartbeats between calls. If work remains, it returns false and sets a timer
+  // that fires at once, and the caller must then call it again.
   bool prepare();
   // The chosen source, or nullptr if there is none. REQUIRES: prepare() has returned true.
   RowSource* source();

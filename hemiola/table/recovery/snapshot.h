@@ -1,7 +1,8 @@
 // A snapshot brings another node's copy of a partition (a group of a parameter table's rows) up to
 // date. It is a message that has either all rows, or those that have changed or were created since
-// an earlier version. A snapshot is applied as a whole, so a copy always contains either all or
-// nothing of a push (one message of updates that a node has sent to the rows' owner).
+// that copy was last brought up to date. A snapshot is applied as a whole, so a copy always
+// contains either all or nothing of a push (one message of updates that a node has sent to the
+// rows' owner).
 #pragma once
 
 #include <memory>

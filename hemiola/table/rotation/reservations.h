@@ -1,13 +1,14 @@
-// Lets the workers of a large job take turns with the partitions of a rotated table, without a
-// central scheduler. A rotated table is a matrix of parameters whose rows move to the node that
-// trains on them next, and a partition is a group of rows that moves as a whole (rotation.h).
+// Lets the workers of a job with many nodes take turns with the partitions of a rotated table,
+// without a central scheduler. A rotated table is a matrix of parameters whose rows move to the
+// node that trains on them next, and a partition is a group of rows that moves as a whole
+// (rotation.h).
 //
 // In one epoch, every worker needs each partition of the table, and there are more partitions than
-// workers. One scheduler cannot arrange that many moves, and a fixed order would make all workers
-// as slow as the slowest. So, much as in NOMAD (Yun et al., VLDB 2014), partitions move
-// asynchronously:
+// workers. One scheduler is too slow to arrange a move for each pair of a worker and a partition,
+// and a fixed order would make all workers as slow as the slowest. So, much as in NOMAD (Yun et
+// al., VLDB 2014), partitions move asynchronously:
 //
-//  1. A worker *reserves* the next few partitions that it needs.
+//  1. A worker *reserves* the next partitions that it needs, usually three.
 //  2. A reservation goes to the partition's *owner*, the node that has it now, and waits until the
 //     partition is free. It is then *granted*: the partition moves to the worker's node, the worker
 //     *holds* it, and other reservations for it are forwarded to that node.
@@ -39,7 +40,7 @@ class Reservations {
   // Returns the partitions that the worker should reserve now, and records them as reserved.
   // `wanted` has the numbers of the partitions that it still needs, in the order that it prefers.
   std::vector<uint32_t> choose(WorkerId worker, std::span<const Key> wanted);
-  // Records that the worker now holds the partition. Returns false if it has not reserved it.
+  // Records that the worker now holds the partition. Returns false if it was not reserved.
   bool grant(WorkerId worker, uint32_t partition);
   // The worker begins to use the partition that it was granted first, if there is one.
   std::optional<uint32_t> begin_use(WorkerId worker);

@@ -26,7 +26,7 @@ class SamplerSet {
   // sampling rules they also depend on which rows are on this node, which `rows` tells.
   SamplerSet(const Sampling& sampling, WorkerId worker, SampledRows& rows);
 
-  // Reseeds the samplers for the pass over the training data with this number. Unless the rule
+  // Reseeds the samplers for pass number `pass` over the training data. Unless the rule
   // depends on which rows are on this node, a job that resumes from a checkpoint at this pass then
   // repeats the same draws.
   void begin_pass(uint32_t pass);

@@ -3,11 +3,11 @@
 // certain number of pushes (GrowthLimits::admit_after). Each partition, which is a group of the
 // table's keys chosen by their hash, has its own counts.
 //
-// Most keys of a long tail are seen once, so the counts must take bounded memory. A sketch such as
-// count-min would fill up in an endless stream of keys, and then admit every key. This is a
-// set-associative cache of counts instead: a key belongs to a bucket of eight entries, and a full
-// bucket forgets the key that was pushed to least recently. So a count can be too low, but never
-// too high.
+// There may be any number of rare keys, most of which are seen only once, so the counts must take
+// bounded memory. A sketch such as count-min would fill up in an endless stream of keys, and then
+// admit every key. This is a set-associative cache of counts instead: a key belongs to a bucket of
+// eight entries, and a full bucket forgets the key that was pushed to least recently. So a count
+// can be too low, but never too high.
 #pragma once
 
 #include <array>
@@ -18,8 +18,8 @@
 
 namespace hemiola::table {
 
-// Keys are given by their hash, as hash_of() in partitioning.h computes it. Its top kPartitionBits
-// bits select the partition. Counts go up to 255.
+// Keys are given by their hash, as hash_of() in partitioning.h computes it. The top kPartitionBits
+// bits of the hash select the partition. The caller must not let a count exceed 255.
 class PushCounts {
  public:
   uint32_t count(uint64_t hash) const;

@@ -35,8 +35,8 @@ class RowStore {
 
   // Sets out[i] to the row of keys[i]. The pointer out[i].values is nullptr if the row has not been
   // created, or if this node does not own its partition. If `copies` is given, the rows that are
-  // found are also copied into copies->array, while they are in the processor's cache; the table
-  // must then be sparse.
+  // found are also copied into the caller's buffer, copies->array, while they are in the
+  // processor's cache; the table must then be sparse.
   void find(std::span<const Key> keys, std::span<OwnedRow> out,
             const RowTargets* copies = nullptr) const;
   // Completes a result of find(): creates the missing rows of owned partitions. If `admit_after` is
@@ -71,8 +71,8 @@ class RowStore {
   // it. They are needed only if the job has other nodes.
   void own(uint32_t number, bool with_flags);
   void disown(uint32_t number);
-  // Removes the rows at these positions (`slots`) from an owned partition. REQUIRES: lock(), and no
-  // worker uses the table.
+  // Removes rows from an owned partition. `slots` are their indices within it. REQUIRES: lock(),
+  // and no worker uses the table.
   void remove_rows(uint32_t number, std::span<const uint32_t> slots);
   // The number of rows removed so far. Each removal makes all earlier results of find() invalid.
   uint64_t removals() const { return removals_; }

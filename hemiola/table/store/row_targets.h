@@ -2,7 +2,8 @@
 //
 // A caller with repeated keys pulls each row only once, but may want an array with a row for every
 // key. If it says where in that array each pulled row belongs, the pull writes it there directly,
-// and not into an intermediate buffer.
+// and not into an intermediate buffer. The caller then copies the row to the other positions of the
+// same key.
 #pragma once
 
 #include <cstdint>

@@ -34,7 +34,8 @@ struct SamplerSpec {
 // Thread safety: it is immutable, so threads may share it if each has its own Random.
 class Distribution {
  public:
-  // Throws Error when there is nothing to draw, or a weight is negative or not finite.
+  // Throws Error if `spec.count` is 0 or differs from the number of weights, if all weights are 0,
+  // or if a weight is negative or not finite.
   explicit Distribution(const SamplerSpec& spec);
 
   Key draw(Random& random) const {

@@ -2,9 +2,9 @@
 // same rows. A row is a vector of parameters, and the model consists of tables (matrices) of rows.
 //
 // Under `merge` each node trains its own copy of all tables, and several times per epoch the nodes
-// exchange their changes, which is called a round. Adding the changes overshoots for a row that
-// every node has already fitted to its data, and averaging them loses progress on a row that only
-// one node has touched. A MergePlan chooses the compromise and says how often each row is
+// exchange their changes. One such exchange is a round. Adding the changes overshoots for a row
+// that every node has already fitted to its data, and averaging them loses progress on a row that
+// only one node has touched. A MergePlan chooses the compromise and says how often each row is
 // exchanged.
 //
 // The default plan works for any tables: it averages all rows, including their optimiser state, in
@@ -23,9 +23,9 @@ struct MergePlan {
   enum class Rule : uint8_t {
     // The mean of the changes, weighted by the number of examples that each node has processed.
     mean,
-    // The sum of the changes, scaled down for each row according to the curvature of the loss,
-    // which is estimated from AdaGrad's sums of squared gradients. In every table, the optimiser's
-    // state in a row must consist of these sums.
+    // The sum of the changes, scaled down for each row: the higher the curvature of the loss, the
+    // closer the result is to their mean. The curvature is estimated from AdaGrad's sums of squared
+    // gradients. In every table, the optimiser's state in a row must consist of these sums.
     adagrad,
     // The sum of the changes, with its Euclidean norm clipped for each row. The limit is 1.2, or
     // the largest norm of one node's change if that is more. This suits embeddings with a norm of 2
@@ -41,22 +41,23 @@ struct MergePlan {
   // takes the square root.
   float first_squares = 0;
 
-  // How many examples a node must process between two rounds for the cost of a round to be
-  // negligible. 0 asks for as few rounds as possible.
+  // About how many examples a node processes between two rounds. If it is 0 or more than an eighth
+  // of the node's examples in an epoch, that eighth is used. With `adagrad` and a non-empty
+  // `times`, the interval starts shorter and grows to up to 8 times this length.
   uint64_t examples = 0;
 
-  // times[table][row] is how many times per epoch the row should be merged, so that rarely used
-  // rows are sent less often. Every row is also merged at the end of an epoch. If `times` or the
-  // vector of a table is empty, the rows take part in every round.
+  // times[table][row] is roughly how many times per epoch the row should be merged, so that rarely
+  // used rows are sent less often. Every row is also merged at the end of an epoch. If `times` or
+  // the vector of a table is empty, the rows take part in every round.
   std::vector<std::vector<float>> times;
 
   // The next two fields have one element for each row of the first table, or are empty.
 
   // For a prediction of the form sum_k x[k] * w[k], where w[k] is the first value of row k and the
   // last row is an intercept (its x is always 1): the mean of x[k] over the training data. After
-  // each round the intercept is corrected so that the mean prediction changes by the average of its
-  // changes on the nodes, weighted by their numbers of examples. Otherwise many small changes that
-  // all shift the predictions would add up and overshoot.
+  // each round the intercept is corrected so that the mean prediction moves as far as it has moved
+  // on the nodes on average, with each node weighted by its number of examples. Otherwise many
+  // small changes that all shift the predictions would add up and overshoot.
   std::vector<float> mean_example;
 
   // For `adagrad` with rows of one value and its sum of squared gradients: the second derivative of

@@ -1,5 +1,5 @@
 // A named measure of a model's quality, as it appears in the progress events that a training run
-// reports to its listeners, and in the run's output files metrics.jsonl and summary.json.
+// passes to callbacks, and in the run's output files metrics.jsonl and summary.json.
 #pragma once
 
 #include <string>

@@ -1,10 +1,11 @@
 // Seeded random numbers that are the same on every machine.
 //
-// Nodes must agree on initial values and on the order of the data without sending them, and a seed
-// must replay a simulated run exactly. The standard library does not specify its distributions or
-// its shuffle, so it cannot guarantee either. This header provides a hash, mix(), for values that
-// must depend only on a seed and an index, and a small generator, Random, for sequences. Neither is
-// cryptographic. For example, this shuffles the examples of one block (part) of the training data:
+// Nodes must agree on initial values and on the order of the data without sending them, and a test
+// on a simulated cluster must be exactly repeatable from its seed. The standard library does not
+// specify its distributions or its shuffle, so their results may differ between machines. This
+// header provides a hash, mix(), for values that must depend only on a seed and an index, and a
+// small generator, Random, for sequences. Neither is cryptographic. For example, this shuffles the
+// examples of one block (part) of the training data:
 //
 //   Random random(mix(seed, epoch, block));  // the same sequence on every node
 //   shuffle(examples, random);

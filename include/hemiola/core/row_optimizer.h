@@ -1,11 +1,12 @@
-// The rule by which a parameter table turns a gradient that a worker has pushed (sent to it) into a
-// change of a row. A table is a matrix of parameters, such as embeddings, whose rows are addressed
-// by ids and spread over the nodes. In the example below, `run` is the training program's handle to
-// Hemiola, and `dim` is the number of values in a row.
+// The rule by which a parameter table turns a gradient into a change of a row. Workers *push*
+// (send) their gradients to the table. A table is a matrix of parameters, such as embeddings, whose
+// rows are addressed by ids and spread over the nodes. In the example below, `run` is the training
+// program's handle to Hemiola, and `dim` is the number of values in a row.
 //
 // Optimizers such as AdaGrad keep state for every parameter. If each worker ran its own optimizer,
-// that state would have to be merged between nodes, which most optimizers do not allow. A table
-// therefore stores the state with the row, and the node that owns the row applies the gradients.
+// that state would have to be merged between nodes, and most optimizers define no way to merge it.
+// A table therefore stores the state with the row, and the node that stores the row applies the
+// gradients.
 //
 //   Table items = run.table("items", {.dim = 16, .optimizer = rowwise_adagrad(0.05)});
 //   items.push(ids, gradients);
@@ -29,8 +30,8 @@ struct RowOptimizer {
 
   Kind kind = Kind::add;
   float learning_rate = 0;
-  // Adam subtracts learning_rate * weight_decay * value from each value, as AdamW does. The other
-  // optimizers add weight_decay * value to the gradient.
+  // Adam subtracts learning_rate * weight_decay * value from each value, as AdamW does. SGD and
+  // both kinds of AdaGrad add weight_decay * value to the gradient.
   float weight_decay = 0;
   float epsilon = 1e-8F;  // is added to the square root in the denominator
   float beta1 = 0.9F;     // Adam

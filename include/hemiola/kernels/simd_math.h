@@ -92,7 +92,7 @@ HEMIOLA_INLINE Floats<W> root(Floats<W> x) {
   return x * inverse_root<W>(x + 1e-30f);
 }
 
-// e^x for x <= 88; 0 below -87, so that no result is a denormal number.
+// e^x for x <= 88. Returns 0 for x < -87, so that no result is a denormal number.
 template <size_t W>
 HEMIOLA_INLINE Floats<W> exponential(Floats<W> x) {
   constexpr float kShift = 12582912.f;  // adding it rounds to an integer, held in the low bits
@@ -138,7 +138,7 @@ template <size_t W>
 struct CosSin {
   Floats<W> cos, sin;
 
-  // x is in radians. The results are accurate for angles of up to a few thousand revolutions.
+  // x is in radians. The absolute error is about 1e-7 for |x| up to 10,000, and grows beyond that.
   HEMIOLA_INLINE explicit CosSin(Floats<W> x) {
     constexpr float kShift = 12582912.f;
     // x = whole * pi/2 + r. The constants are 2/pi, and pi/2 split in three terms for accuracy.

@@ -9,10 +9,11 @@
 //   });
 //   for (;;) server.serve_once();
 //
-// Slow or malicious clients cannot exhaust it: a request has a limited size, and when there are too
-// many connections, the one that has been idle longest is closed. On a loopback address it refuses
-// requests whose Host header names another machine. Otherwise a web site could point its own name
-// at 127.0.0.1 and read the answers through the user's browser (DNS rebinding).
+// Slow or malicious clients cannot use up its memory or file descriptors: a request has a limited
+// size, and a connection beyond `max_connections` replaces the one that has been idle longest. On a
+// loopback address it refuses requests whose Host header names another machine. Without that check,
+// a web site could point its own name at 127.0.0.1 and read the answers through the user's browser
+// (DNS rebinding).
 #pragma once
 
 #include <cstddef>

@@ -104,7 +104,7 @@ struct Manifest {
 
   // The version of the file that was read. to_json() always writes kVersion. Checkpoints of version
   // 2 record their progress differently: with two entries in `progress_log` for each epoch, and
-  // without the saved variables that let a user's training loop resume at a later iteration.
+  // without the training loop's saved state, such as the number of its next iteration.
   uint32_t version = kVersion;
 
   std::string job;                              // the job's name

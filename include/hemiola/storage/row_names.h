@@ -14,9 +14,9 @@
 
 namespace hemiola {
 
-// Returns the name of a row, which stays valid until the next call. The function is empty if the
-// table's rows are only numbered. Individual rows may have empty names. For example, a knowledge
-// graph model may have a second, unnamed row for the inverse of each relation.
+// Returns the name of a row, which stays valid until the next call. The std::function is empty if
+// the table's rows are only numbered. Individual rows may have empty names. For example, a
+// knowledge graph model may have a second, unnamed row for the inverse of each relation.
 using RowNames = std::function<std::string_view(uint32_t row)>;
 
 // A contiguous range of rows that stand for the same kind of thing. For example, a table may hold
@@ -40,8 +40,9 @@ struct JobTable {
   // updates of each worker it contains. `stamp_columns` depends on the number of workers, and may
   // be zero.
   //
-  // A table that limits its growth, by creating rows only for recurring keys or by removing unused
-  // rows, ends each row with one float of bookkeeping. `stamp_columns` includes that float.
+  // A table that limits its growth, by creating rows only for ids that are updated repeatedly or by
+  // removing unused rows, ends each row with one float of bookkeeping. `stamp_columns` includes
+  // that float.
   bool exact = false;
   uint32_t stamp_columns = 0;
 };

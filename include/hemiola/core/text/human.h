@@ -11,7 +11,8 @@ std::string human_count(double count);      // "12.3 M"
 std::string human_bytes(uint64_t bytes);    // "12.3 MB"
 std::string human_seconds(double seconds);  // "3.2 s", "4 min 10 s"
 
-// Quotes untrusted text for an error message: shortened, with unprintable bytes written as \x07.
+// Quotes untrusted text for an error message. The text is cut off after 60 bytes, and unprintable
+// bytes are written as escapes such as \x07.
 std::string shown(std::string_view text);
 
 }  // namespace hemiola

@@ -24,7 +24,7 @@ bool parse_all(std::string_view text, T& value) {
   return at == end && error == std::errc();
 }
 
-// The number at the start of the text, which may have a plus sign, or 0 if there is none.
+// The number at the start of the text, or 0 if there is none. A leading plus sign is allowed.
 template <class T>
 T leading_number(std::string_view text) {
   if (text.starts_with('+')) text.remove_prefix(1);

@@ -2,7 +2,7 @@
 //
 // Old names occur in job files (files of settings), on command lines, and in the manifests
 // (descriptions) of saved models and checkpoints. They are translated where they enter the program,
-// all by the same table, so the rest of the program knows only the current names.
+// all by the same list of renamings, so the rest of the program knows only the current names.
 #pragma once
 
 #include <map>
@@ -23,7 +23,8 @@ std::string current_key(std::string_view key);
 std::string current_value(std::string_view key, std::string_view value);
 
 // Some old values stand for two current settings: model.kind = "softmax" is model.kind = "linear"
-// with model.loss = "softmax". Returns the key and the value of the second one, if there is one.
+// with model.loss = "softmax". Returns the key and the value of the second setting, if there is
+// one.
 std::optional<std::pair<std::string, std::string>> implied_setting(std::string_view key,
                                                                    std::string_view old_value);
 
@@ -35,8 +36,8 @@ std::map<std::string, std::string> current_settings(const std::map<std::string, 
 
 // Translates the old spellings in the text by which a checkpoint describes how its workers
 // synchronised. The text is a value of "sync.scheme", which may be followed by placements, the
-// policies for which nodes hold which parameters. For example, "ssp(3) placement=lend" becomes
-// "ssp(3) placement=rotate".
+// policies for which nodes hold which parameters (a default, and others for individual parameter
+// tables). For example, "ssp(3) placement=lend" becomes "ssp(3) placement=rotate".
 std::string current_scheme(std::string_view description);
 
 }  // namespace hemiola
