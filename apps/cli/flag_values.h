@@ -23,8 +23,8 @@ double parse_bandwidth(const std::string& text, const std::string& flag);
 // Where to inject an exception, to test fault tolerance. "2:100" is node 2 in training step 100;
 // steps are counted from 1.
 std::pair<uint32_t, uint64_t> parse_throw(const std::string& text, const std::string& flag);
-// The node and the time of an injected event, such as the killing of a node. "3:2s" is node 3, 2
-// seconds after the start of the run.
+// The node and the time of an injected event, such as the killing of a node. "3:2s" is node 3,
+// after 2 seconds of training.
 std::pair<uint32_t, Duration> parse_node_time(const std::string& text, const std::string& flag);
 // A node to slow down artificially, and the factor. "3:6x" or "3:6" makes node 3 six times slower.
 std::pair<uint32_t, double> parse_slow_node(const std::string& text, const std::string& flag);

@@ -25,7 +25,8 @@ struct FileJob {
 
 // `path` is a comma-separated list of files, folders or shell patterns. `overrides` are the
 // remaining words of the command line: more files, and settings as key=value. Throws Error if the
-// format is not recognised, or if the requested kind of model or data needs a job file.
+// data cannot be read, if their format is not recognised, or if the requested kind of model or data
+// needs a job file.
 FileJob job_for_file(std::string path, std::vector<std::string> overrides);
 
 // The value that the setting `key` gets for the kind of model named `model` when `hemiola train` is

@@ -61,8 +61,9 @@ std::string data_settings(const Job& job);
 // Reads or generates the data and sets up the task, which is the model's training code for these
 // data. `run` executes independent parts of this work, possibly in parallel. Parsed data are cached
 // on disk with the options in `cache`, but `job` overrides its `folder`, `settings` and `memory`.
-// `inherited` is what a resumed run inherits from the earlier one, such as the names of the users
-// or words that its model knows. Throws Error.
+// With several nodes, `min_bytes` is lowered to at most 4 MiB. `inherited` is what a resumed run
+// inherits from the earlier one, such as the names of the users or words that its model knows.
+// Throws Error.
 LoadedTask load_task(const Job& job, const Runner& run, CacheOptions cache = {},
                      InheritedState inherited = {});
 

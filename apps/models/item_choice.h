@@ -15,9 +15,9 @@ namespace hemiola {
 // A user-based nearest-neighbour estimate: each other user votes for the items that they have
 // chosen, and the weight of the vote is the cube of the cosine similarity between the two users'
 // sets of items. An item's probability is the total weight of the users who voted for it, divided
-// by that of all voting users, plus 0.01 times its popularity, the share of all users who chose it.
-// A user chooses many items, so these probabilities do not add up to 1. With 200,000 (user, item)
-// pairs or more, only every k-th user votes, with k such that fewer than about 200,000 pairs
+// by that of all voting users. To this is added 0.01 times the share of all users who chose the
+// item. A user chooses many items, so these probabilities do not add up to 1. With 200,000 (user,
+// item) pairs or more, only every k-th user votes, with k such that fewer than about 200,000 pairs
 // remain. A query then takes about a millisecond.
 class ItemChoice {
  public:

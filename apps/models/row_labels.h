@@ -27,8 +27,9 @@ class RowLabels {
   // The row with this label, or Dictionary::kNone if there is none.
   uint32_t row_of(std::string_view label) const;
 
-  // Like row_of(), but also accepts "17" for "user 17" or "item 17", if only one of the two exists.
-  // If there is no such row, it throws an Error that suggests similar names.
+  // Like row_of(), but if rows have names, it also accepts "17" for "user 17" or "item 17" when
+  // only one of the two exists. If there is no such row, it throws an Error that suggests similar
+  // names.
   uint32_t find(std::string_view label) const;
 
   // rows_of_same_kind() returns the rows [begin, end) of the same kind as `row`: all users or all

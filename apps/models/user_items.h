@@ -6,7 +6,8 @@
 //
 // A user or an item that the training data did not have gets the baseline prediction. For ratings
 // that is the mean rating plus the bias of whichever of the two is known. For clicks (implicit
-// feedback) it is the item's popularity, the share of the users who clicked it.
+// feedback) it is the item's popularity, the share of the users who clicked it, which is 0 for an
+// unknown item.
 #pragma once
 
 #include <limits>

@@ -57,18 +57,18 @@ class Coordinator {
   void take_over(const Membership& membership, Duration elapsed, Instant now);
   // When links between nodes fail, a *roll call* asks all members which of their links work
   // (roll_call.h). Call this when a roll call begins. Also call it if the nodes that the roll call
-  // would keep lack a quorum, which is at least half of the members, not counting those that have
-  // closed or refused their connections. No membership is proposed until exclude() is called,
-  // because a minority must not gain a quorum by admitting new nodes or by removing old ones after
-  // a timeout.
+  // would keep lack a quorum, which is at least half of the members, not counting those whose
+  // processes are known to have ended. No membership is proposed until exclude() is called, because
+  // a minority must not gain a quorum by admitting new nodes or by removing old ones after a
+  // timeout.
   void hold_membership() { planner_.set_held(true); }
   // Takes the result of a roll call: the nodes to remove, and why. This node may be among them. The
   // result replaces earlier ones that are not yet part of a stored membership.
   void exclude(const std::map<NodeId, std::string>& nodes, Instant now, Outbox& out);
   // Proposes a membership with the same members, so that the model's parameters can be
-  // redistributed among the nodes. Does nothing if the job is ending, members still need the state
-  // of leaving nodes, another membership has been proposed, or hold_membership() is in effect. The
-  // caller repeats the call until the membership changes.
+  // redistributed among the nodes. Does nothing if the job is ending, another change is under way,
+  // or hold_membership() is in effect. A change lasts until the workers resume and no member needs
+  // the state of a leaving node. The caller repeats the call until the membership changes.
   void rebalance(Instant now, Outbox& out);
   // Ends the job because machines or links have failed. `reason` describes the error for people,
   // and `code` classifies it for programs.

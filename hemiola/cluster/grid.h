@@ -20,10 +20,10 @@
 // that is too slow to be given any row pauses for 1, 2, 4 and then 8 passes. After each pause it
 // may take rows again, so that its speed is measured anew.
 //
-// In a job with 64 or more nodes, one central scheduler cannot keep up with all moves of columns
-// between nodes. The workers may then agree among themselves on who uses which column
-// (BlockPlan::workers_reserve_columns), in which case this class only distributes the rows. It
-// treats each worker as a node of its own, and gives it a *stripe* at a time: its own blocks in
+// In a job with many nodes, one central scheduler cannot keep up with all moves of columns between
+// nodes. From 64 nodes on, the workers may therefore agree among themselves on who uses which
+// column (BlockPlan::workers_reserve_columns), in which case this class only distributes the rows.
+// It treats each worker as a node of its own, and gives it a *stripe* at a time: its own blocks in
 // several columns.
 #pragma once
 
@@ -100,9 +100,8 @@ class Grid {
   std::optional<uint32_t> take(UnassignedBlocks& left, NodeId node, std::optional<uint32_t> last,
                                const NumberSet& away);
   // Like take(), but takes a stripe, even if other workers are using its columns. The stripe has
-  // about `blocks` blocks, but its number of columns is first capped at 1/16 of all columns and
-  // then raised to at least 3, as far as blocks are left. The result lists the blocks column by
-  // column.
+  // about `blocks` blocks, in at most 1/16 of all columns. However, it has at least 3 columns if
+  // that many are left. The result lists the blocks column by column.
   std::vector<uint32_t> take_stripe(UnassignedBlocks& left, NodeId node, uint32_t blocks,
                                     const NumberSet& away);
 
@@ -148,11 +147,11 @@ class Grid {
   // Looks for a block whose groups are both free.
   std::optional<Cell> choose_free(const UnassignedBlocks& left, NodeId node, const NumberSet& near,
                                   std::optional<uint32_t> last) const;
-  // The rows that a node may take from other nodes: all rows of the nodes in `away`, and rows of
-  // nodes that have more than 1/16 of an average node's examples per pass left and whose speed (see
-  // taken_by_node_) is below `slower_than`. In the second case a row must have at least
-  // min_examples_to_move_ examples left. If its node is k times slower than the taking node, whose
-  // speed is `own`, that minimum is divided by k (by 16 if `own` is 0).
+  // The rows that a node may take from other nodes. It may take all rows of the nodes in `away`.
+  // Any other node gives up rows only if its speed (see taken_by_node_) is below `slower_than`, and
+  // it has more than 1/16 of an average node's examples per pass left. Such a row must have at
+  // least min_examples_to_move_ examples left. If its node is k times slower than the taking node,
+  // whose speed is `own`, that minimum is divided by k (by 16 if `own` is 0).
   NumberSet rows_to_take(const UnassignedBlocks& left, const NumberSet& away, double own,
                          double slower_than) const;
   // Looks for a block although one or both of its groups are in use. Here `near` holds the rows

@@ -21,10 +21,11 @@ namespace hemiola {
 // 5 of the data to worker 3 in the first pass over the data.
 std::string describe(Kind kind, const Bytes& body);
 
-// Checks that nodes agree on the list of the job's nodes and on the results of all-reduces, start
-// their workers only when they are connected to their peers, and learn of the job's end at most
-// once, and that no block is assigned twice in a pass. The harness calls these functions to report
-// what has happened. Those that return a string describe the first violation, or return "".
+// Checks that nodes agree on the list of the job's nodes and on the results of all-reduces, and
+// that no block is assigned twice in a pass. It also checks that a node starts its workers only
+// when it is connected to its peers, and learns of the job's end at most once. The harness calls
+// these functions to report what has happened. Those that return a string describe the first
+// violation, or return "".
 class Invariants {
  public:
   // The node has been started or restarted, so it may learn of the job's end again.

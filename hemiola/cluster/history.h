@@ -54,9 +54,9 @@ class History {
   // data, it is the job's running time at that checkpoint.
   Duration resumed_at;
 
-  // Adopts another node's history if it counts more changes of the membership. An empty() history
-  // also adopts one that is not empty, has a later `resumed_at`, or counts more rows that may have
-  // lost updates.
+  // Adopts another node's history if it counts more changes of the membership. If this history is
+  // empty(), it also adopts one that has a later `resumed_at`, counts more rows that may have lost
+  // updates, or is not empty.
   void merge(const History& other);
 
   void encode(Writer& out) const;

@@ -20,9 +20,9 @@
 //    failed or recovered for the time ClusterOptions::link_recovery_timeout.
 //  - Each node's share of the model is backed up on the next node in the membership, so removing
 //    two *neighbours* in that list loses parameters. The caller therefore also waits for that time
-//    before it removes a node whose neighbour has left the membership since the nodes last trained,
-//    because the node may now hold the only copy of some parameters. The wait gives other members
-//    time to report that they still reach it.
+//    before it removes a node whose neighbour has left the membership since the nodes last trained.
+//    Such a node may now hold the only copy of some parameters. The wait gives other members time
+//    to report that they still reach it.
 //  - The caller does not choose between the two ends of a failed link while other links are still
 //    being opened (peer_connections.h), because those may fail too and show which end is at fault.
 //  - Before it removes both a node and the holder of its backups, it gives them 10 seconds to
@@ -32,9 +32,9 @@
 //  - One side of a network partition may continue only with a quorum: at least half of the members
 //    that may be running. Members that closed or refused their connections count as not running,
 //    but a firewall can cause the same symptoms. A side that has a quorum only because it leaves
-//    out such members therefore waits 3 seconds, so that those members, if they are running after
-//    all, can be the first to propose a membership to the membership store, an external service
-//    that accepts only the first of several competing proposals.
+//    out such members therefore waits 3 seconds, so that they can propose a membership first if
+//    they are running after all. The membership store, an external service, accepts only the first
+//    of several competing proposals.
 //  - A caller that has just joined and does not have the model yet waits 3 seconds too, so that a
 //    node that has the model can propose first. Otherwise it might remove the model's only holder.
 //

@@ -191,8 +191,8 @@ class ClusterStateMachine : public StateMachine {
   // Whether this node now exchanges heartbeats with all others. That is always so, except in a
   // *large* job: one that survives failures and has more than
   // ClusterOptions::max_nodes_always_alert nodes. There, nodes other than the leader do it only
-  // outside the phase `running`, or while some link has failed or a heartbeat or the answer to a
-  // ping is overdue (FailureDetector::is_overdue).
+  // outside the phase `running`, or while some link has failed or is overdue
+  // (FailureDetector::is_overdue).
   bool is_on_alert(Instant now) const;
   // Tells the failure detector from whom to expect heartbeats, and returns those peers.
   std::vector<NodeId> choose_heartbeat_peers(Instant now);

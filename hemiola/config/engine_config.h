@@ -29,8 +29,8 @@ struct ConnectionOptions {
   std::string rendezvous;
   std::string secret_file;  // holds the secret by which the nodes authenticate each other
   // The membership (the current set of nodes) can be stored in etcd or in `membership_dir`, a
-  // folder on a shared file system. Without either, it is stored by Hemiola's own launcher process
-  // if that has started the nodes and the job survives failures, and otherwise by node 0.
+  // folder on a shared file system. Without either, Hemiola's own launcher stores it for the jobs
+  // that it has started and that survive failures. In other jobs node 0 stores it.
   net::EtcdAccess etcd;  // the addresses of the etcd servers, and the TLS files for them
   std::string membership_dir;
   net::TlsSettings tls;

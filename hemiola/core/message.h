@@ -96,7 +96,7 @@ enum class Kind : uint16_t {
   block_delta = 0x0343,   // the change that brings the receiver's values of a block to the mean
   trade = 0x0344,         // the group will average with another group
   block_mean = 0x0345,    // a group's mean of a block, for the other group
-  regroup = 0x0346,       // a new division into groups, for each group's coordinator
+  regroup = 0x0346,       // a new division into groups, for the first worker of each group
   speeds = 0x0347,        // the step time of each member
   drained = 0x0348,       // to a member out of data: its group has no averaging under way
   regrouped = 0x034a,     // the new division into groups, for the members

@@ -64,7 +64,7 @@ class NodeReports {
 // The remote wrapper's exit codes from this value up to 254 are reserved for outcomes.
 inline constexpr int kFirstWrapperCode = 240;
 // ssh exits with this code if its connection fails or if a signal has ended the remote program. The
-// wrapper also exits with it if a signal has ended the node's process.
+// wrapper also exits with it if the node's process counts as killed (node_process.h).
 inline constexpr int kLostOverSsh = 255;
 
 // These convert an outcome to the wrapper's exit code and back, and keep the status. They drop the

@@ -1,13 +1,13 @@
 // Where the nodes of a job run, listen and find each other, if Hemiola's own launcher (the
 // supervisor) starts them.
 //
-// On one machine the nodes use Unix sockets in a temporary folder that only the user can access,
-// and a helper process, which the supervisor starts, stores the membership, which is the list of
-// the job's nodes. On several hosts they use TCP, and the supervisor itself holds the membership,
-// which the nodes reach over ssh (remote_link.h). In both cases a job's settings may instead have
-// the membership stored in etcd or in a folder on a shared file system. LaunchPlaces hides these
-// differences from the supervisor: it writes the *start-up message* for each new process, which
-// tells it how to join (startup_message.h), and it reads the membership wherever that is stored.
+// On one machine the nodes use Unix sockets in a temporary folder that only the user can access.
+// The supervisor starts a helper process that stores the membership (the list of the job's nodes).
+// On several hosts the nodes use TCP, and the supervisor itself holds the membership, which they
+// reach over ssh (remote_link.h). In both cases a job's settings may instead have the membership
+// stored in etcd or in a folder on a shared file system. LaunchPlaces hides these differences from
+// the supervisor: it writes the *start-up message* for each new process, which tells it how to join
+// (startup_message.h), and it reads the membership wherever that is stored.
 #pragma once
 
 #include <cstdint>

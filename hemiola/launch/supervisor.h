@@ -20,10 +20,10 @@
 //     ended within 2 seconds of starting. But if no other process in the membership is still
 //     running, it restarts all nodes from the newest checkpoint instead.
 //   - The process was started to join the running job and has failed, or one of its workers has
-//     thrown an exception that concerns only this node (as a rule, any exception that is not of
-//     Hemiola's class Error): the job continues without the node.
+//     thrown an exception that concerns only this node: the job continues without the node. As a
+//     rule, that is any exception that is not of Hemiola's class Error.
 //   - Any other failure: the supervisor gives the other processes 1.5 seconds to report their
-//     errors, and then kills them.
+//     errors, and then kills them. Those that may be writing an emergency checkpoint get longer.
 //
 // The first SIGINT, SIGTERM, SIGHUP or SIGUSR1 asks the nodes to save their progress and shut down;
 // a second one kills them. Every decision is based on structured reports of how a node has ended,

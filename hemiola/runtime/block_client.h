@@ -2,16 +2,16 @@
 // data are divided, and reports those that are done.
 //
 // A request is a round trip to the leader, the node that runs the scheduler. To hide its latency, a
-// worker asks for as many blocks at once as it can process in 5 ms. If its blocks are *short*
-// (under 20 ms), it also sends its next request while it still works. Both limits grow with the
-// number of workers. A finished block is reported with a later request, as soon as its updates of
-// the model are backed up on a second node; until then the leader would assign it again after a
-// failure.
+// worker asks for as many blocks at once as it can process in 5 ms, up to 32. If its blocks are
+// *short* (under 20 ms), it also sends its next request while it still works. These limits are
+// higher in jobs with many workers. A finished block is reported with a later request, as soon as
+// its updates of the model are backed up on a second node; until then the leader would assign it
+// again after a failure.
 //
 // Blocks are normally processed in the order in which they were assigned. The exception is a job
 // that has 64 or more nodes and whose blocks form a grid, as in matrix factorisation. All blocks in
 // one *column* of the grid update the same *partition*, a group of parameter rows that moves to the
-// node that needs it. A worker then asks to reserve one of several columns, and processes the
+// node that needs it. A worker may then ask to reserve one of several columns, and process the
 // blocks of whichever it gets first (table/rotation/reservations.h).
 //
 // A *pass* is one loop over all blocks (operations.h), and its *plan* is the list of these blocks.

@@ -7,10 +7,10 @@
 //
 // The numbers of nodes and workers, the scheme and even the set of rows in a table (for example,
 // after new users were added to the data) may differ from those of the run that wrote the
-// checkpoint. The parameters are always restored. What a scheme keeps in addition, such as
-// error-feedback residuals and the momentum with which it applies the replicas' mean change, is
-// restored only as far as it is still valid for the new scheme, settings and numbers of nodes and
-// workers.
+// checkpoint. The parameters are always restored. A scheme may keep further state, such as
+// error-feedback residuals or the momentum with which it applies the replicas' mean change. That
+// state is restored only as far as it is still valid for the new scheme, settings and numbers of
+// nodes and workers.
 #pragma once
 
 #include <memory>

@@ -186,8 +186,8 @@ class WorkerGeneration {
     bool is_running = false;
     Duration waited;        // the time spent waiting for averaging
     DelayHistogram delays;  // how many times averaging changed the replica during each step
-    // The number of averaging rounds. The key is a phrase that says why a round ended, such as
-    // whether all workers took part or only those that still had data.
+    // The number of averaging rounds. The key is a phrase that says why a round ended, such as "all
+    // that had work left were ready".
     std::map<std::string, uint64_t> rounds;
   };
   Averaging averaging;

@@ -56,7 +56,8 @@ class NodeState {
   // Begins a generation: replaces the state machines of the model in `core`, which holds all state
   // machines of the node. `cluster` has two callbacks for the state machine that sums gradients:
   // one tells whether the job has been asked to stop, and the other keeps nodes from leaving the
-  // job until new nodes have received the model. REQUIRES: no worker runs.
+  // job until new nodes have received the model.
+  // REQUIRES: no worker runs.
   void renew(NodeCore& core, const Membership& membership, const Storage& storage,
              const steps::ClusterLink& cluster);
 

@@ -46,9 +46,9 @@ class WorkerSlot {
   using Attempt = std::function<void(WorkerGeneration&)>;
 
   // Before the program's first attempt, the program's side calls `check`, which validates the
-  // arrays of parameters that the program has created, and then `before_first_attempt`, which for
-  // example initialises the worker's copy of the model. If `check` throws, was_used() stays false.
-  // `meter` measures how the worker spends its time, and must outlive this object.
+  // program's description of its model, and then `before_first_attempt`, which for example
+  // initialises the worker's copy of the model. If `check` throws, was_used() stays false. `meter`
+  // measures how the worker spends its time, and must outlive this object.
   WorkerSlot(MeteredWorker& meter, std::function<void()> check,
              std::function<void()> before_first_attempt);
   ~WorkerSlot();

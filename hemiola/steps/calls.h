@@ -79,8 +79,8 @@ struct NextMicroBatch : StepCall {
 // Asks whether to add a micro-batch that the program has computed to this node's sum of gradients,
 // because another node may have computed the same one sooner. If the claim is accepted, the program
 // adds the gradient with NodeSteps::add() and then calls ReportMicroBatch. The program makes no
-// other call between the claim and add(), because during a call its node may process a change of
-// the set of nodes, and would then report its sum to the leader without this micro-batch.
+// other call between the claim and add(). During a call its node may process a change of the set of
+// nodes, and would then omit this micro-batch when it tells the leader which ones it has added.
 struct ClaimMicroBatch : StepCall {
   ClaimMicroBatch() : StepCall(Op::claim) {}
   Claim claim;  // in: the step and the micro-batch; out: whether it is accepted

@@ -113,9 +113,9 @@ class Checkpoints {
     return every > 0 && elapsed - last_elapsed_ >= every && seconds >= every / 4;
   }
 
-  // Call this when the set of nodes changes. Node 0 then waits at most
-  // CheckpointOptions::short_part_timeout_seconds for each other node's part, because the part of a
-  // failed node never arrives.
+  // Call this when the set of nodes changes. For the checkpoint that is being written, node 0 then
+  // waits at most CheckpointOptions::short_part_timeout_seconds for each other node's part, because
+  // the part of a failed node never arrives.
   void on_membership_change() { short_timeout_ = true; }
   // Call this when the run has ended, successfully or not. Waits for the checkpoint being written.
   // Unless `ok`, node 0 uses the same short timeout as after on_membership_change().

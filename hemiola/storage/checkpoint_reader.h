@@ -27,8 +27,8 @@ namespace hemiola {
 
 // `manifest` describes the checkpoint's contents, and `now` the job's current tables. Throws Error
 // if the tables differ in number, name, dimensions or optimizer. However, a table whose rows depend
-// on the training data, such as one with a row per user, may have more rows or fewer, and a saved
-// final model fits any optimizer.
+// on the training data, such as one with a row per user, may have more rows or fewer. A saved final
+// model fits any optimizer.
 void require_fits(const Manifest& manifest, const JobData& now);
 
 // Tables are read from memory-mapped files, and need not fit into memory (stored_rows.h). Only one

@@ -96,8 +96,8 @@ struct TablePush {
 };
 
 // Done when the updates have been applied to this node's cached copies and are on their way to the
-// owners. For *backpressure*, it also waits while more than 24 MB of the updates that this node has
-// sent for one table are unconfirmed. Tables with bitwise reproducible training are exempt.
+// owners. For *backpressure*, it also waits while more than 24 MiB of the updates that this node
+// has sent for one table are unconfirmed. Tables with bitwise reproducible training are exempt.
 struct PushCall : TableCall {
   PushCall() : TableCall(Operation::push) {}
 
@@ -124,7 +124,7 @@ struct ReserveCall : TableCall {
 };
 
 // Removes rows that have not been updated for the table's `expire_after` steps
-// (owner/row_expiry.h). One call checks whole partitions until it has covered 16 MB, so that the
+// (owner/row_expiry.h). One call checks whole partitions until it has covered 16 MiB, so that the
 // event loop can still send heartbeats. It is done at once.
 struct ExpireCall : TableCall {
   ExpireCall() : TableCall(Operation::expire) {}

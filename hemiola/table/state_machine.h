@@ -25,12 +25,11 @@ namespace hemiola {
 class TableStateMachine : public StateMachine {
  public:
   // On the event Connected, which says that messages can be sent to all nodes, the state machine
-  // runs the recovery, which settles who owns each partition, if the membership has changed since
-  // training began. It puts StateReady, an event for the rest of this node, into the Outbox (see
-  // on()) when workers may start. A node that is leaving also has this state machine, which then
-  // only transfers its rows to the others. `lost_rows` supplies partitions that no node has any
-  // more, from a checkpoint.
-  // The arguments must outlive this.
+  // runs the recovery if the membership has changed since training began. The recovery settles who
+  // owns each partition. The state machine puts StateReady, an event for the rest of this node,
+  // into the Outbox (see on()) when workers may start. A node that is leaving also has this state
+  // machine, which then only transfers its rows to the others. `lost_rows` supplies partitions that
+  // no node has any more, from a checkpoint. The arguments must outlive this.
   explicit TableStateMachine(TableSet& tables, RowSource* lost_rows = nullptr);
   ~TableStateMachine() override;
 

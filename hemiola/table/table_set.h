@@ -159,9 +159,9 @@ class TableSet {
   std::atomic<uint64_t> safe_point{0};
 
   // This is set on all nodes when one of them has too little memory for its rows, so that the job
-  // will end. It pauses the background copying by which the partitions of tables above
-  // TableOptions::large_bytes (16 MiB by default) get new backups or owners after a change of the
-  // membership, because that would take more memory.
+  // will end. After a change of the membership, the partitions of tables above
+  // TableOptions::large_bytes are copied to new backups or owners in the background. This flag
+  // pauses that copying, because it would take more memory.
   std::atomic<bool> pause_copying{false};
 
   // Counts of the rows that this node has restored after failures since workers last ran. The node

@@ -56,8 +56,8 @@ class WorkerCalls {
   // Tells `services_` which rows a worker has changed, so that they can send its updates. This
   // happens, for example, at the end of a step or at a barrier.
   void flush(FlushCall& call);
-  // If workers must wait because more than 24 MB of the updates that this node has sent for a table
-  // are not yet confirmed as applied and backed up, returns the node to which most of them went.
+  // If workers must wait because a table's log of unconfirmed updates exceeds 24 MiB, returns the
+  // node to which the largest share of these updates went.
   std::optional<NodeId> backlog() const;
   bool may_complete(const TableCall& call) const;
   std::string reason_for_waiting(const TableCall& call) const;

@@ -252,9 +252,10 @@ class Run {
   // together with summary.json, the file with the run's results.
   Result finish();
   // Ends this worker's part in the job with a failure, and tells the other nodes what `error` says.
-  // An Error fails the whole job. After any other exception only this node leaves, unless the
-  // setting cluster.on_loss is "end" or fewer than cluster.min_nodes nodes would remain. Only a
-  // program that uses join() needs to call this, because run() does the same when `work` throws.
+  // An Error fails the whole job. After any other exception only this node leaves, if the others
+  // can continue. They cannot, for example, if the setting cluster.on_loss is "end" or fewer than
+  // cluster.min_nodes nodes would remain. Only a program that uses join() needs to call this,
+  // because run() does the same when `work` throws.
   void fail(const std::exception& error);
 
   // Reporting.
@@ -339,8 +340,8 @@ struct Program {
 };
 
 // Joins like join(), calls `work` in each of this node's workers, and finishes the run. If `work`
-// throws Error, the job fails on all nodes. After another exception only this node leaves, under
-// the conditions given at Run::fail(). Either exception is thrown again here.
+// throws Error, the job fails on all nodes. After another exception only this node leaves, if the
+// others can continue (see Run::fail()). Either exception is thrown again here.
 //
 // If `work` returns without having called finish(), run() calls it. The local variables of `work`
 // are gone by then, so everything that hooks and the Description refer to must outlive `work`. A

@@ -16,10 +16,11 @@
 //   Table users = run.table("users", {.dim = 64, .init = normal(0.1), .optimizer = adagrad(0.05)});
 //   users.push(ids, gradients);
 //
-// This header is the copying API, in which the program works on copies of rows. When a node fails,
-// leaves or joins, calls of this API are not aborted. They wait until the job has agreed on the new
-// set of nodes, and then continue. The alternative is the zero-copy API, Run::for_each_block(),
-// which gives pointers to the rows in the memory of the engine (this library).
+// This header is the *copying level* of the API, at which the program works on copies of rows. When
+// a node fails, leaves or joins, calls of this level are not aborted. They wait until the job has
+// agreed on the new set of nodes, and then continue. The alternative is the *zero-copy level*,
+// Run::for_each_block(), which gives pointers to the rows in the memory of the engine (this
+// library).
 //
 // A *block* is a part of the training data that is assigned to one worker. A *collective operation*
 // is a call that all workers make in the same order, such as a barrier or a loop over blocks. The
@@ -183,7 +184,7 @@ class Table {
   // Run::owned_keys().
   std::vector<float> values() const;
 
-  // The table's number in calls of Parameters, the interface of the zero-copy API. Tables are
+  // The table's number in calls of Parameters, the interface of the zero-copy level. Tables are
   // numbered in the order of declaration.
   TableId id() const { return id_; }
 
@@ -213,7 +214,7 @@ class KeySampler {
  public:
   std::vector<int64_t> draw(uint32_t count) const;
 
-  // The sampler's number in Parameters::prepare_sample(), which draws rows in the zero-copy API.
+  // The sampler's number in Parameters::prepare_sample(), which draws rows at the zero-copy level.
   uint32_t id() const { return id_; }
 
  private:

@@ -5,11 +5,11 @@
 // only what must be equal on all nodes: the learning rate after each step, and the weights only
 // where the nodes have averaged them.
 //
-// The program deliberately does the difficult things that users' programs do: its state changes at
-// the start and the end of each epoch, one tensor gets a gradient from only a tenth of the
-// micro-batches, one exact step has gradients a million times as large as usual, it evaluates in
-// the middle of an epoch, whether it calls one of its collective operations depends on a variable
-// that is saved in checkpoints, and it leaves its last loop of steps with `break`.
+// The program deliberately does the difficult things that users' programs do. Its state changes at
+// the start and the end of each epoch. One tensor gets a gradient from only a tenth of the
+// micro-batches, and one exact step has gradients a million times as large as usual. The program
+// evaluates in the middle of an epoch, and leaves its last loop of steps with `break`. Whether it
+// calls one of its collective operations depends on a variable that is saved in checkpoints.
 #pragma once
 
 #include <cstdint>

@@ -118,7 +118,7 @@ class SimulatedCluster {
   }
   uint32_t generations() const { return generation_; }
   // The number of rows that nodes have reported as lost in a failure. Such rows are reset to their
-  // initial values.
+  // initial values, or restored from an older copy that may lack updates.
   uint64_t rows_lost() const { return rows_lost_; }
   uint64_t reads() const { return reads_; }  // reads of rows that were checked
   // How much the state machines that run the table's protocol (one per node) store besides rows,

@@ -27,8 +27,9 @@ struct DetectedFormat {
   // For clicks in a file that also has a numeric column: why that column was not taken for ratings,
   // as part of a message to the user, such as "is always 1".
   std::string why_not_ratings;
-  // The values of the first line in the selected columns (such as user and item), or for text, the
-  // most frequent word of over 4 bytes in the first lines (empty if none occurs 5 times).
+  // The values of the first line in the selected columns (such as user and item). For text, it
+  // holds the most frequent word of over 4 bytes in the first lines, or an empty string if no such
+  // word occurs at least 5 times.
   std::vector<std::string> sample_values;
   bool two_classes = false;  // for LIBSVM: there are exactly two labels
 };

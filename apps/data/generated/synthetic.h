@@ -107,7 +107,7 @@ GeneratedExamples make_regression(const SyntheticRegression& settings,
                                   const Runner& run = run_sequentially);
 
 // These register some members of `o` as settings in the [data] section of a training job's
-// configuration file. `seed` is not among them.
+// configuration file. `seed` is not among them, because it comes from the job.
 void declare(Settings& s, SyntheticRatings& o);
 void declare(Settings& s, SyntheticLogistic& o);
 void declare(Settings& s, SyntheticClicks& o);

@@ -50,7 +50,7 @@ class ExampleRows {
 
   size_t rows() const { return arrays_.label.size(); }
   size_t entries() const { return entries_; }
-  uint32_t features() const { return features_; }  // the largest feature index plus 1
+  uint32_t features() const { return features_; }  // the number of features
   std::span<const float> labels() const { return arrays_.label; }
   std::span<const float> weights() const { return arrays_.weight; }
   // An upper bound on how many entries for_entries() yields for this row (example).

@@ -26,7 +26,8 @@ namespace hemiola {
 
 // The kind of model that the table is encoded for. A neural network (`net`) distinguishes up to
 // kMaxClasses classes, and a linear model distinguishes two. `linear` uses knots, whereas `plain`
-// is a linear model with a single weight per numeric column, and no columns of Kind::code.
+// is a linear model with a single weight per numeric column. It never treats a number as a
+// category.
 enum class TableUse : uint8_t { linear, net, plain };
 constexpr size_t kMaxClasses = 256;
 

@@ -65,9 +65,9 @@ struct DenseInput {
   // the columns of tabular data.
   std::map<std::string, double> facts;
   std::string columns_text;
-  // For tabular data, the ranges of rows in the first table: one row for each feature, and then one
-  // for the bias. A run that resumes from a checkpoint needs them to find its rows among the saved
-  // ones. It is empty for other data.
+  // The ranges of rows in the first table: one row for each feature, and then one for the bias. A
+  // run that resumes from a checkpoint needs them to find its rows among the saved ones. For images
+  // the vector is empty.
   std::vector<RowKind> rows;
 };
 

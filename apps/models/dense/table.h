@@ -1,8 +1,8 @@
 // Turns tabular data, such as CSV files, and sparse examples (LIBSVM's format) into inputs of
 // Hemiola's built-in neural network. The network is called `dense`, hence the prefix of the names
 // here. Each feature is one input, normalised to mean 0 and standard deviation 1 over the training
-// data. To keep the inputs from becoming huge, the divisor is at least a tenth of the root mean
-// square of the feature's nonzero values.
+// data. To keep the inputs from becoming huge, the standard deviation is taken to be at least a
+// tenth of the root mean square of the feature's nonzero values.
 #pragma once
 
 #include <string>

@@ -22,11 +22,11 @@ struct LassoOptions {
   double l1 = 0;  // 0: a hundredth of the smallest L1 penalty that makes all weights 0
   double l2 = 0;
   // The fraction of the way to its optimum that a weight moves in one update. 0 chooses it
-  // automatically: it starts at 1, is halved after an epoch in which the objective rose (but not
-  // below 1 / number of blocks), and otherwise slowly returns to 1.
+  // automatically. It then starts at 1, is halved after an epoch in which the objective rose, and
+  // otherwise slowly returns to 1. It never falls below 1 / number of blocks.
   double rate = 0;
   // The number of features in a block. 0 puts all in one block if there is one worker. With several
-  // workers it aims at two blocks for each, but chooses at least 256.
+  // workers it aims at two blocks for each, but chooses at least 256 features per block.
   uint32_t batch = 0;
   uint32_t workers = 1;  // of the whole job
   uint32_t epochs = 0;   // how long training lasts; 0: until it has converged

@@ -74,8 +74,7 @@ class LdaCounts {
 
  private:
   // How many tokens' topics fit into one row of the table "tokens". Such a row has kTokenRow
-  // floats, and each float holds a whole number into whose bits digits_per_float() topics are
-  // packed.
+  // floats, and each float holds a whole number that encodes digits_per_float() topics.
   uint64_t tokens_per_row() const {
     return uint64_t{LdaLayout::kTokenRow} * layout_.digits().digits_per_float();
   }

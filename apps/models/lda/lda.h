@@ -74,8 +74,9 @@ class LdaTask final : public Task {
   static constexpr uint32_t kParts = 16;
 
   bool learns_priors() const { return options_.alpha == 0 || options_.beta == 0; }
-  // An LdaCounts is a worker's access to the tables. Where values are missing, because the run is
-  // new or a row was lost, these two functions store the initial priors and random topics.
+  // An LdaCounts is a worker's access to the tables. These two functions replace missing or invalid
+  // values by the initial priors and by random topics. Values are missing if the run is new or a
+  // row was lost.
   void repair_priors(LdaCounts& counts) const;
   void repair_topics(const Hook& hook, LdaCounts& counts) const;
   void clear_counts(const Hook& hook, LdaCounts& counts) const;

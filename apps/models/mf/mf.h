@@ -53,8 +53,8 @@ struct MfOptions {
   // set, it is computed from the ratings.
   std::optional<MfScale> scale;
   // The number of ratings in a training step. With one worker or under `rotate`, 0 means a whole
-  // block. Otherwise it means 1 % of a worker's share of the ratings (more if that is below 256),
-  // which limits the harm of stale rows.
+  // block. Otherwise it means 1 % of a worker's share of the ratings, but at least 256. Such small
+  // steps limit the harm of stale rows, and step_scaling.h may shrink them further.
   uint32_t batch = 0;
   // How many groups of users, and of items; 0: chosen from `workers` and the data.
   uint32_t groups = 0;

@@ -25,7 +25,8 @@ class HeldOutText {
   // The evaluation covers at most 100,000 words, in parts of 5,000 that are divided among the
   // workers. Returns the number of parts.
   uint32_t parts() const;
-  static constexpr size_t kSums = 2;  // the summed loss, and the number of windows (centre words)
+  // The summed loss, and the number of words, including frequent ones that were dropped at random.
+  static constexpr size_t kSums = 2;
   // Adds the kSums statistics of one part to `sums`. `params` gives access to the word vectors.
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const;
 

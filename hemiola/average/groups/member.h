@@ -8,7 +8,7 @@
 // participant sends the blocks of its values to their owners, averages the block that it owns, and
 // adds the *deltas* (corrections towards the mean) that the owners return. A *plan* is an
 // assignment of workers to groups, which may be replaced during training. In a trade, two groups
-// average the means of their last rounds.
+// average their means, each from a recent round.
 //
 // Everything travels in chunks, so that no buffer grows with the model. A *segment* is a range of
 // values whose chunks are sent in order: a block in a round, and in a trade the range that a block
@@ -19,8 +19,8 @@
 //
 // - In a round, a participant sends an owner one window of chunks, and another chunk for each
 //   delta that it gets back.
-// - In a trade, an owner sends the other group one window of its block of the last round's
-//   mean, and another chunk whenever all members of its own group have confirmed, with the message
+// - In a trade, an owner sends the other group one window of its block of the group's mean, and
+//   another chunk whenever all members of its own group have confirmed, with the message
 //   `chunk_taken`, that they have added a delta.
 #pragma once
 

@@ -24,7 +24,7 @@ namespace hemiola {
 // What members of a group do together.
 enum class GroupWork : uint32_t {
   round,  // a round: the members that have finished a step take their mean
-  trade,  // the mean from the group's last round is averaged with another group's
+  trade,  // the group's mean from a recent round is averaged with another group's
 };
 
 // The header of every message. The payload that follows it is called the *tail*. The messages and

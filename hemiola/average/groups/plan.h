@@ -64,9 +64,9 @@ struct GroupState {
   uint32_t ready = 0;   // members that have finished a step and wait for a round
   uint32_t idle = 0;    // members that have run out of training data in this epoch
   uint32_t quorum = 0;  // how many members a round of averaging needs
-  // The group has split: the ready and idle members form one set that averages together, and at
-  // least two other members have averaged with each other but not with that set (meetings.h).
-  // Reaching `quorum` then does not start a round.
+  // The group has split: the ready and idle members have recently averaged only with each other,
+  // and at least two other members only among themselves (meetings.h). Reaching `quorum` then does
+  // not start a round.
   bool is_split = false;
   bool mean_requested = false;  // another group waits for the mean of this group's models
   bool timed_out = false;       // a ready member has waited for the configured timeout, if any

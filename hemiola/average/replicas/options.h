@@ -47,8 +47,8 @@ enum class AverageSabotage : uint8_t {
   drops_progress,  // diloco: a round's result overwrites the steps made since the round began
 };
 
-// A model of any size is exchanged in chunks, of which at most `window` are in flight between two
-// nodes, so that the buffers do not grow with the model. Tests make both numbers small.
+// A model of any size is exchanged in chunks, of which at most `window` are in flight from one
+// worker to another, so that the buffers do not grow with the model. Tests make both numbers small.
 struct Chunking {
   size_t values = size_t{32} << 10;  // the number of floats in a chunk
   uint32_t window = 16;              // chunks

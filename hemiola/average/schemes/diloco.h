@@ -10,9 +10,9 @@
 //
 // - Nobody waits for a slow worker. A round opens when the fastest worker has taken H steps. Each
 //   other worker contributes when its current step ends, however few steps it has taken, and its
-//   change is weighted by the number of examples that it was trained on. If its step does not end
-//   within the fraction min(5/H, 3/4) of the time between the starts of this round and the previous
-//   one, the round goes ahead without it, and its change is left for the next round.
+//   change is weighted by the number of examples that it was trained on. The round waits for about
+//   five steps of the fastest worker, namely for min(5/H, 3/4) times the interval between the last
+//   two openings. A worker that is later leaves its change for the next round.
 // - Nobody waits for the network. The workers continue while the chunks of a round travel, and
 //   apply the means that have arrived whenever a step ends (as in Streaming DiLoCo, 2025). A worker
 //   waits only if the next round is due before the last one is complete.

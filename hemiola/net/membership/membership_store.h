@@ -34,10 +34,10 @@ class MembershipStore {
   // that the proposal names. Any thread may call this, and it does not block. A proposal is lost if
   // the store cannot be reached.
   virtual void propose(Outbox::Proposal proposal) = 0;
-  // Every node calls this when it exits because the job is over. With etcd or a folder, the call
-  // blocks for at most 2 seconds, and on the node that leads the job, which exits last, it records
-  // in the store that the job is over (Membership::over) and whether the job has `finished` all its
-  // work. With the launcher's service it does nothing.
+  // Every node calls this when it exits because the job has ended without an error. With etcd or a
+  // folder, the call blocks for at most 2 seconds. The node that leads the job exits last, and
+  // records in the store that the job is over (Membership::over) and whether it has `finished` all
+  // its work. With the launcher's service, the call does nothing.
   virtual void job_over(NodeId /*self*/, bool /*finished*/) {}
 };
 

@@ -3,12 +3,12 @@
 // row is its *owner*. A *slot* is the position of a copy in the cache.
 //
 // A *temporary* copy, which the owner does not update, is dropped after the training steps for
-// which it was fetched. A *subscription* is a copy that the owner keeps fresh. Depending on the
-// table's settings (cache_policy.h), it is dropped when no worker is expected to use the row any
-// more (WantedRows), or when it was prefetched and has been refreshed 4 times in succession (6 with
-// lossy compression) without being read. When the cache exceeds its capacity, the CLOCK (second
-// chance) algorithm evicts copies that were not used lately. A copy's unsent changes go to the
-// owner first, so dropping it costs only a later fetch.
+// which it was fetched. A *subscription* is a copy that the owner keeps fresh. The table's
+// settings (cache_policy.h) decide when it is dropped. Under some, that is when no worker is
+// expected to use the row any more (WantedRows). Under others, a prefetched copy is dropped after 4
+// consecutive refreshes without a read (6 with lossy compression). When the cache exceeds its
+// capacity, the CLOCK (second chance) algorithm evicts copies that were not used lately. A copy's
+// unsent changes go to the owner first, so dropping it costs only a later fetch.
 //
 // Time is counted in ticks (ends of steps), summed over all workers that use the cache.
 //

@@ -80,11 +80,11 @@ struct TableOptions {
   RowCoding coding;
 
   // The least time between two backups of changed rows, so that repeated changes of a row travel
-  // together. Without a staleness bound it is also the least time between two messages in which an
-  // owner sends a node new values for its copies, unless the placement is "static" (rows never
-  // move, and a node caches only those that it uses). A longer time can harm training, because
-  // nodes that change a frequently used row without seeing each other's changes all correct the
-  // same error of the model, and together move the row too far.
+  // together. Without a staleness bound it is also the least time between two refreshes of a
+  // node's cached copies, unless the placement is "static" (rows never move, and a node caches only
+  // those that it uses). A longer time can harm training, because nodes that change a frequently
+  // used row without seeing each other's changes all correct the same error of the model, and
+  // together move the row too far.
   Duration sync_interval = milliseconds(10);
   // After a change of the membership (the set of nodes), the workers (training threads) wait until
   // a table of up to this many bytes is spread evenly over the nodes and backed up. The partitions

@@ -22,8 +22,9 @@ namespace hemiola {
 // Each row of a table is stored by one node, its *owner*, and other nodes may cache a *copy* of it.
 //
 // bound: a read at clock c sees every update of clocks <= c - bound - 1, of all workers.
-// push: owners refresh copies without being asked, as in ESSP and async. A copy that its owner does
-//       not refresh is fetched again when it has become too stale.
+// push: owners refresh copies without being asked, as in ESSP and async. Without it they may still
+//       refresh prefetched copies (cache/cache_policy.h). A copy that its owner does not refresh is
+//       fetched again when it has become too stale.
 // strict: a worker sees others' updates only of clocks that all workers have finished, and owners
 //         add updates in a fixed order, so that training is reproducible bit for bit.
 struct StalenessRule {

@@ -3,10 +3,10 @@
 // backups to one other node, its *backup node*.
 //
 // A partition is large and changes all the time, so it is backed up as a whole, in *rounds* that
-// are normally a second or more apart. A partition's version number grows whenever its owner sends
-// it, and for each partition this class knows the first version that contains this node's last
-// change. The change is *safe*, which means that it survives the failure of one node, when any node
-// announces that it has received a backup of that version or a later one.
+// are normally a second or more apart. A partition's version number grows whenever its owner backs
+// it up or passes it on. For each partition this class knows the first version that contains this
+// node's last change. The change is *safe*, which means that it survives the failure of one node,
+// when any node announces that it has received a backup of that version or a later one.
 //
 // A round also backs up the partitions that the node has changed and then passed on to another
 // node. To save messages in a job with more than 32 nodes, such a backup is *quiet*: its receiver

@@ -2,12 +2,12 @@
 // rows) move to the node that needs them.
 //
 // Under rotation (as in DSGD and NOMAD, two algorithms for matrix factorisation) the job's
-// scheduler, which assigns training data to workers, gives the data that update a partition to one
-// node at a time, so the partition can travel to the updates and no update needs to travel. The
-// node that has a partition now is its *owner*. A node that needs a partition asks the partition's
-// *home*, a fixed node, which forwards the request to the last owner that it knows. The owner
-// answers at once: with the partition itself, or with a copy for a worker that only reads. A
-// partition has a *version* number, which grows with every move.
+// scheduler assigns the training data that update a partition to one node at a time. So the
+// partition can travel to the updates, and no update needs to travel. The node that has a partition
+// now is its *owner*. A node that needs a partition asks the partition's *home*, a fixed node,
+// which forwards the request to the last owner that it knows. The owner answers at once: with the
+// partition itself, or with a copy for a worker that only reads. A partition has a *version*
+// number, which grows with every move.
 //
 // In a job of 64 or more nodes the workers may take turns without the scheduler: a worker sends a
 // *reservation* for a partition, and is *granted* it when no other worker uses it (reservations.h).
@@ -55,8 +55,8 @@ class Rotation final : public TableService {
   bool hand_over(LostRows& lost_rows) override;
   void start() override;  // called when all nodes have their partitions
   // Whether this node's workers may resume. That is so after start(), once all residues have been
-  // added and the partitions of leaving nodes have arrived. A table of at most `large_bytes` (see
-  // its options) also needs is_replicated().
+  // added and the partitions of leaving nodes have arrived. A table of at most
+  // TableOptions::large_bytes also needs is_replicated().
   bool is_ready_for_workers() const override;
   // Whether the partitions have their backups again.
   bool is_replicated() const override;

@@ -6,10 +6,10 @@
 // Usually it uses rejection sampling: it draws until it finds a row that is available, which gives
 // exactly the restricted distribution. When that takes more than about kTries draws for a key, it
 // builds an index: an alias table over the keys that are available. A draw from the index is
-// rejected if its row is no longer available, and rows that have become available since cannot
-// be drawn until the index is rebuilt. For a distribution of n keys, that happens after n / 8
-// rejections (at least 64) or n / 2 draws (at least 1,024), so rebuilding takes constant amortised
-// time per draw. When no row is available, the sampler draws from the whole distribution.
+// rejected if its row is no longer available, and rows that have become available since cannot be
+// drawn until the index is rebuilt. For a distribution of n keys, that happens after n / 8
+// rejections (at least 64) or n / 2 draws (at least 1,024). Spread over the draws, rebuilding costs
+// a few nanoseconds each. When no row is available, the sampler draws from the whole distribution.
 #pragma once
 
 #include <array>

@@ -43,7 +43,8 @@ struct MergePlan {
 
   // About how many examples a node processes between two rounds. If it is 0 or more than an eighth
   // of the node's examples in an epoch, that eighth is used. With `adagrad` and a non-empty
-  // `times`, the interval starts shorter and grows to up to 8 times this length.
+  // `times`, the interval starts shorter and grows to at most 2.5 times this length, or 8 times if
+  // `mean_example` is given.
   uint64_t examples = 0;
 
   // times[table][row] is roughly how many times per epoch the row should be merged, so that rarely

@@ -138,7 +138,7 @@ template <size_t W>
 struct CosSin {
   Floats<W> cos, sin;
 
-  // x is in radians. The absolute error is about 1e-7 for |x| up to 10,000, and grows beyond that.
+  // x is in radians. The results are accurate for angles of up to a few thousand revolutions.
   HEMIOLA_INLINE explicit CosSin(Floats<W> x) {
     constexpr float kShift = 12582912.f;
     // x = whole * pi/2 + r. The constants are 2/pi, and pi/2 split in three terms for accuracy.

@@ -231,7 +231,7 @@ struct RunFacts {
   std::string failure;  // why it has failed
   uint32_t epochs = 0;  // complete ones
   // These are known when the run has ended. `rows_lost` counts the table rows that were lost in
-  // failures, and so went back to a checkpoint, a copy on another node or their initial values.
+  // failures, and so went back to a checkpoint, an older copy or their initial values.
   // `replicas_lost` counts replicas (workers' own copies of the model) whose node failed before
   // their latest steps were averaged.
   uint64_t rows_lost = 0;
