@@ -35,9 +35,6 @@ struct StalenessRule {
   bool strict = false;
 
   bool bounded() const { return bound != kUnbounded; }
-  // Whether prefetching helps: a copy that arrives before the clock in which it is read may still
-  // be fresh enough.
-  bool fetches_ahead() const { return push || bound > 0; }
 
   // Returns the clock below which a copy must have all updates, if it is to be read at clock c.
   // `floor` is the clock of the last barrier: every worker sees all updates from before that
