@@ -77,7 +77,7 @@ struct PeerUp {
 // The link to a peer has broken or could not be established. `why` is a human-readable reason.
 struct PeerLost {
   NodeId peer;
-  std::string why;
+  std::string why;  // such as "the connection was reset"; whoever reports it adds the peer's name
   bool final = false;  // the peer refused this node: do not connect again
   // The other end closed or reset the connection, as its kernel does when the process ends. A
   // connection that timed out says nothing about the process.

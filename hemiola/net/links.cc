@@ -213,7 +213,7 @@ void Links::on_connect_failed(NodeId to, int error, Instant now) {
     return retry_dial(to, errno_text(error), now);
   }
   peer.dialling = false;
-  report_lost({.peer = to, .why = node_text(to) + ": " + errno_text(error), .closed = true});
+  report_lost({.peer = to, .why = errno_text(error), .closed = true});
 }
 
 void Links::retry_dial(NodeId to, std::string why, Instant now) {
@@ -230,7 +230,7 @@ void Links::end_dial(NodeId to, const std::string& why, std::optional<ErrorCode>
   if (!peer.dialling) return;
   peer.dialling = false;
   if (refusal) return report_lost({.peer = to, .why = why, .final = true, .code = *refusal});
-  report_lost({to, node_text(to) + " at " + peer.address + " cannot be used: " + why});
+  report_lost({.peer = to, .why = why});
 }
 
 void Links::connected(Connection& connection) {
@@ -503,14 +503,13 @@ void Links::remove_connection(Connection& connection, Instant now) {
     peer.up = false;
     peer.lost_before = true;
     if (connection.goodbye.empty()) {
-      return report_lost({.peer = node,
-                          .why = node_text(node) + ": " + connection.why,
-                          .closed = connection.link->closed_by_peer()});
+      return report_lost(
+          {.peer = node, .why = connection.why, .closed = connection.link->closed_by_peer()});
     }
     // The peer's job is over, so this node should learn of the end of the job within
     // kGoodbyeGracePeriod. If it does not, the peer counts as lost.
     peer.grace_deadline = now + kGoodbyeGracePeriod;
-    peer.goodbye_reason = node_text(node) + " left: " + connection.goodbye;
+    peer.goodbye_reason = "it left: " + connection.goodbye;
     return want_tick(*peer.grace_deadline);
   }
   if (peer.up || !peer.dialling) return;

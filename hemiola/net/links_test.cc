@@ -192,8 +192,7 @@ TEST(Links, A_peer_that_reconnects_is_reported_as_up_again) {
     FakePeer peer(single.address);
     ASSERT_TRUE(peer.authenticate(node_1()));
   }
-  EXPECT_NE(single.node_log.await("lost").find("node 1: it closed the connection"),
-            std::string::npos);
+  EXPECT_EQ(single.node_log.await("lost"), "lost it closed the connection");
   FakePeer peer(single.address);
   ASSERT_TRUE(peer.authenticate(node_1()));
   EXPECT_EQ(single.node_log.await("up again"), "up again");

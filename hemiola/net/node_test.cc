@@ -190,7 +190,7 @@ TEST(Node, The_error_of_a_failed_peer_reaches_the_workers_of_the_other_node) {
       for (;;) port.call(echo);
     } catch (const JobEnded& end) {
       saw_job_end = true;
-      EXPECT_NE(std::string(end.what()).find("node 1 left: worker 1 on node 1: disk on fire"),
+      EXPECT_NE(std::string(end.what()).find("node 1: it left: worker 1 on node 1: disk on fire"),
                 std::string::npos)
           << end.what();
       throw;

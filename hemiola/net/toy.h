@@ -49,7 +49,7 @@ class ToyCluster : public StateMachine {
     } else if (std::holds_alternative<PeerUp>(event)) {
       if (++peers_connected_ + 1 == nodes) adopt_membership(out);
     } else if (auto* lost = std::get_if<PeerLost>(&event)) {
-      out.notify(JobOver{false, lost->why});
+      out.notify(JobOver{false, "node " + std::to_string(lost->peer.value) + ": " + lost->why});
     } else if (auto* posted = std::get_if<CallPosted>(&event)) {
       finished_.push_back(posted->call);
       if (finished_.size() == toy_.workers) out.send(NodeId{0}, Kind::finished, {});
