@@ -473,8 +473,9 @@ std::unique_ptr<ReplicaSet> Declarations::make_replicas(const Place& place,
   if (options.rule.merges()) {
     if (description_.examples == 0) {
       throw Error(
-          "the scheme \"merge\" must know how many examples an epoch has; call "
-          "run.describe({.examples = ...}), or choose local(8)");
+          "the scheme \"merge\" must know how many examples an epoch has; choose local(8), or in "
+          "C++ "
+          "call run.describe({.examples = ...})");
     }
     const uint64_t examples = description_.examples / place.nodes;
     options.merge = description_.merge;
