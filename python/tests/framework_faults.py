@@ -16,7 +16,7 @@ import signal
 import time
 from pathlib import Path
 
-from jobs import Job
+from jobs import Job, events_in
 
 # These count local steps. The nodes sum the values that they log after steps 9, 12 and 15.
 KILLED_AFTER, JOINED_AFTER = 11, 13
@@ -60,6 +60,23 @@ def run_with_faults(program):
     results = notes("results")
     assert len(results) == 2
     return results
+
+
+def interrupt_job():
+    """Does what Ctrl-C does, and waits until the job has noticed. Only the leader may call this."""
+    os.kill(os.getppid(), signal.SIGINT)
+    wait_until(lambda: events_in(next(Path().glob("job*.jsonl")), "stop_requested"))
+
+
+def run_interrupted_and_resumed(program):
+    """Lets the program interrupt itself on two nodes, resumes it on one, and returns its result."""
+    assert Job(program, "interrupt", nodes=2).wait() == 130
+    assert not Path("results").exists()
+    resumed = Job(program, "resume", nodes=1, options=["--resume=auto"])
+    assert resumed.wait() == 0
+    assert resumed.events("run_started")[0]["resumed_from"]
+    (result,) = notes("results")
+    return result
 
 
 def hash_of(tensors):

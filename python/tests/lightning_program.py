@@ -1,11 +1,12 @@
 """A small classifier that stops early, for lightning_test.py. As a script, it runs with faults."""
 
 import hashlib
+import sys
 
 import lightning.pytorch as pl
 import torch
 import torchmetrics
-from framework_faults import kill_first_at, note, wait_for_joins
+from framework_faults import interrupt_job, kill_first_at, note, wait_for_joins
 from lightning.pytorch.callbacks import EarlyStopping, ModelCheckpoint
 from lightning.pytorch.loggers import CSVLogger
 from lightning.pytorch.plugins import TorchCheckpointIO
@@ -114,6 +115,18 @@ class WaitForReplacements(pl.Callback):
         wait_for_joins(2)
 
 
+class Interrupt(pl.Callback):
+    def on_validation_end(self, trainer, module):
+        if trainer.global_step == 8 and trainer.strategy.run.is_leader:  # in the middle of an epoch
+            interrupt_job()
+
+
 if __name__ == "__main__":
-    note("results", result_of(make(plugins=FailingIO(), callbacks=[WaitForReplacements()]),
-                              FailingClassifier()))
+    if sys.argv[1:] == ["interrupt"]:
+        result = result_of(make(callbacks=[Interrupt()]), Classifier())
+    elif sys.argv[1:] == ["resume"]:
+        result = result_of(make(), Classifier())  # callbacks without a state may differ
+    else:
+        result = result_of(make(plugins=FailingIO(), callbacks=[WaitForReplacements()]),
+                           FailingClassifier())
+    note("results", result)

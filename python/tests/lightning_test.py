@@ -14,6 +14,7 @@ from lightning.pytorch.utilities import rank_zero_only
 from records import curves_of, seconds_spent
 
 import hemiola.lightning
+from hemiola.lightning import _state
 
 VERSION = "lightning_logs/version_0"
 
@@ -113,6 +114,20 @@ def test_a_single_node_matches_the_default_strategy_of_lightning(kind, options):
     for row, expected in zip(logged("ours"), logged("original"), strict=True):
         assert row == pytest.approx(expected, rel=1e-5)
     assert checkpoints("ours").keys() == checkpoints("original").keys()
+
+
+def test_an_interrupted_job_that_is_resumed_on_fewer_nodes_ends_like_an_uninterrupted_one():
+    alone = program.result_of(program.make(), program.Classifier())
+    shutil.move("output", "alone")
+    assert faults.run_interrupted_and_resumed(program.__file__) == alone
+    assert checkpoints("output").keys() == checkpoints("alone").keys()
+    assert logged("output") == logged("alone")
+
+
+def test_a_saved_state_for_other_callbacks_is_refused_with_advice():
+    saved = _state.other_callback_states(program.make(callbacks=[pl.callbacks.Timer()]))
+    with pytest.raises(hemiola.Error, match="use the same ones as when the job began"):
+        _state.restore_other_callbacks(program.make(), saved)
 
 
 def test_training_resumes_from_a_lightning_checkpoint_in_the_middle_of_an_epoch():

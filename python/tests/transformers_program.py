@@ -1,10 +1,11 @@
 """A tiny GPT-2 that stops early, for transformers_test.py. As a script, it runs with faults."""
 
 import hashlib
+import sys
 
 import torch
 import transformers
-from framework_faults import kill_first_at, note, wait_for_joins
+from framework_faults import interrupt_job, kill_first_at, note, wait_for_joins
 
 from hemiola.transformers import Trainer
 
@@ -95,5 +96,18 @@ class WaitForJoins(transformers.TrainerCallback):
         wait_for_joins(2)
 
 
+class InterruptedTrainer(Trainer):
+    def log(self, logs, *arguments):
+        if self.state.global_step == 9 and self.run.is_leader:  # in the middle of an epoch
+            interrupt_job()
+        super().log(logs, *arguments)
+
+
 if __name__ == "__main__":
-    note("results", result_of(make(FailingTrainer, callbacks=[WaitForJoins()])))
+    if sys.argv[1:] == ["interrupt"]:
+        trainer = make(InterruptedTrainer)
+    elif sys.argv[1:] == ["resume"]:
+        trainer = make()
+    else:
+        trainer = make(FailingTrainer, callbacks=[WaitForJoins()])
+    note("results", result_of(trainer))

@@ -42,13 +42,19 @@ def files(folder):
     return contents
 
 
-def test_killing_the_leader_and_replacing_it_changes_neither_results_nor_files(monkeypatch):
+@pytest.fixture
+def alone(monkeypatch):
+    """The result of a single process without faults, which leaves its files in `alone`."""
     Path("alone").mkdir()
     with monkeypatch.context() as patch:
         patch.chdir("alone")
         trainer = program.make()
-        alone = json.loads(json.dumps(program.result_of(trainer)))
+        result = json.loads(json.dumps(program.result_of(trainer)))
         trainer.run.finish()
+    return result
+
+
+def test_killing_the_leader_and_replacing_it_changes_neither_results_nor_files(alone):
     assert 20 <= alone["step"] < 60, "it must stop early, and after the second kill"
     assert alone["history"][-2]["total_flos"] > 0
 
@@ -112,6 +118,13 @@ def test_on_one_node_the_trainer_agrees_with_the_original_trainer(arguments):
     inputs = program.texts(1, seed=3)[0]["input_ids"][None]
     torch.testing.assert_close(ours.model(inputs).logits, original.model(inputs).logits,
                                atol=1e-4, rtol=0)
+
+
+def test_an_interrupted_job_that_is_resumed_on_fewer_nodes_ends_like_an_uninterrupted_one(alone):
+    resumed = faults.run_interrupted_and_resumed(program.__file__)
+    assert resumed | {"seconds": 0} == alone | {"seconds": 0}
+    assert files("output") == files("alone/output")
+    assert notes("output/reported") == notes("alone/output/reported")
 
 
 def test_the_trainer_resumes_from_its_own_checkpoint_in_the_middle_of_an_epoch():

@@ -12,7 +12,7 @@ only on the step counters. The framework's state and decisions therefore stay eq
 
 import importlib.metadata
 import warnings
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any
 
@@ -53,3 +53,13 @@ def patch_attributes(target: object, **attributes: Any) -> Iterator[None]:
         for name in attributes:
             del instance_dict[name]
         instance_dict.update(previous)
+
+
+def pair_with_saved(objects: Sequence[Any], saved: Sequence[Any]) -> list[tuple[Any, Any]]:
+    """Pairs this process's callbacks or loggers with what the job has saved for each of them."""
+    if len(objects) != len(saved):
+        names = ", ".join(type(thing).__name__ for thing in objects) or "none"
+        raise Error(f"the job has saved {len(saved)} states for callbacks or loggers, but this "
+                    f"process expects {len(objects)} ({names}); use the same ones as when the job "
+                    "began, or start a new job from the framework's own checkpoint")
+    return list(zip(objects, saved))

@@ -16,6 +16,7 @@ from lightning.pytorch.loggers.csv_logs import ExperimentWriter
 from lightning.pytorch.loggers.utilities import _log_hyperparams
 from lightning.pytorch.utilities import rank_zero_only
 
+from .._frameworks import pair_with_saved
 from .._frameworks.collectives import Collectives
 
 
@@ -52,9 +53,9 @@ def share_between_nodes(trainer: pl.Trainer, collectives: Collectives) -> None:
     savers = [callback for callback in trainer.callbacks if isinstance(callback, ModelCheckpoint)]
     versions, folders = collectives.from_leader(lambda: (
         [logger.version for logger in loggers], [str(saver.dirpath) for saver in savers]))
-    for logger, version in zip(loggers, versions, strict=True):
+    for logger, version in pair_with_saved(loggers, versions):
         logger._version = version
-    for saver, folder in zip(savers, folders, strict=True):
+    for saver, folder in pair_with_saved(savers, folders):
         saver.dirpath = folder
     if trainer.loggers and trainer.enable_autolog_hparams:
         collectives.once(partial(_log_hyperparams, trainer))

@@ -7,6 +7,7 @@ import lightning.pytorch as pl
 import torch
 from lightning.pytorch.callbacks import Checkpoint, EarlyStopping
 
+from .._frameworks import pair_with_saved
 from ._logged_values import describe, replay
 
 # ModelCheckpoint's decisions depend on these fields, which its load_state_dict() does not restore.
@@ -26,9 +27,10 @@ def _fields(thing: object, names: tuple[str, ...]) -> dict[str, Any]:
 
 
 def _callbacks(trainer: pl.Trainer, deciding: bool) -> list[pl.Callback]:
-    """Returns the callbacks that decide whether to save or to stop, or the others."""
+    """Returns the callbacks that decide whether to save or to stop, or the others with a state."""
     return [callback for callback in trainer.callbacks
-            if isinstance(callback, (Checkpoint, EarlyStopping)) == deciding]
+            if isinstance(callback, (Checkpoint, EarlyStopping)) == deciding
+            and (deciding or type(callback).state_dict is not pl.Callback.state_dict)]
 
 
 def _loops(trainer: pl.Trainer) -> dict[str, Any]:
@@ -73,8 +75,8 @@ def restore_progress(trainer: pl.Trainer, saved: dict[str, Any]) -> None:
         zero = torch.zeros((), device=trainer.strategy.root_device)
         replay(trainer, epoch_loop._results, (description, zero, 1))
         vars(epoch_loop._results["{fx}.{name}".format(**description)]).update(fields)
-    for callback, (state, fields) in zip(_callbacks(trainer, deciding=True), saved["callbacks"],
-                                         strict=True):
+    for callback, (state, fields) in pair_with_saved(_callbacks(trainer, deciding=True),
+                                                     saved["callbacks"]):
         if state:
             callback.load_state_dict(state)
         vars(callback).update(fields)
@@ -87,6 +89,6 @@ def other_callback_states(trainer: pl.Trainer) -> list[dict[str, Any]]:
 
 def restore_other_callbacks(trainer: pl.Trainer, saved: list[dict[str, Any]]) -> None:
     """The inverse of other_callback_states()."""
-    for callback, state in zip(_callbacks(trainer, deciding=False), saved, strict=True):
+    for callback, state in pair_with_saved(_callbacks(trainer, deciding=False), saved):
         if state:
             callback.load_state_dict(state)

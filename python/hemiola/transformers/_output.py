@@ -91,7 +91,16 @@ class SingleWriter:
         self._allows_epoch_begin = False
 
         def dispatch(event: str, args: Any, state: Any, control: Any, **options: Any) -> Any:
-            call = partial(call_event, event, args, state, control, **options)
+            own_history = state.log_history
+
+            def call() -> Any:
+                if event == "on_log" and state.log_history is not own_history:
+                    # This process has just received the job's state. It computed the logs in a step
+                    # that it only replayed, without gradients, so the job's own entry replaces them.
+                    options["logs"].update({name: value for name, value
+                                            in state.log_history[-1].items() if name != "step"})
+                return call_event(event, args, state, control, **options)
+
             if event == "on_epoch_begin" and not self._allows_epoch_begin:
                 # Ignore this call from Trainer's loop, which also visits the finished epochs.
                 return control

@@ -18,7 +18,7 @@ from transformers.trainer_callback import ExportableState
 
 from .. import torch as hemiola_torch
 from .._core import Error
-from .._frameworks import patch_attributes, reject_unsupported
+from .._frameworks import pair_with_saved, patch_attributes, reject_unsupported
 from .._frameworks.collectives import Collectives
 from .._frameworks.packing import StateAtEachStep, StateWithModel
 from .._frameworks.step_loop import StepLoop, check_train_loader
@@ -264,7 +264,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         state_fields, trainer_fields, callbacks = progress
         self.state.__dict__.update(state_fields)
         self.__dict__.update(trainer_fields)
-        for callback, attributes in zip(self._stateful_callbacks(), callbacks, strict=True):
+        for callback, attributes in pair_with_saved(self._stateful_callbacks(), callbacks):
             vars(callback).update(attributes)
 
     def _history(self) -> list[Any]:
