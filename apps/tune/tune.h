@@ -33,8 +33,8 @@ struct TuningResult {
   std::string evaluated_on;
 };
 
-// Returns the used fraction of the time budget, the time that the whole search may take. The search
-// ends at 1.
+// The *time budget* is the time that the whole search may take. This function returns the time used
+// so far divided by the budget. The search ends when the result reaches 1.
 using BudgetFractionUsed = std::function<double()>;
 
 // `text` describes the training job as the user wrote it, as a list of settings. This searches the

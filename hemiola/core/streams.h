@@ -16,10 +16,10 @@
 // both of which append the messages to send to an Outbox, from which the transport takes them
 // (core/state_machine.h):
 // - With send() and accept(), the StreamHead is at the start of each message's body (payload).
-// - With admit() before the state machine handles an event (such as a message or a timer) and
-//   send_all() after it, the StreamHead travels beside the body, in the Envelope (a message with
-//   its header fields, such as the sender). One body can then go to many nodes, and the code
-//   between these calls sees links that never lose or repeat a message.
+// - With admit() and send_all(), the StreamHead is outside the body, in the Envelope (a message
+//   with its header fields, such as the sender), so one body can go to many nodes. The state
+//   machine calls admit() before it handles an event, such as a message or a timer, and send_all()
+//   afterwards. The code between these calls sees links that never lose or repeat a message.
 #pragma once
 
 #include <deque>

@@ -7,10 +7,11 @@
 // that, nobody touches them again.
 //
 // The job's *progress log* (operations.h) is the record, kept on all nodes, of the operations that
-// all workers perform together. Each such operation is called a *pass*. Here it is usually a loop
-// over *blocks*, the parts of the data that are assigned to workers. A *generation* is the time
-// between two changes of the job's set of nodes, and a WorkerGeneration (generation.h) is a
-// worker's connection to the job during that time.
+// all workers perform together. Each such operation is called a *pass*. A pass can be a single
+// barrier or a whole loop over *blocks*, the parts of the data that are assigned to workers. A
+// checkpoint can be written in the middle of such a loop. A *generation* is the time between two
+// changes of the job's set of nodes, and a WorkerGeneration (generation.h) is a worker's connection
+// to the job during that time.
 #pragma once
 
 #include <functional>
@@ -43,7 +44,8 @@ std::vector<uint32_t> local_parts(WorkerGeneration& generation, const Evaluation
 class RunFiles {
  public:
   // `config` has the job's settings, `declared` the program's description of its model, and
-  // `position` says how far this worker has come in the program.
+  // `position` has the number of this worker's next pass and its current epoch
+  // (program_position.h).
   RunFiles(const EngineConfig& config, const Declarations& declared,
            const ProgramPosition& position)
       : config_(config), declared_(declared), position_(position) {}

@@ -110,7 +110,9 @@ class StepStateMachine : public StateMachine {
   bool may_proceed_ = false;                // the program may continue after its arrival
   std::optional<SendState> state_request_;  // to which nodes the program's state must be sent
   std::optional<Assignment> assignment_;    // the micro-batch to compute next
-  Lease lease_;                             // all assigned micro-batches that are not finished
+  // The unfinished micro-batches of the latest assignment. All but the last are leased. The last
+  // one, which may be the only one, must be claimed.
+  Lease lease_;
   std::optional<Claim> claim_answer_;
   std::optional<StepsFailed> failure_;  // why the job cannot continue
 };

@@ -17,8 +17,9 @@ struct SumKernels {
 
   // `top` sets the fixed-point scale: a product whose biased exponent is `top` becomes an integer
   // of a magnitude between 2^62 and 2^63 (Range::top() in fixed_point.h). Products are rounded
-  // towards zero, to the same integers on every machine. The sum is meaningless if it overflows, or
-  // if the biased exponent of a product exceeds `top`.
+  // towards zero, to the same integers on every machine. Each sum[i] is a signed integer in two's
+  // complement, and is declared unsigned so that addition wraps around. It is meaningless if the
+  // true sum does not fit in int64_t, or if the biased exponent of a product exceeds `top`.
   int (*add_fixed)(uint64_t* sum, const float* values, size_t count, float weight, int top,
                    bool first) = nullptr;
   int (*add_float)(float* sum, const float* values, size_t count, float weight,

@@ -95,8 +95,10 @@ struct CheckpointedJob {
   // The two tables: "words" has 23 rows of 3 parameters and 2 floats of optimiser state, and
   // "plain" has 5 rows of 1 parameter.
   static std::vector<TestTable> shapes() {
-    return {{"words", std::vector<std::vector<float>>(23, {0, 0, 0}), {}, 2},
-            {"plain", std::vector<std::vector<float>>(5, {0}), {}, 0}};
+    return {{.name = "words",
+             .rows = std::vector<std::vector<float>>(23, {0, 0, 0}),
+             .state_columns = 2},
+            {.name = "plain", .rows = std::vector<std::vector<float>>(5, {0})}};
   }
   // The description of the job that each checkpoint stores. The values are arbitrary: the model is
   // matrix factorisation, and the synchronisation scheme is bulk synchronous parallel.
@@ -109,10 +111,11 @@ struct CheckpointedJob {
     m.tables = stored_tables(data());
     return m;
   }
-  // The same two tables, in the form in which checkpoints describe them. The numbers are the rows,
-  // the floats in a row, and how many of those floats are parameters (0 means all).
+  // The same two tables, in the form in which checkpoints describe them. `value_columns` is how
+  // many of a row's floats are parameters, by default all.
   static JobData data() {
-    return {{{{"words", 23, 5, 3, {}}, {}, {}}, {{"plain", 5, 1, 0, {}}, {}, {}}}};
+    return {.tables = {{.spec = {.name = "words", .rows = 23, .row_length = 5, .value_columns = 3}},
+                       {.spec = {.name = "plain", .rows = 5, .row_length = 1}}}};
   }
   static float value(uint64_t key, uint32_t epoch) {
     return static_cast<float>(key + 1000 * epoch);
@@ -124,8 +127,8 @@ struct CheckpointedJob {
     elapsed += seconds;
     // Each epoch adds two finished *passes* (loops over the data) to `progress_log`. The first
     // records two arbitrary sums, 0.5 and 10, and the second records none. Both end at `elapsed`.
-    progress_log.close(progress_log.pass(), {{0.5, 10}, {}, elapsed});
-    progress_log.close(progress_log.pass(), {{}, {}, elapsed});
+    progress_log.close(progress_log.pass(), {.blocks = {0.5, 10}, .ended = elapsed});
+    progress_log.close(progress_log.pass(), {.ended = elapsed});
     const uint32_t now = progress_log.pass() / 2;
     for (const auto& set : sets) {
       for (uint32_t t = 0; t < set->size(); ++t) {

@@ -77,7 +77,8 @@ enum class Section : uint16_t {
   handover,     // a snapshot of a partition that changes its owner
   handed_over,  // nothing: the sender has sent all its `handover` sections
   resent,       // PushHead::number of the sender's last push: it has resent all unsafe pushes
-  replicated,   // nothing, to the first node: all partitions that the sender owns are backed up
+  // Sent only to the leader, the node of rank 0, which coordinates the job.
+  replicated,  // nothing: all partitions that the sender owns are backed up
 };
 
 // How far the workers of a node, a subtree or the job have come. Barriers are points at which all

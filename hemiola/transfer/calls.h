@@ -64,9 +64,9 @@ inline constexpr NodeId kAnyNode{UINT32_MAX};
 struct AskFile : FileCall {
   AskFile() : FileCall(Op::ask) {}
   NodeId to;
-  // If false, the call also fails when the connection breaks, or when no answer comes within five
-  // seconds while the job's set of nodes is changing. The caller can then try another node.
-  // Requests other than `read` have this time limit in any case.
+  // If false, the call also fails when the connection breaks, so that the caller can try another
+  // node. While the job's set of nodes is changing, a call fails after five seconds without an
+  // answer, unless it is a `read` and this field is true.
   bool waits_for_reconnect = true;
   FileRequest request;
   FileAnswer answer;  // result

@@ -56,8 +56,10 @@ class Handover {
   Context& context_;
   NodeTable& table_;
   OwnershipPlan plan_;
-  // The sequence number of each node's last push (batch of updates). A reloaded partition ignores
-  // the pushes up to these when they are resent, because the checkpoint may contain some of them.
+  // For each node, the sequence number of the last push (batch of updates) that it had sent for
+  // this table when it wrote its inventory, whether or not that push has arrived. A reloaded
+  // partition ignores the pushes up to these when they are resent, because the checkpoint may
+  // contain some of them.
   std::shared_ptr<Watermarks> last_pushes_;
   uint32_t next_ = 0;  // the first partition that proceed() has not done
 };
