@@ -230,6 +230,27 @@ TEST(Record, Workers_wait_for_the_slow_node_and_for_no_other) {
   }
 }
 
+// Of eight micro-batches, the node at half speed computes one in the time in which the others
+// compute two. One of the fast nodes must then compute a third, and it is the one to wait for.
+TEST(Record, Workers_wait_for_the_node_that_has_taken_over_the_work_of_a_slow_one) {
+  Job job{"exact"};
+  job.micro_batches = 8;
+  job.simulation.speeds = {1, 1, 1, 0.5};
+  job.simulation.spread = 0;
+  const record::RunRecord record = outcome_of(job).record;
+  const double all_examples = 60 * 8 * job.examples_per_step;
+  EXPECT_NEAR(record.processes[3].total().examples / all_examples, 1.0 / 8, 0.01);
+  double blocked = 0, waited_for_fast_nodes = 0;
+  for (const record::ProcessRecord& process : record.processes) {
+    record::WorkerUsage total = process.total();
+    blocked += total[Activity::waiting] + total[Activity::communicating];
+    for (uint32_t node = 0; node < 3; ++node) waited_for_fast_nodes += total.waited_for[node];
+  }
+  // Three nodes wait for a third of each step.
+  EXPECT_NEAR(blocked / record.seconds(), 1, 0.1);
+  EXPECT_GT(waited_for_fast_nodes, 0.85 * blocked);
+}
+
 TEST(Record, A_resumed_run_continues_the_record_and_writes_a_report_even_if_it_fails) {
   const test::TempFolder folder;
   Job job{"ssp(3)"};
