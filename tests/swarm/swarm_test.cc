@@ -27,7 +27,7 @@ constexpr uint64_t kPrintEvery = 5000;
 constexpr int kMaxFailures = 10;
 // The factor by which faults may raise the loss of the last epoch.
 // The small "mf" job leaves its initial plateau only in its last epochs. A fault in its very first
-// steps can delay that, as other initial values can. That is probably why seed 22213 exceeds the
+// steps can delay that, as other initial values can. That is probably why a rare seed exceeds the
 // factor.
 constexpr double kToleratedLossRatio = 1.75;
 
