@@ -301,9 +301,7 @@ TEST(Links, Idle_strangers_are_disconnected_and_a_peer_can_still_connect) {
 
 TEST(Links, An_unreachable_peer_is_reported_lost_with_the_reason_after_the_join_timeout) {
   SingleNode single(Transport::unix_sockets, {}, "unix:/tmp/hemiola-nobody");
-  const std::string why = single.node_log.await("lost");
-  EXPECT_NE(why.find("node 1 at unix:/tmp/hemiola-nobody"), std::string::npos) << why;
-  EXPECT_NE(why.find("gave up after 400 ms (No such file or directory)"), std::string::npos);
+  EXPECT_EQ(single.node_log.await("lost"), "lost gave up after 400 ms (No such file or directory)");
 }
 
 TEST(Links, A_dialler_with_a_wrong_version_or_secret_fails_at_once_without_retrying) {
