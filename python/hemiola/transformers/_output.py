@@ -96,7 +96,7 @@ class SingleWriter:
             def call() -> Any:
                 if event == "on_log" and state.log_history is not own_history:
                     # This process has just received the job's state. It computed the logs in a step
-                    # that it only replayed, without gradients, so the job's own entry replaces them.
+                    # that it only replayed, without gradients, so the job's entry replaces them.
                     options["logs"].update({name: value for name, value
                                             in state.log_history[-1].items() if name != "step"})
                 return call_event(event, args, state, control, **options)
