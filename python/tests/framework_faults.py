@@ -38,9 +38,13 @@ def wait_until(condition):
         time.sleep(0.05)
 
 
+def job_events(kind):
+    """The events of this kind so far. The current folder must have the files of only one job."""
+    return events_in(next(Path().glob("job*.jsonl")), kind)
+
+
 def wait_for_joins(count):
-    wait_until(lambda: any(event["event"] == "nodes_changed" and event["nodes_joined"] >= count
-                           for event in notes(next(Path().glob("job*.jsonl")))))
+    wait_until(lambda: any(event["nodes_joined"] >= count for event in job_events("nodes_changed")))
 
 
 def note(name, value):
@@ -63,9 +67,12 @@ def run_with_faults(program):
 
 
 def interrupt_job():
-    """Does what Ctrl-C does, and waits until the job has noticed. Only the leader may call this."""
+    """Sends the launcher the signal of Ctrl-C, and waits until it has asked the nodes to stop.
+
+    Only one node may call this, because a second signal would end the job without a checkpoint.
+    """
     os.kill(os.getppid(), signal.SIGINT)
-    wait_until(lambda: events_in(next(Path().glob("job*.jsonl")), "stop_requested"))
+    wait_until(lambda: job_events("stop_requested"))
 
 
 def run_interrupted_and_resumed(program):

@@ -125,7 +125,8 @@ if __name__ == "__main__":
     if sys.argv[1:] == ["interrupt"]:
         result = result_of(make(callbacks=[Interrupt()]), Classifier())
     elif sys.argv[1:] == ["resume"]:
-        result = result_of(make(), Classifier())  # callbacks without a state may differ
+        # Interrupt has no state, so the job must resume without that callback.
+        result = result_of(make(), Classifier())
     else:
         result = result_of(make(plugins=FailingIO(), callbacks=[WaitForReplacements()]),
                            FailingClassifier())
