@@ -474,8 +474,7 @@ std::unique_ptr<ReplicaSet> Declarations::make_replicas(const Place& place,
     if (description_.examples == 0) {
       throw Error(
           "the scheme \"merge\" must know how many examples an epoch has; choose local(8), or in "
-          "C++ "
-          "call run.describe({.examples = ...})");
+          "C++ call run.describe({.examples = ...})");
     }
     const uint64_t examples = description_.examples / place.nodes;
     options.merge = description_.merge;

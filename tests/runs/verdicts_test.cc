@@ -230,8 +230,8 @@ TEST(Record, Workers_wait_for_the_slow_node_and_for_no_other) {
   }
 }
 
-// Of eight micro-batches, the node at half speed computes one in the time in which the others
-// compute two. One of the fast nodes must then compute a third, and it is the one to wait for.
+// A step has eight micro-batches. The node at half speed computes one while each fast node computes
+// two. A fast node then computes the eighth, and all other nodes wait for that node.
 TEST(Record, Workers_wait_for_the_node_that_has_taken_over_the_work_of_a_slow_one) {
   Job job{"exact"};
   job.micro_batches = 8;
