@@ -209,8 +209,10 @@ def start_and_fill_disk(hemiola, disk, *args, reserve=False):
     if not reserve:
         (disk / "fill").write_bytes(bytes(990_000))
     run = hemiola.start("train", hemiola.job, *RATINGS, *STALL_1MS, "--nodes=2", "train.epochs=20",
-                        "--out=disk/run", *args)
-    wait_until(lambda: hemiola.epochs_done("disk/run") >= 1, while_running=[run])
+                        "--out=disk/run", EVENTS, *args)
+    # The run has tried to reserve space before it reports its start. The events are on another
+    # disk, whereas a line of metrics.jsonl may never fit on the nearly full one.
+    hemiola.wait_for_event(run, "run_started")
     (disk / "fill").unlink(missing_ok=True)
     wait_until(lambda: hemiola.epochs_done("disk/run") >= 8, while_running=[run])
     fill(disk)
@@ -235,7 +237,7 @@ def test_older_checkpoints_are_deleted_to_make_room_for_the_model(hemiola, disk)
 
 
 def test_a_run_waits_for_disk_space_if_its_model_does_not_fit(hemiola, disk):
-    run = start_and_fill_disk(hemiola, disk, EVENTS)
+    run = start_and_fill_disk(hemiola, disk)
     hemiola.wait_for_event(run, "waiting_for_disk_space")
     (disk / "fill").unlink()
     wait_for_exit(run, 0)
@@ -243,7 +245,7 @@ def test_a_run_waits_for_disk_space_if_its_model_does_not_fit(hemiola, disk):
 
 
 def test_a_run_exits_with_the_retry_status_if_the_disk_stays_full(hemiola, disk):
-    output = wait_for_exit(start_and_fill_disk(hemiola, disk, "cluster.patience_s=1", EVENTS), 75)
+    output = wait_for_exit(start_and_fill_disk(hemiola, disk, "cluster.patience_s=1"), 75)
     assert hemiola.failure_codes() == {"disk_full"}, output
 
 
