@@ -77,6 +77,7 @@ find_package(fmt 9 REQUIRED)
 add_compile_definitions(HEMIOLA_VERSION="${PROJECT_VERSION}")
 link_libraries(fmt::fmt)
 include(cmake/precompiled_headers.cmake)
+include(cmake/test_link_order.cmake)
 if(HEMIOLA_TESTS)
   find_package(GTest)
   set(HEMIOLA_TESTS ${GTest_FOUND})
@@ -93,6 +94,8 @@ function(hemiola_test name)
   hemiola_join(${name} BY_SUBFOLDER)
   hemiola_precompile(${name} tests)
   add_dependencies(tests ${name})
+  # This is deferred until all libraries and their dependencies have been declared.
+  cmake_language(EVAL CODE "cmake_language(DEFER CALL hemiola_link_libraries_first ${name})")
   set(run ${test_launcher})  # the caller may set a command that starts the program
   if(HEMIOLA_SANITIZE STREQUAL "thread")
     set(run setarch -R)  # GCC 12's sanitizer does not know every layout of addresses
