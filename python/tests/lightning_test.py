@@ -124,10 +124,49 @@ def test_an_interrupted_job_that_is_resumed_on_fewer_nodes_ends_like_an_uninterr
     assert logged("output") == logged("alone")
 
 
-def test_a_saved_state_for_other_callbacks_is_refused_with_advice():
-    saved = _state.other_callback_states(program.make(callbacks=[pl.callbacks.Timer()]))
+class Counter(pl.Callback):
+    def __init__(self, count=0):
+        self.count = count
+
+    def state_dict(self):
+        return {"count": self.count}
+
+    def load_state_dict(self, state):
+        self.count = state["count"]
+
+
+class OtherCounter(Counter):
+    pass
+
+
+@pytest.mark.parametrize("callbacks", [[], [OtherCounter()]])
+def test_a_saved_state_for_other_callbacks_is_refused_with_advice(callbacks):
+    saved = _state.other_callback_states(program.make(callbacks=[Counter(3)]))
     with pytest.raises(hemiola.Error, match="use the same ones as when the job began"):
-        _state.restore_other_callbacks(program.make(), saved)
+        _state.restore_other_callbacks(program.make(callbacks=callbacks), saved)
+
+
+def test_callbacks_get_their_own_saved_state_in_any_order():
+    saved = _state.other_callback_states(program.make(callbacks=[Counter(3), OtherCounter(5)]))
+    counter, other = Counter(), OtherCounter()
+    _state.restore_other_callbacks(program.make(callbacks=[other, counter]), saved)
+    assert (counter.count, other.count) == (3, 5)
+
+
+def test_states_that_an_earlier_version_saved_without_names_are_restored_in_their_order():
+    counter, other = Counter(), OtherCounter()
+    _state.restore_other_callbacks(program.make(callbacks=[counter, other]),
+                                   [{"count": 3}, {"count": 5}])
+    assert (counter.count, other.count) == (3, 5)
+
+
+def test_early_stopping_does_not_get_the_best_score_of_another_metric():
+    def trainer_that_monitors(metric):
+        return pl.Trainer(callbacks=[pl.callbacks.EarlyStopping(metric)], logger=False)
+
+    saved = _state.progress(trainer_that_monitors("loss"))
+    with pytest.raises(hemiola.Error, match="'monitor': 'loss'"):
+        _state.restore_progress(trainer_that_monitors("error_rate"), saved)
 
 
 def test_training_resumes_from_a_lightning_checkpoint_in_the_middle_of_an_epoch():

@@ -12,7 +12,8 @@ only on the step counters. The framework's state and decisions therefore stay eq
 
 import importlib.metadata
 import warnings
-from collections.abc import Iterator, Sequence
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any
 
@@ -55,11 +56,36 @@ def patch_attributes(target: object, **attributes: Any) -> Iterator[None]:
         instance_dict.update(previous)
 
 
-def pair_with_saved(objects: Sequence[Any], saved: Sequence[Any]) -> list[tuple[Any, Any]]:
-    """Pairs this process's callbacks or loggers with what the job has saved for each of them."""
-    if len(objects) != len(saved):
-        names = ", ".join(type(thing).__name__ for thing in objects) or "none"
-        raise Error(f"the job has saved {len(saved)} states for callbacks or loggers, but this "
-                    f"process expects {len(objects)} ({names}); use the same ones as when the job "
-                    "began, or start a new job from the framework's own checkpoint")
-    return list(zip(objects, saved))
+def _by_name(objects: Sequence[Any]) -> dict[str, Any]:
+    """Gives each callback or logger a name that is the same in every process.
+
+    It is Lightning's `state_key`, which includes such arguments as the monitored metric, or else
+    the name of the class. Objects with the same name are numbered in their order.
+    """
+    counts: Counter[str] = Counter()
+    named = {}
+    for thing in objects:
+        name = getattr(thing, "state_key", type(thing).__name__)
+        counts[name] += 1
+        named[name if counts[name] == 1 else f"{name} #{counts[name]}"] = thing
+    return named
+
+
+def save_each(objects: Sequence[Any], save: Callable[[Any], Any]) -> dict[str, Any]:
+    """Returns save(object) for each of these callbacks or loggers, under the object's name."""
+    return {name: save(thing) for name, thing in _by_name(objects).items()}
+
+
+def pair_with_saved(objects: Sequence[Any],
+                    saved: dict[str, Any] | list[Any]) -> list[tuple[Any, Any]]:
+    """Pairs this process's callbacks or loggers with what save_each() has returned in the job."""
+    named = _by_name(objects)
+    if isinstance(saved, list):
+        # Earlier versions saved no names, so only the number of objects can be checked.
+        names = list(named) if len(named) == len(saved) else ["unnamed"] * len(saved)
+        saved = dict(zip(names, saved))
+    if named.keys() != saved.keys():
+        raise Error(f"the job has saved the state of the callbacks or loggers {list(saved)}, but "
+                    f"this process has {list(named)}; use the same ones as when the job began, or "
+                    "start a new job from the framework's own checkpoint")
+    return [(thing, saved[name]) for name, thing in named.items()]

@@ -16,7 +16,7 @@ from lightning.pytorch.loggers.csv_logs import ExperimentWriter
 from lightning.pytorch.loggers.utilities import _log_hyperparams
 from lightning.pytorch.utilities import rank_zero_only
 
-from .._frameworks import pair_with_saved
+from .._frameworks import pair_with_saved, save_each
 from .._frameworks.collectives import Collectives
 
 
@@ -52,7 +52,8 @@ def share_between_nodes(trainer: pl.Trainer, collectives: Collectives) -> None:
                if isinstance(logger, (CSVLogger, TensorBoardLogger))]
     savers = [callback for callback in trainer.callbacks if isinstance(callback, ModelCheckpoint)]
     versions, folders = collectives.from_leader(lambda: (
-        [logger.version for logger in loggers], [str(saver.dirpath) for saver in savers]))
+        save_each(loggers, lambda logger: logger.version),
+        save_each(savers, lambda saver: str(saver.dirpath))))
     for logger, version in pair_with_saved(loggers, versions):
         logger._version = version
     for saver, folder in pair_with_saved(savers, folders):

@@ -7,7 +7,7 @@ import lightning.pytorch as pl
 import torch
 from lightning.pytorch.callbacks import Checkpoint, EarlyStopping
 
-from .._frameworks import pair_with_saved
+from .._frameworks import pair_with_saved, save_each
 from ._logged_values import describe, replay
 
 # ModelCheckpoint's decisions depend on these fields, which its load_state_dict() does not restore.
@@ -58,8 +58,9 @@ def progress(trainer: pl.Trainer) -> dict[str, Any]:
             "should_stop": trainer.should_stop,
             "connector": _fields(connector, ("_callback_metrics", "_first_loop_iter")),
             "results": results,
-            "callbacks": [(callback.state_dict(), _fields(callback, _CHECKPOINT_FIELDS))
-                          for callback in _callbacks(trainer, deciding=True)]}
+            "callbacks": save_each(
+                _callbacks(trainer, deciding=True),
+                lambda callback: (callback.state_dict(), _fields(callback, _CHECKPOINT_FIELDS)))}
 
 
 def restore_progress(trainer: pl.Trainer, saved: dict[str, Any]) -> None:
@@ -82,12 +83,12 @@ def restore_progress(trainer: pl.Trainer, saved: dict[str, Any]) -> None:
         vars(callback).update(fields)
 
 
-def other_callback_states(trainer: pl.Trainer) -> list[dict[str, Any]]:
+def other_callback_states(trainer: pl.Trainer) -> dict[str, Any]:
     """Returns the callback states that progress() omits. They may be as large as the model."""
-    return [callback.state_dict() for callback in _callbacks(trainer, deciding=False)]
+    return save_each(_callbacks(trainer, deciding=False), lambda callback: callback.state_dict())
 
 
-def restore_other_callbacks(trainer: pl.Trainer, saved: list[dict[str, Any]]) -> None:
+def restore_other_callbacks(trainer: pl.Trainer, saved: dict[str, Any]) -> None:
     """The inverse of other_callback_states()."""
     for callback, state in pair_with_saved(_callbacks(trainer, deciding=False), saved):
         if state:

@@ -18,7 +18,7 @@ from transformers.trainer_callback import ExportableState
 
 from .. import torch as hemiola_torch
 from .._core import Error
-from .._frameworks import pair_with_saved, patch_attributes, reject_unsupported
+from .._frameworks import pair_with_saved, patch_attributes, reject_unsupported, save_each
 from .._frameworks.collectives import Collectives
 from .._frameworks.packing import StateAtEachStep, StateWithModel
 from .._frameworks.step_loop import StepLoop, check_train_loader
@@ -258,7 +258,8 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
     def _progress(self) -> list[Any]:
         return [{name: getattr(self.state, name) for name in _STATE_FIELDS},
                 {name: getattr(self, name) for name in _TRAINER_FIELDS},
-                [callback.state().get("attributes", {}) for callback in self._stateful_callbacks()]]
+                save_each(self._stateful_callbacks(),
+                          lambda callback: callback.state().get("attributes", {}))]
 
     def _restore_progress(self, progress: list[Any]) -> None:
         state_fields, trainer_fields, callbacks = progress
