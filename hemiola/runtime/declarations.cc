@@ -473,8 +473,8 @@ std::unique_ptr<ReplicaSet> Declarations::make_replicas(const Place& place,
   if (options.rule.merges()) {
     if (description_.examples == 0) {
       throw Error(
-          "the scheme \"merge\" must know how many examples an epoch has; choose local(8), or in "
-          "C++ call run.describe({.examples = ...})");
+          "the scheme \"merge\" must know how many examples an epoch has; choose local(8), or call "
+          "run.describe(examples=...) in Python or run.describe({.examples = ...}) in C++");
     }
     const uint64_t examples = description_.examples / place.nodes;
     options.merge = description_.merge;

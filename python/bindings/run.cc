@@ -87,8 +87,9 @@ void bind_operations(nb::class_<PythonWorker>& worker) {
       .def("state", &PythonWorker::state)
       .def("replica", &PythonWorker::replica)
       .def("history", history_of);
-  worker.def("describe", [](Self self, const std::map<std::string, double>& facts) {
-    self.call_for_effect([&](Run& run) { run.describe({.facts = facts}); });
+  worker.def("describe", [](Self self, const std::map<std::string, double>& facts,
+                            uint64_t examples) {
+    self.call_for_effect([&](Run& run) { run.describe({.facts = facts, .examples = examples}); });
   });
   worker.def("epochs", [](Self self, int count) {
     return self.open_loop([&](Run& run) { return run.epochs(count); }, kSameValue);

@@ -132,8 +132,8 @@ class Worker:
               /) -> None: ...
     def replica(self, name: str, values: np.ndarray, statistics: int, /) -> None: ...
     def averages(self) -> bool: ...
-    def describe(self, facts: Mapping[str, float], /) -> None:
-        """Sets the numbers that the manifests of the run have under "facts"."""
+    def describe(self, facts: Mapping[str, float], examples: int, /) -> None:
+        """Sets the "facts" in the manifests of the run, and the number of examples in an epoch."""
     def table(self, name: str, rows: int, dim: int, init: tuple[str, float, float, Any],
               optimizer: tuple[str, float, float, float, float, float], partitions: int,
               exact: bool, admit_after: int, expire_after: int, /) -> int:

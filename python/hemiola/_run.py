@@ -103,6 +103,7 @@ class Run:
         self._block_loops_ended = 0
         self._is_in_mean = False
         self._has_tables = False
+        self._facts: Mapping[str, float] = {}  # the numbers that are saved with the model
         self._result: Result | None = None
         self._was_leader = False
         _exit.end_with_script(self._end)
@@ -169,6 +170,15 @@ class Run:
     def sampler(self, table: Table, weights: Any = None) -> KeySampler:
         """Declares a sampler of a table with `rows`, in proportion to `weights` or uniform."""
         return KeySampler(self._engine, table, weights)
+
+    def describe(self, *, examples: int) -> None:
+        """Declares the number of examples in an epoch, over all workers.
+
+        Only the scheme "merge" requires it, to spread the merges of the nodes' changes evenly over
+        an epoch.
+        """
+        self._engine.call("describe", self._facts,
+                          whole_number(examples, "the number of examples", 1))
 
     # Several tables in one request to each node
 

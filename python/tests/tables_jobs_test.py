@@ -96,6 +96,26 @@ def test_dense_pushes_are_summed_under_rotate_and_averaged_under_allreduce(schem
     assert (hemiola.load("train").table().pull(range(10)) == total).all()
 
 
+def test_a_script_that_describes_its_examples_learns_under_merge_although_a_node_is_killed():
+    script = write_script("""
+        import os, signal, hemiola, numpy as np
+        doomed = os.environ["RANK"] == "1" and os.environ["HEMIOLA_RESTARTS"] == "0"
+        ids = np.arange(800) % 20
+        run = hemiola.join(scheme="merge")
+        table = run.table("t", rows=20, init=hemiola.constant(100))
+        run.describe(examples=len(ids))
+        for epoch in run.epochs(4):
+            if doomed and epoch == 1:
+                os.kill(os.getpid(), signal.SIGKILL)
+            for batch in run.shard(ids, 20):
+                table.push(batch, 0.6 * (batch[:, None] - table.pull(batch)))
+                run.step()
+    """)
+    assert Job(script, nodes=3).wait() == 0
+    learned = hemiola.load("train").table().pull(range(20)).ravel()
+    assert learned == pytest.approx(range(20), abs=0.1)
+
+
 def test_nodes_with_different_tables_raise_an_error():
     job = Job(write_script("""
         import hemiola

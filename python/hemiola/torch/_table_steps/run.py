@@ -43,7 +43,8 @@ class TableRun(Run):
             if dense.tensors:
                 dense.copy_tensors_in()
                 self.replica(replica.NAME, dense.values, dense.statistics)
-            self._engine.call("describe", dense.facts())
+            self._facts = dense.facts()
+            self._engine.call("describe", self._facts, 0)
             self._engine.call("state", "torch_state", node_state.save, node_state.load)
         except BaseException as error:
             self._engine.close(error)
