@@ -59,11 +59,15 @@ Job without_replicas(const Job& job);
 std::string data_settings(const Job& job);
 
 // Reads or generates the data and sets up the task, which is the model's training code for these
-// data. `run` executes independent parts of this work, possibly in parallel. Parsed data are cached
-// on disk with the options in `cache`, but `job` overrides its `folder`, `settings` and `memory`.
-// With several nodes, `min_bytes` is lowered to at most 4 MiB. `inherited` is what a resumed run
-// inherits from the earlier one, such as the names of the users or words that its model knows.
-// Throws Error.
+// data. `run` executes independent parts of this work, possibly in parallel. `inherited` is what a
+// resumed run inherits from the earlier one, such as the names of the users or words that its model
+// knows. Throws Error.
+//
+// Parsed data are cached on disk. The job's settings determine the cache's folder, how much of it
+// may be in memory at a time, and which cache is used (data_settings()). The remaining options come
+// from `cache`. One of them is the input size below which nothing is cached. With several nodes it
+// is at most 4 MiB, because the nodes on one machine share a cache instead of each parsing the
+// data.
 LoadedTask load_task(const Job& job, const Runner& run, CacheOptions cache = {},
                      InheritedState inherited = {});
 

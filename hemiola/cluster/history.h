@@ -55,8 +55,9 @@ class History {
   Duration resumed_at;
 
   // Adopts another node's history if it counts more changes of the membership. If this history is
-  // empty(), it also adopts one that has a later `resumed_at`, counts more rows that may have lost
-  // updates, or is not empty.
+  // empty(), it also adopts one that has a later `resumed_at`, is not empty, or counts more rows
+  // that may have lost updates. These are the rows that were reset, or restored from a checkpoint
+  // or from a backup that may have been out of date.
   void merge(const History& other);
 
   void encode(Writer& out) const;

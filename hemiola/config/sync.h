@@ -28,15 +28,15 @@ struct SyncOptions {
   // `exact` does not. `chosen` leaves the choice to complete().
   enum class Updates : uint8_t { chosen, exact, lockfree };
 
-  // complete() fills in those of the next five fields that are still empty, `chosen` or 0.
+  // complete() fills in those of the next four fields that are still empty, `chosen` or 0.
   std::optional<Scheme> scheme;          // how workers synchronise (config/scheme.h)
   std::optional<Placement> placement;    // which nodes hold and cache a row
   std::optional<SamplingRule> sampling;  // how negative samples are drawn
   Updates updates = Updates::chosen;
-  uint32_t copies = 0;    // replication factor of rows; by default 2 if a node may be lost, else 1
-  double cache_mb = 256;  // the memory of each node for copies of other nodes' rows
+  uint32_t copies = 0;  // replication factor of rows; by default 2 if a node may be lost, else 1
 
-  bool strict = false;                          // two runs give the same result bit by bit
+  double cache_mb = 256;  // the memory in which each node caches other nodes' rows
+  bool strict = false;    // two runs give the same result bit by bit
   std::map<std::string, StalenessRule> tables;  // by table name: overrides the staleness bound
   std::map<std::string, Placement> placements;  // by table name: overrides the placement
   // How the rows of tables are compressed in messages. It is derived from average.codec.

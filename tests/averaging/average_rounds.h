@@ -37,7 +37,8 @@ class RoundsRecorder {
   const Graph& graph() const { return graph_; }
   const Graph& tree() const { return tree_; }
 
-  // A *cycle* is a sequence of rounds that uses every edge of tree(), a spanning tree of graph().
+  // The rounds are divided into consecutive *cycles*. A cycle ends with the round in which the last
+  // of the edges of tree(), a spanning tree of graph(), is used for the first time in that cycle.
   // Returns the first round of each cycle, including the unfinished cycle at the end of the job.
   std::vector<uint32_t> cycles() const;
   // The edges whose two workers averaged with each other in a round. Fails the test if the records

@@ -18,8 +18,8 @@
 
 namespace hemiola {
 
-// A comment that begins with "als" or "bpr" applies only to that method. The defaults are those of
-// als; bpr has its own (BprTask::default_options()).
+// An option whose comment begins with "als" or "bpr" applies only to that method. The defaults are
+// those of als; bpr has its own (BprTask::default_options()).
 struct RankingOptions {
   uint32_t factors = 32;   // the length of a user's or an item's vector
   float min_rating = 0;    // if the data are ratings, those below this do not count as clicks
@@ -33,7 +33,9 @@ struct RankingOptions {
   // Under als, the fraction of the way that a row moves towards its least-squares solution. Under
   // bpr, the learning rate.
   float rate = 1;
-  uint32_t batch = 4096;    // clicks in a minibatch
+  // The clicks in a step, after which a worker synchronises with the others. Under als, a step
+  // solves for the vectors of as many users or items as have about this many clicks together.
+  uint32_t batch = 4096;
   bool knows_test = false;  // whether RankingTask::known() lists the test clicks too
   // When an earlier model is trained further: the clicks that were saved with it, sorted.
   // RankingTask::known() lists them too.
@@ -48,7 +50,8 @@ inline constexpr float kUnknownItemScore = -1e30F;
 
 class RankingTask : public Task {
  public:
-  // Throws Error if `clicks` is empty. Without `test`, the model is evaluated on the training
+  // Throws Error if `clicks` is empty. An evaluation ranks each of a user's test clicks among the
+  // items that the user has never clicked. Without `test`, the training clicks serve as test
   // clicks.
   RankingTask(Clicks clicks, std::optional<Clicks> test, const RankingOptions& options);
 
