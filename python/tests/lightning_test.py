@@ -160,13 +160,15 @@ def test_states_that_an_earlier_version_saved_without_names_are_restored_in_thei
     assert (counter.count, other.count) == (3, 5)
 
 
-def test_early_stopping_does_not_get_the_best_score_of_another_metric():
+def test_a_callback_whose_state_key_changes_during_training_gets_its_state():
     def trainer_that_monitors(metric):
         return pl.Trainer(callbacks=[pl.callbacks.EarlyStopping(metric)], logger=False)
 
-    saved = _state.progress(trainer_that_monitors("loss"))
-    with pytest.raises(hemiola.Error, match="'monitor': 'loss'"):
-        _state.restore_progress(trainer_that_monitors("error_rate"), saved)
+    old, new = trainer_that_monitors("warmup_loss"), trainer_that_monitors("warmup_loss")
+    old.early_stopping_callback.monitor = "loss"
+    old.early_stopping_callback.wait_count = 2
+    _state.restore_progress(new, _state.progress(old))
+    assert new.early_stopping_callback.wait_count == 2
 
 
 def test_training_resumes_from_a_lightning_checkpoint_in_the_middle_of_an_epoch():

@@ -59,13 +59,14 @@ def patch_attributes(target: object, **attributes: Any) -> Iterator[None]:
 def _by_name(objects: Sequence[Any]) -> dict[str, Any]:
     """Gives each callback or logger a name that is the same in every process.
 
-    It is Lightning's `state_key`, which includes such arguments as the monitored metric, or else
-    the name of the class. Objects with the same name are numbered in their order.
+    It is the name of the class, and objects of the same class are numbered in their order.
+    Lightning's `state_key` is not suitable, because it may change during training or contain a
+    memory address, and a new process of the same script would then be refused.
     """
     counts: Counter[str] = Counter()
     named = {}
     for thing in objects:
-        name = getattr(thing, "state_key", type(thing).__name__)
+        name = type(thing).__name__
         counts[name] += 1
         named[name if counts[name] == 1 else f"{name} #{counts[name]}"] = thing
     return named
