@@ -94,7 +94,8 @@ function(hemiola_test name)
   hemiola_join(${name} BY_SUBFOLDER)
   hemiola_precompile(${name} tests)
   add_dependencies(tests ${name})
-  # This is deferred until all libraries and their dependencies have been declared.
+  # The call is deferred until all libraries and their dependencies have been declared. EVAL
+  # substitutes the name now, because a deferred call would read the variable only when it runs.
   cmake_language(EVAL CODE "cmake_language(DEFER CALL hemiola_link_libraries_first ${name})")
   set(run ${test_launcher})  # the caller may set a command that starts the program
   if(HEMIOLA_SANITIZE STREQUAL "thread")

@@ -133,7 +133,7 @@ class Worker:
     def replica(self, name: str, values: np.ndarray, statistics: int, /) -> None: ...
     def averages(self) -> bool: ...
     def describe(self, facts: Mapping[str, float], examples: int, /) -> None:
-        """Sets the "facts" in the manifests of the run, and the number of examples in an epoch."""
+        """Sets the "facts" in the run's manifests, and the examples in an epoch (0 if unknown)."""
     def table(self, name: str, rows: int, dim: int, init: tuple[str, float, float, Any],
               optimizer: tuple[str, float, float, float, float, float], partitions: int,
               exact: bool, admit_after: int, expire_after: int, /) -> int:

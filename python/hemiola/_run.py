@@ -103,7 +103,9 @@ class Run:
         self._block_loops_ended = 0
         self._is_in_mean = False
         self._has_tables = False
-        self._facts: Mapping[str, float] = {}  # the numbers that are saved with the model
+        # Named numbers that are saved with the model. describe() must pass them to the engine
+        # again, because each call replaces the whole description.
+        self._facts: Mapping[str, float] = {}
         self._result: Result | None = None
         self._was_leader = False
         _exit.end_with_script(self._end)
