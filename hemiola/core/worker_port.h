@@ -27,8 +27,14 @@ class WorkerPort {
   // ends or its set of nodes changes first, after which no state machine accesses the call.
   virtual void wait(Call& call) = 0;
 
-  // The current time, which is virtual in the simulator.
+  // The current time, which is virtual in the simulator. There, the call itself takes a little
+  // virtual time.
   virtual Instant now() = 0;
+
+  // The same time, but the call takes no virtual time. Code that runs only when the real clock
+  // says so, or only when somebody is watching, must use this, or a simulation would no longer be
+  // reproducible.
+  virtual Instant peek_time() { return now(); }
 
   // Declares that a computation takes the time `cost`. The simulator advances the worker's virtual
   // time accordingly. On a real network this does nothing.

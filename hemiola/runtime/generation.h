@@ -165,7 +165,8 @@ class WorkerGeneration {
   record::ProcessUsage row_reads() const;
   // The time spent in injected stalls (NodeGeneration::cost) and in waiting for other workers.
   Duration blocked() const { return state->stalled() + state->waited() + averaging.waited; }
-  double seconds_since_begin() { return (port.now() - began_).seconds(); }
+  // Takes no virtual time in the simulator, because progress events use it.
+  double seconds_since_begin() { return (port.peek_time() - began_).seconds(); }
 
   WorkerPort& port;  // tells the time, and passes the worker's calls to the node's state machines
   NodeGeneration& node;

@@ -65,6 +65,12 @@ void RunReport::emit_and_record(const RunEvent& event) {
   events().emit(event);
 }
 
+// The real clock decides when progress is reported, so it stays out of a simulation's record.
+void RunReport::progress(const LiveState& state) {
+  if (summary_.simulated) return events().emit(Progress{state});
+  emit_and_record(Progress{state});
+}
+
 void RunReport::begin_generation(const WorkerGeneration& generation) {
   saving(0);
   if (!generation.node.first_pass) {

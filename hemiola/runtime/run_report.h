@@ -51,7 +51,7 @@ class RunReport {
   void begin_generation(const WorkerGeneration& generation);
   // These emit the current progress of the training, and points for the learning curves in
   // report.html.
-  void progress(const LiveState& state) { emit_and_record(Progress{state}); }
+  void progress(const LiveState& state);
   void plot(const std::vector<Metric>& metrics) { emit_and_record(MetricsPlotted{metrics}); }
   // Adds the results of epochs to metrics.jsonl and to the summary. `records` has the results of
   // all epochs so far (it is not the run's record). Those that were added before are skipped. With

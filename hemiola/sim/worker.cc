@@ -82,8 +82,10 @@ Instant Worker::now() {
     world_.push_resume(*this, consume_lead());
     fiber_.yield();
   }
-  return world_.now() + Duration{lead_ns_};
+  return peek_time();
 }
+
+Instant Worker::peek_time() { return world_.now() + Duration{lead_ns_}; }
 
 void Worker::spend(Duration cost) {
   throw_if_over();

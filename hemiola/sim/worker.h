@@ -31,6 +31,7 @@ class Worker final : public WorkerPort {
   void wait(Call& call) override;
   // Costs a little virtual time, as reading a real clock does, so that a busy wait terminates.
   Instant now() override;
+  Instant peek_time() override;
   void spend(Duration cost) override;  // simulates a computation that takes this long
   void sleep(Duration time) override;
 

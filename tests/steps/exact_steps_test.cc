@@ -217,6 +217,17 @@ TEST_F(ExactCheckpoints, Resuming_with_more_epochs_fails_if_steps_followed_the_l
   }
 }
 
+TEST(ExactSteps, Progress_events_take_no_virtual_time) {
+  Config config = quiet_job(1);
+  const double unwatched_seconds = run_job(config, Training{}).result.seconds;
+  int progress_events = 0;
+  config.listener = [&](const RunEvent& event) {
+    progress_events += std::holds_alternative<Progress>(event);
+  };
+  EXPECT_EQ(run_job(config, Training{}).result.seconds, unwatched_seconds);
+  EXPECT_GT(progress_events, 0);
+}
+
 TEST(ExactSteps, Two_interleaved_loops_of_steps_are_rejected) {
   const Job job = run_job(quiet_job(1), [](hemiola::Run& run, Observations&) {
     float value = 0;

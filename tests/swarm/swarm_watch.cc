@@ -42,6 +42,7 @@ class RecordingPort : public WorkerPort {
     }
   }
   Instant now() override { return real_.now(); }
+  Instant peek_time() override { return real_.peek_time(); }
   void spend(Duration cost) override { real_.spend(cost); }
   void sleep(Duration time) override { real_.sleep(time); }
 
