@@ -55,5 +55,30 @@ TEST(Determinism, Listening_to_events_does_not_change_a_job_with_a_failure_or_it
   });
 }
 
+TEST(Determinism, A_simulated_job_skips_no_checkpoint_because_of_the_real_disk) {
+  const test::TempFolder folder;
+  Config config = in_folder(folder, {.nodes = 3, .settings = {"checkpoint.every=1 epoch"}});
+  std::vector<CheckpointSaved> saved;
+  collect(config, saved);
+  // These epochs are much shorter than the time that any disk needs for a checkpoint.
+  simulate(config, [](hemiola::Run& run) {
+    const Table table = run.table("values", {.rows = 3});
+    for ([[maybe_unused]] const int epoch : run.epochs(12)) {
+      for (const Examples block : run.blocks(3, 1)) table.push({block[0]}, {1});
+    }
+  });
+  EXPECT_EQ(saved.size(), 12u);
+}
+
+// Without backups, the rows of the killed node are restored from the newest complete checkpoint.
+TEST(Determinism, A_simulated_job_restores_lost_rows_from_the_same_checkpoint_every_time) {
+  for_each_kill({"bsp", "async"}, seeds_each() / 3, 0.5, [](Config job) {
+    job.settings = {"checkpoint.every=1 epoch", "sync.copies=1", "cluster.allow_row_reset=true"};
+    const test::TempFolder first, second;
+    expect_same(simulate_counting(in_folder(first, job)),
+                simulate_counting(in_folder(second, job)));
+  });
+}
+
 }  // namespace
 }  // namespace hemiola::runtime

@@ -185,6 +185,7 @@ void Node::open_run(bool joins_later) {
     options.buffers = static_cast<uint32_t>(std::min<uint64_t>(options.buffers, affordable));
   }
   options.folder = checkpoint_folder(config_, flags);
+  options.simulated = driver_.simulated;
   options.resumed = flags.resume.number;
   options.newest_at_resume = flags.resume.last;
   JobData data = declared().job_data();

@@ -187,9 +187,28 @@ bool Checkpoints::copy(const Point& point, uint32_t sequence, WorkerPort& port, 
   if (point.prepare_model) point.prepare_model();
   const auto own = point.snapshot ? *point.snapshot : content(point, port, sum);
   if (!own) return false;
-  if (acts_for_node) begin_writing(point, sequence, *own);
-  sum({});
+  const std::shared_ptr<Writing> writing =
+      acts_for_node ? begin_writing(point, sequence, *own) : nullptr;
+  if (options_.simulated) {
+    write_in_no_virtual_time(writing.get(), sum);
+  } else {
+    if (writing) background_.post([this, writing](const auto&) { end_of_writing(*writing); });
+    sum({});
+  }
   return true;
+}
+
+// Virtual time stands still while a worker waits for the real disk, so the disk's speed cannot
+// influence the simulation. But no other node runs in that time either. Node 0 therefore completes
+// the checkpoint only after the sum has shown that all nodes have written their parts. If a node
+// fails before that, the sum throws, and the checkpoint stays incomplete.
+void Checkpoints::write_in_no_virtual_time(Writing* writing, const Sum& sum) {
+  if (writing) background_.wait();
+  if (writing && writing->node != 0) end_of_writing(*writing);
+  sum({});
+  if (!writing || writing->node != 0) return;
+  parts_lost_ = true;  // a part that is missing now could not be written
+  end_of_writing(*writing);
 }
 
 // Returns what this node has to write, which is empty for all workers but the node's first. Returns
@@ -215,7 +234,9 @@ std::optional<Checkpoints::Contents> Checkpoints::content(const Point& point, Wo
   return Contents{ShardContent(*point.replicas, collect_fields, all_equal)};
 }
 
-void Checkpoints::begin_writing(const Point& point, uint32_t sequence, const Contents& contents) {
+std::shared_ptr<Checkpoints::Writing> Checkpoints::begin_writing(const Point& point,
+                                                                 uint32_t sequence,
+                                                                 const Contents& contents) {
   const Place& place = point.tables.place();
   // This runs the program's code, which may throw, so it comes before anything is changed.
   std::optional<ProgramState> program_state;
@@ -252,33 +273,33 @@ void Checkpoints::begin_writing(const Point& point, uint32_t sequence, const Con
         std::make_shared<ProgramStateFile>(writing->path + "/" + program_state->file, store_);
     ProgramStateFile::send(writing->program_file, program_state->parts, background_);
   }
-  background_.post([this, writing](const auto&) { end_of_writing(writing); });
+  return writing;
 }
 
-void Checkpoints::end_of_writing(const std::shared_ptr<Writing>& writing) {
+void Checkpoints::end_of_writing(Writing& writing) {
   try {
-    Manifest& manifest = writing->manifest;
-    for (size_t i = 0; i < writing->files.size(); ++i) {
-      const StoredFile file = writing->files[i]->finish();
+    Manifest& manifest = writing.manifest;
+    for (size_t i = 0; i < writing.files.size(); ++i) {
+      const StoredFile file = writing.files[i]->finish();
       if (manifest.averages) {
         manifest.replicas = {file};
       } else {
         manifest.tables[i].shards[0].file = file;
       }
     }
-    if (writing->program_file) manifest.program_file = writing->program_file->finish();
-    if (writing->node == 0) {
-      publish(*writing);
+    if (writing.program_file) manifest.program_file = writing.program_file->finish();
+    if (writing.node == 0) {
+      publish(writing);
     } else {
-      write_text(writing->path + "/" + part_file(writing->node), to_json(manifest), store_);
+      write_text(writing.path + "/" + part_file(writing.node), to_json(manifest), store_);
     }
   } catch (const std::exception& error) {
     ++failed_;
     part_failed_ = true;
     was_full_ = code_of(error) == ErrorCode::disk_full;
-    log_(Level::warning, name_of(writing->manifest) + " was not written" +
-                             (writing->last ? ": " : ", but training continues: ") + error.what());
-    if (writing->node == 0) remove_checkpoint(writing->path, store_);
+    log_(Level::warning, name_of(writing.manifest) + " was not written" +
+                             (writing.last ? ": " : ", but training continues: ") + error.what());
+    if (writing.node == 0) remove_checkpoint(writing.path, store_);
   }
 }
 

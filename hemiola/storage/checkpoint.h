@@ -49,7 +49,8 @@ namespace hemiola {
 class Checkpoints {
  public:
   using Log = std::function<void(Level, const std::string&)>;
-  // Node 0's background thread calls this with the folder of each checkpoint that is complete.
+  // Node 0 calls this with the folder of each checkpoint that is complete. Except in a simulation,
+  // the call comes from the background thread.
   using OnSaved = std::function<void(const std::string& folder)>;
 
   // `base_manifest` holds the fields of the manifest that are the same in all checkpoints of the
@@ -161,9 +162,14 @@ class Checkpoints {
   bool copy(const Point& point, uint32_t sequence, WorkerPort& port, const Sum& sum);
   // A collective that returns what this node has to write, or nothing if rows stay in transit.
   std::optional<Contents> content(const Point& point, WorkerPort& port, const Sum& sum);
-  void begin_writing(const Point& point, uint32_t sequence, const Contents& contents);
-  // Step 3, after the shards' bytes have been written.
-  void end_of_writing(const std::shared_ptr<Writing>& writing);
+  // Hands the bytes of this node's shards to the background thread.
+  std::shared_ptr<Writing> begin_writing(const Point& point, uint32_t sequence,
+                                         const Contents& contents);
+  // Step 3, after the shards' bytes have been written. On node 0 it goes on to step 4.
+  void end_of_writing(Writing& writing);
+  // A collective that does steps 3 and 4 in a simulation. `writing` is null for all workers but the
+  // node's first.
+  void write_in_no_virtual_time(Writing* writing, const Sum& sum);
   // Step 4.
   void publish(Writing& writing);
   Manifest wait_for_part(const Writing& writing, uint32_t node) const;

@@ -40,6 +40,9 @@ struct CheckpointOptions {
   // another node's part after it has written its own, before it gives the checkpoint up. The short
   // one applies once node 0 knows that a node may have failed.
   double part_timeout_seconds = 60, short_part_timeout_seconds = 2;
+  // The job runs in the simulator. Training then waits until each checkpoint is on the real disk,
+  // which takes no virtual time, so that the simulation stays reproducible.
+  bool simulated = false;
 };
 
 // Registers `every`, `keep`, `folder` and `buffers` of `o` as settings that the user can set.

@@ -70,8 +70,8 @@ struct Simulation {
   std::vector<NodeAt> kills = {};     // these nodes fail at these times
   std::vector<NodeAt> restarts = {};  // these killed nodes start again at these times
   double power_cut_at = 0;            // all nodes fail at this time; 0: never
-  // Whether the simulated job writes checkpoints. Real threads write them, so such a simulation is
-  // not reproducible unless the setting sync.strict, which demands bit-identical results, is set.
+  // Whether the simulated job writes checkpoints. They are real files, and writing them takes no
+  // virtual time.
   bool checkpoints = false;
 
   // The processor time that a node needs to send or receive a message, and for each of its bytes.
