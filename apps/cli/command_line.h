@@ -21,9 +21,9 @@
 
 namespace hemiola {
 
-// The subcommands. `node`, `remote_wrapper` and `serve_membership` are internal. With them Hemiola
-// starts a training node, a process that runs a node's command on another host (through ssh) and
-// reports how it ended, and the server that stores the list of a job's nodes.
+// The subcommands. `node`, `remote_wrapper` and `serve_membership` are internal. The first starts a
+// training node. The second runs a node's command on another host (through ssh) and reports how it
+// ended. The third starts the server that stores the list of a job's nodes.
 enum class Verb : uint8_t {
   train,         // trains a built-in model
   run,           // starts the user's own training program on each node

@@ -23,7 +23,8 @@
 //     thrown an exception that concerns only this node: the job continues without the node. As a
 //     rule, that is any exception that is not of Hemiola's class Error.
 //   - Any other failure: the supervisor gives the other processes 1.5 seconds to report their
-//     errors, and then kills them. Those that may be writing an emergency checkpoint get longer.
+//     errors, and then kills them. It waits longer for those that may be writing an *emergency
+//     checkpoint*, in which the surviving nodes of a job that cannot continue save the model.
 //
 // The first SIGINT, SIGTERM, SIGHUP or SIGUSR1 asks the nodes to save their progress and shut down;
 // a second one kills them. Every decision is based on structured reports of how a node has ended,

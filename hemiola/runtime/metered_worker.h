@@ -67,6 +67,7 @@ class MeteredWorker {
     void post(Call& call) override;
     void wait(Call& call) override;
     Instant now() override { return real_.now(); }
+    // Like now(), but in the simulator the call itself takes no virtual time.
     Instant peek_time() override { return real_.peek_time(); }
     // In the simulator, advances the virtual time by the cost of a computation.
     void spend(Duration cost) override { real_.spend(cost); }

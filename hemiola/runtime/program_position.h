@@ -33,8 +33,9 @@ struct ProgramCounters {
   // of the blocks in the next loop.
   uint32_t block_loops = 0;
   uint32_t saved_epoch = 0;  // the epoch, from 1, in which Run::save() last saved the model; or 0
-  // The total number of blocks in the loops that `block_loops` counts. A call of Run::once(), which
-  // has one worker run a function, counts as one block.
+  // The total number of blocks in all earlier loops, which gives each block of the job a unique
+  // number. A call of Run::once(), which has one worker run a function, needs such a number too, so
+  // it adds 1 here. It does not change `block_loops`.
   uint64_t blocks_before = 0;
   double last_pass_ended = 0;  // in seconds since the job began
 

@@ -47,7 +47,8 @@ class UpdateSender {
   // Marks these copies as dirty, which means that a worker may have changed them in place.
   void mark_dirty(std::span<const uint32_t> slots);
   // At the end of a step: sends the changes of copies that are not leased, unless the table's
-  // caching policy (CachePolicy) lets them accumulate, for at most 16 steps per worker.
+  // caching policy (CachePolicy) lets them accumulate. They are sent at the latest when the node's
+  // workers together have ended 16 times as many steps as the node has workers.
   void send_due();
   // Sends the changes of copies that are not leased, without letting them accumulate.
   void send_unleased();
