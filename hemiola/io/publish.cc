@@ -66,12 +66,15 @@ void Publisher::sync() {
   if (error != 0) fail("write", error);
 }
 
-void Publisher::commit() {
+void Publisher::commit_without_folder_sync() {
   HEMIOLA_CHECK(has_temporary_file_);
   sync();
   if (const int error = store_.rename(temporary_path_, path_); error != 0) fail("publish", error);
   has_temporary_file_ = false;
-  // The new name survives a crash only if the folder is synced too.
+}
+
+void Publisher::commit() {
+  commit_without_folder_sync();
   if (const int error = store_.sync_folder(folder_of(path_)); error != 0) fail("publish", error);
 }
 

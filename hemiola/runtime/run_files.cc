@@ -254,6 +254,8 @@ void RunFiles::checkpoint_now(WorkerGeneration& generation) {
   wait_for_checkpoint(generation);
 }
 
+// The attempts come to an end, because each one deletes something, and a checkpoint that has failed
+// leaves nothing behind.
 void RunFiles::write_last_checkpoint(WorkerGeneration& generation) {
   if (!generation.node.checkpoints) return;
   do {

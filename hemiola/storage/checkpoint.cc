@@ -20,7 +20,19 @@ namespace {
 constexpr std::chrono::milliseconds kFirstPoll(1), kLongestPoll(32);
 constexpr std::chrono::duration<double> kWarnAfter(10);
 
-void write_text(const std::string& path, const std::string& text, const FileStore& store) {
+// Node 0 may complete the checkpoint as soon as this file has its name. Nothing may fail after
+// that, or this node would report a complete checkpoint as failed.
+void write_partial_manifest(const std::string& path, const Manifest& manifest,
+                            const FileStore& store) {
+  const std::string text = to_json(manifest);
+  Publisher file(path, store);
+  file.write(text.data(), text.size());
+  file.commit_without_folder_sync();
+}
+
+void write_full_manifest(const std::string& path, const Manifest& manifest,
+                         const FileStore& store) {
+  const std::string text = to_json(manifest);
   Publisher file(path, store);
   file.write(text.data(), text.size());
   file.commit();
@@ -291,7 +303,7 @@ void Checkpoints::end_of_writing(Writing& writing) {
     if (writing.node == 0) {
       publish(writing);
     } else {
-      write_text(writing.path + "/" + part_file(writing.node), to_json(manifest), store_);
+      write_partial_manifest(writing.path + "/" + part_file(writing.node), manifest, store_);
     }
   } catch (const std::exception& error) {
     ++failed_;
@@ -321,7 +333,7 @@ void Checkpoints::publish(Writing& writing) {
       throw DiskError("cannot sync " + folder + ": " + error_text(error), error);
     }
   }
-  write_text(writing.path + "/" + std::string(kManifestFile), to_json(manifest), store_);
+  write_full_manifest(writing.path + "/" + std::string(kManifestFile), manifest, store_);
   for (uint32_t n = 1; n < manifest.nodes; ++n) {
     [[maybe_unused]] const int ignored = store_.remove(writing.path + "/" + part_file(n));
   }

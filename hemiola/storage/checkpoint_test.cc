@@ -212,7 +212,9 @@ TEST_P(Crash, A_full_disk_at_any_call_causes_only_a_warning_and_leaves_a_good_ch
         EXPECT_EQ(good->manifest.epoch(), totals.written + 1) << at;
       }
       EXPECT_EQ(totals.written + totals.failed, 1U) << at;
-      EXPECT_TRUE(totals.failed == 0 || !faulty_job.logged.empty()) << at;
+      // No node may consider a complete checkpoint failed, because the job would then write its
+      // last one again and again.
+      EXPECT_EQ(faulty_job.logged.empty(), totals.failed == 0) << at;
       for (const std::string& line : faulty_job.logged) {
         EXPECT_TRUE(
             line.starts_with("the checkpoint of epoch 2 was not written, but training continues: "))

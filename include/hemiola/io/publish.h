@@ -20,8 +20,8 @@ namespace hemiola {
 class Publisher {
  public:
   // `store` is the file system, which tests replace. All methods throw Error if the disk fails.
-  // After an error, or without commit(), the new file is removed and any existing file is left
-  // unchanged.
+  // Until the file has been renamed, an error or the destructor removes it and leaves any existing
+  // file unchanged.
   explicit Publisher(std::string path, const FileStore& store = disk());
   ~Publisher();
   Publisher(const Publisher&) = delete;
@@ -31,7 +31,12 @@ class Publisher {
   // Optionally call this after the last write. It flushes the file to disk under its temporary
   // name, so that a later commit() needs no more disk space.
   void sync();
+  // Renames the file, and then syncs its folder, so that the new name survives a crash. If only the
+  // latter fails, this throws although the file is in place.
   void commit();
+  // Like commit(), for a file that need not survive a crash. It throws only if the file has not
+  // been renamed.
+  void commit_without_folder_sync();
 
  private:
   [[noreturn]] void fail(const char* what, int error) const;
