@@ -3,10 +3,13 @@
 
 usage: bench/models/two_builds.py OLD_PROGRAM [--program build/hemiola] [--data ../shared/data]
                                   [--runs 3] [--models mf,kge] [--setups one,four]
+                                  [--examples examples]
 
 Trains each model with two builds of `hemiola` in turn. It prints the CPU time of all processes and
 the final training loss, both from the fastest of several runs. The setups are one node, four
-nodes with the default scheme, and four nodes with tables under two placements.
+nodes with the default scheme, and four nodes with tables under two placements. Both builds read
+the job files in the folder --examples. If the old build does not know today's names of the
+settings, pass the folder examples/ of its commit.
 """
 
 import argparse
@@ -54,7 +57,7 @@ def train(program, job, setup):
     with tempfile.TemporaryDirectory() as folder:
         before = cpu_seconds_of_children()
         done = subprocess.run(
-            [program, "train", ROOT / "examples" / job[0], *job[1:], *setup, "--workers=1",
+            [program, "train", *job, *setup, "--workers=1",
              "train.save=false", "checkpoint.every=none", f"--out={folder}/run"],
             env={**os.environ, "XDG_CACHE_HOME": folder}, capture_output=True, text=True)
         if done.returncode != 0:
@@ -68,6 +71,7 @@ def main():
     parser.add_argument("old_program")
     parser.add_argument("--program", default=ROOT / "build/hemiola")
     parser.add_argument("--data", type=Path, default=ROOT.parent / "shared/data")
+    parser.add_argument("--examples", type=Path, default=ROOT / "examples")
     parser.add_argument("--runs", type=int, default=3)
     parser.add_argument("--models", default=",".join(jobs("", "")))
     parser.add_argument("--setups", default=",".join(SETUPS))
@@ -77,7 +81,8 @@ def main():
             Path(text.name).write_bytes(wikipedia.read(TEXT_BYTES))
         print("model     setup   CPU seconds: old    new  ratio   loss: old      new")
         for model in args.models.split(","):
-            job = jobs(args.data.resolve(), text.name)[model]
+            job_file, *settings = jobs(args.data.resolve(), text.name)[model]
+            job = [args.examples / job_file, *settings]
             for setup in args.setups.split(","):
                 pairs = [[train(program, job, SETUPS[setup])
                           for program in (args.old_program, args.program)]
