@@ -2,9 +2,9 @@
 
 #include <xxhash.h>
 
-// This header redirects XXH3_64bits() to a version that uses the processor's widest vector
-// instructions. It gives the same values, and is several times as fast for long inputs. That
-// matters because both the sender and the receiver hash every message.
+// xxh_x86dispatch.h redirects XXH3_64bits() to a version that uses the processor's widest vector
+// instructions. That version gives the same values, and is several times as fast for long inputs.
+// The speed matters because both the sender and the receiver hash every message.
 #ifdef HEMIOLA_HAS_XXHASH_DISPATCH
 #include <xxh_x86dispatch.h>
 #endif

@@ -254,8 +254,8 @@ void RunFiles::checkpoint_now(WorkerGeneration& generation) {
   wait_for_checkpoint(generation);
 }
 
-// The attempts come to an end, because each one deletes something, and a checkpoint that has failed
-// leaves nothing behind.
+// On a full disk this tries again after releasing the reserved space or deleting an older
+// checkpoint. A failed attempt leaves no new checkpoint to delete, so the loop ends.
 void RunFiles::write_last_checkpoint(WorkerGeneration& generation) {
   if (!generation.node.checkpoints) return;
   do {

@@ -65,7 +65,8 @@ void RunReport::emit_and_record(const RunEvent& event) {
   events().emit(event);
 }
 
-// The real clock decides when progress is reported, so it stays out of a simulation's record.
+// The real clock decides when Progress events are emitted. A simulation does not record them,
+// because its record must be the same in every run.
 void RunReport::progress(const LiveState& state) {
   if (summary_.simulated) return events().emit(Progress{state});
   emit_and_record(Progress{state});

@@ -212,8 +212,8 @@ bool Checkpoints::copy(const Point& point, uint32_t sequence, WorkerPort& port, 
 
 // Virtual time stands still while a worker waits for the real disk, so the disk's speed cannot
 // influence the simulation. But no other node runs in that time either. Node 0 therefore completes
-// the checkpoint only after the sum has shown that all nodes have written their parts. If a node
-// fails before that, the sum throws, and the checkpoint stays incomplete.
+// the checkpoint only after sum({}), a barrier that the other nodes reach when they have written
+// their parts. If a node fails before that, the barrier throws and the checkpoint stays incomplete.
 void Checkpoints::write_in_no_virtual_time(Writing* writing, const Sum& sum) {
   if (writing) background_.wait();
   if (writing && writing->node != 0) end_of_writing(*writing);
