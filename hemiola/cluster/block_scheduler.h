@@ -25,6 +25,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "hemiola/cluster/grid.h"
@@ -46,6 +47,16 @@ std::vector<uint32_t> assignment_order(uint32_t blocks, uint64_t seed, bool in_o
 std::vector<uint32_t> fixed_share(uint32_t blocks, uint64_t seed, uint32_t pass, WorkerId worker,
                                   uint32_t workers, bool in_order = false,
                                   const ProgressLog& progress_log = {});
+
+// After a node has failed, nobody may know which blocks its workers had begun. Returns a number n
+// such that these blocks are among the first n of `unfinished`, the pass's unfinished blocks in
+// assignment_order(). `workers` is at least the number of workers before the failure. If the pass
+// may have begun under fixed assignment, `fixed_workers` is the number of workers at that time.
+//
+// REQUIRES: all nodes took blocks from one queue or had fixed shares, and each worker reported a
+// block as finished before it began the next one.
+uint32_t prefix_with_begun_blocks(std::span<const uint32_t> unfinished, uint32_t workers,
+                                  std::optional<uint32_t> fixed_workers);
 
 class BlockScheduler {
  public:

@@ -58,6 +58,9 @@ struct NextBlock : ClusterCall {
   // If this is set on the leader, no worker gets another block until all have called Reduce. The
   // pass then stays open and the workers may continue it, for example after a checkpoint.
   bool requests_pause = false;
+  // The leader does not pause or stop the pass before it has assigned this many of its blocks under
+  // the current membership. This has no effect with `fixed`.
+  uint32_t urgent_blocks = 0;
 
   std::vector<uint32_t> blocks;  // out: the numbers of the assigned blocks
   // Out: the worker was refused a block although some are left, because the job is shutting down or

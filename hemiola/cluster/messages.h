@@ -213,6 +213,9 @@ struct WantBlock {
   uint64_t plan_hash = 0;   // a hash of its plan
   uint32_t unfinished = 0;  // how many blocks it has received but not finished
   uint32_t max_blocks = 1;  // the largest number of blocks that it takes at once
+  // The leader does not pause or stop the pass before it has assigned this many of its blocks under
+  // the current membership.
+  uint32_t urgent_blocks = 0;
 
   Bytes encode() const;
   static std::optional<WantBlock> decode(const Bytes& body);

@@ -73,7 +73,8 @@ class WorkCoordinator {
   // Interrupts the current pass, for example for a checkpoint, by refusing requests for blocks. A
   // worker that gets no block contributes to the sum that normally ends a pass. The pause lasts
   // until that sum is complete. If a worker was refused while blocks were left, the pass continues
-  // after that sum.
+  // after that sum. Both this and stop() first let the workers have the blocks that must not wait
+  // (WantBlock::urgent_blocks).
   void pause() { paused_ = true; }
   // Assigns no more blocks, under this membership or a later one, so that the workers finish.
   void stop(Outbox& out);
@@ -85,6 +86,8 @@ class WorkCoordinator {
  private:
   BlockScheduler& scheduler() { return schedulers_.at(recent_plans_.back()); }
   bool knows_plan_of(uint32_t pass) const { return planned_pass_ && *planned_pass_ >= pass; }
+  // Whether the request must be served even during a pause or a stop.
+  bool is_urgent(const WantBlock& want) const;
   void refuse_block(const WantBlock& want, Outbox& out);
   // Sends out the result of a complete sum, unless reports of finished blocks are still missing.
   void announce_sum_if_due(Instant now, Outbox& out);
@@ -113,6 +116,7 @@ class WorkCoordinator {
   std::optional<uint32_t> planned_pass_;           // the latest pass whose plan is known
   std::vector<WantBlock> waiting_for_plan_;        // requests for a pass whose plan is unknown
   std::set<uint32_t> assigned_;                    // blocks that are assigned and not yet finished
+  size_t assigned_in_pass_ = 0;                    // how many blocks of planned_pass_ were assigned
   bool paused_ = false;
   bool stopping_ = false;
 

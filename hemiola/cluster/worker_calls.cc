@@ -84,8 +84,8 @@ void WorkerCalls::request_blocks(NextBlock& call, Instant now, Outbox& out) {
   }
   pending_.push_back({&call, now});
   const auto blocks = static_cast<uint32_t>(plan_->blocks.size());
-  const WantBlock want{call.worker, call.pass,       call.seed,      blocks,
-                       plan_hash_,  call.unfinished, call.max_blocks};
+  const WantBlock want{call.worker, call.pass,       call.seed,       blocks,
+                       plan_hash_,  call.unfinished, call.max_blocks, call.urgent_blocks};
   out.send(leader(), Kind::want_block, want.encode());
 }
 

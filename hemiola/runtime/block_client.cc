@@ -64,6 +64,7 @@ void BlockClient::request() {
   call_.max_blocks = pass_.batches ? batch_ : 1;
   call_.unfinished = static_cast<uint32_t>(queue_.size());
   call_.requests_pause = asks_for_pause;
+  call_.urgent_blocks = pass_.urgent_blocks;
   call_.done.clear();
   const uint64_t safe = state_.safe_point();
   for (const FinishedBlock& finished : *finished_) {

@@ -53,6 +53,9 @@ void BlockLoops::begin_generation(WorkerGeneration& generation) {
   if (!std::exchange(has_had_generation_, true) && !generation.node.first_pass) {
     joined_in_pass_ = generation.log().pass();
   }
+  const uint32_t nodes_lost = generation.log().history().counts().lost;
+  if (std::exchange(nodes_lost_, nodes_lost) != nodes_lost)
+    failed_in_pass_ = generation.log().pass();
   if (kind_ != Kind::copying) current_block_.reset();
   if (kind_ != Kind::copying || generation.catching_up()) finished_.clear();
   if (generation.node.first_pass || generation.was_concluded) return;
@@ -131,6 +134,27 @@ std::shared_ptr<const BlockPlan> BlockLoops::plan_for(WorkerGeneration& generati
   return std::make_shared<const BlockPlan>(std::move(plan));
 }
 
+// A resumed run cannot rely on the stamps of a block that was left half done: its workers overwrite
+// them, and with another number of workers they are not restored at all. The blocks that a failed
+// node may have begun are therefore repeated before the pass is interrupted for a checkpoint.
+uint32_t BlockLoops::urgent_blocks(WorkerGeneration& generation, uint64_t seed) const {
+  // A failed leader may have been one pass ahead of what the survivors know.
+  const bool after_failure = failed_in_pass_ && position_.pass <= *failed_in_pass_ + 1;
+  if (!uses_stamps() || !after_failure || generation.was_concluded) return 0;
+  const ProgressLog& log = generation.log();
+  auto unfinished = assignment_order(static_cast<uint32_t>(plan_.blocks.size()), seed);
+  if (log.pass() == position_.pass) {
+    std::erase_if(unfinished, [&](uint32_t block) { return log.has(block); });
+  }
+  const History::Counts& counts = log.history().counts();
+  const uint32_t nodes_before =
+      std::min(generation.place().nodes + counts.lost + counts.left, config_.max_nodes());
+  std::optional<uint32_t> fixed_workers;
+  if (config_.sync.strict) fixed_workers = config_.cluster.nodes * config_.cluster.workers;
+  return prefix_with_begun_blocks(unfinished, nodes_before * config_.cluster.workers,
+                                  fixed_workers);
+}
+
 void BlockLoops::open_pass(WorkerGeneration& generation) {
   const bool evaluates = kind_ == Kind::evaluation;
   const bool rotates = generation.node.tables.rotated() && generation.place().nodes > 1;
@@ -142,9 +166,10 @@ void BlockLoops::open_pass(WorkerGeneration& generation) {
   // assigned to fixed workers once the membership has changed.
   const bool membership_unchanged = generation.log().history().counts().changes == 0;
   const bool continues = generation.blocks.is_open(position_.pass);  // after a pause
+  const uint64_t seed = mix(mix(config_.seed, loop), 2 * loop + (evaluates ? 1 : 0));
   generation.blocks.open({.number = position_.pass,
                           .plan = plan_for(generation),
-                          .seed = mix(mix(config_.seed, loop), 2 * loop + (evaluates ? 1 : 0)),
+                          .seed = seed,
                           .fixed = config_.sync.strict && (!uses_stamps() || membership_unchanged),
                           .look_ahead = evaluates           ? 0U
                                         : rotates           ? 2U
@@ -152,7 +177,8 @@ void BlockLoops::open_pass(WorkerGeneration& generation) {
                                                             : 0U,
                           .always_requests_ahead = evaluates || rotates,
                           .batches = !evaluates && !uses_stamps(),
-                          .one_at_a_time = uses_stamps()},
+                          .one_at_a_time = uses_stamps(),
+                          .urgent_blocks = urgent_blocks(generation, seed)},
                          finished_);
   pass_opened_ = generation.port.now();
   if (evaluates || continues) return;

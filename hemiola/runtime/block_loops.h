@@ -104,6 +104,9 @@ class BlockLoops {
   // Returns plan_ with the fields that tell the scheduler how to assign blocks in this generation
   // (see BlockPlan), such as whether a block should go to the same node in every pass.
   std::shared_ptr<const BlockPlan> plan_for(WorkerGeneration& generation) const;
+  // How many blocks the scheduler must assign in this generation before the pass may pause for a
+  // checkpoint or stop. `seed` determines the order of the blocks.
+  uint32_t urgent_blocks(WorkerGeneration& generation, uint64_t seed) const;
   // Restarts the pass if the run has resumed from a checkpoint in the middle of it, and the data
   // are now cut into different blocks.
   void discard_blocks_of_other_plan(WorkerGeneration& generation);
@@ -156,6 +159,10 @@ class BlockLoops {
   // The job's current pass when this process joined, or nothing if the job began with this process.
   std::optional<uint32_t> joined_in_pass_;
   bool has_had_generation_ = false;
+  // How many of the job's nodes have failed, and the job's current pass when this process learnt of
+  // the last failure.
+  uint32_t nodes_lost_ = 0;
+  std::optional<uint32_t> failed_in_pass_;
   // The number of examples that the job had processed, over all epochs, when the generation began.
   // It is used for the progress display.
   std::optional<double> examples_before_generation_;

@@ -130,7 +130,7 @@ std::vector<double> Operations::run(const Call& call) {
       std::vector<double> values = call.values;
       std::ranges::copy(tally.own(), std::back_inserter(values));
       totals = close(generation, call.name, std::move(values));
-      if (call.may_stop) {
+      if (call.may_stop && (!call.has_succeeded || call.has_succeeded(totals->reduced))) {
         stop_if_requested(generation);
         files_.checkpoint_after_operation(generation, previous_end);
       }

@@ -60,6 +60,8 @@ class Operations {
     WorkerSlot::Attempt work = {};
     bool may_stop = true;
     bool averages = true;
+    // If this is set, `may_stop` applies only if it returns true for the sums of `values`.
+    std::function<bool(std::span<const double> sums)> has_succeeded = {};
   };
   std::vector<double> run(const Call& call);
 

@@ -173,6 +173,71 @@ TEST(RunFiles, A_run_that_is_stopped_anywhere_resumes_without_losing_or_repeatin
   }
 }
 
+// A job in which a node fails at about the time of a request to stop, and which is then resumed on
+// another number of nodes. `push_all` must call its second argument once for each of kPushes
+// examples. All pushes go to the same few rows, so each worker soon overwrites its stamps there.
+class StopNearFailure : public testing::Test {
+ protected:
+  static constexpr size_t kPushes = 480, kRows = 4;
+  using Push = std::function<void(size_t example)>;
+
+  static void expect_each_push_once(
+      Config job, const std::function<void(hemiola::Run&, const Push&)>& push_all) {
+    const test::TempFolder folder;
+    Random random(job.seed);
+    // with_a_kill() chooses times for a job of 1200 examples. The failure should come early enough
+    // that many blocks are left.
+    job.simulation.kills[0].at = job.simulation.kills[0].at / 5 + 0.01;
+    for (auto& restart : job.simulation.restarts) restart.at = restart.at / 5 + 0.01;
+    const double step_seconds = job.simulation.ns_per_example / 1e9;
+    const double stop_at = job.simulation.kills[0].at + random.uniform(-5, 5) * step_seconds;
+    std::stop_source stop;
+    std::vector<float> counts;
+    const auto program = [&](hemiola::Run& run) {
+      const Table table = run.table("counts", {.rows = kRows, .exact = true});
+      push_all(run, [&](size_t example) {
+        table.push({example % kRows}, {1});
+        run.step(1);
+        if (run.now() >= stop_at) stop.request_stop();
+      });
+      run.once([&] { counts = table.values(); });
+    };
+    Config first = in_folder(folder, job);
+    first.stop = stop.get_token();
+    expect_error(ErrorCode::interrupted, [&] { simulate(first, program); });
+
+    job.simulation = {};
+    job.nodes = 1 + static_cast<int>(random.below(static_cast<uint64_t>(job.nodes) + 1));
+    simulate(resuming(in_folder(folder, job)), program);
+    EXPECT_EQ(counts, std::vector<float>(kRows, kPushes / kRows));
+  }
+};
+
+TEST_F(StopNearFailure, An_exact_table_has_each_push_of_the_failed_block_once) {
+  for_each_kill({"ssp(3)", "bsp strict", "async"}, seeds_each() / 2, 0.5, [](const Config& job) {
+    expect_each_push_once(job, [](hemiola::Run& run, const Push& push) {
+      for (const Examples block : run.blocks(kPushes, 4)) {
+        for (const size_t example : block) push(example);
+      }
+    });
+  });
+}
+
+TEST_F(StopNearFailure, An_exact_table_has_each_push_of_a_failed_once_call_once) {
+  for_each_kill({"ssp(3)"}, seeds_each() / 2, 0.5, [](Config job) {
+    job.simulation.kills[0].node = 0;  // the leader, which runs the function
+    for (auto& restart : job.simulation.restarts) restart.node = 0;
+    expect_each_push_once(job, [](hemiola::Run& run, const Push& push) {
+      constexpr size_t kPushesPerCall = 20;
+      for (size_t first = 0; first < kPushes; first += kPushesPerCall) {
+        run.once([&] {
+          for (size_t i = 0; i < kPushesPerCall; ++i) push(first + i);
+        });
+      }
+    });
+  });
+}
+
 TEST(RunFiles, A_resumed_run_survives_a_failure) {
   for_each_kill({"ssp(3)"}, seeds_each() / 2, 1, [](const Config& job) {
     const test::TempFolder folder;

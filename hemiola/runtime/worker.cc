@@ -161,6 +161,7 @@ StepLoops& Worker::add_exact_steps(ExactModel model) {
 void Worker::once(const std::function<void()>& action) {
   operations.run({"once()"});
   rows.begin_block(position.counters.blocks_before++);
+  const auto was_run = [](std::span<const double> sums) { return sums[0] > 0; };
   for (bool done = false; !done;) {
     const bool runs_action = query_generation([this](WorkerGeneration& generation) {
       if (generation.catching_up()) return false;
@@ -172,8 +173,11 @@ void Worker::once(const std::function<void()>& action) {
       std::cout.flush();  // the action's output must not be lost if this process fails
       std::fflush(stdout);
     }
-    done =
-        operations.run({.name = "the end of once()", .values = {runs_action ? 1.0 : 0.0}})[0] > 0;
+    // If the leader has failed, it may have left the action half done. No checkpoint is written
+    // before the next leader has repeated it, because a resumed run could count its pushes twice.
+    done = was_run(operations.run({.name = "the end of once()",
+                                   .values = {runs_action ? 1.0 : 0.0},
+                                   .has_succeeded = was_run}));
   }
   rows.end_block();
 }
