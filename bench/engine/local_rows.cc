@@ -25,6 +25,7 @@ class NoPort final : public WorkerPort {
   void post(Call&) override { std::abort(); }
   void wait(Call&) override { std::abort(); }
   Instant now() override { return {}; }
+  Instant peek_time() override { return {}; }
   void spend(Duration) override {}
   void sleep(Duration) override {}
 };

@@ -23,6 +23,7 @@ class NoPort final : public WorkerPort {
   void post(Call& call) override { call.done.store(1, std::memory_order_release); }
   void wait(Call&) override {}
   Instant now() override { return {}; }
+  Instant peek_time() override { return {}; }
   void spend(Duration) override {}
   void sleep(Duration) override {}
 };

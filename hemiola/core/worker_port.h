@@ -33,8 +33,8 @@ class WorkerPort {
 
   // The same time, but the call takes no virtual time. Code that runs only when the real clock
   // says so, or only when somebody is watching, must use this, or a simulation would no longer be
-  // reproducible.
-  virtual Instant peek_time() { return now(); }
+  // reproducible. A port that wraps another one must forward this call, and not use now().
+  virtual Instant peek_time() = 0;
 
   // Declares that a computation takes the time `cost`. The simulator advances the worker's virtual
   // time accordingly. On a real network this does nothing.

@@ -40,6 +40,7 @@ class Node::WorkerThread final : public WorkerPort {
   void post(Call& call) override { node_.post(*this, call); }
   void wait(Call& call) override { node_.wait(*this, call); }
   Instant now() override { return node_.poller_.now(); }
+  Instant peek_time() override { return now(); }
   void spend(Duration) override {}
   void sleep(Duration time) override { node_.sleep(time); }
 

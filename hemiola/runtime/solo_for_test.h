@@ -44,6 +44,7 @@ class SoloPort : public WorkerPort {
   // Time is simulated: it advances only by sleep() and by spend(), with which the worker declares
   // how long a computation takes.
   Instant now() override { return time_; }
+  Instant peek_time() override { return time_; }
   void spend(Duration cost) override { time_ = time_ + cost; }
   void sleep(Duration time) override { time_ = time_ + time; }
 

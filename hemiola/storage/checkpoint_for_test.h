@@ -58,6 +58,7 @@ class QuietPort final : public WorkerPort {
   void post(Call&) override { HEMIOLA_CHECK(false); }
   void wait(Call&) override {}
   Instant now() override { return time_ = time_ + milliseconds(1); }
+  Instant peek_time() override { return time_; }
   void spend(Duration) override {}  // ignored; it would advance a simulator's clock
   void sleep(Duration) override {}
 

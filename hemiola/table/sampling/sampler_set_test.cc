@@ -195,6 +195,7 @@ class SoleWorkerPort final : public WorkerPort {
   void post(Call&) override { FAIL() << "the only worker must not post a call"; }
   void wait(Call&) override { FAIL() << "the only worker must not wait for a call"; }
   Instant now() override { return {}; }
+  Instant peek_time() override { return {}; }
   void spend(Duration) override {}
   void sleep(Duration) override {}
 };
