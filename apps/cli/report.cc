@@ -38,9 +38,7 @@ void write_page_to(const std::string& typed_path, const std::string& page) {
         typed_path +
         " was not written by Hemiola and will not be overwritten; choose another file with --out");
   }
-  Publisher file(path);
-  file.write(page.data(), page.size());
-  file.commit();
+  publish_file(path, page);
 }
 
 void print_diagnosis(const record::ReportedRun& run, std::ostream& out) {

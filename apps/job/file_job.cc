@@ -330,10 +330,7 @@ void keep_inferred_settings(const std::string& job_file, JobText& text) {
 void write_job_file(const std::string& path, const Job& job) {
   std::error_code error;
   fs::create_directories(folder_of(path), error);
-  const std::string text = job_file_text(job);
-  Publisher file(path);
-  file.write(text.data(), text.size());
-  file.commit();
+  publish_file(path, job_file_text(job));
 }
 
 std::string job_file_text(const Job& job) {

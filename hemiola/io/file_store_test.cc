@@ -19,12 +19,6 @@ std::span<const std::byte> bytes_of(std::string_view text) {
   return std::as_bytes(std::span(text.data(), text.size()));
 }
 
-void publish(const std::string& path, const std::string& text, const FileStore& store) {
-  Publisher file(path, store);
-  file.write(text.data(), text.size());
-  file.commit();
-}
-
 TEST(FileStore, A_new_file_holds_the_written_bytes_and_cannot_be_created_twice) {
   const TempFolder folder;
   const std::string path = folder.path("file");
@@ -60,9 +54,9 @@ TEST(FileStore, A_crash_at_any_call_while_publishing_leaves_the_old_or_the_new_f
     for (uint64_t seed = 0; seed < 8; ++seed) {
       const TempFolder folder;
       const std::string path = folder.path("file");
-      publish(path, "old", disk());
+      publish_file(path, "old", disk());
       FaultyDisk faulty({.at = at, .fault = test::Fault::crash, .seed = seed});
-      EXPECT_NE(test::error_of([&] { publish(path, "new text", faulty); }), "no error") << at;
+      EXPECT_NE(test::error_of([&] { publish_file(path, "new text", faulty); }), "no error") << at;
       faulty.lose_power();
       const std::string found = read_all(path);
       EXPECT_TRUE(found == "old" || found == "new text") << at << ": " << found;
@@ -71,7 +65,7 @@ TEST(FileStore, A_crash_at_any_call_while_publishing_leaves_the_old_or_the_new_f
     }
     const TempFolder folder;
     FaultyDisk fault_free({});
-    publish(folder.path("file"), "new text", fault_free);
+    publish_file(folder.path("file"), "new text", fault_free);
     calls = fault_free.calls();
   }
   EXPECT_EQ(calls, 5u);  // create, write, sync, rename, sync of the folder
@@ -115,9 +109,9 @@ TEST(FileStore, A_failed_call_is_reported_and_leaves_exactly_one_complete_file) 
   for (uint64_t at = 0; at < 5; ++at) {
     const TempFolder folder;
     const std::string path = folder.path("file");
-    publish(path, "old", disk());
+    publish_file(path, "old", disk());
     const FaultyDisk faulty({.at = at, .fault = test::Fault::full});
-    const std::string error = test::error_of([&] { publish(path, "new", faulty); });
+    const std::string error = test::error_of([&] { publish_file(path, "new", faulty); });
     EXPECT_NE(error.find("No space left on device"), std::string::npos) << error;
     EXPECT_EQ(read_all(path), at == 4 ? "new" : "old");
     EXPECT_EQ(names_in(folder.path("")).size(), 1u);

@@ -82,4 +82,10 @@ void Publisher::fail(const char* what, int error) const {
   throw DiskError(std::string("cannot ") + what + " " + path_ + ": " + error_text(error), error);
 }
 
+void publish_file(const std::string& path, std::string_view contents, const FileStore& store) {
+  Publisher file(path, store);
+  file.write(contents.data(), contents.size());
+  file.commit();
+}
+
 }  // namespace hemiola

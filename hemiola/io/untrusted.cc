@@ -73,11 +73,8 @@ std::string read_regular_file(const std::string& path) {
 }
 
 void mark_as_made_here(const std::string& folder) {
-  Publisher(folder + kAnchorFile).commit();
-  const std::string identity = identity_of(folder + kAnchorFile);
-  Publisher file(folder + kIdentityFile);
-  file.write(identity.data(), identity.size());
-  file.commit();
+  publish_file(folder + kAnchorFile, "");
+  publish_file(folder + kIdentityFile, identity_of(folder + kAnchorFile));
 }
 
 bool was_made_here(const std::string& folder) {

@@ -32,10 +32,7 @@ RunOffer::RunOffer(const Flags& flags)
     : run_folder_(flags.run_folder), resumed_(flags.resume.path) {
   std::error_code ignored;
   std::filesystem::create_directories(run_folder_, ignored);
-  const std::string text = encode_run_identity(flags);
-  Publisher file(run_folder_ + "/" + kOfferFile);
-  file.write(text.data(), text.size());
-  file.commit();
+  publish_file(run_folder_ + "/" + kOfferFile, encode_run_identity(flags));
 }
 
 RunOffer::~RunOffer() {

@@ -30,14 +30,6 @@ void write_partial_manifest(const std::string& path, const Manifest& manifest,
   file.commit_without_folder_sync();
 }
 
-void write_full_manifest(const std::string& path, const Manifest& manifest,
-                         const FileStore& store) {
-  const std::string text = to_json(manifest);
-  Publisher file(path, store);
-  file.write(text.data(), text.size());
-  file.commit();
-}
-
 std::string name_of(const Manifest& m) {
   return fmt::format("the checkpoint of epoch {}", m.epoch());
 }
@@ -333,7 +325,7 @@ void Checkpoints::publish(Writing& writing) {
       throw DiskError("cannot sync " + folder + ": " + error_text(error), error);
     }
   }
-  write_full_manifest(writing.path + "/" + std::string(kManifestFile), manifest, store_);
+  publish_file(writing.path + "/" + std::string(kManifestFile), to_json(manifest), store_);
   for (uint32_t n = 1; n < manifest.nodes; ++n) {
     [[maybe_unused]] const int ignored = store_.remove(writing.path + "/" + part_file(n));
   }

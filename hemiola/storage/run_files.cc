@@ -111,10 +111,7 @@ bool write_job_of_run(const std::string& folder, const std::string& text) {
   const std::string path = folder + "/job.toml";
   const bool taken = is_there(path) || is_link(path);
   if (taken && !read_regular_file(path).starts_with(kJobHeading)) return false;
-  const std::string whole = std::string(kJobHeading) + text;
-  Publisher file(path);
-  file.write(whole.data(), whole.size());
-  file.commit();
+  publish_file(path, std::string(kJobHeading) + text);
   return true;
 }
 
@@ -129,9 +126,7 @@ void write_file_of_run(const std::string& folder, std::string_view name, const s
   if ((is_there(path) || is_link(path)) && !is_written_by_run(folder, name)) {
     throw Error(path + " was not written by Hemiola and will not be overwritten; rename it");
   }
-  Publisher file(path);
-  file.write(text.data(), text.size());
-  file.commit();
+  publish_file(path, text);
 }
 
 void remove_report(const std::string& folder) {

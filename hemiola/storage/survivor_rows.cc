@@ -173,10 +173,7 @@ std::string merge_survivor_rows(const std::string& folder, const std::vector<std
   if (const int error = disk().sync_folder(folder); error != 0) {
     throw DiskError("cannot sync " + folder + ": " + error_text(error), error);
   }
-  const std::string text = to_json(manifest);
-  Publisher file(path + "/" + std::string(kManifestFile));
-  file.write(text.data(), text.size());
-  file.commit();
+  publish_file(path + "/" + std::string(kManifestFile), to_json(manifest));
   return path;
 }
 

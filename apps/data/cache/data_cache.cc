@@ -200,9 +200,7 @@ class PageReleaser final : public DataFields {
 };
 
 void write_cache_file(const std::string& path, std::span<const std::byte> bytes) {
-  Publisher file(path);
-  file.write(reinterpret_cast<const char*>(bytes.data()), bytes.size());
-  file.commit();
+  publish_file(path, {reinterpret_cast<const char*>(bytes.data()), bytes.size()});
 }
 
 std::vector<uint32_t> read_page_sums(const std::string& folder) {

@@ -152,12 +152,6 @@ class Numbering {
   std::vector<uint32_t> entity_;  // by synset
 };
 
-void write_text(const std::string& path, const std::string& text) {
-  Publisher file(path);
-  file.write(text.data(), text.size());
-  file.commit();
-}
-
 void write_triples(const std::string& path, const TripleData& names, const Triples& triples) {
   std::string text;
   for (size_t i = 0; i < triples.size(); ++i) {
@@ -165,7 +159,7 @@ void write_triples(const std::string& path, const TripleData& names, const Tripl
     text.append(names.relations.name(triples.relation[i])).append("\t");
     text.append(names.entities.name(triples.tail[i])).append("\n");
   }
-  write_text(path, text);
+  publish_file(path, text);
 }
 
 }  // namespace
@@ -208,7 +202,7 @@ void write_wordnet(const std::string& folder, const Wordnet& wordnet) {
         .append(wordnet.descriptions[id])
         .append("\n");
   }
-  write_text(folder + "/synsets.tsv", synsets);
+  publish_file(folder + "/synsets.tsv", synsets);
 }
 
 }  // namespace hemiola

@@ -105,9 +105,7 @@ class ExtendedModel {
     shard.commit();
     table.shards = {{{name, shard.bytes(), shard.crc32()}, rows}};
     const auto publish = [&](std::string_view file_name, const std::string& text) {
-      Publisher file(folder + "/" + std::string(file_name));
-      file.write(text.data(), text.size());
-      file.commit();
+      publish_file(folder + "/" + std::string(file_name), text);
       return StoredFile{std::string(file_name), text.size(), crc32(std::as_bytes(std::span(text)))};
     };
     std::string known;

@@ -2,7 +2,7 @@
 // temporary name, syncs the file and renames it, so the file appears complete or not at all.
 //
 //   Publisher file(path);
-//   file.write(text.data(), text.size());
+//   for (const std::string& line : lines) file.write(line.data(), line.size());
 //   file.commit();
 //
 // A symbolic link at the path is replaced and not followed, because someone else may have put it
@@ -12,6 +12,7 @@
 #include <cstddef>
 #include <memory>
 #include <string>
+#include <string_view>
 
 #include "hemiola/io/file_store.h"
 
@@ -47,6 +48,10 @@ class Publisher {
   std::unique_ptr<FileStore::File> file_;
   bool has_temporary_file_ = false;
 };
+
+// Writes and commits a file whose contents are all in memory. Throws Error if the disk fails.
+void publish_file(const std::string& path, std::string_view contents,
+                  const FileStore& store = disk());
 
 // Follows symbolic links in `path`. Use it for an output path that the user has typed, so that
 // publishing replaces the link's target and not the link.
