@@ -101,7 +101,7 @@ void ClusterStateMachine::on_membership(Membership membership, Instant now, Outb
     if (reported_failure_) return end_with(outcome_of(reported_failure_->failed, true), out);
     return end_with(
         {.reason = fmt::format("{} was removed from the job while it was not responding "
-                               "(generation {}): its work since then is discarded",
+                               "(generation {}): its work since the removal is discarded",
                                name_of(options_.self), membership.generation.value),
          .fenced = true},
         out);

@@ -1,6 +1,6 @@
 // Which nodes should continue when some links between them have failed?
 //
-// Training needs a working link between every two members, so one end of each failed link has to be
+// Every two members must be able to exchange messages, so one end of each failed link has to be
 // removed from the *membership*, the ordered list of the job's nodes. Removing a node as soon as
 // another reports it as silent would let one node that receives nothing evict all healthy ones.
 // Instead one node, the *deciding node*, makes the choice once, from the reports of all nodes that
@@ -10,9 +10,10 @@
 // has two steps:
 //
 //  1. A node to which none of the reporting nodes has a good link is *unreachable*, and is removed.
-//  2. If failed links remain, one end of each is removed. In order of importance, the choice keeps
-//     a quorum (see below), does not remove two neighbours in the membership, removes few nodes,
-//     and keeps the deciding node and the earliest members in the list.
+//  2. If failed links remain, one end of each is removed. The other bad links only help to choose
+//     the end. In order of importance, the choice keeps a quorum (see below), does not remove two
+//     neighbours in the membership, removes few nodes, and keeps the deciding node and the earliest
+//     members in the list.
 //
 // Neighbours matter because each member stores some *rows* of the model's parameters, and the next
 // member in the list holds their backup. The list is a ring, so the first member follows the last.
@@ -44,7 +45,7 @@ namespace hemiola {
 // What the deciding node knows about the links.
 struct Connectivity {
   NodeId self;  // the node that decides
-  // The lists of bad links from `self` and from each node with which it has a working link.
+  // The lists of bad links from `self` and from each node to which its link has not failed.
   std::map<NodeId, LinkReport> reports;
   // Nodes that do not count towards the quorum if they are unreachable, because their processes are
   // known to have exited.

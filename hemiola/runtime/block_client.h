@@ -58,7 +58,7 @@ class BlockClient {
     bool always_requests_ahead = false;
     bool batches = true;         // may ask for several blocks at once if they are short
     bool one_at_a_time = false;  // each block is reported before the next begins
-    uint32_t urgent_blocks = 0;  // so many blocks are assigned before the pass may pause or stop
+    uint32_t urgent_blocks = 0;  // this many are assigned before the pass may pause or stop
   };
 
   // `port` is the worker's interface to its node, and `state` its access to the model. The time

@@ -56,7 +56,8 @@ class WorkerCalls {
   // Tells `services_` which rows a worker has changed, so that they can send its updates. This
   // happens, for example, at the end of a step or at a barrier.
   void flush(FlushCall& call);
-  // If workers must wait because a table's log of unconfirmed updates exceeds 24 MiB, returns the
+  // A node keeps the updates that it has sent until they have reached their rows and the backups of
+  // these. If workers must wait because a table has more than 24 MiB of such updates, returns the
   // node to which the largest share of these updates went.
   std::optional<NodeId> backlog() const;
   bool may_complete(const TableCall& call) const;

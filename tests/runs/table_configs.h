@@ -16,11 +16,12 @@ namespace hemiola::test {
 //
 // The *scheme* says how many steps a worker may be ahead of the slowest: none under bsp, two under
 // ssp(2), and any number under async. essp(2) is ssp(2) in which owners send changes to the caches
-// without being asked. The *placement* says which nodes besides its owner hold a row:
+// without being asked. The *placement* says which nodes besides its owner hold a row. When a row
+// *moves*, another node gets the sole right to change it, but its owner stays the same:
 //
 //   static      nodes cache the rows that they use, and rows never move
 //   relocate    a row moves to the last node that has announced that it will use the row
-//   replicate   every node has copies of all rows, and rows never move
+//   replicate   every node keeps copies of all rows that it has used, and rows never move
 //   nups(8)     every node has copies of the 8 rows that it uses most, and the other rows move
 //   intent      a row moves if only one node will use it, and is copied if several will
 //

@@ -30,7 +30,7 @@ class Clicks {
   Clicks(const Ratings& ratings, float min_rating, const Clicks& excluded = {});
 
   // Like the constructor, but the value of each rating is the weight of its click, and the weights
-  // of a repeated click add up. Throws Error if a weight is missing or negative.
+  // of a repeated click add up. Throws Error if a value is negative, infinite or NaN.
   static Clicks with_weights(const Ratings& ratings, float min_rating);
 
   // The same clicks with users and items exchanged.

@@ -41,9 +41,11 @@ struct Hook {
     // When training starts or resumes from a checkpoint, and after a node has failed, left or
     // joined. Some blocks may have been processed in part.
     start,
-    // At the end of Run::for_each_block(). The hook also runs in any other collective operation (a
-    // call that all workers make together), such as the end of a loop over Run::blocks(), if
-    // updates have been added to a table since the previous collective operation.
+    // At the end of Run::for_each_block(), the loop over the training data in which the program
+    // changes rows in place (run.h). The hook also runs in any other collective operation (a call
+    // that all workers make together), such as the end of Run::blocks(), the loop in which the
+    // program works on copies of rows, if updates have been added to a table since the previous
+    // collective operation.
     epoch,
     // Before a model or a checkpoint is written.
     save,
