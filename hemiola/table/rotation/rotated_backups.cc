@@ -21,7 +21,7 @@ constexpr size_t kMostArrivedBytes = size_t{8} << 20;
 constexpr uint32_t kMostNodesToAnnounceAll = 32;
 // Gives the new owner of a passed-on partition time to back up a later version, which makes this
 // node's backup unnecessary.
-constexpr Duration kQuietBackupDelay = milliseconds(20);
+constexpr Duration kPassedOnBackupDelay = milliseconds(20);
 
 }  // namespace
 
@@ -67,12 +67,12 @@ bool RotatedBackups::is_quiet(uint32_t number) const {
 }
 
 void RotatedBackups::begin_round(uint64_t number) {
-  if (deferred_.empty()) deferred_until_ = context_.now + kQuietBackupDelay;
+  if (deferred_.empty()) deferred_until_ = context_.now + kPassedOnBackupDelay;
   Round& round = rounds_.emplace_back(Round{number, {}});
   for (uint32_t changed = 0; changed < needed_.size(); ++changed) {
     if (needed_[changed] <= partition(changed).safe_version) continue;
     round.versions.emplace_back(changed, needed_[changed]);
-    (is_quiet(changed) ? deferred_ : queue_).insert(changed);
+    (partition(changed).owned ? queue_ : deferred_).insert(changed);
   }
   bytes_of_last_round_ = round.versions.size() * table_.format.float_form().bytes();
   has_unsent_changes_ = false;
@@ -134,6 +134,7 @@ void RotatedBackups::on_backup(const ReceivedSection& section, const PartitionHe
 void RotatedBackups::on_safe(const PartitionHead& head) {
   RotatedPartition& copy = partition(head.partition);
   copy.safe_version = std::max(copy.safe_version, head.version);
+  if (!needs_sending(head.partition)) deferred_.erase(head.partition);
   if (copy.owned || copy.version >= copy.safe_version) return;
   copy.retains = false;
   copy.retained.reset();

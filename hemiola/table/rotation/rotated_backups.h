@@ -8,11 +8,12 @@
 // node's last change. The change is *safe*, which means that it survives the failure of one node,
 // when any node announces that it has received a backup of that version or a later one.
 //
-// A round also backs up the partitions that the node has changed and then passed on to another
-// node. To save messages in a job with more than 32 nodes, such a backup is *quiet*: its receiver
-// announces it only to its sender, instead of to all nodes. A quiet backup is also delayed by up to
-// 20 ms. At the end of a pass over the data all nodes begin a round, so the partition's present
-// owner usually backs up a later version meanwhile, and the quiet backup can be left out.
+// A round also covers the partitions that the node has changed and then passed on to another node.
+// Their backups are delayed by up to 20 ms. At the end of a pass over the data all nodes begin a
+// round, so the partition's present owner usually backs up a later version meanwhile, and the
+// delayed backup can be left out. Otherwise each of n nodes would back up every partition that
+// moves. To save messages in a job with more than 32 nodes, a delayed backup is also *quiet*: its
+// receiver announces it only to its sender, instead of to all nodes.
 #pragma once
 
 #include <deque>
@@ -81,7 +82,7 @@ class RotatedBackups {
   std::vector<uint64_t> sent_;    // by partition: the last version that was sent to the backup node
   // The partitions that wait to be sent to the backup node.
   std::set<uint32_t> queue_;
-  // The partitions whose quiet backup is delayed. They enter the queue at `deferred_until_`.
+  // Passed-on partitions whose backup is delayed. They enter the queue at `deferred_until_`.
   std::set<uint32_t> deferred_;
   Instant deferred_until_;
   std::deque<Round> rounds_;
