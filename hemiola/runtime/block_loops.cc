@@ -418,7 +418,6 @@ void BlockLoops::evaluate_parts(WorkerGeneration& generation, const Evaluation& 
     const Duration blocked = generation.blocked();
     added_.assign(evaluation.sums, 0);
     evaluation.evaluate(part, generation.state->evaluation(), added_);
-    generation.state->evaluation().release_rows();
     generation.evaluating =
         generation.evaluating + (generation.port.now() - start) - (generation.blocked() - blocked);
     current_block_ = {Work{.block = part}};
@@ -430,9 +429,14 @@ void BlockLoops::evaluate_parts(WorkerGeneration& generation, const Evaluation& 
   if (rotates && evaluation.partition_of && generation.closed_last_pass && !generation.stopping()) {
     open_pass(generation);
     for (const uint32_t part : local_parts(generation, evaluation)) evaluate_part(part);
+    // Only now, so that all parts use the same copies of the other nodes' partitions.
+    generation.state->evaluation().release_rows();
     return end_loop(generation, *try_to_close(generation));
   }
-  while (take_block(generation)) evaluate_part(current_block_->work.block);
+  while (take_block(generation)) {
+    evaluate_part(current_block_->work.block);
+    generation.state->evaluation().release_rows();
+  }
 }
 
 std::vector<Metric> BlockLoops::evaluate(const Evaluation& evaluation) {

@@ -195,5 +195,66 @@ TEST(BlockLoops, The_start_hook_runs_again_after_a_failure) {
   EXPECT_EQ(starts, 3 + 2);
 }
 
+// The traffic of a job under the scheme "rotate". The table that moves is much larger than all
+// other messages, and each node visits all of it in every epoch.
+class RotationTraffic : public testing::TestWithParam<int> {
+ protected:
+  struct Job {
+    bool has_backups = false;
+    bool evaluates = false;
+  };
+
+  // The bytes that the nodes send in an epoch, in multiples of the size of the table that moves.
+  static double tables_sent_per_epoch(Job job) {
+    constexpr int kEpochs = 4;
+    constexpr uint32_t kDim = 16384;
+    const uint32_t partitions = 3 * static_cast<uint32_t>(GetParam());
+    uint64_t bytes = 0;
+    Config config = silent({.nodes = GetParam(),
+                            .scheme = "rotate",
+                            .settings = {job.has_backups ? "sync.copies=2" : "sync.copies=1"}});
+    config.simulation.ns_per_example = 1e6;
+    config.simulation.on_message = [&](uint64_t size) { bytes += size; };
+    simulate(config, [&](hemiola::Run& run) {
+      const Table staying = run.table("staying", {.rows = partitions, .partitions = partitions});
+      const Table moving =
+          run.table("moving", {.rows = partitions, .dim = kDim, .partitions = partitions});
+      const BlockPlan plan =
+          run.grid(staying, moving, std::vector<uint32_t>(size_t{partitions} * partitions, 1));
+      const auto read_all = [&](uint32_t, Parameters& parameters, std::span<double>) {
+        for (Key key{0}; key.value < partitions; ++key.value) {
+          float* row = nullptr;
+          parameters.rows(moving.id(), {&key, 1}, Access::read, {&row, 1});
+        }
+      };
+      for ([[maybe_unused]] const int epoch : run.epochs(kEpochs)) {
+        run.for_each_block(plan, [&](Block& block) {
+          block.partition(staying)[0][0] += 1;
+          block.partition(moving)[0][0] += 1;
+          run.step();
+        });
+        if (!job.evaluates) continue;
+        run.evaluate({.parts = partitions,
+                      .evaluate = read_all,
+                      .metrics = [](auto) { return std::vector<Metric>{}; },
+                      .partition_of = [](uint32_t part) { return Key{part}; }});
+      }
+    });
+    return static_cast<double>(bytes) / kEpochs / (partitions * kDim * sizeof(float));
+  }
+};
+
+TEST_P(RotationTraffic, A_partition_is_backed_up_about_once_and_not_by_each_node_that_changed_it) {
+  const double backups = tables_sent_per_epoch({.has_backups = true}) - tables_sent_per_epoch({});
+  EXPECT_LT(backups, 2);
+}
+
+TEST_P(RotationTraffic, An_evaluation_fetches_a_partition_once_per_node_and_not_once_per_part) {
+  const double copies = tables_sent_per_epoch({.evaluates = true}) - tables_sent_per_epoch({});
+  EXPECT_LT(copies, GetParam());
+}
+
+INSTANTIATE_TEST_SUITE_P(Nodes, RotationTraffic, testing::Values(3, 8));
+
 }  // namespace
 }  // namespace hemiola::runtime

@@ -103,7 +103,8 @@ struct Evaluation {
   // Optional, for the synchronisation scheme "rotate", under which partitions of rows move between
   // nodes: returns the number of the partition that a part reads, as a Key. It is a partition of
   // the first table that the program has created. The part then runs on the node that has this
-  // partition.
+  // partition. The copies of other nodes' partitions that it reads are kept for the worker's next
+  // parts, unless it calls Parameters::release_rows().
   std::function<Key(uint32_t part)> partition_of = {};
 };
 
