@@ -73,10 +73,11 @@ class WorkCoordinator {
   // Interrupts the current pass, for example for a checkpoint, by refusing requests for blocks. A
   // worker that gets no block contributes to the sum that normally ends a pass. The pause lasts
   // until that sum is complete. If a worker was refused while blocks were left, the pass continues
-  // after that sum. Both this and stop() first let the workers have the blocks that must not wait
-  // (WantBlock::urgent_blocks).
+  // after that sum. Requests for urgent blocks (WantBlock::urgent_blocks) are served even during
+  // the pause.
   void pause() { paused_ = true; }
-  // Assigns no more blocks, under this membership or a later one, so that the workers finish.
+  // Assigns no more blocks, under this membership or a later one, so that the workers finish. Only
+  // requests for urgent blocks are still served.
   void stop(Outbox& out);
 
   // Adds texts to the leader's heartbeat that name the nodes or workers that hold up a plan, a sum

@@ -429,7 +429,8 @@ void BlockLoops::evaluate_parts(WorkerGeneration& generation, const Evaluation& 
   if (rotates && evaluation.partition_of && generation.closed_last_pass && !generation.stopping()) {
     open_pass(generation);
     for (const uint32_t part : local_parts(generation, evaluation)) evaluate_part(part);
-    // Only now, so that all parts use the same copies of the other nodes' partitions.
+    // The rows are released only after the last part, so that all parts use the same copies of the
+    // other nodes' partitions.
     generation.state->evaluation().release_rows();
     return end_loop(generation, *try_to_close(generation));
   }

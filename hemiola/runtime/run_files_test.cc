@@ -174,7 +174,7 @@ TEST(RunFiles, A_run_that_is_stopped_anywhere_resumes_without_losing_or_repeatin
 }
 
 // A job in which a node fails at about the time of a request to stop, and which is then resumed on
-// another number of nodes. `push_all` must call its second argument once for each of kPushes
+// a random number of nodes. `push_all` must call its second argument once for each of kPushes
 // examples. All pushes go to the same few rows, so each worker soon overwrites its stamps there.
 class StopNearFailure : public testing::Test {
  protected:

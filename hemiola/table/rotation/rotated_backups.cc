@@ -134,6 +134,7 @@ void RotatedBackups::on_backup(const ReceivedSection& section, const PartitionHe
 void RotatedBackups::on_safe(const PartitionHead& head) {
   RotatedPartition& copy = partition(head.partition);
   copy.safe_version = std::max(copy.safe_version, head.version);
+  // A leftover entry would make the next round inherit the deadline of this one.
   if (!needs_sending(head.partition)) deferred_.erase(head.partition);
   if (copy.owned || copy.version >= copy.safe_version) return;
   copy.retains = false;
