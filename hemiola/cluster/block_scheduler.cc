@@ -27,15 +27,21 @@ std::vector<uint32_t> assignment_order(uint32_t blocks, uint64_t seed, bool in_o
   return order;
 }
 
+std::vector<uint32_t> unfinished_blocks(uint32_t blocks, uint64_t seed, bool in_order,
+                                        uint32_t pass, const ProgressLog& progress_log) {
+  std::vector<uint32_t> order = assignment_order(blocks, seed, in_order);
+  if (pass == progress_log.pass()) {
+    std::erase_if(order, [&](uint32_t block) { return progress_log.has(block); });
+  }
+  return order;
+}
+
 std::vector<uint32_t> fixed_share(uint32_t blocks, uint64_t seed, uint32_t pass, WorkerId worker,
                                   uint32_t workers, bool in_order,
                                   const ProgressLog& progress_log) {
   HEMIOLA_CHECK(worker.value < workers);
-  std::vector<uint32_t> share;
-  for (uint32_t b : assignment_order(blocks, seed, in_order)) {
-    const bool done = pass == progress_log.pass() && progress_log.has(b);
-    if (b % workers == worker.value && !done) share.push_back(b);
-  }
+  std::vector<uint32_t> share = unfinished_blocks(blocks, seed, in_order, pass, progress_log);
+  std::erase_if(share, [&](uint32_t block) { return block % workers != worker.value; });
   return share;
 }
 
@@ -79,10 +85,8 @@ BlockScheduler::UnassignedBlocks& BlockScheduler::left_of(uint32_t pass, uint64_
       if (grid_) grid_->end_use(b);
     }
   }
-  std::vector<uint32_t> order =
-      assignment_order(static_cast<uint32_t>(plan_->blocks.size()), seed, plan_->in_order);
-  if (pass == progress_log_.pass())
-    std::erase_if(order, [&](uint32_t b) { return progress_log_.has(b); });
+  const std::vector<uint32_t> order = unfinished_blocks(static_cast<uint32_t>(plan_->blocks.size()),
+                                                        seed, plan_->in_order, pass, progress_log_);
   left.blocks = order.size();
   if (grid_) {
     left.in_grid = grid_->begin(order, seed);

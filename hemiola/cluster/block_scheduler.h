@@ -42,15 +42,19 @@ uint64_t hash_of(const BlockPlan& plan);
 // `in_order` is set.
 std::vector<uint32_t> assignment_order(uint32_t blocks, uint64_t seed, bool in_order = false);
 
-// The blocks of one worker in one pass under fixed assignment, in order, without those that
-// `progress_log`, the job's list of finished blocks, contains.
+// The blocks of assignment_order() that are not yet finished in `pass`, according to
+// `progress_log`, the job's list of finished blocks.
+std::vector<uint32_t> unfinished_blocks(uint32_t blocks, uint64_t seed, bool in_order,
+                                        uint32_t pass, const ProgressLog& progress_log);
+
+// Those of unfinished_blocks() that belong to one worker under fixed assignment.
 std::vector<uint32_t> fixed_share(uint32_t blocks, uint64_t seed, uint32_t pass, WorkerId worker,
                                   uint32_t workers, bool in_order = false,
                                   const ProgressLog& progress_log = {});
 
 // After a node has failed, nobody may know which blocks its workers had begun. Returns a number n
-// such that these blocks are among the first n of `unfinished`, the pass's unfinished blocks in
-// assignment_order(). `workers` is at least the number of workers before the failure. If the pass
+// such that these blocks are among the first n of `unfinished`, which is the result of
+// unfinished_blocks(). `workers` is at least the number of workers before the failure. If the pass
 // may have begun under fixed assignment, `fixed_workers` is the number of workers at that time.
 //
 // REQUIRES: all nodes took blocks from one queue or had fixed shares, and each worker reported a

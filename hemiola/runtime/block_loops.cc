@@ -142,10 +142,8 @@ uint32_t BlockLoops::urgent_blocks(WorkerGeneration& generation, uint64_t seed) 
   const bool after_failure = failed_in_pass_ && position_.pass <= *failed_in_pass_ + 1;
   if (!uses_stamps() || !after_failure || generation.was_concluded) return 0;
   const ProgressLog& log = generation.log();
-  auto unfinished = assignment_order(static_cast<uint32_t>(plan_.blocks.size()), seed);
-  if (log.pass() == position_.pass) {
-    std::erase_if(unfinished, [&](uint32_t block) { return log.has(block); });
-  }
+  const auto unfinished = unfinished_blocks(static_cast<uint32_t>(plan_.blocks.size()), seed,
+                                            plan_.in_order, position_.pass, log);
   const History::Counts& counts = log.history().counts();
   const uint32_t nodes_before =
       std::min(generation.place().nodes + counts.lost + counts.left, config_.max_nodes());
