@@ -426,10 +426,7 @@ void BlockLoops::evaluate_parts(WorkerGeneration& generation, const Evaluation& 
   const bool rotates = generation.node.tables.rotated() && generation.place().nodes > 1;
   if (rotates && evaluation.partition_of && generation.closed_last_pass && !generation.stopping()) {
     open_pass(generation);
-    for (const uint32_t part : local_parts(generation, evaluation)) evaluate_part(part);
-    // The rows are released only after the last part, so that all parts use the same copies of the
-    // other nodes' partitions.
-    generation.state->evaluation().release_rows();
+    for_each_local_part(generation, evaluation, evaluate_part);
     return end_loop(generation, *try_to_close(generation));
   }
   while (take_block(generation)) {

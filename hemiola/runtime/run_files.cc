@@ -112,20 +112,14 @@ bool has_room_for_snapshot(WorkerGeneration& generation) {
   return !generation.any(used.owned_bytes + used.backup_bytes > watch->limit() / 4);
 }
 
-}  // namespace
-
-double examples_done_in(const ProgressLog& log) {
-  double examples = 0;
-  for (const auto& [block, values] : log.done()) {
-    if (values.size() > kExamplesInBlock) examples += values[kExamplesInBlock];
-  }
-  return examples;
+bool assigns_parts_by_partition(const WorkerGeneration& generation, const Evaluation& evaluation) {
+  return generation.node.tables.rotated() && evaluation.partition_of;
 }
 
 std::vector<uint32_t> local_parts(WorkerGeneration& generation, const Evaluation& evaluation) {
   const TableSet& tables = generation.node.tables;
   const Place& place = tables.place();
-  const bool by_partition = tables.rotated() && evaluation.partition_of;
+  const bool by_partition = assigns_parts_by_partition(generation, evaluation);
   std::set<uint64_t> local_partitions;
   if (by_partition && generation.is_first_of_node())
     local_partitions = rotated_partitions_on(tables);
@@ -148,6 +142,27 @@ std::vector<uint32_t> local_parts(WorkerGeneration& generation, const Evaluation
     parts_to_skip = parts_to_skip == 0 ? place.workers_per_node - 1 : parts_to_skip - 1;
   }
   return parts;
+}
+
+}  // namespace
+
+double examples_done_in(const ProgressLog& log) {
+  double examples = 0;
+  for (const auto& [block, values] : log.done()) {
+    if (values.size() > kExamplesInBlock) examples += values[kExamplesInBlock];
+  }
+  return examples;
+}
+
+void for_each_local_part(WorkerGeneration& generation, const Evaluation& evaluation,
+                         const std::function<void(uint32_t part)>& evaluate_part) {
+  // Parts that are assigned by partition share their copies of the other nodes' partitions.
+  const bool keeps_copies = assigns_parts_by_partition(generation, evaluation);
+  for (const uint32_t part : local_parts(generation, evaluation)) {
+    evaluate_part(part);
+    if (!keeps_copies) generation.state->evaluation().release_rows();
+  }
+  if (keeps_copies) generation.state->evaluation().release_rows();
 }
 
 bool RunFiles::uses_snapshot(const WorkerGeneration& generation) const {
@@ -347,14 +362,13 @@ PartialEpoch RunFiles::describe_partial_epoch(WorkerGeneration& generation, bool
   const Instant until = generation.port.now() + kFinalEvaluationLimit;
   std::vector<double> sums(evaluation->sums);
   bool timed_out = false;
-  for (const uint32_t part : local_parts(generation, *evaluation)) {
+  for_each_local_part(generation, *evaluation, [&](uint32_t part) {
     timed_out = generation.port.now() > until;
-    if (timed_out) break;
+    if (timed_out) return;
     std::vector<double> part_sums(sums.size());
     evaluation->evaluate(part, generation.state->evaluation(), part_sums);
-    generation.state->evaluation().release_rows();
     for (size_t i = 0; i < sums.size(); ++i) sums[i] += part_sums[i];
-  }
+  });
   if (!generation.any(timed_out))
     partial.metrics = evaluation->metrics(generation.sum(std::move(sums)));
   return partial;
