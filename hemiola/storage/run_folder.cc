@@ -313,8 +313,12 @@ std::vector<std::string> runs_in(const std::string& folder) {
 
 std::string resolve_run(const std::string& name,
                         const std::function<bool(const std::string&)>& fits) {
+  std::vector<std::string> places{name};
+  const std::string first_component = name.substr(0, name.find('/'));
+  const bool is_path = first_component == "." || first_component == ".." || name.starts_with('/');
+  if (!is_path) places.insert(places.begin(), std::string(kRuns) + "/" + name);
   std::string newest;
-  for (const std::string& place : {std::string(kRuns) + "/" + name, name}) {
+  for (const std::string& place : places) {
     for (const std::string& run : runs_in(place)) {
       if (fits(run)) return run;
       if (newest.empty()) newest = run;
