@@ -43,6 +43,17 @@ TEST(JobSync, Several_nodes_change_the_default_scheme) {
             "ssp(S), essp(S) or async");
 }
 
+TEST(JobSync, The_default_scheme_of_a_strict_job_is_one_that_can_be_strict) {
+  for (const char* nodes : {"cluster.nodes=1", "cluster.nodes=4"}) {
+    for (const char* more :
+         {"model.kind=mf", "model.kind=linear", "model.kind=count", "sync.cache_mb=10"}) {
+      EXPECT_EQ(job_with({nodes, more, "sync.strict=true"}).engine.text("sync.scheme"),
+                "bsp strict")
+          << nodes << " " << more;
+    }
+  }
+}
+
 TEST(JobSync, Settings_that_apply_only_to_tables_select_a_table_scheme) {
   for (const char* setting :
        {"sync.placement=intent", "sync.placement=static", "sync.sampling=local",

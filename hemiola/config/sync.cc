@@ -200,19 +200,29 @@ constexpr std::string_view kTableKeys[] = {"sync.updates",    "sync.tables",   "
                                            "sync.placements", "sync.sampling", "sync.copies",
                                            "sync.cache_mb"};
 
+// A strict job needs a scheme in which nothing depends on timing. Several nodes average a dense
+// workload at fixed intervals if they can, and all other jobs use tables.
+std::string default_strict_scheme(const SyncContext& context) {
+  const Workload& workload = context.workload;
+  const bool averages = context.nodes > 1 && !context.asks_for_tables && workload.is_dense &&
+                        workload.can_average && workload.replicas_fit;
+  return averages ? "local(8)" : "bsp";
+}
+
 // The workers of a single node share its memory. Several nodes use tables if the user has written a
 // setting for tables or if replicas cannot be averaged. Otherwise they rotate partitions if the
 // workload has them, and merge their changes if it does not. There are three exceptions. Rotation
 // cannot compress, so tables are used with compression. Tables are also used if replicas do not fit
-// into a node. And a dense workload that is compressed or strict needs a fixed number of steps
-// between averages.
+// into a node. And a dense workload that is compressed needs a fixed number of steps between
+// averages.
 std::string default_scheme(const SyncOptions& o, const SyncContext& context) {
+  if (o.strict) return default_strict_scheme(context);
   if (context.nodes == 1) return "shared";
   if (context.asks_for_tables || !context.workload.can_average) return "essp(3)";
   const bool compresses = o.average.codec != CodecRule::Kind::none;
   if (context.workload.has_partitions) return compresses ? "essp(3)" : "rotate";
-  if (!context.workload.replicas_fit) return o.strict ? "bsp" : "essp(3)";
-  return context.workload.is_dense && (compresses || o.strict) ? "local(8)" : "merge";
+  if (!context.workload.replicas_fit) return "essp(3)";
+  return context.workload.is_dense && compresses ? "local(8)" : "merge";
 }
 
 }  // namespace
