@@ -14,6 +14,7 @@
 #include "hemiola/record/record_json.h"
 #include "hemiola/runtime/run_report.h"
 #include "hemiola/storage/run_files.h"
+#include "hemiola/storage/run_folder.h"
 
 namespace hemiola::runtime {
 namespace {
@@ -139,6 +140,8 @@ void RecordFiles::write_last(const std::function<void(record::RunFacts&)>& descr
     const std::optional<record::RunRecord> run = write_record();
     if (!run) return;
     write_file_of_run(folder_, record::kReportFile, record::report_page({{folder_, *run}}));
+    // The folder of a run that has failed without any result is about to be removed (RunFolder).
+    if (facts_.state == record::RunFacts::State::failed && !has_run(folder_)) return;
     const record::Diagnosis diagnosis = record::diagnose(*run);
     const record::Finding& first = diagnosis.findings[0];
     events_.emit(
