@@ -34,7 +34,8 @@ bool may_differ(std::string_view key) {
   throw Error(
       fmt::format("the checkpoint was written with {} = {}, but this job has {}; resume with the "
                   "same value, or start without --resume",
-                  key, saved.empty() ? "\"\"" : saved, current.empty() ? "\"\"" : current));
+                  key, saved.empty() ? "\"\"" : saved, current.empty() ? "\"\"" : current),
+      ErrorCode::incompatible);
 }
 
 void require_same_choices(const Manifest& manifest, const Job& job, const LoadedTask& loaded) {
@@ -46,10 +47,10 @@ void require_same_choices(const Manifest& manifest, const Job& job, const Loaded
       needed += " " + key + "=" + saved->second;
   }
   if (needed.empty()) return;
-  throw Error(
-      fmt::format("the checkpoint's settings differ from those chosen for these data; "
-                  "resume with{}, or start without --resume",
-                  needed));
+  throw Error(fmt::format("the checkpoint's settings differ from those chosen for these data; "
+                          "resume with{}, or start without --resume",
+                          needed),
+              ErrorCode::incompatible);
 }
 
 }  // namespace
@@ -58,7 +59,8 @@ void require_compatible(const Manifest& manifest, const Job& job) {
   if (manifest.sequence == 0) {
     if (manifest.model == job.model_name) return;
     throw Error(fmt::format("a saved model of kind {} cannot initialise a model of kind {}",
-                            manifest.model, job.model_name));
+                            manifest.model, job.model_name),
+                ErrorCode::incompatible);
   }
   if (manifest.model != job.model_name)
     throw_setting_mismatch("model.kind", manifest.model, job.model_name);

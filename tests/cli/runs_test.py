@@ -222,3 +222,28 @@ def test_files_of_the_user_in_a_run_folder_are_kept(hemiola):
     assert hemiola.run("runs", "--delete", ".").returncode == 0
     assert sorted(content(hemiola.folder)) == sorted(["job.toml", "ratings.csv", *user_files])
     assert (hemiola.folder / "job.toml").read_bytes() == before
+
+
+@pytest.mark.quick
+def test_a_path_that_begins_with_a_dot_selects_the_folder_and_not_the_job_of_that_name(hemiola):
+    hemiola.train("--quiet")
+    hemiola.train("--quiet", "--out", "job")
+    assert hemiola.run("export", "./job", "--to", "csv").returncode == 0
+    assert (hemiola.folder / "job/export").exists()
+    assert not (hemiola.folder / "runs/job/1/export").exists()
+
+
+def test_a_run_that_fails_in_its_first_epoch_announces_no_report_in_its_removed_folder(hemiola):
+    done, events = hemiola.run_with_events(
+        "train", hemiola.job, "--nodes=2", "--min-nodes=2", "--kill=1:300ms", "--stall-chance=1",
+        "--stall=100ms", "--out=failed")
+    assert done.returncode == 75, done.stderr
+    reports = [event["path"] for event in events if event["event"] == "report_written"]
+    assert all((hemiola.folder / report).exists() for report in reports)
+
+
+@pytest.mark.quick
+def test_resuming_with_another_shape_of_the_model_fails_as_incompatible(hemiola):
+    hemiola.train("--quiet", "model.dim=4")
+    done, _ = hemiola.run_with_events("train", hemiola.job, "model.dim=5", "--resume")
+    assert (done.returncode, hemiola.failure_codes()) == (1, {"incompatible"})
