@@ -16,6 +16,7 @@ import torch
 
 from .._core import Error
 from ..torch import Run, Step
+from ..torch._embeddings.modules import embeddings_in
 from ..torch._exact_loader import ExactStep
 from ..torch._exact_run import ExactRun
 from ..torch._loader import load_examples
@@ -32,6 +33,13 @@ def has_random_access(loader: Any) -> bool:
     return (isinstance(loader, torch.utils.data.DataLoader)
             and not isinstance(loader.dataset, torch.utils.data.IterableDataset)
             and hasattr(loader.batch_sampler, "__len__"))
+
+
+def check_no_embeddings(model: torch.nn.Module) -> None:
+    """Raises Error if the model has rows in tables, because StepLoop cannot train these."""
+    if embeddings := embeddings_in(model):
+        raise Error(f"the model has the embedding `{embeddings[0].name}`, which the adapters for "
+                    "frameworks cannot train; write the loop with hemiola.torch.join()")
 
 
 def check_train_loader(loader: Any) -> None:
@@ -113,7 +121,7 @@ class StepLoop:
                       else f"some of the {run.workers} nodes will be idle")
             warnings.warn(f"a step has {accumulation} micro-batches, so {effect}; accumulate the "
                           "gradients of more, smaller batches", stacklevel=2)
-        self._run = cast(ExactRun, run)  # the adapters do not accept models with tables
+        self._run = cast(ExactRun, run)  # see check_no_embeddings()
         self._loader = loader
         self._batches_per_epoch = batches_per_epoch
         self._accumulation = accumulation

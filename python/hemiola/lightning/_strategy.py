@@ -22,7 +22,7 @@ from .. import torch as hemiola_torch
 from .._core import Error, reclaim_signals
 from .._frameworks.collectives import Collectives
 from .._frameworks.packing import StateAtEachStep, StateWithModel, pack, unpack
-from .._frameworks.step_loop import StepLoop, check_train_loader
+from .._frameworks.step_loop import StepLoop, check_no_embeddings, check_train_loader
 from . import _loggers, _state
 from ._logged_values import StepValues, capture
 from ._refusals import check_local_steps, check_loops, check_trainer
@@ -149,6 +149,7 @@ class Strategy(SingleDeviceStrategy):
 
     def _join(self, trainer: pl.Trainer) -> None:
         check_loops(trainer)
+        check_no_embeddings(self.lightning_module)
         # Remove Lightning's signal handlers, because SIGTERM must make only this node leave.
         trainer._signal_connector.teardown()
         state = [config.scheduler for config in self.lr_scheduler_configs]

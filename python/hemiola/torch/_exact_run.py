@@ -45,8 +45,9 @@ class ExactRun(Run):
         super().__init__(model, seed, scheme=scheme, **options)
         try:
             if scheme and not self.averages:
-                raise Error(f"the scheme {scheme!r} is for a model with a hemiola.torch.Embedding; "
-                            "choose 'exact', 'diloco', 'gossip', 'groups' or 'backup_workers'")
+                raise Error(f"the scheme ({scheme!r}, unless the launcher's sync.scheme has "
+                            "replaced it) is for a model with a hemiola.torch.Embedding; choose "
+                            "'exact', 'diloco', 'gossip', 'groups' or 'backup_workers'")
             replica = _replica_of(model, optimizers, objects) if self.averages else None
             engine = self._exact_steps(
                 tensors=self._gradients.declarations + training_state.buffers.declarations,

@@ -68,9 +68,8 @@ def join(model: torch.nn.Module,
         return ExactRun(model, optimizers, objects, seed, None if scheme == "exact" else scheme,
                         **options)
     if scheme == "exact":
-        raise Error(f"the model has the embedding `{embeddings[0].name}`, which exact steps and "
-                    "the adapters for frameworks cannot train; write the loop with "
-                    "hemiola.torch.join(), and leave `scheme` out")
+        raise Error(f"the model has the embedding `{embeddings[0].name}`, which exact steps "
+                    "cannot train; leave `scheme` out")
     for name in _OPTIONS_OF_EXACT_STEPS:
         if name in options:
             raise Error(f"`{name}` is an option of exact steps, which a model with embeddings "

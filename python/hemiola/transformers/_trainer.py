@@ -21,7 +21,7 @@ from .._core import Error
 from .._frameworks import pair_with_saved, patch_attributes, reject_unsupported, save_each
 from .._frameworks.collectives import Collectives
 from .._frameworks.packing import StateAtEachStep, StateWithModel
-from .._frameworks.step_loop import StepLoop, check_train_loader
+from .._frameworks.step_loop import StepLoop, check_no_embeddings, check_train_loader
 from ._environment import launcher_visible
 from ._evaluation import SharedEvaluation
 from ._output import SingleWriter
@@ -117,6 +117,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
 
     def _prepare_for_training(self, max_steps: int, loader: Any, *arguments: Any) -> Any:
         check_train_loader(loader)
+        check_no_embeddings(self.model)
         prepared = super()._prepare_for_training(max_steps, loader, *arguments)
         self._start_time, self._planned_steps = time.time(), max_steps
         self._tr_loss = torch.zeros((), device=self.args.device)
