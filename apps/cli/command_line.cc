@@ -569,7 +569,7 @@ std::variant<Command, EarlyExit> parse_command_line(int argc, const char* const*
   add_resize_options(
       *join, command,
       "start this node on this machine, for a job that an external launcher has started");
-  add_resize_options(*leave, command, "remove this node (default: those that joined last)");
+  add_resize_options(*leave, command, "remove this node (default: those with the highest numbers)");
   add_simulation_options(*sim, command, raw);
   options->add_option("model", command.model, "only settings for this model")->type_name("MODEL");
   options->add_flag("--all", command.all_options, "every setting, not only the common ones");

@@ -72,7 +72,8 @@ void declare(Settings& s, DataOptions& o) {
        "data.cache", o.cache,
        "folder for cached copies of files over 64 MB, which later runs need not parse; empty: none")
       .only("data.kind=ratings|libsvm|table|triples|text|bow|images");
-  s.add("data.memory_mb", o.memory_mb, "memory limit for cached data on each node; 0: no limit")
+  s.add("data.memory_mb", o.memory_mb,
+        "memory limit for cached data on each node, for mf, linear, kge and word2vec; 0: no limit")
       .only("data.kind=ratings|libsvm|table|triples|text");
   s.add("data.generator", o.generator,
         {{"ratings", Generator::ratings},

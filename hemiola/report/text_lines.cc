@@ -93,8 +93,10 @@ std::string early_lines(const Summary& s) {
   // The epochs are left out if the program has barely begun, or does not count its work in epochs.
   if (!s.epochs.empty() || partial_epoch.share > 0)
     text += fmt::format(", with {} complete epochs", s.epochs.size());
-  if (partial_epoch.share > 0)
-    text += fmt::format(" and {:.0f} % of the next", 100 * partial_epoch.share);
+  if (partial_epoch.share > 0) {
+    // The epoch is not complete, so its share must not be rounded up to 100 %.
+    text += fmt::format(" and {:.0f} % of the next", std::min(100 * partial_epoch.share, 99.0));
+  }
   if (partial_epoch.saved && partial_epoch.metrics.empty())
     text += "; the saved model was not evaluated";
   if (!s.checkpoints || !s.checkpoints->has_last)

@@ -156,7 +156,8 @@ def test_a_graph_is_learnt_in_the_simulator_too(circle):
 @pytest.mark.quick
 def test_words_of_the_same_topic_get_similar_vectors(topics, nodes, placement):
     stdout = topics.train("--nodes", nodes, f"sync.placement={placement}").stdout
-    assert "48 k words to train on" in stdout and "80 distinct words, 200 pairs of topics" in stdout
+    assert "48 k words, 48 k of them in the vocabulary" in stdout  # including the held-out ones
+    assert "80 distinct words, 200 pairs of topics" in stdout
     assert topics.summary()["final"]["metrics"]["topics"] > 0.5
 
 

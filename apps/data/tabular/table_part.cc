@@ -48,8 +48,7 @@ class TableParser {
         label = kMissingValue;
         if (form_.options.to_score) continue;
         part_.index.resize(begin), part_.value.resize(begin);
-        return "expected " + std::string(form_.options.classify ? "a class" : "a number") +
-               " in column `" + column.name + "`, found " + shown(record[place]);
+        return label_problem(column.name, record[place]);
       }
     }
     look_up_words();
@@ -139,6 +138,16 @@ class TableParser {
       feature = part_.words.add(words_[w]);
       part_.new_word_positions.push_back(word_positions_[w]);
     }
+  }
+
+  // Says why read_label() has refused `text`.
+  std::string label_problem(const std::string& column, std::string_view text) const {
+    const bool classifies = form_.options.classify;
+    std::string problem = "expected " + std::string(classifies ? "a class" : "a number") +
+                          " in column `" + column + "`, found " + shown(text);
+    if (classifies && !text.empty())
+      problem += ", which means a missing value, so a class needs another name";
+    return problem;
   }
 
   bool read_label(std::string_view text, float& label) {

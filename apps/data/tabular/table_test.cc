@@ -284,6 +284,13 @@ TEST_F(TableTest, The_files_of_a_folder_are_read_as_one_table) {
   for (size_t i = 0; i < 4; ++i) EXPECT_EQ(row(all, all.train, i), row(one, one.train, i));
 }
 
+TEST_F(TableTest, The_error_for_a_class_that_is_named_like_a_missing_value_says_so) {
+  EXPECT_EQ(error("a,label\n1,mild\n2,severe\n3,none\n", {}),
+            "FILE:4: expected a class in column `label`, found `none`, which means a missing "
+            "value, so a class needs another name" +
+                std::string(kSkipBad));
+}
+
 TEST_F(TableTest, A_malformed_line_is_reported_with_its_number_or_skipped_and_counted) {
   std::string text = "a,y\n1,2.5\n2,3.5\n3\n4,x\n5,\n";
   for (int i = 0; i < 200; ++i) text += "6,1.5\n";

@@ -64,7 +64,7 @@ class KgeModel final : public Model {
           "learn a second vector per relation, for predicting heads");
     defaults_.declare(s);
     s.add("model.sharing", o.sharing, {{"shared", KgeSharing::shared}, {"own", KgeSharing::own}},
-          "negative samples are shared by a batch, or drawn for each triple");
+          "negative samples are shared by a batch, or drawn for each query");
     s.add("model.margin", o.margin, "distance at which a triple has a probability of 0.5")
         .from(0, 1e6)
         .only("model.loss=self_adversarial");

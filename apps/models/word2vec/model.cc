@@ -20,10 +20,10 @@ struct LoadedText {
   uint32_t kept = 0;  // words of the resumed run that are not in this text
 
   std::string description() const {
-    std::string text = human_count(corpus.words_read) + " words to train on, " +
-                       human_count(corpus.tokens.size()) + " of them in the vocabulary; " +
-                       human_count(corpus.words.size()) + " distinct words" +
-                       kept_text(kept, "words", "sentence");
+    std::string text = human_count(corpus.words_read) + " words, " +
+                       human_count(corpus.tokens.size() + corpus.held_tokens.size()) +
+                       " of them in the vocabulary; " + human_count(corpus.words.size()) +
+                       " distinct words" + kept_text(kept, "words", "sentence");
     const size_t questions = analogies.semantic.size() + analogies.syntactic.size();
     uint64_t unknown = analogies.unknown;
     if (questions + unknown > 0) text += ", " + human_count(questions) + " analogies";

@@ -29,7 +29,8 @@ void LostRows::finish() {
                           fmt::format("{} rows of table `{}` {}", count, table, what_happened));
     };
     warn(rows.from_checkpoint, "were only on lost nodes: restored from " + name_.value_or(""));
-    warn(rows.initial, "were only on lost nodes: reset to their initial values");
+    warn(rows.initial,
+         "were only on lost nodes and are in no checkpoint, so only their initial values remain");
     warn(rows.maybe_stale,
          "were restored from older copies, and may lack later updates from the lost nodes");
   }
