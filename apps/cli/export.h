@@ -9,15 +9,17 @@ namespace hemiola {
 struct ExportOptions {
   std::string folder;  // the output folder of a training run, or the model's folder in it
   std::string format;  // npy, csv, word2vec, word2vec-binary or safetensors
-  // The name of the table to export. If it is empty, all tables are exported, or in the word2vec
-  // formats only the first.
+  // The name of the table to export. If it is empty, all tables are exported except those that only
+  // training needs, or in the word2vec formats only the first.
   std::string table;
   // The file to write, or a folder if there are several files. If it is empty, the files go to the
   // subfolder `export` of the run's output folder.
   std::string out;
 };
 
-// Writes the files, and prints a line about each to the stream `out`. Throws Error.
+// Writes the files, and prints a line about each to the stream `out`. Beside them it may write the
+// names of the rows (*.names.txt) and the means and standard deviations of a neural network's
+// inputs (inputs.csv). Throws Error, for example if a table is sparse.
 void export_model(const ExportOptions& options, std::ostream& out);
 
 }  // namespace hemiola

@@ -12,9 +12,10 @@
 namespace hemiola {
 
 // Writes the answers to `out`. If `options` ask for it, the queries are read from `in`, one per
-// line. Returns the exit status: 1 if some lines of the input could not be answered. Such lines are
-// reported to `errors`, and the remaining lines are still answered. Throws Error for any other
-// problem, such as invalid options or a model that cannot be read.
+// line. Returns the exit status: 1 if some of these queries could not be answered. They are
+// reported to `errors`, and the remaining ones are still answered. When a file of examples is
+// scored (`options.input`), its metrics go to `errors` too. Throws Error for any other problem,
+// such as invalid options or a model that cannot be read.
 int predict(const PredictOptions& options, std::istream& in, std::ostream& out,
             std::ostream& errors);
 

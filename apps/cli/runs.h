@@ -11,7 +11,8 @@
 namespace hemiola {
 
 struct RunsOptions {
-  // The runs to delete, each given as NAME/NUMBER or as a folder. If empty, all runs are listed.
+  // The runs to delete, each given as NAME/NUMBER or as a folder. The name ".packed" stands for the
+  // cache of parsed data. If this is empty, all runs are listed.
   std::vector<std::string> remove;
 };
 

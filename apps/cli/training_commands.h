@@ -19,7 +19,8 @@ int tune_command(const JobText& text, const Command& command, const FileJob* fil
 // `hemiola sim RUN`: estimates how fast the earlier run in the folder `run` would be under each
 // synchronisation scheme (such as SSP or gossip), and ranks the schemes.
 int what_if_command(const std::string& run, const Command& command);
-// `hemiola run`: starts a user's program once per node, and restarts those that fail.
+// `hemiola run`: starts a user's program once per node, and restarts processes that are killed (see
+// launch() in hemiola/launch.h).
 int run_command(const Command& command);
 // `hemiola node`: trains as one node of a job. The supervisor, which is the process that has
 // started this one, sends it the job's settings.

@@ -26,7 +26,10 @@ namespace hemiola {
 class JobText;
 
 struct TrainOptions {
-  uint32_t epochs = 0;          // 0: stop early, when the held-out metric no longer improves
+  // If this is 0, make_job() sets it to the model's default. If that is 0 too, training stops when
+  // the held-out metric no longer improves, or after a fixed number of epochs without such a
+  // metric.
+  uint32_t epochs = 0;
   uint32_t evaluate_every = 1;  // epochs between evaluations; 0: only after the last
   bool save = true;             // write the trained model to disk
   bool scaling = true;          // adapt batch size and learning rate to the number of workers

@@ -38,7 +38,8 @@ class JobText {
 };
 
 // Parses the text of a job file. `path` is named in errors ("job.toml:12: ..."), and relative paths
-// in the settings are resolved against its folder. Throws Error.
+// in the settings are resolved against its folder. The file's name without its extension becomes
+// job.name, unless the text sets that. Throws Error.
 JobText parse_job(std::string_view text, const std::string& path);
 JobText read_job_file(const std::string& path);
 

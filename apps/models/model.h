@@ -66,7 +66,8 @@ struct LoadedTask {
   std::string description;  // "900 k ratings to train on, 100 k to test; 6000 users, 4000 items"
   std::vector<RowNames> names;  // by table; empty where rows have only numbers
   std::string evaluated_on;     // the evaluation data: "9.9 k held-out ratings"
-  uint64_t digest = 0;          // a hash of all examples, to check that nodes have the same data
+  // A hash of all examples, to check that nodes have the same data. 0 if none was computed.
+  uint64_t digest = 0;
   // Called after a worker has trained on a range of examples, so that the pages of memory-mapped
   // data files can be released. May be empty.
   std::function<void(uint64_t examples)> on_examples_read;
@@ -88,8 +89,8 @@ struct LoadedTask {
 };
 
 // A numeric setting that the hyperparameter search `hemiola tune` varies, and the range of its
-// likely best values. If the job does not set it, the search starts at the geometric mean of the
-// bounds.
+// likely best values. The search starts at the setting's default, or at the geometric mean of the
+// bounds if that default is 0 or "auto". A setting that the user has set is not varied.
 struct SearchRange {
   std::string key;
   double low, high;
@@ -113,7 +114,7 @@ class Model {
   // keep the value in InheritedState::settings, because the data may have grown.
   virtual bool chooses_from_data(std::string_view /*key*/) const { return false; }
   // The default of train.epochs. 0 means early stopping: train until the held-out metric no longer
-  // improves.
+  // improves. Without held-out data, the trainer then uses a fixed number.
   virtual uint32_t default_epochs() const { return 0; }
   // The default of train.evaluate_every, the number of epochs between two evaluations.
   virtual uint32_t default_evaluate_every() const { return 1; }
@@ -139,8 +140,9 @@ class Model {
 
   // Makes a predictor, which answers the kind of query that `question` describes, for a saved
   // model. `this` and `data` hold the settings that the saved model was trained with. The default
-  // implementation answers the queries that all models support: nearest neighbours and analogies (a
-  // is to b as c is to what?). Throws Error for a query that this model does not support.
+  // implementation answers the queries that need only embedding vectors: nearest neighbours and
+  // analogies (a is to b as c is to what?). Throws Error for a query that this model does not
+  // support.
   virtual std::unique_ptr<Predictor> predictor(const DataOptions& data,
                                                const PredictOptions& question,
                                                const ModelReader& model) const;

@@ -8,7 +8,7 @@ namespace hemiola {
 
 enum class Optimizer : uint8_t {
   // Each parameter (in some models, each row) has a learning rate of its own, which is
-  // rate / sqrt(1 + sum of its squared gradients).
+  // rate / sqrt(c + sum of its squared gradients). The constant c depends on the model.
   adagrad,
   sgd,  // all parameters use `rate` itself
   adam  // the update is rate * running mean of gradients / sqrt(running mean of their squares)

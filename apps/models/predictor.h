@@ -1,10 +1,10 @@
 // Queries to a saved model, as `hemiola predict` and the Python package ask them.
 //
-// Every model supports nearest neighbours and analogies, since these need only its embedding
-// vectors. These vectors are the *rows* of its parameter matrices (*tables*), and each has a name,
-// such as a word or a user's id. Other queries belong to particular models: the missing entity of a
-// triple in a knowledge graph, the best items for a user, or the words of a topic. predictor_for()
-// makes the Predictor for one kind of query, which can then answer any number of them.
+// Any model with embedding vectors supports nearest neighbours and analogies. These vectors are the
+// *rows* of its parameter matrices (*tables*), and each has a name, such as a word or a user's id.
+// Other queries belong to particular models: the missing entity of a triple in a knowledge graph,
+// the best items for a user, or the words of a topic. predictor_for() makes the Predictor for one
+// kind of query, which can then answer any number of them.
 #pragma once
 
 #include <cstdint>
@@ -30,16 +30,17 @@ struct PredictOptions {
   // tabs.
   std::optional<std::string> near;     // the name of a row, whose nearest neighbours are wanted
   std::optional<std::string> analogy;  // "man king woman": man is to king as woman to ?
-  std::optional<std::string> head, relation, tail;  // two of them; the answer is the third
-  std::optional<std::string> user, item;            // both: a rating; only the user: the best items
-  std::optional<std::string> topic;                 // asks for its words; "all" means every topic
+  std::optional<std::string> head, relation, tail;  // `relation` and one other; asks for the third
+  std::optional<std::string> user, item;  // both: their score; only `user`: the best items
+  std::optional<std::string> topic;       // asks for its words; "all" means every topic
 
   // Instead of a query: a file of examples, or "-" for the standard input. Making a prediction for
   // each of them is called *scoring* them.
   std::string input;
 
   // For knowledge graphs: leaves out the answers that form an already known triple. Known triples
-  // are read from the file `facts`, or from the training data if `facts` is empty.
+  // are read from the file `facts`, or from the training data if `facts` is empty. With `input`,
+  // that file is passed on as ScoreRequest::known_facts.
   bool only_new = false;
   std::string facts;
 
@@ -58,7 +59,7 @@ class Predictor {
  public:
   virtual ~Predictor() = default;
 
-  // The name of its scores in the output: "cosine", "score" or "rating".
+  // The name of its scores in the output, such as "cosine" or "rating".
   virtual const char* score_name() const = 0;
 
   // Returns at most `top` answers, the best first. `parts` has one string for each query field that

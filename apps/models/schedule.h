@@ -17,7 +17,8 @@ struct Decay {
 };
 
 // Parses "cosine", a number such as 0.9 (the factor after every epoch), or a text of the form
-// "step(30, 0.1)" (the factor 0.1 after every 30 epochs). Throws Error for anything else.
+// "step(30, 0.1)" (the factor 0.1 after every 30 epochs). Throws Error for anything else, and
+// unless the factor is above 0 and at most 1.
 Decay parse_decay(std::string_view text);
 
 struct RateSchedule {

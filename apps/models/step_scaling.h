@@ -41,8 +41,9 @@ struct StepScaling {
 
 // The factor on AdaGrad's initial sum of squared gradients. Each of n replicas sums the squared
 // gradients of only its share of the examples, so the factor is 1 / n up to n = 4. For more
-// replicas it is n / 16, but at most 1, so that the first update is never more than 4 times as
-// large as in one process.
+// replicas it is n / 16, but at most 1, so that with up to 16 replicas the first update is at most
+// 4 times as large as in one process. It is 1 without averaging, under `merge` and outer(H), and if
+// scaling is turned off.
 float adagrad_initial_sum_factor(const Parallelism& parallelism);
 
 // For dense models, which change all parameters by the mean gradient of a batch. `batch` is the

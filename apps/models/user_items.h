@@ -140,7 +140,8 @@ class UserItems : public Predictor {
   const Matrix rows_;
   const KnownItems known_;
   const uint32_t users_;
-  // Users and items from these ids on occur only in the data of an earlier run.
+  // Users and items from these ids on occur only in the data of an earlier run, or were added after
+  // training (ranking/fold_in.h).
   uint32_t first_kept_user_, first_kept_item_;
   std::vector<uint32_t> unknown_items_;  // items about which nothing was learnt
   // These two are computed on first use. item_choice_ estimates which items a user would choose.

@@ -21,7 +21,8 @@ struct EarlyStopping {
 // REQUIRES: `metrics` is not empty.
 const Metric& deciding_metric(const std::vector<Metric>& metrics);
 // Converts the metric so that lower is always better: a loss or an RMSE stays as it is, and any
-// other value, such as an accuracy, is subtracted from 1.
+// other value, such as an accuracy, is subtracted from 1. A value that is not finite gives
+// infinity.
 double error_of(const Metric& metric);
 
 // A training problem with a unique optimum, such as the Lasso, reports the metric `to_gain`, which

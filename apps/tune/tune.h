@@ -1,8 +1,8 @@
 // `hemiola tune`: hyperparameter search. Each built-in model lists the settings worth searching and
 // their ranges (Model::search_ranges). A coordinate search (search.h) varies one setting at a time
-// on a logarithmic scale, and each trial trains the model and evaluates it on held-out data. From
-// its third epoch on, a trial is stopped if it is worse than the best trial was after half as many
-// epochs.
+// on a logarithmic scale, and each trial trains the model and evaluates it on held-out data. Once a
+// trial has finished three epochs, it is stopped if it is worse than the best trial was after half
+// as many epochs.
 #pragma once
 
 #include <cstdint>
@@ -22,7 +22,7 @@ struct TuningResult {
   struct Trial {
     // The settings that the trial adds to those of the job, such as "train.learning_rate=0.12".
     std::vector<std::string> settings;
-    // The metric on held-out data. Its name is empty if training failed.
+    // The metric on held-out data. Its name is empty if the trial failed or was never evaluated.
     Metric quality;
   };
   Trial first, best;  // the first one has the job's own settings
@@ -39,12 +39,13 @@ using BudgetFractionUsed = std::function<double()>;
 
 // `text` describes the training job as the user wrote it, as a list of settings. This searches the
 // settings that the user has not set. Trials run in this process, even if the job is configured for
-// several nodes. They write no files. Each trial emits a TrialFinished event to `events`, and each
-// new best result prints a line. Throws Error if there is nothing to search, no held-out data, or
-// no trial that succeeded.
+// several nodes. They write no files, except for the cache of large data files (data.cache). Each
+// trial emits a TrialFinished event to `events`, and each new best result prints a line. Throws
+// Error if there is nothing to search, no held-out data, or no trial that succeeded.
 TuningResult tune(const JobText& text, const BudgetFractionUsed& budget_used, EventStream& events);
 
-// The job that `text` describes, with the settings of the best trial added.
+// The job that `text` describes, with the settings of the best trial added. If it has both
+// validation and test data, train.evaluate_on becomes "both", unless the user has set it.
 Job tuned_job(JobText text, const TuningResult& tuned);
 
 std::string result_text(const TuningResult& tuned);  // for people: "result:  rmse 0.88 on ..."

@@ -12,8 +12,8 @@
 // for at most two epochs, and measures the throughput. It does not evaluate or save anything.
 //
 // The record may come from an untrusted source (SECURITY.md). Only settings that describe the
-// model, its training and the reading of its data are taken from it, so a simulation writes no file
-// and opens no connection.
+// model, its training, its scheme and the reading of its data are taken from it, so a simulation
+// writes no file and opens no connection.
 #pragma once
 
 #include <cstdint>

@@ -120,7 +120,8 @@ struct RunProfile {
   bool has_traffic() const { return dense_values > 0 || tables.rows_per_step > 0; }
 };
 
-// Throws Error if the record has fewer than four steps, or more than kMaxMicroBatches in a batch.
+// Throws Error if the record has fewer than four steps, no step times, or more than
+// kMaxMicroBatches micro-batches in a batch.
 RunProfile profile_of(const record::RunRecord& run);
 
 }  // namespace hemiola::whatif

@@ -61,14 +61,16 @@ struct Answer {
   // The prediction for the run as it was, if it can be replayed. `costs` is chosen so that this
   // comes close to the measured throughput.
   std::optional<Throughput> replayed;
-  std::vector<Prediction> ranking;  // the fastest first; not empty
+  // The fastest first, except that throughputs within 1 % of each other count as equal. Not empty.
+  std::vector<Prediction> ranking;
 
   bool simulates_job = false;          // the real training code was run; `costs` does not apply
   std::vector<std::string> data;       // the paths that the simulated job has read
   std::vector<std::string> omissions;  // sentences on what could not be simulated, and why
 };
 
-// A callback that gets a progress message before each part of the work that may take seconds.
+// A callback that gets a progress message before each run of the real training code, which may take
+// seconds. Replays with the stand-in program do not call it.
 using Progress = std::function<void(const std::string&)>;
 
 // Throws Error if the question is invalid, or if the run cannot be simulated, for example because

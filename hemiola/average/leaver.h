@@ -1,6 +1,7 @@
 // The averaging state machine of a node that leaves the job gracefully. It is used when each worker
 // trains a *replica*, which is its own copy of the whole model, and the workers synchronise by
-// averaging their replicas.
+// averaging their replicas. It is not used if the replicas are arrays of the user's program, which
+// may be using them; a leaving node's replicas are then left out of the mean.
 //
 // A leaving node no longer trains, but its progress should not be lost. Whenever the set of nodes
 // has changed, the nodes compute the mean of all replicas, and the leaving node contributes its

@@ -54,8 +54,8 @@ class AverageStateMachine : public StateMachine {
 
   // Folds the state that only the strategy knows into the replicas, so that the next state machine
   // can start from the replicas alone. Examples are the weights of the push-sum algorithm and the
-  // residuals of compression with error feedback. Called before the membership changes, while no
-  // worker runs.
+  // residuals of compression with error feedback. For borrowed replicas the residuals are dropped.
+  // Called before the membership changes, while no worker runs.
   void prepare_handover();
 
   // Handles one event, such as a message, a timer or a call. `out` collects the effects, such as
@@ -66,7 +66,8 @@ class AverageStateMachine : public StateMachine {
   // loaded into the memory in which they train (Replica::rows()). `fields` is the state that the
   // strategy saved with the same settings and number of nodes, or nullptr to start the strategy
   // afresh.
-  // REQUIRES: ReplicaSet::mean(), the buffer for the exact mean, is bitwise equal on all nodes.
+  // REQUIRES: ReplicaSet::mean(), the buffer for the exact mean, is bitwise equal on all nodes, and
+  // the replicas are not borrowed.
   void resume(StateFields* fields);
 
   const Strategy& strategy() const { return *strategy_; }

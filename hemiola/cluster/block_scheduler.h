@@ -16,8 +16,8 @@
 // With fixed assignment (fixed_share), block b belongs to worker b mod P of the P workers, which
 // makes runs reproducible. Only the order of a worker's blocks depends on the seed.
 //
-// Invariant: each pass assigns each block exactly once. Blocks that were finished before the set of
-// nodes (the membership) last changed are not assigned again in that pass.
+// Invariant: each pass assigns each block exactly once. Blocks that were recorded as finished
+// before the set of nodes (the membership) last changed are not assigned again in that pass.
 #pragma once
 
 #include <cstdint>

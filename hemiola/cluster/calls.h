@@ -7,8 +7,8 @@
 //
 // Under each membership, a worker starts with Begin. In each pass it calls NextBlock until it gets
 // no block, and then calls Reduce, which *closes* the pass (records it as complete). It ends with
-// Finish or Fail. When the membership changes, the workers of all nodes are stopped, and new ones
-// start with Begin again.
+// Finish or Fail. When the membership changes, the calls in which workers wait are aborted on all
+// nodes, and the workers start with Begin again.
 #pragma once
 
 #include <memory>
@@ -36,12 +36,12 @@ struct Begin : ClusterCall {
   // Out: a copy of this node's record of the finished passes and blocks. On nodes other than the
   // leader, which coordinates the job, it may lack some finished blocks.
   ProgressLog log;
-  Duration elapsed;  // out, on the leader: how long the job has run
+  Duration elapsed;  // out: how long the job has run, by the leader's clock
 };
 
-// Asks for the next blocks of a pass; `blocks` is empty if none is left to assign. Passes count
-// from 0 and run in order. Each block goes to exactly one worker, but blocks that are unfinished
-// when the membership changes are assigned again.
+// Asks for the next blocks of a pass; `blocks` is empty if the worker gets no more, although other
+// workers may still get some. Passes count from 0 and run in order. Each block goes to exactly one
+// worker, but blocks that are unfinished when the membership changes are assigned again.
 struct NextBlock : ClusterCall {
   NextBlock() : ClusterCall(ClusterOp::next_block) {}
   uint32_t pass = 0;
@@ -51,12 +51,15 @@ struct NextBlock : ClusterCall {
   // from the calls of its own workers.
   std::shared_ptr<const BlockPlan> plan;
   uint32_t unfinished = 0;  // how many blocks of the pass the worker has but has not finished
-  uint32_t max_blocks = 1;  // the largest number of blocks that the worker takes at once
+  // The largest number of blocks that the worker takes at once. With
+  // BlockPlan::workers_reserve_columns it may get more.
+  uint32_t max_blocks = 1;
   // The blocks that the worker has finished since its last call, each with its results, such as the
   // training loss on that block.
   std::vector<BlockDone> done;
   // If this is set on the leader, no worker gets another block until all have called Reduce. The
-  // pass then stays open and the workers may continue it, for example after a checkpoint.
+  // pass then stays open and the workers may continue it, for example after a checkpoint. This has
+  // no effect with `fixed`.
   bool requests_pause = false;
   // The leader does not pause or stop the pass before it has assigned this many of its blocks under
   // the current membership. This has no effect with `fixed`.

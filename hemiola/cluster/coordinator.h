@@ -18,8 +18,8 @@
 //
 // A node that is asked to leave is listed as leaving in the next membership, and may exit when the
 // members no longer need its *state*, such as the parameters that it holds. A job that is asked to
-// end early shuts down gracefully: its workers get no more blocks (parts of the training data), but
-// finish the ones they have.
+// end early, or cannot continue without a node that must leave, shuts down gracefully: its workers
+// get no more blocks (parts of the training data), but finish the ones they have.
 //
 // Invariants: there is one membership per generation. Training does not start before all nodes are
 // ready. The job ends once, for one reason.

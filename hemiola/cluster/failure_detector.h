@@ -63,7 +63,8 @@ class FailureDetector {
   // outstanding, Expectation::nothing is ignored.
   void expect(NodeId peer, Expectation expected, Instant now);
 
-  // Records a heartbeat. Returns a line for the log if it ends a silence that was logged.
+  // Records a heartbeat, unless nothing is expected of the peer. Returns a line for the log if it
+  // ends a silence that was logged.
   std::optional<std::string> heard(NodeId peer, Instant now);
 
   // True if an expected heartbeat or answer has not come for three heartbeat periods plus

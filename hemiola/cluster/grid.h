@@ -5,9 +5,10 @@
 // blocks.
 //
 // There are two goals. Workers should not update the same parameters at the same time, so two
-// workers get blocks with a group in common only if there is no other choice. And parameters should
-// rarely move between nodes, so this class records which node used each group last, and the group
-// is said to be *at* that node. A node's *own* blocks are those in the rows that are at that node.
+// workers get blocks with a group in common only if their nodes have no other choice. And
+// parameters should rarely move between nodes, so this class records which node used each group
+// last, and the group is said to be *at* that node. A node's *own* blocks are those in the rows
+// that are at that node.
 //
 // With several nodes, a worker stays in one column and works through the node's own blocks in
 // that column. The BlockPlan, which describes the blocks, should give a column fewer parameters

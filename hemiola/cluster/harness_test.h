@@ -34,7 +34,8 @@ class Invariants {
   std::string membership_adopted(NodeId node, const Membership& membership);
   // The node's workers have started, after it has connected to `links` peers. It must have
   // connected to all other nodes, but with `on_demand` one peer is enough, because further
-  // connections are opened as needed.
+  // connections are opened as needed. All nodes must have adopted the job's first membership, and
+  // there must not have been a second.
   std::string started(NodeId node, size_t links, bool on_demand);
   // The node has learnt that the job is over.
   std::string ended(NodeId node, const JobOver& over);
@@ -87,7 +88,7 @@ class Harness {
   void thaw(uint32_t node);
 
   // Makes a request (calls.h) to the state machine on behalf of the worker, such as for its next
-  // block. The harness keeps `call` alive.
+  // block. The harness keeps `call` alive. If the node is frozen or has ended, the request is lost.
   void post(std::shared_ptr<ClusterCall> call, WorkerId worker);
   // The latest call of the worker, if it is complete.
   ClusterCall* completed(WorkerId worker);

@@ -3,7 +3,8 @@
 // is the *membership*.
 //
 // In a small job every node sends heartbeats to every other. In a large one (see is_large()), the
-// nodes do so only while something is wrong. The job is then *on alert*, and otherwise *calm*:
+// nodes do so only while something is wrong, or while a new membership is being set up. The job is
+// then *on alert*, and otherwise *calm*:
 //
 //  - The leader, the node that coordinates the job, always exchanges heartbeats with all members.
 //    So it notices any node that stops, and all members notice if the leader stops.
@@ -19,11 +20,11 @@
 //    doubt at two of the leader's heartbeats in a row, the nodes also open the links that they have
 //    not needed yet (peer_connections.h).
 //
-// A node therefore judges a link as failed only while all nodes send heartbeats on all links, and
-// the decision to remove a node (roll_call.h) uses the same reports of failed links as in a small
-// job. What differs is the delay until a silent link between two healthy nodes is noticed: up to
-// the time in which every link is probed once, which at the default heartbeat period is one second
-// per 16 members.
+// A node therefore takes silence on a link for a failure only while both its ends send heartbeats
+// on it, and the decision to remove a node (roll_call.h) uses the same reports of failed links as
+// in a small job. What differs is the delay until a silent link between two healthy nodes is
+// noticed: it is longer by up to the time in which every link is probed once, which at the default
+// heartbeat period is one second per 16 members.
 #pragma once
 
 #include <algorithm>

@@ -18,9 +18,10 @@ class History {
   // Totals for the whole job.
   struct Counts {
     // Changes of the membership since the initial nodes first connected. This includes those that
-    // keep the same nodes and only redistribute the rows among them.
+    // keep the same nodes and only redistribute the rows among them. Several changes with no work
+    // between them count as one.
     uint32_t changes = 0;
-    uint32_t lost = 0;    // nodes that were killed, stopped answering or became unreachable
+    uint32_t lost = 0;    // nodes that failed, stopped answering or became unreachable
     uint32_t left = 0;    // nodes that left gracefully
     uint32_t joined = 0;  // including failed nodes that were restarted
     double paused = 0;    // seconds from each new membership to the start of work under it

@@ -1,8 +1,9 @@
 // Tracks the failed links (connections) between the members (nodes) of a fault-tolerant training
 // job. The *membership* is the list of the job's nodes, longest-serving first. A node decides which
-// members are removed from that list if it is the first in it, or if it can reach none of the nodes
-// before it. The deciding node holds a *roll call* (roll_call.h), in which it asks all members
-// which of their links work.
+// members are removed from that list if it is the first in it. If the list is stored outside of the
+// nodes (MembershipStorage::store), a node that can reach none of the nodes before it decides too.
+// The deciding node holds a *roll call* (roll_call.h), in which it asks all members which of their
+// links work.
 //
 // This class sends nothing itself. The cluster state machine, which manages the membership, calls
 // review() whenever something may have changed, and then sends any heartbeats that are needed. If
@@ -49,7 +50,7 @@ class LinkMonitor {
   bool take_report(NodeId from, Generation generation, const Heartbeat& heartbeat);
 
   struct Review {
-    LinkReport own;              // this node's links that do not work in both directions
+    LinkReport own;              // this node's links that are bad in at least one direction
     std::set<NodeId> changed;    // peers whose link has failed or recovered since the last review
     bool any_recovered = false;  // the link to at least one of these peers has recovered
     bool any_failed = false;     // some link between any two members is currently failed

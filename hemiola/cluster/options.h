@@ -51,7 +51,7 @@ struct ClusterOptions {
   uint32_t nodes = 1;      // how many the job has at its start
   uint32_t max_nodes = 0;  // NodeIds are below this; 0: below `nodes`
   uint32_t workers = 1;    // on this node
-  double memory_mb = 0;    // what this node may use; 0: what its machine or cgroup has
+  double memory_mb = 0;    // what this node may use; 0: its share of the machine or cgroup
   std::string address;     // where the peers of this node reach it
   std::string rendezvous;  // the address at which node 0 listens
 
@@ -62,16 +62,18 @@ struct ClusterOptions {
   // A nonzero number, such as the process id, that distinguishes processes with the same NodeId.
   uint64_t instance = 1;
 
-  Duration join_timeout = seconds(60);
-  Duration heartbeat = milliseconds(250);
-  // A job is *on alert* while every node sends heartbeats to every other. With up to this many
-  // nodes it always is. In a larger job, most links are opened on demand (peer_connections.h), and
-  // the job is on alert only while something is wrong, such as a failed link or an unanswered
-  // probe (ping). At other times each node exchanges heartbeats with the leader, and probes other
-  // nodes in turn, up to two per heartbeat (heartbeat_plan.h).
+  Duration join_timeout = seconds(60);     // how long to wait for nodes to join, and to get ready
+  Duration heartbeat = milliseconds(250);  // the time between two heartbeats
+  // A job is *on alert* while every node sends heartbeats to every other. It always is if it has at
+  // most this many nodes or does not survive failures. Otherwise most links are opened on demand
+  // (peer_connections.h), and the job is on alert only while its membership changes or something is
+  // wrong, such as a failed link or an unanswered probe (ping). At other times each node exchanges
+  // heartbeats with the leader, and probes other nodes in turn, up to two per heartbeat
+  // (heartbeat_plan.h).
   uint32_t max_nodes_always_alert = 8;
   Duration silence_warn = seconds(3);     // a peer's silence is logged when it is this long
   Duration silence_repeat = seconds(10);  // the interval at which it is logged again
+  // If the job survives failures, the runtime replaces this with OnSilence::remove.
   OnSilence on_silence = OnSilence::wait;
   // Under OnSilence::end, the job ends after a silence of this length. Under OnSilence::remove, the
   // peer is removed then, or sooner if the silence has lasted 2 s and also four times the longest
@@ -119,8 +121,8 @@ inline uint32_t max_nodes(const ClusterOptions& o) {
   return o.max_nodes > 0 ? o.max_nodes : o.nodes;
 }
 
-// Registers these options in `s` as the settings of the section [cluster] of a job's configuration
-// file, except for those that say how nodes reach each other.
+// Registers in `s` those options that the user can set. They are settings of the section [cluster]
+// of a job's configuration file, except for `time_limit`, which is train.time.
 void declare(Settings& s, ClusterOptions& o);
 
 // Throws Error when the settings make no sense.

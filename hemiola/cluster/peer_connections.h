@@ -66,8 +66,8 @@ class PeerConnections {
 
   // Repeats the attempts whose pause is over.
   void retry_due(Instant now, Outbox& out);
-  // Returns a failure if the current attempt has outlasted ClusterOptions::join_timeout. Otherwise
-  // logs a warning, by default after 3 s of waiting and then every 10 s.
+  // Returns a failure if an attempt is under way and ClusterOptions::join_timeout has passed since
+  // dial(). Otherwise logs a warning, by default after 3 s of waiting and then every 10 s.
   // REQUIRES: is_dialling(peer).
   std::optional<PeerLost> check_timeout(NodeId peer, Instant now, Outbox& out);
 

@@ -94,7 +94,7 @@ class ProgressLog {
   void add(uint32_t pass, const BlockDone& done);
   // Stores `point`. If the same loop already has a point `old`, the new one replaces it, but keeps
   // old.records in front of its own. For the passes in [old.pass, point.pass), the log then forgets
-  // the totals and the restart points of inner loops.
+  // the totals and, if this loop is an outer one, the restart points of inner loops.
   void add(const RestartPoint& point);
   // Adds what another node knows. If the logs are at different passes, the one that is further
   // ahead is kept; if both are at the same pass, the result has the finished blocks of both.

@@ -26,9 +26,9 @@
 //  - The caller does not choose between the two ends of a failed link while other links are still
 //    being opened (peer_connections.h), because those may fail too and show which end is at fault.
 //  - Before it removes both a node and the holder of its backups, it gives them 10 seconds to
-//    return. It waits equally long if its choice keeps two nodes that only other members can reach,
-//    and removing either would lose parameters. It cannot see whether the link between these two
-//    has failed too.
+//    return, unless both are known to have exited. It waits equally long if its choice keeps two
+//    nodes that only other members can reach, and removing either would lose parameters. It cannot
+//    see whether the link between these two has failed too.
 //  - One side of a network partition may continue only with a quorum: at least half of the members
 //    that may be running. Members that closed or refused their connections count as not running,
 //    but a firewall can cause the same symptoms. A side that has a quorum only because it leaves

@@ -11,14 +11,16 @@
 // Among them are these notices, which are events for the rest of its own node:
 //
 //   MembershipChanged -> Connected -> JobStarted -> JobOver
-//          ^                              |
-//          +------ WorkersStopped <- StopWorkers <----+   (when the membership changes)
+//          ^                               |  (when the membership changes)
+//          |                               v
+//          +-------------------------- StopWorkers
 //
 // Connected means that messages can be sent to all members, and JobStarted that all members are
-// ready for work. Workers may post calls (calls.h) between JobStarted and StopWorkers or JobOver.
-// Only the call Fail, which reports an error, may come at any time; if it names no worker
-// (kNoWorker), the whole node has failed. JobOver is emitted once, and after it the state machine
-// neither reads nor completes any call.
+// ready for work. The event loop answers StopWorkers with the event WorkersStopped. Workers may
+// post calls (calls.h) between JobStarted and StopWorkers or JobOver. Only the call Fail, which
+// reports an error, may come at any time; if it names no worker (kNoWorker), the whole node has
+// failed. JobOver is emitted once, and after it the state machine neither reads nor completes any
+// call.
 //
 // A node can join while it is still loading its data (ClusterOptions::loads_data_first). The
 // initial members wait until all of them have loaded their data, however long that takes. A running
@@ -40,8 +42,9 @@
 //
 // The leader decides why a job ends, so that all nodes give the same reason. Other nodes report
 // what they observe and wait up to ClusterOptions::end_wait for its answer. A node ends on its own
-// only if it has lost the leader and no member can take over, which requires a *membership store*:
-// a service outside of the nodes, such as etcd, that holds the membership.
+// if no answer comes, if it has been removed, if the job stays blocked for too long (see
+// BlockedJob), or if it has lost the leader and no member can take over. Taking over requires a
+// *membership store*: a service outside of the nodes, such as etcd, that holds the membership.
 //
 // This class holds the node's phase and makes the decisions. These classes keep the state on which
 // the decisions rest:
@@ -97,7 +100,7 @@ class ClusterStateMachine : public StateMachine {
 
   // The following may be called from the node's event loop, between two events.
 
-  // Returns a value once for each time that the job becomes blocked.
+  // Returns a value once for each time that the job has been blocked for 3 seconds during training.
   std::optional<BlockedJob> take_blocked_job() { return std::exchange(blocked_job_, std::nullopt); }
   // Sets ClusterOptions::busy_allowance, the time for which a healthy node may be too busy to send
   // heartbeats. It depends on the size of the model, and so is not known at first.

@@ -2,16 +2,17 @@
 // as barriers. Successive sums are numbered, and each is called a *round*.
 //
 // If every worker sent its contribution to the *leader*, the node that coordinates the job, the
-// leader would handle two messages for each worker. Instead each node adds up the contributions
-// (*parts*) of its own workers and of up to kFanOut children, and sends one part to its parent. The
-// leader is the root. It adds up the parts that reach it (work_coordinator.h), and the sum then
+// leader would handle two messages for each worker. Instead a node with children, of which it has
+// up to kFanOut, adds up their contributions (*parts*) and those of its own workers, and sends one
+// part to its parent. A node without children sends each worker's part to its parent separately.
+// The leader is the root. It adds up the parts that reach it (work_coordinator.h), and the sum then
 // travels back down.
 //
 // A subtree consists of nodes that are consecutive in the *membership* (the ordered list of the
 // job's nodes, or *members*), the first of which is its root. With 256 nodes, the leader's children
 // are at positions 1, 32, 64, ..., and no node is more than three links away. If there are at most
 // kFanOut other nodes, all are children of the leader. The tree depends only on the number of
-// nodes, and so does the order of the additions.
+// nodes, and the order of the additions only on the numbers of nodes and workers.
 //
 // Messages are lost when a link (the connection between two nodes) breaks. A broken link of the
 // leader leads to a new membership, under which the workers contribute again. When any other link

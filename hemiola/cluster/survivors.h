@@ -9,7 +9,8 @@
 // failed, are missing heartbeats, or are not connected yet. Its other links are *good*. The choice
 // has two steps:
 //
-//  1. A node to which none of the reporting nodes has a good link is *unreachable*, and is removed.
+//  1. A node that has not reported, and to which none of the reporting nodes has a good link, is
+//     *unreachable*, and is removed.
 //  2. If failed links remain, one end of each is removed. The other bad links only help to choose
 //     the end. In order of importance, the choice keeps a quorum (see below), does not remove two
 //     neighbours in the membership, removes few nodes, and keeps the deciding node and the earliest

@@ -20,7 +20,8 @@ namespace hemiola {
 // the model's parameters by means of drain_residual().
 class ErrorFeedback {
  public:
-  // `codec` must outlive this. Works for unbiased codecs too, but does not help them.
+  // `codec` must outlive this. Unbiased codecs do not need error feedback, and it amplifies the
+  // noise of one whose error is as large as its input, such as quantise(2).
   explicit ErrorFeedback(const Codec& codec) : codec_(&codec) {}
 
   // Encodes x plus the residual into `out`, like Codec::encode, and keeps the error as the new
@@ -38,7 +39,7 @@ class ErrorFeedback {
   // low-rank codec begins its next approximation.
   const CodecMemory& memory() const { return memory_; }
 
-  // Restores the state from a checkpoint.
+  // Sets the state to earlier results of residual() and memory().
   void restore(std::vector<float> residual, CodecMemory memory);
   // Lists the residual and the codec's memory in `fields`, through which a checkpoint saves and
   // loads them. Their names begin with `name`.

@@ -23,7 +23,8 @@ class RowPacker {
   // Returns false if everything was rounded away and nothing needs to be sent.
   bool put_change(const RowForm& form, const float* delta, float* base, std::byte* to);
 
-  // Decodes the row at `from`. The returned floats are valid until the next call.
+  // Decodes the row at `from`. The returned floats are valid until the next call. If the row is not
+  // compressed, they are those at `from` and not a copy.
   const float* get(const RowForm& form, const std::byte* from);
 
  private:

@@ -14,7 +14,7 @@ namespace hemiola {
 
 // The checkpoint that a run resumes from.
 struct ResumeFlags {
-  std::string path;    // empty: nothing to resume
+  std::string path;    // the folder of a checkpoint or of a saved model; empty: nothing to resume
   uint32_t epoch = 0;  // the number of epochs that were complete at the checkpoint
   // The number of workers for which the training data were divided into blocks, the units of work
   // that are assigned to workers. The resumed run keeps that division.

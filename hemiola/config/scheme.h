@@ -1,8 +1,8 @@
 // The setting sync.scheme, which says how workers synchronise. There are two families of schemes.
 // In one, workers read and update single rows of shared tables (parameter matrices). Such a scheme
-// may bound the *staleness* of a row, which is the number of recent training steps whose updates
-// it may lack when it is read. In the other family, each worker has a replica of the whole model,
-// and the replicas are averaged.
+// may bound the *staleness* of a row, which is the number of recent training steps whose updates it
+// may lack when it is read. In the other family, each worker or node has a replica of the whole
+// model, and the replicas are averaged.
 #pragma once
 
 #include <optional>

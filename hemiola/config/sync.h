@@ -28,12 +28,14 @@ struct SyncOptions {
   // `exact` does not. `chosen` leaves the choice to complete().
   enum class Updates : uint8_t { chosen, exact, lockfree };
 
-  // complete() fills in those of the next four fields that are still empty, `chosen` or 0.
+  // complete() fills in those of the next five fields that are still empty, `chosen` or 0.
   std::optional<Scheme> scheme;          // how workers synchronise (config/scheme.h)
   std::optional<Placement> placement;    // which nodes hold and cache a row
   std::optional<SamplingRule> sampling;  // how negative samples are drawn
   Updates updates = Updates::chosen;
-  uint32_t copies = 0;  // replication factor of rows; by default 2 if a node may be lost, else 1
+  // The replication factor of rows. By default it is 2 if a node may be lost and the scheme does
+  // not average replicas, and otherwise 1.
+  uint32_t copies = 0;
 
   double cache_mb = 256;  // the memory in which each node caches other nodes' rows
   bool strict = false;    // two runs give the same result bit by bit

@@ -87,8 +87,9 @@ struct Membership {
   bool over() const { return generation > Generation{0} && participants() == 0; }
 };
 
-// The encoding in messages and in the membership store. Decoding returns nullopt if a node occurs
-// twice, or if the workers are not numbered in the order of the members.
+// The encoding in messages and in the membership store. Decoding returns nullopt if the bytes are
+// malformed, if a node occurs twice, or if the workers are not numbered in the order of the
+// members.
 Bytes encode_membership(const Membership& membership);
 std::optional<Membership> decode_membership(const Bytes& body);
 

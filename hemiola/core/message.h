@@ -4,8 +4,8 @@
 // All protocols of a node share one link (connection) to each peer. Each protocol is implemented by
 // a state machine. The upper byte of a Kind selects the one that receives the message, and the
 // generation in the envelope (a number that increases whenever a node fails, leaves or joins) lets
-// a node discard messages from before such a change. Each protocol defines the bodies in its own
-// messages.h.
+// a node discard messages from before such a change. The list of kinds names the header that
+// defines each protocol's message bodies.
 #pragma once
 
 #include <cstdint>

@@ -198,8 +198,8 @@ struct JobStarted {};
 struct JobOver {
   bool ok = false;
   std::string reason;
-  // Only this node ends, because the others have removed it from the job (fenced it off) and
-  // continue.
+  // Only this node ends, because the others have removed it from the job (fenced it off), or
+  // because it has lost contact with them and cannot wait. The others may continue.
   bool fenced = false;
   // The job is unfinished but can be resumed. It was asked to stop (if `ok`), or computers or links
   // have failed.
@@ -255,8 +255,10 @@ struct Outbox {
     std::string text;
   };
 
-  std::vector<Send> sends;  // to any member, this node included
-  std::vector<Wake> wakes;  // one TimerFired each; a timer cannot be cancelled, only ignored
+  std::vector<Send> sends;  // to any node, this one included
+  // One TimerFired each. A state machine cannot cancel a timer, only ignore it, but a change of the
+  // membership cancels some (keeps_timers() in core/message.h).
+  std::vector<Wake> wakes;
   std::vector<Call*> completions;
   std::vector<Notice> notices;
   std::vector<Dial> dials;      // connect to a peer: PeerUp or PeerLost follows

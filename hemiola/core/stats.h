@@ -64,7 +64,8 @@ struct TableStats {
   StalenessHistogram staleness;
   Duration wait_rows;   // blocked until rows arrived
   Duration wait_clock;  // blocked until slower workers had advanced their clocks
-  // By NodeId: the part of wait_rows and wait_clock that was spent waiting for that node.
+  // For each node, by its rank among the job's current nodes: the part of wait_rows and wait_clock
+  // that was spent waiting for it since the set of nodes last changed.
   std::vector<Duration> waited_for;
 
   // Records that the worker has waited this long for `node`.

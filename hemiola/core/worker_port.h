@@ -40,7 +40,8 @@ class WorkerPort {
   // time accordingly. On a real network this does nothing.
   virtual void spend(Duration cost) = 0;
 
-  // Waits for this long, in real or in virtual time, for example before retrying a failed write.
+  // Waits for this long, in real or in virtual time, for example before retrying a failed write. If
+  // the job ends or its set of nodes changes, it returns early or throws JobEnded.
   virtual void sleep(Duration time) = 0;
 
   // Reports the end of a training step or of a micro-batch, and its number of examples. This is

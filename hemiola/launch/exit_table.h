@@ -1,6 +1,7 @@
-// The table that is printed after a job in which nodes failed, left the job or were restarted. The
-// supervisor (supervisor.h), which is the process that starts the nodes, prints it. The table has
-// one line for each process, so a node that was restarted has several.
+// The table that is printed after a job in which nodes were killed, left the job, were restarted,
+// or failed without ending the job. The supervisor (supervisor.h), which is the process that starts
+// the nodes, prints it. The table has one line for each process, so a node that was restarted has
+// several.
 #pragma once
 
 #include <cstdint>

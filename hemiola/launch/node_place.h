@@ -24,7 +24,7 @@ struct NodePlace {
   std::string rendezvous;    // the address of node 0, through which the nodes find each other
   std::string secret;        // known only to the nodes of this job
   std::string store_socket;  // socket of the supervisor's membership store; empty: there is none
-  bool joins_later = false;  // it joins a job that has already begun
+  bool joins_later = false;  // it is a replacement, or was added to a running job
   uint64_t instance = 0;     // distinguishes successive processes of one node; 0: not assigned
 };
 

@@ -18,7 +18,7 @@
 // *greeting*, and whatever precedes that is treated as the node's standard output.
 //
 // Both ends send heartbeats, because ssh may take many minutes to notice that a machine is gone.
-// Neither end ever blocks on the other.
+// While the node runs, neither end blocks on the other.
 #pragma once
 
 #include <chrono>

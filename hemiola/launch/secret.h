@@ -15,7 +15,7 @@ namespace hemiola {
 std::string random_secret();
 
 // Reads the secret from `file`, which the user has named in the setting `cluster.secret_file`. Only
-// its owner may have access to that file. Throws Error.
+// its owner may have access to that file, and the secret must have at least 16 bytes. Throws Error.
 std::string read_secret_file(const std::string& file);
 
 // The secret of the user who runs this process, for jobs on one machine. The first caller writes it

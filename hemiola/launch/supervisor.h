@@ -18,13 +18,17 @@
 //   - The process was killed, or the other nodes have removed it from the membership: the
 //     supervisor starts a replacement, unless three successive processes of the node have each
 //     ended within 2 seconds of starting. But if no other process in the membership is still
-//     running, it restarts all nodes from the newest checkpoint instead.
+//     running, it restarts all nodes from the newest checkpoint instead, and gives up when all
+//     nodes have been lost three times without a new checkpoint.
 //   - The process was started to join the running job and has failed, or one of its workers has
 //     thrown an exception that concerns only this node: the job continues without the node. As a
 //     rule, that is any exception that is not of Hemiola's class Error.
 //   - Any other failure: the supervisor gives the other processes 1.5 seconds to report their
 //     errors, and then kills them. It waits longer for those that may be writing an *emergency
 //     checkpoint*, in which the surviving nodes of a job that cannot continue save the model.
+//
+// A job that cannot continue without a node, because it may have only one node or because of the
+// setting `cluster.on_loss=end`, ends on any failure, and nothing is restarted.
 //
 // The first SIGINT, SIGTERM, SIGHUP or SIGUSR1 asks the nodes to save their progress and shut down;
 // a second one kills them. Every decision is based on structured reports of how a node has ended,

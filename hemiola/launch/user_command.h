@@ -8,8 +8,9 @@
 
 namespace hemiola {
 
-// The default name of the job. For a command that an interpreter runs, this is the name of the
-// script or module, so `python -u train.py` gives "train". REQUIRES: the command is not empty.
+// The default name of the job. For a command that runs Python, this is the name of the script or
+// module, so `python -u train.py` gives "train". Otherwise it is the name of the executable.
+// REQUIRES: the command is not empty.
 std::string job_name_of(const std::vector<std::string>& command);
 
 // Whether the command runs a Python script, directly or through a tool such as `uv run`.

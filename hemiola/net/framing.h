@@ -51,10 +51,10 @@ std::array<std::byte, kFrameHeaderBytes> encode_header(Kind kind, NodeId from,
                                                        MessageTrace trace = {});
 
 // Splits the stream of one authenticated peer into messages, without copying the bodies. A body
-// larger than kDirectBytes is received directly into its own buffer, which is at most
-// max_frame_bytes long. A smaller one becomes a slice of a block, a buffer of 64 KB that several
-// bodies share. When that block is full, it lives on for as long as its slices do, and the parser
-// continues in a new one.
+// larger than kDirectBytes that has not yet arrived whole is received directly into its own buffer,
+// which is at most max_frame_bytes long. Any other becomes a slice of a block, a buffer of 64 KB
+// that several bodies share. When that block is full, it lives on for as long as its slices do, and
+// the parser continues in a new one.
 class FrameParser {
  public:
   static constexpr size_t kBlockBytes = 64 << 10;

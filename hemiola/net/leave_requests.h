@@ -67,7 +67,8 @@ class LeaveRequests {
   // StartedBy::launcher process keeps the request for the listener.
   void set_handler(std::function<void(LeaveAsked)> to);
   // Call this when the job has ended on this node. The process is then shutting down anyway, so
-  // later requests are ignored and the launcher is told to wait until the process exits.
+  // later requests no longer reach the listener, and the launcher is told to wait until the process
+  // exits. A second signal still ends a StartedBy::user process at once.
   void finish();
   static constexpr char kFinishing = 'f';  // the byte that finish() sends to the launcher
 

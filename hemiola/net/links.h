@@ -9,9 +9,9 @@
 // (eviction.h).
 //
 // Thread safety: only the thread that is running the node's event loop (loop_lock.h) may use Links.
-// The LinkSink, which is told of arriving messages and of links that come up or break, is called
-// only from ready(), continue_reading(), tick() and remove_broken_connections(), and may itself
-// call send() and dial().
+// The LinkSink is told of arriving messages, and of links that come up or break, only from within
+// ready(), continue_reading(), tick() and remove_broken_connections(). It may itself call send(),
+// dial() and hang_up().
 #pragma once
 
 #include <functional>
@@ -66,7 +66,7 @@ class Links {
   ~Links();
 
   // Opens a connection ("dials") to the peer and address in `request`. LinkSink::peer_up() or
-  // peer_lost() follows, unless the link exists already.
+  // peer_lost() follows, unless the link exists already or hang_up() ends the attempt.
   void dial(const Outbox::Dial& request, Instant now);
 
   // Stops any attempt to connect to the peer, and closes the link. Queued bytes are sent first as

@@ -44,7 +44,8 @@ struct NodeOptions {
   TlsSettings tls;
 
   // Back pressure: when more than this is queued for sending, the loop accepts no calls from
-  // workers until the queue has shrunk to half of it.
+  // workers until the queue has shrunk to half of it. The messages of synchronous data-parallel
+  // training ("bulk" messages, link.h) have their own flow control, and do not count.
   size_t high_water_bytes = size_t{64} << 20;
   size_t max_frame_bytes = size_t{256} << 20;  // the longest message
   int join_ms = 60'000;                        // the time allowed for connecting to a peer
@@ -69,7 +70,8 @@ struct NodeStats {
   std::atomic<uint64_t> messages_sent{0};
   std::atomic<uint64_t> bytes_received{0};
   std::atomic<uint64_t> messages_received{0};
-  std::atomic<uint64_t> backlog_bytes{0};  // queued for sending; the only one that also shrinks
+  // Queued for sending, without bulk messages (link.h). This is the only one that also shrinks.
+  std::atomic<uint64_t> backlog_bytes{0};
 };
 
 class Node final : private LinkSink {
@@ -103,7 +105,8 @@ class Node final : private LinkSink {
   // JobEnded if the job ends first.
   void call(Call& call);
   // Runs `work` in a separate thread, which may use call() and must return when that throws
-  // JobEnded. Call this before run(), which joins the thread.
+  // JobEnded. Any other exception that escapes terminates the process. Call this before run(),
+  // which joins the thread.
   void run_in_background(std::function<void()> work);
 
   const NodeStats& stats() const { return stats_; }
@@ -148,7 +151,8 @@ class Node final : private LinkSink {
   void job_over(JobOver how);
   void process();                 // does all work that is pending, by repeating process_once()
   void process_once(bool& more);  // sets `more` if it should be called again
-  bool take_calls();              // moves the calls in posted_ to taken_, and handles them
+  // Moves the calls in posted_ to taken_, and handles them. Returns true if it has handled any.
+  bool take_calls();
   void poll_events();
   void take_events(std::span<const epoll_event> events);
   void fire_timers();
@@ -162,7 +166,8 @@ class Node final : private LinkSink {
   void post(WorkerThread& worker_thread, Call& call);
   void wait(WorkerThread& worker_thread, Call& call);
   void sleep(Duration time);
-  // Runs the loop as the driver, until the call is complete.
+  // Makes the worker the driver for one iteration of the loop: waits in the poller, and takes the
+  // events. wait() repeats this until the call is complete.
   void drive(WorkerThread& worker_thread, Call& call);  // requires the loop lock
   size_t spin_for_events(std::span<epoll_event> events);
   void return_loop();  // hands the loop back to the thread in run(), and releases the loop lock

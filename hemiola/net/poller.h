@@ -10,8 +10,8 @@
 // events wake no other thread. The inner events are edge-triggered.
 //
 // Thread safety: any thread may call kick_loop(), kick_driver(), wait_at_gate() and now(). The
-// other methods are called one at a time, by the thread that holds the event loop's lock
-// (loop_lock.h) or by the driver.
+// other methods require the event loop's lock (loop_lock.h), except that the driver calls wait()
+// without it. Only one thread at a time may be in wait().
 #pragma once
 
 #include <sys/epoll.h>

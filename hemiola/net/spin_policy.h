@@ -15,7 +15,7 @@ class SpinPolicy {
  public:
   // Call this before each wait.
   bool should_spin() { return failures_ < kMaxFailures || ++skipped_ % kRetryEvery == 0; }
-  // Call this after polling. `succeeded` says whether the answer arrived during it.
+  // Call this after polling. `succeeded` says whether the answer or another event arrived.
   void record_spin(bool succeeded) { failures_ = succeeded ? 0 : failures_ + 1; }
 
  private:

@@ -20,7 +20,7 @@ namespace hemiola::net {
 
 struct TlsSettings {
   enum class Use : uint8_t {
-    automatic,  // encrypts connections that leave the machine
+    automatic,  // encrypts all connections but those over Unix sockets or loopback addresses
     always,
     never,
   };
@@ -40,7 +40,7 @@ using SessionKey = std::array<uint8_t, 32>;
 // One per node; immutable.
 class TlsContext {
  public:
-  // Throws Error if one of the PEM files is unreadable or invalid.
+  // Throws Error if one of the PEM files is unreadable or invalid, or if only some are set.
   explicit TlsContext(const TlsSettings& settings);
 
  private:

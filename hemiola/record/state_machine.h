@@ -99,7 +99,8 @@ class RecordStateMachine final : public StateMachine {
   std::vector<Member> leaving_;           // those that have asked to leave since then
   // When the workers were stopped for the change.
   std::optional<Instant> paused_at_;
-  // For each node, the arrival time of its last message before the workers were stopped.
+  // For each node, when its last message to this state machine arrived before the workers were
+  // stopped.
   std::map<NodeId, Instant> last_heard_;
 };
 

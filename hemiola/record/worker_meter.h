@@ -54,7 +54,8 @@ class WorkerMeter {
   // These mark the beginning and the end of a call. The answer to a call results from a chain of
   // messages. `cause` says when and on which node a call, possibly another worker's, began that
   // chain. The time before then counts as waiting for that node, and the rest as communicating.
-  // end_call() returns how long the worker was blocked.
+  // end_call() returns how long the worker was blocked. A call while the worker is saving or paused
+  // counts as that activity, and end_call() then returns 0.
   void begin_call(Instant now);
   Duration end_call(Instant now, const std::optional<Cause>& cause);
   // The call has ended without an answer, because the set of nodes changes.
@@ -63,8 +64,8 @@ class WorkerMeter {
   // used.
   std::optional<Instant> take_start_of_aborted_call();
 
-  // Ends a training step, which consists of the computing since the last end_step(),
-  // begin_micro_batch() or forget_step().
+  // Ends a training step, which consists of the computing since the last end_step() or
+  // forget_step(), or since the begin_micro_batch() that began a new batch.
   void end_step(size_t examples, Instant now);
   // A micro-batch (a part of a batch) begins. The meter treats it as a step of its own, which
   // end_step() ends. `optimizer_steps` is the number of whole batches that have ended since the
@@ -115,7 +116,7 @@ class WorkerMeter {
   Instant withdraw_call();
   // Ends the current step, and returns its computing time minus any stalled time.
   double close_step(StallDetector& detector, double examples);
-  // Keeps the times of up to 64 evenly spaced steps.
+  // Keeps the time per example of up to 64 evenly spaced steps.
   void sample_step(double seconds_per_example);
 
   // See set_resolution(). The default is the length of the shortest intervals into which record.h

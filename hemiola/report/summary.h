@@ -57,7 +57,8 @@ struct WorkerTotals {
   void add_earlier(const WorkerTotals& earlier);
 };
 
-// For a run that has ended early: the work that it did after its last complete epoch.
+// For a run that has ended early: the work that it did after its last complete epoch. It also
+// describes the saved model of a run in which a failure has lost rows after the last evaluation.
 struct PartialEpoch {
   // The fraction of the next epoch that was trained.
   double share = 0;
@@ -66,13 +67,15 @@ struct PartialEpoch {
   bool is_repeated_on_resume = false;
   // The saved model includes this work.
   bool saved = false;
-  // The metrics of the saved model; empty if its evaluation was given up after 3 seconds.
+  // If `saved`, the metrics of that model. Empty if the program has declared no final evaluation,
+  // or if that was given up after 3 seconds.
   std::vector<Metric> metrics;
 };
 
-// Sums over all nodes and workers of the job.
+// Sums over the job's nodes and workers. Times, traffic and table accesses are collected from the
+// processes that are in the job at its end, so they exclude those that have failed or left.
 struct RunTotals {
-  uint64_t samples = 0;  // training examples that were processed
+  uint64_t samples = 0;  // the training examples of all complete epochs
   double cpu_seconds = 0;
   TimeSpent time;
   // Not a sum: one worker's computing time per example, as the median over the last 65,536 parts of
@@ -116,8 +119,8 @@ struct Summary {
   std::string job, model, sync;
   bool simulated = false;  // the run took place in the simulator
   uint64_t seed = 0;
-  uint32_t nodes = 1;
-  uint32_t workers = 1;     // in the whole job
+  uint32_t nodes = 1;       // at the start
+  uint32_t workers = 1;     // in the whole job, at the start
   double load_seconds = 0;  // to read or generate the data
   double seconds = 0;       // from the first step to the last evaluation
   RunTotals totals;
@@ -128,13 +131,15 @@ struct Summary {
   // The replicas of the model were arrays that the user's training program had allocated, and not
   // Hemiola's tables.
   bool has_borrowed_replicas = false;
-  // The epoch with the best model, if that model was kept instead of the last; otherwise 0.
+  // The epoch in which the program last saved the model with Run::save(), as it does to keep the
+  // best one; 0 if it never did.
   uint32_t kept_epoch = 0;
   // The data that the metrics refer to, such as "9.9 k held-out ratings".
   std::string evaluated_on;
   // Empty if checkpoints were turned off.
   std::optional<CheckpointTotals> checkpoints;
-  // If set, the totals count from that checkpoint.
+  // If set, the times, traffic and table accesses in `totals` count from that checkpoint.
+  // `totals.samples`, `seconds` and `epochs` include the part of the run before it.
   std::optional<ResumedFrom> resumed;
 
   // The epoch whose model the run delivers: `kept_epoch`, or else the last. Null if there is none.
@@ -142,7 +147,8 @@ struct Summary {
   const EpochRecord* result() const;
   // The loss of that epoch, or 0 if there is none.
   double final_loss() const;
-  // The metrics of the delivered model. If it was not evaluated, the latest ones before it.
+  // The metrics of the delivered model. These are those of `totals.partial_epoch` if that was
+  // saved, and otherwise those of result(), or of the last evaluated epoch before it.
   std::vector<Metric> final_metrics() const;
   // Whether the workers trained replicas of the model that were averaged, rather than shared tables
   // on a parameter server.

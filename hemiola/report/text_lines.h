@@ -26,8 +26,9 @@ std::string fitted(std::string line, size_t columns);
 std::string epoch_line(const EpochRecord& epoch, uint32_t epochs);
 
 // The last lines of a run, made from its final results (`summary`). They give the kind of model
-// (such as "mf") or else the job's name, the epochs, the loss, the metrics and the output folder,
-// and omit those that the run does not have.
+// (such as "mf") or else the job's name, the loss, the metrics, the totals of examples, time and
+// traffic, any changes of the set of nodes, and the path of summary.json in `folder`. They omit
+// what the run does not have.
 std::string result_lines(const Summary& summary, const std::string& folder);
 
 // The lines that say what has limited the run's speed, such as a slow node, and where its HTML

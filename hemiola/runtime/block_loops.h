@@ -125,8 +125,8 @@ class BlockLoops {
   void report_progress(WorkerGeneration& generation, size_t examples);  // to the progress display
   void evaluate_parts(WorkerGeneration& generation, const Evaluation& evaluation);
   const char* loop_name() const;  // such as "the end of blocks()"; error messages use it
-  // Whether updates in the current loop may record their block in the rows that they change. These
-  // *stamps* keep the updates of a repeated block from being applied twice (row_copies.h).
+  // Whether the current loop must protect *stamps*, with which rows record the blocks that have
+  // updated them, so that the updates of a repeated block are not applied twice (row_copies.h).
   bool uses_stamps() const { return kind_ == Kind::copying && declared_.has_stamps(); }
 
   const EngineConfig& config_;

@@ -10,7 +10,7 @@
 // checkpoint. The parameters are always restored. A scheme may keep further state, such as
 // error-feedback residuals or the momentum with which it applies the replicas' mean change. That
 // state is restored only as far as it is still valid for the new scheme, settings and numbers of
-// nodes and workers.
+// nodes and workers. It is never restored if the replicas are arrays of the user's program.
 #pragma once
 
 #include <memory>
@@ -33,7 +33,7 @@ enum class RestoreScope : uint8_t {
 };
 struct ResumePlan {
   RestoreScope scope = RestoreScope::all;
-  std::string text;  // a message for the user: what is restored, and why the rest is not
+  std::string text;  // tells the user what is restored, and why the rest is not; may be empty
 };
 // Decides how much to restore. `manifest` is the checkpoint's description of its contents, and
 // `config` has the settings of the resuming job. `borrows_replicas` says that the replicas are
@@ -59,10 +59,10 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
                                                const Declarations& declared,
                                                const std::string& path);
 
-// Every node calls one of the next two functions. With a parameter server, it calls
-// restore_tables() before it begins to exchange rows with other nodes. Under an averaging scheme,
-// it calls restore_replicas() after it has created `machine`, the state machine that does the
-// averaging.
+// The nodes with which a resumed job begins call these. If the tables are on a parameter server,
+// each calls restore_tables() before it begins to exchange rows with other nodes. If the tables are
+// averaged, each calls restore_replicas() after it has created `machine`, the state machine that
+// does the averaging.
 void restore_tables(const CheckpointReader& checkpoint, TableSet& tables);
 void restore_replicas(const CheckpointReader& checkpoint, RestoreScope scope, ReplicaSet& replicas,
                       AverageStateMachine& machine);

@@ -83,7 +83,8 @@ class Declarations {
   void describe(Description description);
   // Throws Error, which names `what`, after close().
   void require_open(const std::string& what) const;
-  // Ends the declarations, because the program begins to train or otherwise use the model.
+  // Ends the declarations, because the program begins to train or otherwise use the model. Throws
+  // Error if they do not fit together. A program without tables gets a placeholder named "none".
   void close();
 
   const std::vector<DeclaredTable>& tables() const { return tables_; }
@@ -101,7 +102,7 @@ class Declarations {
   std::vector<TableSpec> specs() const;
   // The tables' descriptions and a hash of the training data, for checkpoints and saved models.
   JobData job_data() const;
-  // Whether the program has declared a table or a replica. REQUIRES: close() has been called.
+  // Whether add_table() or add_replica() has been called. REQUIRES: close() has been called.
   bool has_model() const { return has_model_; }
   // An averaging scheme applies either to replicas that it borrows from the program
   // (program_replicas.h), or else to the tables, of which each worker then has a complete copy.

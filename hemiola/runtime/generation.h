@@ -3,10 +3,10 @@
 //
 // The communication protocols do not handle the loss of a node themselves. Instead, a change of the
 // membership aborts every call in which a worker waits, with the exception JobEnded. It also
-// replaces the node's tables (matrices of parameters) and the state machines that implement the
-// protocols. Everything that points into them is collected here, and is built anew for the next
-// generation. What must outlive a generation is in ProgramPosition, which records how far a worker
-// has come in the user's training program.
+// rearranges the node's tables (matrices of parameters), and replaces the state machines that
+// implement the protocols. Everything that points into them is collected here, and is built anew
+// for the next generation. What must outlive a generation is in ProgramPosition, which records how
+// far a worker has come in the user's training program.
 //
 // A *pass* is one collective operation, such as a loop over the data or a sum over all workers.
 // Each is an entry of the progress log, the job's record of completed work (operations.h).
@@ -69,9 +69,9 @@ class RecordArchive {
 };
 
 // What the workers of a node share. The model is in `tables`, in `replicas` (complete copies that
-// are averaged), or in the user's program. In the last case, either `steps` sums the program's
-// gradients over all nodes (step_loops.h), or Hemiola averages the program's own arrays in place,
-// and calls them `borrowed_replicas`.
+// are averaged), or in the user's program. In the last case, `steps` sums the program's gradients
+// over all nodes (step_loops.h), or Hemiola averages the program's own arrays in place, and calls
+// them `borrowed_replicas`. These can be combined with `steps` or with trained tables.
 struct NodeGeneration {
   TableSet& tables;
   // If set, these are trained, and the model is copied into the tables only to be saved.
@@ -114,7 +114,8 @@ class WorkerGeneration {
                    const Declarations& declared, const ProgramPosition& position,
                    MeteredWorker& worker_meter);
 
-  // Fetches the job's progress log and waits for all other workers.
+  // Fetches the job's progress log and waits for all other workers. Unless the run's results are
+  // written already, it also checks the node's memory and runs the program's `start` hooks.
   void begin();
 
   // This node's id, and the job's numbers of nodes and workers.
@@ -155,7 +156,8 @@ class WorkerGeneration {
   // Whether the job was asked to stop. Every sum() updates this, so all workers learn it together.
   bool stopping() const { return reduce_.shutting_down; }
 
-  // This worker's times and counters in this generation, and in those before it.
+  // This worker's times and counters. totals() covers only this generation, and earlier_totals()
+  // those before it.
   WorkerTotals totals();
   WorkerTotals& earlier_totals() {
     return node.earlier_totals[port.worker().value - place().first_worker().value];

@@ -4,9 +4,9 @@
 // A job fails at the start if its model is known not to fit into the nodes' memory. But tables
 // (matrices of parameters whose rows are spread over the nodes) also grow while a job runs. A
 // *sparse* table gets a row for each new id in the data, and each node's share grows when another
-// node is lost. Every node therefore has a MemoryWatch, and a node whose rows outgrow its memory
-// stops the whole job, which writes a checkpoint and fails with ErrorCode::out_of_memory.
-// run_files.h implements this stop.
+// node is lost. If a job trains tables, every node therefore has a MemoryWatch, and a node
+// whose rows outgrow its memory stops the whole job, which writes a checkpoint and fails with
+// ErrorCode::out_of_memory. run_files.h implements this stop.
 //
 // The rows of a node, with its backups of other nodes' rows, may take four fifths of its memory.
 // The rest is for the user's program, cached copies of other nodes' rows, messages, and the rows

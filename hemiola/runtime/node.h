@@ -103,6 +103,8 @@ class Node {
   // Saves this node's part of the training state when the job cannot continue, for example because
   // some nodes are lost and the service that stores the membership, such as etcd, is unreachable
   // too. `blocked` holds the membership, and says which nodes are lost and which work was finished.
+  // It does nothing if the job writes no checkpoints, or if the program keeps parameters in its own
+  // memory (borrowed replicas or exact steps; see declarations.h).
   void write_emergency_checkpoint(BlockedJob blocked);
 
   // Returns how the job has ended. It combines `over`, which the ClusterStateMachine has reported,

@@ -30,7 +30,8 @@ struct NodeSetup {
 };
 
 // The settings in `from_launcher`, which come from the launcher (such as Slurm or `hemiola run`),
-// override those of `config`. Throws Error.
+// override those of `config`. If Config::frontend is set, its settings are returned unchanged
+// instead. Throws Error.
 EngineSettings settings_of(const Config& config,
                            const std::vector<NamedSetting>& from_launcher = {});
 Flags flags_of(const Config& config);

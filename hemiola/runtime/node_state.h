@@ -37,14 +37,14 @@ class NodeState {
     std::function<std::unique_ptr<RowSource>()> lost_rows = {};
   };
 
-  // The arguments must outlive this object. `self` is the node's id. If the node is one of those
-  // with which the job begins, the tables for the first membership are made at once, assuming that
-  // its rank (its position among the members) will equal its id. After a change of the membership,
-  // a table whose total size exceeds `large_bytes` divided by the number of tables is redistributed
-  // while the workers train, and a smaller one before training resumes. `worker_declarations` has
-  // what the program of each of the node's workers has declared, such as its tables and replicas;
-  // the entries differ only in the addresses of their arrays. `tuning` has the message sizes and
-  // similar constants for the summing of gradients.
+  // `self` is the node's id. If the node is one of those with which the job begins, the tables for
+  // the first membership are made at once, assuming that its rank (its position among the members)
+  // will equal its id. After a change of the membership, a table whose total size exceeds
+  // `large_bytes` divided by the number of tables is redistributed while the workers train, and a
+  // smaller one before training resumes. `worker_declarations` has what the program of each of the
+  // node's workers has declared, such as its tables and replicas; the entries differ only in the
+  // addresses of their arrays. They and `config` must outlive this object. `tuning` has the message
+  // sizes and similar constants for the summing of gradients.
   NodeState(const EngineConfig& config, std::vector<const Declarations*> worker_declarations,
             NodeId self, size_t large_bytes, const steps::Tuning& tuning);
 
@@ -86,8 +86,8 @@ class NodeState {
   // machine for one generation.
   void start_steps(const Resumed* resumed);
   void make_steps(NodeCore& core, const Membership& membership, const steps::ClusterLink& cluster);
-  // Whether the model is in tables. If it is not, the node still has tables, but uses them only for
-  // barriers, and each generation starts with new ones.
+  // Whether a part of the model is in tables. If not, the node still has tables, but uses them only
+  // for barriers and for saving, and each generation starts with new ones.
   bool trains_tables() const { return declared_.trains_tables(); }
   // In a node that is leaving, sets up the state machine that passes its replicas on to the others,
   // unless they are borrowed.

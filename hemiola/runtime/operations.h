@@ -79,8 +79,9 @@ class Operations {
   // Waits for all workers. Every push (update to the rows of a *table*, a shared matrix of
   // parameters) so far is then visible to all of them, and has reached any backup copies of the
   // rows on other nodes. Rows that have expired, because nobody has updated them for a set number
-  // of steps, are removed. Returns whether any worker has changed a row since the last operation.
-  // `call` names the operation, and must be equal in all workers. `averages` is as in Call.
+  // of steps, are removed. Returns whether any worker has changed a row, or a replica of
+  // Run::replica(), since the last operation. `call` names the operation, and must be equal in all
+  // workers. `averages` is as in Call.
   bool synchronise(WorkerGeneration& generation, const std::string& call, bool averages = true);
   // Closes the current pass, and returns its totals with the sums of all workers' `values`. `done`
   // are this worker's finished blocks that it has not reported yet. Returns nullopt if the pass

@@ -29,8 +29,8 @@ namespace hemiola::runtime {
 
 // The counters that a restart point restores.
 struct ProgramCounters {
-  // The number of complete loops over the blocks (parts) of the training data. It seeds the order
-  // of the blocks in the next loop.
+  // The number of complete loops over blocks (parts of the data), not counting Run::evaluate(). It
+  // seeds the order of the blocks in the next loop.
   uint32_t block_loops = 0;
   uint32_t saved_epoch = 0;  // the epoch, from 1, in which Run::save() last saved the model; or 0
   // The total number of blocks in all earlier loops, which gives each block of the job a unique

@@ -8,8 +8,9 @@
 //
 // The node connects to the other nodes at once, so that they get its heartbeats while the *program*
 // (the user's training code) still reads its data. The node's event loop runs in a thread of its
-// own. A process is *alone* if it is the job's only node. It then opens no socket, and starts that
-// thread only when its program has declared its model and its *tables* (matrices of parameters).
+// own. A process is *alone* if no launcher has started it, so that it is the job's only node. It
+// then opens no socket, and starts that thread only when its program has declared its model and its
+// *tables* (matrices of parameters).
 //
 // The code that real and simulated nodes have in common is in Node (runtime/node.h). The *driver*,
 // net::Node, provides the event loop, the sockets and the threads of the *workers*, each of which

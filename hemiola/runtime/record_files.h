@@ -11,7 +11,7 @@
 //
 // A leader that the other nodes have declared failed may merely have been suspended, and wake up.
 // The record therefore contains the *generation*, a number that grows whenever the set of nodes
-// changes, and a leader that finds a higher one in the file does not write.
+// changes, and a leader does not overwrite a record with a higher one that has appeared meanwhile.
 #pragma once
 
 #include <atomic>
@@ -45,6 +45,7 @@ class RecordFiles {
   void write_soon();
   // Call one of these when the run has ended, with its final results or with the reason for its
   // failure. They write both files, emit the event ReportWritten, and disable further writes.
+  // write_failure() does nothing if training has not begun.
   void write_result(const Summary& summary);
   void write_failure(const std::string& reason);
   // Disables further writes. Afterwards the background thread no longer calls `recorder.now()`,

@@ -4,10 +4,10 @@
 // *tables*, matrices whose rows are addressed by *keys*. pull() reads rows, push() sends updates,
 // and edit() returns rows that the program changes in place and whose changes are pushed later.
 //
-// In a job whose nodes may join or leave, the program never gets a pointer into the engine, so rows
-// may move while it computes. A push first does all that may block, such as fetching rows from
-// other nodes, and only then changes the rows. When the membership (the set of nodes) changes, a
-// push is therefore either done or not begun.
+// In a job whose nodes may join or leave, these calls never return a pointer into the engine, so
+// rows may move while the program computes. A push first does all that may block, such as fetching
+// rows from other nodes, and only then changes the rows. When the membership (the set of nodes)
+// changes, a push to a table is therefore either done or not begun.
 //
 // After a failure, a block (a part of the training data) may be processed again. An *exact* table
 // (TableShape::exact) still applies each push once. Each of its rows ends with a *stamp* for each
@@ -148,9 +148,9 @@ class RowCopies {
 
   // Whether the job can never have another worker.
   bool is_alone() const { return config_.max_nodes() * config_.cluster.workers == 1; }
-  // The parameters to read. Under schemes that average, they are this worker's own model if it has
-  // changed a row since the last collective operation, and otherwise the mean of all workers'
-  // models.
+  // The parameters to read. If the scheme averages the tables, they are this worker's own model if
+  // it has changed a row since the last collective operation, and otherwise the mean of all
+  // workers' models.
   Parameters& for_reading(WorkerGeneration& generation) const;
   // Calls `withdraw_` if this process is catching up and might read newer values than the other
   // workers read at the same point of the program.
@@ -161,8 +161,8 @@ class RowCopies {
   void locate(Parameters& from, TableId table, std::span<const Key> keys, Access access);
   void locate_in_partitions(Parameters& from, TableId table, std::span<const Key> keys,
                             Access access);
-  // The worker's access to the distributed tables. It is nullptr under schemes that average, and if
-  // whole partitions move between the nodes.
+  // The worker's access to the distributed tables. It is nullptr if the scheme averages the tables,
+  // or if whole partitions move between the nodes.
   Client* client_of(WorkerGeneration& generation) const;
   // A node stores its rows of a table in groups, which are also called partitions. They are divided
   // round-robin among the node's workers, and this returns this worker's share. For a sparse table

@@ -24,7 +24,8 @@ namespace hemiola::runtime {
 // If Config::resume names the folder of a run, that run continues in its own folder, unless
 // Config::folder names another one. In that case, or if Config::resume names a single checkpoint or
 // a model that a run has saved as its result, a new run begins with the state that Config::resume
-// names.
+// names. An empty Config::resume stands for the run in Config::folder, or else for the job's newest
+// run with a checkpoint. kResumeIfAny does the same, but starts afresh if there is no checkpoint.
 std::optional<RunFolder> choose_run(NodeSetup& setup, bool simulated = false);
 // Calls Config::fetch_checkpoint, the user's function that copies a checkpoint from external
 // storage, unless the run has a checkpoint to resume from already. `decides` is true on the one

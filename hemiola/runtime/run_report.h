@@ -58,8 +58,8 @@ class RunReport {
   // `announce_last` it emits an event for the last epoch. `planned` is the planned number of
   // epochs.
   void add_records(std::span<const EpochRecord> records, bool announce_last, uint32_t planned);
-  // This node begins to write about this many bytes of the model. A call with 0 says that the
-  // writing has ended.
+  // Reports that this node begins to write its part of the model, which has roughly `bytes` bytes.
+  // A call with 0 says that the writing has ended.
   void saving(uint64_t bytes);
   // The model is on disk. `epoch` is the epoch in which the training code saved it with
   // Run::save(), or 0 if it is the final model.
@@ -113,7 +113,8 @@ std::string sync_text(const SyncOptions& sync);
 std::string scheme_text(const EngineConfig& config, const Declarations& declared);
 
 // To test fault tolerance, a user can ask that a node throws an exception at a certain step
-// (Faults::throwing_node). This warns that the run has finished before the node reached that step.
+// (Faults::throwing_step). If the user has, this warns that the run has finished before the node
+// reached that step.
 void warn_of_unreached_throw(const NodeSetup& setup);
 
 }  // namespace hemiola::runtime

@@ -50,8 +50,8 @@ class SharedState {
   // Begins the pass with this number. The number seeds the samplers, which draw random rows such as
   // negative samples, so that their draws do not depend on earlier passes.
   virtual void begin_pass(uint32_t number) = 0;
-  // Called when this worker has no work left in the pass. Returns when no worker has any;
-  // evaluation() then contains everything that was learnt.
+  // Called when this worker has no work left in the pass. Returns when no worker has any and the
+  // hooks for the end of an epoch have run. evaluation() then contains everything that was learnt.
   virtual void end_pass() = 0;
 
   // request_safe_point() returns a sequence number that covers all of this worker's updates so far.

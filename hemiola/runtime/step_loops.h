@@ -23,8 +23,8 @@
 // *local*: each worker updates its own copy of the model without waiting for a sum (local_steps.h).
 // DiLoCo first makes some exact steps, its *warm start*. During local steps the programs may be at
 // different steps, and meet only at collective operations. A new process gets its state at such an
-// operation. For that purpose the job inserts a *pause*, a collective operation that computes
-// nothing, between two steps.
+// operation. For that purpose the job inserts a *pause* between two steps. A pause is a collective
+// operation that the program has not called; like the others, it averages the workers' models.
 //
 // A *generation* is the time between two changes of the job's set of nodes, and a WorkerGeneration
 // is a worker's connection to the job during that time.
@@ -91,7 +91,8 @@ class StepLoops {
   // Submits the gradients of the current micro-batch. Returns false if they do not count, because
   // another worker was faster with the same micro-batch.
   bool contribute(const Contribution& contribution);
-  // The combined gradient of the last step for the model's tensor with this index.
+  // The combined gradient of the last step for the model's tensor with this index. It is empty if
+  // no micro-batch has contributed to that tensor.
   std::span<float> result(size_t tensor) const;
   // The totals of the last step, such as its number of examples and its loss.
   const StepTotals& totals() const { return outcome_.totals; }

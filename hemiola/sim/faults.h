@@ -46,12 +46,13 @@ Fault drop_link(Instant at, NodeId a, NodeId b, Duration span);
 // Holds back messages from `from` to `to` during the span, then delivers them in order. Neither end
 // gets an event. If the span is infinite (kWithoutEnd), they never arrive.
 Fault cut_one_way(Instant at, NodeId from, NodeId to, Duration span);
-// Messages sent during the span take longer by `extra`.
+// Messages sent during the span take longer by `extra`. It replaces an earlier clog of the link.
 Fault clog(Instant at, NodeId from, NodeId to, Duration span, Duration extra);
 // Stops the node's event loop and workers; its messages pile up. Ends after the span, or at a thaw.
 Fault freeze(Instant at, NodeId node, Duration span);
 Fault thaw(Instant at, NodeId node);
-// Work that the node's workers begin during the span takes `factor` times as long.
+// Work that the node's workers begin during the span takes `factor` times as long. It replaces an
+// earlier slowdown of the node.
 Fault slow(Instant at, NodeId node, Duration span, double factor);
 // Ends the node's process, workers included; connected peers get PeerLost.
 Fault kill(Instant at, NodeId node);
@@ -60,8 +61,8 @@ Fault kill(Instant at, NodeId node);
 // supplies it through the callback WorldOptions::create_process).
 Fault restart(Instant at, NodeId node);
 // `a` loses the connection at once, but `b` notices only after the span: until then the messages
-// that `b` sends to `a` are lost, and `b` refuses new connections from `a` because it considers the
-// old one still open.
+// that `b` sends to `a` are lost, and a new connection has to wait, because `b` considers the old
+// one still open. Unlike after drop_link(), the nodes must reconnect by themselves.
 Fault half_open(Instant at, NodeId a, NodeId b, Duration span);
 // The membership store (the external service that records which nodes are in the job) does not
 // answer during the span, and requests to store a new membership (list of nodes) are lost.
@@ -81,7 +82,8 @@ const char* plural_of(Fault::Kind kind);
 // What a random schedule contains.
 struct RandomFaultOptions {
   uint32_t nodes = 0;
-  Duration horizon = seconds(1);        // all faults begin before this
+  // Faults begin by this time. Only restarts and the clogs of a burst (see below) may begin later.
+  Duration horizon = seconds(1);
   Duration longest = milliseconds(50);  // no fault lasts longer
   double faults_per_node = 2;           // on average
   // Whether these kinds may occur: drop_link, cut_one_way, clog, freeze, slow and half_open.
@@ -91,7 +93,9 @@ struct RandomFaultOptions {
   bool freezes = true;
   bool slows = true;
   bool half_opens = false;
-  uint32_t kills = 0;  // how many; each hits a random node
+  // How many kills there are. They hit the nodes in a random order, and a node is killed a second
+  // time only if all have been hit and `restart_delay` is set.
+  uint32_t kills = 0;
   // A killed node restarts after this time plus a random delay of up to `longest`; 0: never.
   Duration restart_delay{};
   uint32_t store_outages = 0;  // how many times, each for up to `longest`

@@ -73,8 +73,8 @@ class Network {
   std::optional<Instant> depart(NodeId from, NodeId to, size_t body_bytes, Instant at);
 
   // Returns the time at which node `to` has completely received a message that reached its card at
-  // `at`. The card handles one message at a time. Call this in order of arrival; each result is
-  // then later than all earlier ones.
+  // `at`. The card handles one message at a time. Call this in order of arrival; the results for
+  // one node then never decrease.
   Instant admit(NodeId to, size_t body_bytes, Instant at);
 
   // Returns the latency and jitter of an empty packet that leaves at `at`.

@@ -18,7 +18,10 @@ class World;
 
 // Virtual time stands still while a worker runs. The virtual time that now() and post() cost adds
 // up to a *lead*, by which the worker's own time is ahead of the world's clock. The world's clock
-// catches up when the worker next blocks.
+// catches up when the worker next blocks, or when now() finds a lead of more than 100 microseconds.
+//
+// For a worker, the job is also *over* when a change of the set of nodes stops it. Its node then
+// starts new Workers.
 class Worker final : public WorkerPort {
  public:
   // `index` is its position in World's list of workers. `incarnation` says to which of the node's

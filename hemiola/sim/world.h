@@ -79,7 +79,9 @@ struct WorldOptions {
       create_process;
 
   std::function<void(Instant, NodeId, Level, std::string_view)> log;
-  std::function<void()> after_event;  // e.g. checks invariants; run() passes its exceptions on
+  // Called after each event that a node's state machines have handled, for example to check
+  // invariants. run() passes its exceptions on.
+  std::function<void()> after_event;
 };
 
 struct Outcome {
@@ -178,9 +180,9 @@ class World {
     bool admitted = false;  // message: Network::admit() has added the time to receive it
     bool again = false;     // peer_up: the peer was connected before
     bool closed = false;    // peer_lost: the other end has closed the connection
-    Kind kind{};
-    NodeId node;  // the node that gets the event
-    NodeId peer;
+    Kind kind{};            // message: its type
+    NodeId node;            // the node that gets the event
+    NodeId peer;            // the sender of a message, or the other end of a connection
     // For a timer, the id of its state machine. Otherwise a copy of a counter; the event is
     // outdated once that counter has changed. The type of the event decides which one it is:
     //   Link::generation     how often the link has lost its messages in flight

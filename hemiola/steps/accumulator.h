@@ -9,9 +9,10 @@
 // gradients again. With SumPrecision::fixed64 the sums are 64-bit fixed-point integers, so that the
 // order of the additions does not matter, and otherwise they are floats.
 //
-// Thread safety: the thread of the user's training loop calls add(), result() and release_memory(),
-// and the thread that handles the node's messages calls everything else. The protocol ensures that
-// they never do so at the same time. node_steps.h has the state that the two threads share.
+// Thread safety: the thread of the user's training loop calls add(), result(tensor) and
+// release_memory(), and the thread that handles the node's messages calls everything else. The
+// protocol ensures that they never do so at the same time. node_steps.h has the state that the two
+// threads share.
 #pragma once
 
 #include <cstddef>
@@ -42,8 +43,8 @@ class Accumulator {
   // `weight`, usually the number of examples, so that their result is a weighted mean instead of a
   // plain sum. `terms` is the number of micro-batches in the step. `ranges` holds, for each tensor,
   // the range of magnitudes that its fixed-point integers represent (fixed_point.h). Returns the
-  // largest floating-point exponent in each tensor, from which the nodes later tell whether the
-  // integers have overflowed or lost too much precision.
+  // largest floating-point exponent in each tensor after that multiplication, from which the nodes
+  // later tell whether the integers have overflowed or lost too much precision.
   // REQUIRES: each tensor has its declared size, or is empty, in which case it adds nothing.
   std::vector<Exponent> add(std::span<const std::span<const float>> tensors, double weight,
                             std::span<const Range> ranges, uint32_t terms);

@@ -101,7 +101,8 @@ struct TakeShare : StepCall {
 
   // Out: the shares of this step and of the next one. The latter is empty if it is not known yet.
   Share share, next_share;
-  // Out: after this step, all programs pause, so that their models can be averaged.
+  // Out: after this step, all programs pause, to average their models and perhaps to write a
+  // checkpoint or to stop.
   bool pause_follows = false;
 };
 

@@ -2,9 +2,10 @@
 // with the same model. It runs on the node that coordinates synchronous training
 // (steps/state_machine.h).
 //
-// Every program announces its arrival at each step and each collective operation, and waits for
-// permission to proceed. Its *position* is the number of steps and operations that it has
-// completed. Three things are settled at each position:
+// Every program announces its arrival at each synchronous step and each collective operation (a
+// call that all programs make together, such as a barrier), and waits for permission to proceed.
+// Its *position* is the number of steps and operations that it has completed. Three things are
+// settled at each position:
 //
 // - Programs that arrive at different positions would wait for each other forever, so that is an
 //   error.

@@ -1,11 +1,11 @@
-// The messages of the protocol for *exact steps* (state_machine.h), in the order in which a step
-// uses them. An exact step is a synchronous training step whose result does not depend on which
-// nodes computed it. Its batch is cut into *micro-batches*. Each node adds up the gradient tensors
-// of the micro-batches that it computes, in fixed point, and these sums are then added across the
-// nodes. A NodeId here is a node's index among the job's current nodes. Node 0 is the *leader*,
-// which coordinates the others. A *program* is the user's training loop on one node. The *open*
-// step is the current one, and a step is *committed* when every node has its result. A *collective
-// operation* is a call, such as a barrier, that all programs make together.
+// The messages of the protocol for *exact steps* (state_machine.h). An exact step is a synchronous
+// training step whose result does not depend on which nodes computed it. Its batch is cut into
+// *micro-batches*. Each node adds up the gradient tensors of the micro-batches that it computes, in
+// fixed point, and these sums are then added across the nodes. A NodeId here is a node's index
+// among the job's current nodes. Node 0 is the *leader*, which coordinates the others. A *program*
+// is the user's training loop on one node. The *open* step is the current one, and a step is
+// *committed* when every node has its result. A *collective operation* is a call, such as a
+// barrier, that all programs make together.
 //
 // The messages LocalStepBegun and LocalStepPlan serve *local steps* instead, in which each node
 // trains its own copy of the model on its share of the micro-batches, without waiting for the
@@ -43,8 +43,9 @@ struct OpenStep {
   static OpenStep read(Reader& in);
 };
 
-// Describes a micro-batch that a node has added to its sum.
-// `largest` has, for each tensor, the floating-point exponent of its largest absolute value.
+// Describes a micro-batch that a node has added to its sum. `largest` has, for each tensor, the
+// floating-point exponent of the largest absolute value that was added, which includes the factor
+// `weight` if the tensor is averaged.
 struct MicroBatchReport {
   uint32_t index = 0;
   uint64_t examples = 0;
@@ -69,7 +70,8 @@ struct MicroBatchesAdded {
 // far ahead the leader has planned.
 struct LocalPlanning {
   uint64_t planned_steps = 0;  // all steps below this number are planned
-  // The programs pause when they have done this many steps, to average their models. 0: never.
+  // The programs pause when they have done this many steps, to average their models. It is 0 until
+  // the first pause is planned.
   uint64_t pause_at = 0;
 };
 
@@ -193,7 +195,9 @@ struct Share {
   }
 };
 
-// Kind::local_step_plan, leader -> node: the node's share of step planning.planned_steps - 1.
+// Kind::local_step_plan, leader -> node: the node's share of step planning.planned_steps - 1. After
+// a change of the set of nodes, the leader repeats `planning` with an empty share, which does not
+// replace a share that the node already has.
 struct LocalStepPlan {
   LocalPlanning planning;
   Share share;

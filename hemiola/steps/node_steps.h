@@ -8,12 +8,13 @@
 // micro-batches. The *leader* is the node that coordinates the job.
 //
 // Thread safety: NodeSteps belongs to the thread of the node's event loop. The program's thread
-// uses it in two cases, which need no lock, because the protocol keeps the event loop from touching
-// the same data meanwhile:
+// uses it in three cases, which need no lock, because the protocol keeps the event loop from
+// touching the same data meanwhile:
 //
-// - The program calls add() after the leader has granted its request to add a micro-batch
-//   (Claim in messages.h), and before the program reports the micro-batch as added.
+// - The program calls add() after it has got permission to add a micro-batch (Claim in messages.h),
+//   and before the program reports the micro-batch as added.
 // - The program uses the result after the commit of a step, until it asks to begin the next step.
+// - The program reads `open` when it saves its state for another node or for a checkpoint.
 #pragma once
 
 #include <map>

@@ -36,9 +36,10 @@ enum class Sabotage : uint8_t {
 // How large messages and leases are. Tests change these sizes, so that a small job behaves like a
 // large one.
 struct Tuning {
-  size_t chunk_values = size_t{32} << 10;        // values in a message of the all-reduce
+  size_t chunk_values = size_t{32} << 10;        // most values in an all-reduce message
   size_t state_chunk_bytes = size_t{256} << 10;  // in a message that copies the model to a node
-  // How many messages of the all-reduce, or of a model transfer, may be in flight at once.
+  // How many messages of the all-reduce, or of a model transfer, may be in flight at once. A job
+  // with many nodes may exceed this, so that there is at least one for each node.
   uint32_t window = 32;
   // The leader assigns micro-batches to some node at about this interval, however many nodes there
   // are. To achieve that, a lease has as many micro-batches as its node can compute in about this

@@ -42,8 +42,9 @@ class MicroBatchScheduler {
   void open(uint64_t step, std::vector<bool> accepted);
   // The node's training loop has reached the open (current) step, and is not computing anything.
   void set_idle(NodeId node);
-  // The node has computed micro-batch number `index` of `step`. Returns whether it is the first
-  // node to have done so in the open step.
+  // The node has computed micro-batch number `index` of `step`. Returns whether it may add the
+  // result, which requires that `step` is the open one, and that no other node has claimed or
+  // leased the micro-batch.
   bool claim(NodeId node, uint64_t step, uint32_t index, Instant now);
   // The node has answered a revocation, and gives up the last `count` of its micro-batches.
   void on_lease_returned(NodeId node, uint32_t count, Instant now);
@@ -117,7 +118,7 @@ class MicroBatchScheduler {
   std::vector<Node> nodes_;
   uint64_t step_ = 0;
   // By micro-batch: it has been claimed, or belongs to a task with a lease. Once this is set,
-  // claim() returns false for that micro-batch.
+  // claim() returns false for that micro-batch, except to the node that holds the lease.
   std::vector<bool> accepted_;
   uint32_t unassigned_ = 0;     // the number of micro-batches in all shares
   double default_seconds_ = 0;  // the latest Node::seconds of any node, for unmeasured nodes

@@ -26,9 +26,9 @@
 // micro-batch that another node has finished first delays nobody.
 //
 // The class also serves *local steps*, in which each node trains its own copy of the model and no
-// gradients are summed. Of the protocol above, local steps use only the announcements of arrival.
-// The leader sends a *plan* for each local step, with each node's *share* of the step's
-// micro-batches (local_planner.h).
+// gradients are summed. They use none of the four points above: the programs announce their arrival
+// only at collective operations, such as barriers. Instead the leader sends a *plan* for each local
+// step, with each node's *share* of the step's micro-batches (local_planner.h).
 //
 // A state machine lives for one *generation*, the time between two changes of the set of nodes (the
 // members), and starts from what the previous generation's state machine has left in NodeSteps, the

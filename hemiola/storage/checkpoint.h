@@ -107,8 +107,8 @@ class Checkpoints {
   // workers.
   bool wait_until_written(const Place& place, WorkerPort& port, const Sum& sum);
   // On node 0: whether workers that have trained for `seconds` without interruption should pause
-  // for a checkpoint. `elapsed` is as in Point. The answer is false while `seconds` is less than a
-  // quarter of the interval between checkpoints.
+  // for a checkpoint. `elapsed` is as in Point. The answer is false if the interval between
+  // checkpoints is given in epochs, and while `seconds` is less than a quarter of the interval.
   bool is_overdue(double elapsed, double seconds) const {
     const double every = options_.every.seconds;
     return every > 0 && elapsed - last_elapsed_ >= every && seconds >= every / 4;

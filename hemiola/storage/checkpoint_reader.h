@@ -51,12 +51,12 @@ class CheckpointReader {
   const std::string& path() const { return good_.path; }
   const Manifest& manifest() const { return good_.manifest; }
 
-  // Whether every row has the same key as in the checkpoint.
+  // Whether the job has exactly the checkpoint's rows, with the same names and keys.
   bool same_rows() const;
   // Whether the current data contain fewer than half of the saved rows of some table.
   bool matches_few_rows() const;
   // Describes changes in the data, such as "212 new entities, 3 are gone" for a knowledge graph.
-  // Empty if there are none.
+  // Empty if no row is new or gone.
   std::string changes() const;
 
   // Copies a row's values followed by its optimiser state. If the checkpoint holds replicas (a copy

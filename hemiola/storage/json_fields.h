@@ -66,7 +66,7 @@ class JsonReader {
   static constexpr bool kReads = true;
 
   // Error messages begin with `error_prefix`, which says which file is malformed, for example
-  // "DIR/manifest.json is no manifest".
+  // "DIR/manifest.json is not a valid manifest".
   JsonReader(std::string error_prefix, const Json& json)
       : error_prefix_(std::move(error_prefix)), json_(json) {}
 

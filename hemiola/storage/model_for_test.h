@@ -178,7 +178,7 @@ inline std::string first_version(std::string manifest) {
   return manifest + "\n}\n";
 }
 
-// Calls the function `doing`, and returns the text of the Error that it throws.
+// Calls the function `doing`, and returns the text of the Error that it throws, or "no error".
 template <class Doing>
 std::string error_message_of(Doing&& doing) {
   try {

@@ -48,8 +48,8 @@ class ModelSaver {
   ModelSaver(std::string folder, Manifest base_manifest, JobData data, const TableSet& tables,
              KnownText known = {}, const FileStore& store = disk());
 
-  // Adds the epoch to the file names, for models that are replaced during the run, so that a
-  // complete model exists at all times. Call it on all nodes before the first step.
+  // Adds the epoch to the shards' file names, for models that are replaced during the run, so that
+  // a complete model exists at all times. Call it on all nodes before the first step.
   void set_epoch(uint32_t epoch);
   // On node 0: returns the set_epoch() value of the model in the folder, or 0 if there is none.
   uint32_t epoch_in_folder() const;
@@ -72,8 +72,8 @@ class ModelSaver {
   std::vector<double> step(uint32_t number, std::span<const double> sums);
 
   // Call this with the summed results of the last step. Node 0 then publishes the files of row
-  // names and the manifest. Throws Error if saving has failed on this node, whose files are then
-  // removed.
+  // names and the manifest. Throws Error if saving has failed on this node. Node 0 also throws if
+  // another node's shards are not in the folder. The node's temporary files are then removed.
   void finish(std::span<const double> sums);
 
   const std::string& folder() const { return folder_; }

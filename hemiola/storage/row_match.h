@@ -21,15 +21,17 @@ class RowMatch {
   // The identity mapping.
   RowMatch() = default;
   // `saved` lists the saved table's *kinds*, which are ranges of rows such as the users or the
-  // items, and `now` describes the job's table. `names` are the names of the saved rows. If `names`
-  // is empty, rows are matched by their position within their kind.
+  // items, and `now` describes the job's table. `names` are the names of the saved rows. If only
+  // one of the two tables has names, a name such as "17" or "user 17" matches the other table's row
+  // at position 17 within the kind. If neither has names, rows are matched by that position.
   RowMatch(std::span<const RowKind> saved, const Dictionary& names, const JobTable& now);
 
   // The row's number in the saved table, or kNew.
   uint32_t saved(uint32_t row) const { return rows_.empty() ? row : rows_[row]; }
-  bool same() const { return rows_.empty(); }  // whether this is the identity mapping
+  // Whether this is the identity mapping of the default constructor.
+  bool same() const { return rows_.empty(); }
   bool matches_no_rows() const { return !same() && found_ == 0; }
-  // How many of the saved rows were matched; 0 for the identity mapping.
+  // How many of the saved rows were matched; 0 if same().
   uint32_t found() const { return found_; }
 
   // Describes the changes for the user, for example "212 new entities, 3 are gone" for the entities

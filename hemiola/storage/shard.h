@@ -68,7 +68,8 @@ class ShardContent {
   //
   //   state.W.TABLE     f32 [rows, state columns], if there are any
   //
-  // The mean is omitted if it equals the values of worker 0.
+  // The mean is omitted if it equals the values of worker 0. If the workers of each node share one
+  // replica (ReplicaSet::shared()), only that of worker 0 is stored.
   ShardContent(const ReplicaSet& replicas, const std::function<void(StateFields&)>& keep,
                bool replicas_are_equal);
 

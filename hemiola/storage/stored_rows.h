@@ -22,7 +22,8 @@
 namespace hemiola {
 
 // A stored row consists of its parameter values, followed by the optimiser's state. The methods
-// copy as many of the row's first floats as fit into `row`. Not thread-safe.
+// copy its first row.size() floats, and `row` must not be longer than a stored row. Not
+// thread-safe.
 class StoredRows {
  public:
   // REQUIRES: the checksums of the files in `folder` have been verified. Throws Error if the files

@@ -30,7 +30,8 @@ struct SurvivorTable {
   void detach();
 };
 
-// Throws Error if the disk fails, or as soon as `cancelled` is set.
+// Writes one survivor's file. Throws Error if the disk fails, or if `cancelled` is set, which is
+// checked before each partition.
 void write_survivor_rows(const std::string& path, std::span<const SurvivorTable> tables,
                          const std::atomic<bool>& cancelled);
 

@@ -59,7 +59,7 @@ struct FetchCall : TableCall {
   Clock needed;                  // the rows must contain all updates of earlier clocks
   Access access = Access::read;  // whether the worker will also change the rows
   ReadKind kind = ReadKind::pull;
-  std::vector<Key> keys;  // rows to cache, or partitions that must move to this node
+  std::vector<Key> keys;  // rows to cache, or the partitions of a rotated table
   // Rows of this node that another node has *leased*, which means that it may change them without
   // reporting each update. These leases must end before the call is done.
   std::vector<Key> leased_out;
@@ -82,8 +82,8 @@ struct FetchCall : TableCall {
 // Updates of rows that other nodes own; each key at most once.
 struct RemoteUpdates {
   std::vector<Key> keys;
-  std::vector<float> values;
-  OptimizerStep step;  // the learning rate with which the optimizer applies them
+  std::vector<float> values;  // the updates in the order of `keys`; may be longer than needed
+  OptimizerStep step;         // the learning rate with which the optimizer applies them
 };
 
 // The part of a push that concerns one table.

@@ -51,7 +51,8 @@ class Client final : public SampledRows {
   Client(const Client&) = delete;
   Client& operator=(const Client&) = delete;
 
-  // The number of steps that this worker has completed; tick() advances it.
+  // Counts this worker's steps, from 0 in each generation. tick() advances it by one, and barrier()
+  // may advance it to a value that all workers share.
   Clock clock() const { return clock_; }
   TableSet& tables() { return tables_; }
 
@@ -68,8 +69,9 @@ class Client final : public SampledRows {
   // Applies the table's optimizer to the rows. `updates` has a whole row for each key if the table
   // simply adds its updates (it has no optimizer), and otherwise a gradient, which omits the
   // columns that hold the optimizer's state. Keys may repeat, and `step` has the optimizer's
-  // current learning rate. This worker sees the result at once, and others see it when this worker
-  // has called tick(), or earlier. If the call throws, it has changed nothing.
+  // current learning rate. This worker sees the result at once. Others see it at the latest when
+  // the table's staleness bound requires it, or after the next barrier(). If the call throws, it
+  // has changed nothing.
   void push(TableId table, std::span<const Key> keys, std::span<const float> updates,
             OptimizerStep step = {});
 
@@ -94,11 +96,11 @@ class Client final : public SampledRows {
   // object and can reuse its result, which is valid until the next call of either.
   table::DistinctKeys& distinct_keys(TableId table);
 
-  // Pointers to the rows themselves, which are valid until the next tick(), barrier() or
-  // request_safe_point(). With Access::write, whatever is added to a row counts as pushed; the
-  // table must have no optimizer. Throws Error if the table has GrowthLimits, which delay the
-  // creation of rows or remove unused ones. While you change a row, lock it with a LatchGuard on
-  // latches(), the table's row locks.
+  // Pointers to the rows themselves, which are valid until the next tick(), barrier(),
+  // request_safe_point(), release_rows() or change of a reservation. With Access::write, whatever
+  // is added to a row counts as pushed; the table must have no optimizer. Throws Error if the table
+  // has GrowthLimits, which delay the creation of rows or remove unused ones. While you change a
+  // row, lock it with a LatchGuard on latches(), the table's row locks.
   void rows(TableId table, std::span<const Key> keys, Access how, std::span<float*> out);
   float* row(TableId table, Key key, Access how = Access::write);
   // Invalidates the pointers from rows() and row() without a tick, so that the cached rows can be
@@ -135,11 +137,13 @@ class Client final : public SampledRows {
   // Releases the partition that reserve_next() has returned, if any, without taking another.
   void release_reservation(TableId table);
 
-  // Whether the row can be accessed without waiting for another node.
+  // Whether the row can be accessed without waiting for another node. If every node replicates the
+  // whole table and it fits into the cache, even rows that were not fetched yet count as available.
   bool is_available(TableId table, Key key) const;
   void is_available(TableId table, std::span<const Key> keys,
                     std::span<uint8_t> out) const override;
-  // Whether every row of the table is on this node and stays there.
+  // Whether this node is the only one and workers use all rows of the table in place
+  // (NodeTable::is_local).
   bool is_local(TableId table) const override;
 
   // Reseeds the samplers, which draw random keys, for the pass over the data with this number; see

@@ -4,9 +4,9 @@
 // One event of a node's event loop often produces several messages for the same receiver, such as
 // updates to two tables, a request for rows, and a report of how many steps this node's workers
 // have completed. They become the *sections* of one *frame*, a single network message that is sent
-// when the event has been handled. Frames are numbered, acknowledged and resent if necessary
-// (core/streams.h), so the rest of the tables' code need not deal with broken connections. A node
-// may also send to itself.
+// when the event has been handled, or earlier if it grows large. Frames are numbered, acknowledged
+// and resent if necessary (core/streams.h), so the rest of the tables' code need not deal with
+// broken connections. A node may also send to itself.
 #pragma once
 
 #include <deque>

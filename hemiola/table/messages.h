@@ -49,8 +49,9 @@ enum class Section : uint16_t {
   push_status,  // PushStatus
 
   // Backups of partitions, which an owner sends in numbered batches of snapshots
-  // (recovery/replicator.h)
-  backup,      // the number of a batch, then snapshots (recovery/snapshot.h)
+  // (recovery/replicator.h). *Watermarks* are the number of each node's last push that the
+  // snapshots contain.
+  backup,      // the number of a batch, watermarks, then snapshots (recovery/snapshot.h)
   drop,        // the number of a batch, then a list of partitions that the receiver should drop
   backup_ack,  // the number of a batch that has arrived
 
@@ -60,7 +61,7 @@ enum class Section : uint16_t {
   partition_request,       // PartitionRequest
   partition,               // PartitionHead, floats: the receiver is its new owner
   partition_copy,          // PartitionHead, floats: for one worker to read
-  partition_arrived,       // PartitionHead, to the previous owner and the partition's home
+  partition_arrived,       // PartitionHead, to the home and, if needed, the previous owner
   partition_backup,        // PartitionHead, floats: for the receiver to keep as a backup
   partition_safe,          // PartitionHead, to all nodes: this version is now on two nodes
   partition_quiet_backup,  // as `partition_backup`, but only the sender gets `partition_safe`
@@ -73,11 +74,12 @@ enum class Section : uint16_t {
 
   // The start of a *generation*, which is the time between two changes of the set of nodes. Nodes
   // list their copies of partitions, and send them to their new owners (recovery/recovery.h).
-  inventory,    // InventoryHead, then each table's CopyRecords or RotatedRecords as a byte list
-  handover,     // a snapshot of a partition that changes its owner
+  inventory,    // InventoryHead, then each table's inventory as a list of bytes
+  handover,     // watermarks, then a snapshot of a partition that changes its owner
   handed_over,  // nothing: the sender has sent all its `handover` sections
   resent,       // PushHead::number of the sender's last push: it has resent all unsafe pushes
-  // Sent only to the leader, the node of rank 0, which coordinates the job.
+  // Sent to the leader, the node of rank 0, which coordinates the job, and only if partitions must
+  // still move to even out the load.
   replicated,  // nothing: all partitions that the sender owns are backed up
 };
 
@@ -151,7 +153,8 @@ struct InventoryHead {
   uint64_t newest_source = 0;  // the number of the sender's newest checkpoint, or 0
 };
 
-// An entry of an inventory, which describes a node's copy of a partition.
+// An entry of an inventory, which describes a node's copy of a partition. For a table that is not
+// rotated, the inventory has the number of the node's last push, and then a list of these.
 struct CopyRecord {
   uint32_t partition = 0;
   uint32_t rows = 0;  // how many rows the copy has

@@ -4,9 +4,9 @@
 // between nodes. It outlives changes of the set of nodes, each of which begins a new *generation*.
 //
 // There are two kinds of table:
-// - An ordinary table has a `store` of the rows that this node owns, and `caches` of other nodes'
-//   rows. Its `log` keeps the updates that were sent to other owners and must be sent again if one
-//   of them fails.
+// - An ordinary table has a `store` of the rows that this node owns or keeps backups of, and
+//   `caches` of other nodes' rows. Its `log` keeps the updates that were sent to other owners and
+//   must be sent again if one of them fails.
 // - In a `rotated` table, partitions move as a whole to the node that needs them next
 //   (rotation/rotation.h).
 #pragma once

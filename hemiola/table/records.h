@@ -13,7 +13,7 @@
 
 namespace hemiola::table {
 
-// A view of records in a message or in the log that keeps sent updates for resending.
+// A view of records in a message. The keys are decoded, and the rows stay in the message.
 class Records {
  public:
   // Returns nullopt unless `bytes` are whole records whose keys are in the table's range.

@@ -53,7 +53,7 @@ class TableStateMachine : public StateMachine {
     size_t log_bytes = 0;          // updates that may have to be sent again
     size_t directory_entries = 0;  // owned rows whose changes are sent to other nodes' caches
     // In tables whose partitions move to the node that needs them (rotation/rotation.h): the
-    // partitions that this node keeps as backups.
+    // copies that this node keeps of partitions that it backs up or has passed on.
     size_t retained_partitions = 0;
   };
   Bookkeeping bookkeeping() const;

@@ -50,8 +50,8 @@ class TableService {
   // Handles one section, which is a part of another node's message that concerns this table.
   // Returns false if it is malformed.
   virtual bool handle(const ReceivedSection& section) = 0;
-  // Is called after every event, such as a message, a timer or a worker's request, and sends the
-  // table's pending messages, such as rows and acknowledgements.
+  // From start() on, this is called after every event, such as a message, a timer or a worker's
+  // request. It sends the table's pending messages, such as rows and acknowledgements.
   virtual void poll() = 0;
   // This node's rows now contain all updates of clocks (training steps) below `complete`.
   // `at_barrier` says that the workers have reached the clock `complete` by meeting at a barrier.

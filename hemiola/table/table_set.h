@@ -5,8 +5,8 @@
 // node, its *owner*, and another node may keep a *backup* of it. Other nodes cache the rows that
 // they use.
 //
-// A TableSet lives as long as the node, through all generations (the times between two changes of
-// the membership, which is the set of nodes). Each worker uses it through its own Client
+// Once training has begun, a node keeps its TableSet through all generations (the times between two
+// changes of the membership, which is the set of nodes). Each worker uses it through its own Client
 // (client.h). In every generation a new TableStateMachine (state_machine.h) runs in the event loop
 // and exchanges rows and updates with the other nodes.
 //
@@ -82,7 +82,7 @@ class TableSet {
   uint32_t size() const { return static_cast<uint32_t>(tables_.size()); }
   const TableOptions& options(TableId table) const { return setup_.tables[table.value]; }
   table::NodeTable& operator[](TableId table) const { return *tables_[table.value]; }
-  TableId find(std::string_view name) const;
+  TableId find(std::string_view name) const;  // throws Error if there is no such table
 
   // Normally each table that the model declares is one table of this set. The exception is a
   // *rotated* table, whose partitions move as a whole to the node whose workers will use them next
@@ -140,8 +140,8 @@ class TableSet {
   // requires a job of one node without rotated tables, in which either there is only one worker or
   // no table has a staleness bound.
   bool ticks_are_local() const { return ticks_are_local_; }
-  // True if all tables are rotated and have no staleness bound, so that a tick causes no message to
-  // another node.
+  // True if all tables are rotated and have no staleness bound, so that a tick need not be reported
+  // to other nodes.
   bool ticks_send_no_messages() const { return ticks_send_no_messages_; }
 
   // The event loop publishes the following for the workers.
@@ -158,10 +158,10 @@ class TableSet {
   // them, the changes that the worker made before that call are in the backups.
   std::atomic<uint64_t> safe_point{0};
 
-  // This is set on all nodes when one of them has too little memory for its rows, so that the job
-  // will end. After a change of the membership, the partitions of tables above
+  // This is set on all nodes when the job is about to end because one of them has too little memory
+  // for its rows. After a change of the membership, the partitions of tables above
   // TableOptions::large_bytes are copied to new backups or owners in the background. This flag
-  // pauses that copying, because it would take more memory.
+  // pauses that copying, because it would take more memory. It does not affect rotated tables.
   std::atomic<bool> pause_copying{false};
 
   // Counts of the rows that this node has restored after failures since workers last ran. The node

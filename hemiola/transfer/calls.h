@@ -65,8 +65,8 @@ struct AskFile : FileCall {
   AskFile() : FileCall(Op::ask) {}
   NodeId to;
   // If false, the call also fails when the connection breaks, so that the caller can try another
-  // node. While the job's set of nodes is changing, a call fails after five seconds without an
-  // answer, unless it is a `read` and this field is true.
+  // node. While the job's set of nodes is changing, a call fails after at most five seconds
+  // without an answer, unless it is a `read` and this field is true.
   bool waits_for_reconnect = true;
   FileRequest request;
   FileAnswer answer;  // result

@@ -101,7 +101,8 @@ struct Frontend {
   std::function<void(const Manifest&)> check_resume = {};
   // Called before any node trains, in the one process that has chosen the run's folder (see
   // Config::folder): Hemiola's launcher, the simulator, or else node 0. `resumes` says whether the
-  // run starts from a checkpoint or saved model.
+  // run starts from a checkpoint or saved model. Node 0 does not call it if
+  // EngineSettings::has_external_store(), because the job may be running already.
   std::function<void(const std::string& folder, bool resumes)> on_folder = {};
 };
 
@@ -119,18 +120,19 @@ struct Config {
   std::vector<std::string> settings = {};
 
   // The run's folder, which gets summary.json (the run's results), metrics.jsonl, checkpoints/ and
-  // model/. The default is runs/NAME/N, with the job's name and the next free number. Under
-  // `hemiola run`, that command's --out and --resume take the place of this field and the next.
+  // model/. The default is runs/NAME/N, with the job's name and the next free number, or
+  // runs/NAME/sim/N in simulate(). Under `hemiola run`, that command's --out and --resume take the
+  // place of this field and the next.
   std::string folder = {};
   // The folder of a run, a checkpoint or a saved model to continue from. If it is unset, the job
-  // starts from the beginning. An empty string means the newest run of this job; see also
-  // kResumeIfAny.
+  // starts from the beginning. An empty string means the run in `folder`, or without a `folder` the
+  // job's newest run that has a checkpoint; see also kResumeIfAny.
   std::optional<std::string> resume = {};
   // For checkpoints that are kept elsewhere, such as in an object store. This function copies the
   // newest one to this machine and returns its folder, which must be the same path on all nodes, or
   // an empty string if there is none. Unless `resume` has found a checkpoint, the job resumes from
   // the folder that this function returns on node 0. That also holds under `hemiola run`. Nodes
-  // that join a running job need not call the function.
+  // that join a running job may skip the function, and simulate() never calls it.
   std::function<std::string()> fetch_checkpoint = {};
   bool writes_files = true;  // false: the run has no folder at all
   bool saves_model = true;   // whether Run::finish() saves the model's parameters
@@ -140,13 +142,15 @@ struct Config {
   // from any thread, one call at a time, and must neither throw nor use the Run.
   EventListener listener = {};
 
-  // Ends the job gracefully at its next collective operation (a call that all workers make
-  // together; see run.h), after writing a checkpoint and summary.json.
+  // Ends the job gracefully, after writing a checkpoint and summary.json. The job stops between two
+  // blocks of data or two exact steps, or at a collective operation (a call that all workers make
+  // together); see run.h.
   std::stop_token stop = {};
   // Ends this node at once. Nothing more is saved.
   std::stop_token cancel = {};
   // While the job runs, SIGINT and SIGTERM ask this node to leave gracefully. The program's own
-  // handlers of these signals are restored afterwards.
+  // handlers of these signals are restored afterwards. Under `hemiola run` this field is ignored:
+  // the signals are always handled, and SIGINT stops the whole job.
   bool handles_signals = true;
 
   Faults faults = {};

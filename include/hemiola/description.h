@@ -63,10 +63,10 @@ struct Description {
 
   // The functions that compute the model's metrics. They are used if a run saves a model that has
   // changed since it was last evaluated, because the run was interrupted or has lost parameters
-  // with a failed node.
+  // with a failed node. If this evaluation takes over 3 seconds, it is given up.
   std::optional<Evaluation> final_evaluation = {};
-  // Called once on every node that resumes. `other_data` says that the training data differ from
-  // those of the checkpoint. It may throw Error to refuse the checkpoint.
+  // Called on every node that resumes, possibly more than once. `other_data` says that the training
+  // data differ from those of the checkpoint. It may throw Error to refuse the checkpoint.
   std::function<ResumeChoice(const Manifest& checkpoint, bool other_data)> on_resume = {};
 };
 

@@ -68,15 +68,16 @@ class EngineSettings {
   // twice, the later entry wins. Unknown keys are refused. A setting that has no effect, given the
   // other settings, is refused too, unless its value is the default.
   //
-  // The default scheme is "shared" for one node, whose workers then update the same rows in memory.
-  // For more nodes it is "ssp(3)": stale synchronous parallel, with rows that are at most 3 steps
-  // stale. The default of sync.updates is "exact": threads do not overwrite each other's updates to
-  // tables. It is "lockfree", as in Hogwild, under schemes that average replicas and under
-  // "rotate", which moves partitions to the node that works on them.
+  // The default scheme is "shared" if max_nodes() is 1; the workers then update the same rows in
+  // memory. Otherwise it is "ssp(3)": stale synchronous parallel, with rows that are at most 3
+  // steps stale. The default of sync.updates is "exact": threads do not overwrite each other's
+  // updates to tables. It is "lockfree", as in Hogwild, under schemes that average replicas and
+  // under "rotate", which moves partitions to the node that works on them.
   static EngineSettings parse(const std::vector<NamedSetting>& written);
 
   // The four steps for an application with settings of its own, in this order.
   // Adds the engine's settings to the list `all`, which then holds pointers into this object.
+  // Besides the four sections, they include the time limit train.time.
   void declare(Settings& all);
   // Assigns the values in `written` to those settings that `all` has, and records them in named().
   void apply(const WrittenSettings& written, Settings& all);

@@ -8,7 +8,7 @@
 //
 //   EventStream events({.quiet = true}, [](const RunEvent& event) {
 //     if (const auto* done = std::get_if<EpochFinished>(&event)) plot(done->record.loss);
-//     if (const auto* failed = std::get_if<RunFailed>(&event)) retry_if(failed->code);
+//     if (const auto* saved = std::get_if<ModelSaved>(&event)) upload(saved->folder);
 //   });
 //
 // Each process has its own stream. Events about the whole job (epochs, changes of the nodes, the
@@ -111,7 +111,8 @@ struct ActivityStarted {
 };
 struct ActivityEnded {};
 
-// The model is completely on disk.
+// The run's model is completely on disk. This is emitted only at the end of the run, even if
+// Run::save() has written the model earlier.
 struct ModelSaved {
   std::string folder;
   uint64_t bytes = 0;
@@ -184,7 +185,8 @@ struct RunFinished {
   std::shared_ptr<const Summary> summary;  // may be null
 };
 
-// The run has failed, or could not start.
+// The run has failed, or could not start. The command `hemiola`, the supervisor and Python's
+// train() emit this event. A program that calls join() or run() gets an exception instead.
 struct RunFailed {
   ErrorCode code = ErrorCode::job_failed;
   std::string text;

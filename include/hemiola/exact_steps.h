@@ -1,11 +1,11 @@
 // Exact steps: synchronous data-parallel training whose result does not depend on how many workers
 // there are, how fast they are, or which of them fail.
 //
-// Every worker has the whole model and its optimizer in its own memory. The batch of a step is cut
-// into micro-batches, which the workers take on demand. Hemiola's runtime, the *engine*, adds up
-// their gradients in fixed point, so that the order does not matter, and gives every worker the
-// same mean. Each worker then applies the same update. Here `run` is the worker's handle on the job
-// (run.h):
+// Each node (process) has exactly one worker, which has the whole model and its optimizer in its
+// own memory. The batch of a step is cut into micro-batches, which the workers take on demand.
+// Hemiola's runtime, the *engine*, adds up their gradients in fixed point, so that the order does
+// not matter, and gives every worker the same mean. Each worker then applies the same update. Here
+// `run` is the worker's handle on the job (run.h):
 //
 //   ExactSteps exact = run.exact_steps({.tensors = {{"weights", weights.size()}},
 //                                       .save = save_weights, .load = load_weights});
@@ -98,8 +98,8 @@ struct AveragedValues {
 
 // The state that all workers keep equal by applying the same updates: the model, its optimizer, and
 // whatever else the steps change. The functions are called on the thread that runs the training
-// loop, from within micro_batches() or a collective operation (see run.h), and must not use the
-// Run.
+// loop, from within a call to the engine such as steps(), micro_batches() or a collective operation
+// (see run.h), and must not use the Run.
 struct ExactModel {
   std::vector<SummedTensor> tensors;
 

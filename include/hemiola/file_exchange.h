@@ -43,7 +43,8 @@ class FileExchange {
 
   // Asks the peers one after another for a file, and copies it from the first that has it. The file
   // appears at `path` complete or not at all. Throws Error with ErrorCode::unavailable if no peer
-  // can send it, DiskError if it cannot be written, and the exception JobEnded if the job is over.
+  // can send it, DiskError (io/file_store.h) if it cannot be written, and JobEnded (core/check.h)
+  // if the job is over.
   virtual void fetch(const std::string& name, const std::string& path) = 0;
 
   // Like fetch(), but returns the content, which must fit in memory.

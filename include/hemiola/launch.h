@@ -42,13 +42,15 @@ struct LaunchOptions {
   std::string ssh = "ssh -o BatchMode=yes";
   // The `hemiola` executable, which serves the membership store (the service that records which
   // nodes currently belong to the job) and runs the command on other hosts (run_remote_wrapper()).
-  // It must exist under this path on every host.
+  // It must exist under this path on every host, and so must the current working directory.
   std::string program;
 };
 
-// Runs one process per node until all have ended, restarts those that were killed or that the other
-// nodes have removed from the job, and returns the job's exit code. The reasons for a failure are
-// printed on standard error. No process, socket or temporary folder is left behind. Throws Error.
+// Runs one process per node until all have ended, and returns the job's exit code. Unless the
+// setting cluster.on_loss is "end", it restarts processes that were killed or that the other nodes
+// have removed from the job, and if all are lost, it resumes the job from its newest checkpoint.
+// The reasons for a failure are printed on standard error. No process, socket or temporary folder
+// is left behind. Throws Error.
 // REQUIRES: this process has no other thread.
 int launch(const Config& config, const LaunchOptions& options);
 
@@ -80,7 +82,8 @@ struct ControlResponse {
 // Sends the request to the supervisor of the newest run (execution of a job) that is still running
 // in `folder`. That is either the output folder of one run, or the folder runs/NAME, which contains
 // the output folders of all runs of the job NAME. Returns nothing if no such run is supervised on
-// this machine. Throws Error if the supervisor does not answer.
+// this machine, or if the run cannot be resized because its setting cluster.on_loss is "end".
+// Throws Error if the supervisor does not answer.
 std::optional<ControlResponse> ask_running_job(const std::string& folder,
                                                const ControlRequest& request);
 

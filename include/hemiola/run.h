@@ -103,9 +103,10 @@ class Run {
   //
   // The schemes that average replicas, such as local SGD and gossip, work directly on this memory
   // while the program is inside a Hemiola function such as step(). If the program has replicas,
-  // such a scheme averages only those. The program's tables stay distributed over the nodes, as in
-  // a parameter server, and use the scheme "async", in which workers do not wait for each other.
-  // The last `statistics` values are not trained (an example is the running variance of batch
+  // such a scheme averages only those; otherwise it averages each worker's own copy of the tables.
+  // The tables of a program with replicas stay distributed over the nodes, as in a parameter
+  // server, and use the scheme "async", in which workers do not wait for each other. The last
+  // `statistics` values are not trained (an example is the running variance of batch
   // normalisation), and these schemes average them only in collective operations.
   //
   // The averaging scheme "merge" is an exception to the previous paragraph. Under it, each node
@@ -132,7 +133,7 @@ class Run {
   //   });
   //
   // `action` may be called from another thread than the program's, and must be safe to repeat.
-  // Hooks do not run under the schemes that average replicas.
+  // Hooks do not run if the scheme averages the tables themselves (see replica()).
   void hook(Hook::When when, uint32_t rounds, std::function<void(const Hook&, Parameters&)> action);
   // Tells the engine facts about the model and the data, such as the kind of model, which it saves
   // with checkpoints and uses in reports (description.h).
@@ -225,7 +226,9 @@ class Run {
 
   // Other collective operations.
 
-  // Evaluates the model, with the work divided among the workers (see Evaluation in block.h).
+  // Evaluates the model, with the work divided among the workers (see Evaluation in block.h). As
+  // after for_each_block(), a program that then pushes or steps must call barrier() before the next
+  // evaluate() or the end of the epoch.
   std::vector<Metric> evaluate(const Evaluation& evaluation);
   // The sum over the workers that are members of the job at that time.
   double sum(double value);
@@ -242,7 +245,8 @@ class Run {
   std::vector<int64_t> owned_keys(const Table& table);
   // One worker runs `action` while the others wait. If its node fails, another worker repeats it.
   void once(const std::function<void()>& action);
-  // Writes a checkpoint now, in addition to the periodic ones (the setting checkpoint.every).
+  // Writes a checkpoint now, in addition to the periodic ones (the setting checkpoint.every). It
+  // writes nothing if that setting is "none".
   void checkpoint();
   // Saves the tables as the run's model now, in place of an earlier one. finish() then keeps this
   // model, so calling it after each improvement keeps the best. If writing fails, training
@@ -308,7 +312,7 @@ class Run {
 // Joins the job that this process was started for, by the command `hemiola run`, srun, mpirun,
 // torchrun or Kubernetes. Without a launcher the process is a job of one node, which opens no
 // socket. It returns at once and connects in the background, so the program can read its data
-// meanwhile.
+// meanwhile. Throws Error if the setting cluster.workers is above 1, for which run() is needed.
 Run join(const Config& config = {});
 
 // The argument of Program::prepare, which may copy these fields and keep using the copies after it
@@ -318,7 +322,8 @@ struct Preparation {
   // is configured to keep its membership in etcd or on a shared file system, because a node may
   // then learn of the checkpoint only later.
   std::string resumed_from;
-  std::shared_ptr<FileExchange> files;  // copies files between nodes; null in a one-node job
+  // Copies files between nodes. It is null in a one-node job and in simulate().
+  std::shared_ptr<FileExchange> files;
   std::shared_ptr<EventStream> events;  // as Run::events()
   bool first_node = true;               // this is node 0, and not a process that joins later
   bool on_one_machine = false;  // the job has several nodes, and all of them run on this machine
@@ -332,16 +337,17 @@ struct Program {
   // own everything that it uses.
   std::function<void(const Preparation&)> prepare;
   std::function<void(Run&)> work;
-  // Optional: is called after `prepare`, and may return settings with a different scheme or other
-  // options of synchronisation (the settings sync.*), for example because the model has turned out
-  // to be too large for replicas. Nodes that end up with different schemes refuse to train
-  // together.
+  // Optional, and ignored without `prepare`: is called after it, and may return settings with a
+  // different scheme or other options of synchronisation (the settings sync.*), for example because
+  // the model has turned out to be too large for replicas. Nodes that end up with different schemes
+  // refuse to train together.
   std::function<std::optional<EngineSettings>()> revise_settings = {};
 };
 
 // Joins like join(), calls `work` in each of this node's workers, and finishes the run. If `work`
 // throws Error, the job fails on all nodes. After another exception only this node leaves, if the
-// others can continue (see Run::fail()). Either exception is thrown again here.
+// others can continue (see Run::fail()). In the first case this function throws an Error that
+// describes the job's failure, and in the second it rethrows the exception.
 //
 // If `work` returns without having called finish(), run() calls it. The local variables of `work`
 // are gone by then, so everything that hooks and the Description refer to must outlive `work`. A

@@ -68,7 +68,8 @@ struct TableShape {
   Init init = {};
   // How a push changes a row: sgd(), adagrad(), rowwise_adagrad() or adam() of
   // core/row_optimizer.h. By default the pushed values are added to the row. The optimizer's state
-  // is hidden from the program, and is part of checkpoints.
+  // is hidden from the program, and is part of checkpoints. A table with an optimizer cannot be
+  // `exact` or have `state_dim`.
   RowOptimizer optimizer = {};
   // Further floats at the end of each row, for a program that applies an optimizer itself. They
   // start as zeros and are part of checkpoints, but schemes that average replicas do not average
@@ -81,8 +82,9 @@ struct TableShape {
   uint32_t partitions = 0;
   // Makes every push count exactly once, as is needed when the rows hold counters. When a node
   // fails in the middle of a block, some of its pushes may have arrived, and the block is repeated.
-  // An exact table skips the pushes that it already has. This requires that a block pushes the same
-  // keys in the same order each time, and costs two floats in each row for each worker of the job.
+  // An exact table skips the pushes that it already has. This requires that all pushes are made in
+  // a block or in Run::once(), and that a block pushes the same keys in the same order each time.
+  // It costs two floats in each row for each worker of the job.
   bool exact = false;
 
   // The next two members limit the growth of a sparse table. A table with such a limit cannot be
@@ -171,8 +173,9 @@ class Table {
   // of its gradients.
   void push(const Keys& keys, std::span<const float> updates) const;
   void push(const Keys& keys, std::initializer_list<float> updates) const;
-  // Changes the optimizer's learning rate for the later pushes of this worker. The changed rate is
-  // restored in a process that resumes from a checkpoint or replaces a failed one.
+  // Changes the optimizer's learning rate for the later pushes of this worker. The rate is restored
+  // like a variable of Run::state() in a process that resumes from a checkpoint or replaces a
+  // failed one, so all workers should set the same rate.
   void set_learning_rate(double rate) const;
   // Returns rows that may be changed in place. The changes are pushed at the latest by the next
   // Run::step(), which ends a training step, or the next collective operation. Exact tables and

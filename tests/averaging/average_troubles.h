@@ -25,7 +25,7 @@ void drop_links(Trial& trial, Random& random);
 // Runs the trial with workers that add whole numbers to their replicas in every step. At the end of
 // each epoch, the mean of all replicas must equal the sum of all numbers added so far, divided by
 // the number of workers. Returns the largest error of that mean, or 1e9 if the run does not end.
-// The error is relative to the sum of the numbers' absolute values, divided by the worker count.
+// The error is a fraction of what the mean would be if all those numbers had been positive.
 // `result_out`, unless it is null, receives what the simulation has recorded, such as the final
 // replicas.
 double drift_of_the_mean(Trial& trial, Result* result_out = nullptr);

@@ -92,7 +92,8 @@ struct Trial {
   // Called after each event (a message, a timer or a worker's call) that a node handles. May change
   // the messages that it sends, from sends[first] on.
   std::function<void(std::vector<Outbox::Send>&, size_t first)> alter_messages;
-  // Called after each event, with each node's Strategy.
+  // Called after each event, with each node's Strategy. With borrowed replicas the calls begin
+  // after the first mean.
   std::function<void(const std::vector<const Strategy*>&)> after_event;
 
   uint32_t workers() const { return nodes * workers_per_node; }
@@ -103,7 +104,7 @@ struct Result {
   // By worker: the final replica. Under the scheme pushsum, in which a replica is a weighted sum,
   // it is divided by the weight.
   std::vector<std::vector<float>> values;
-  std::vector<std::vector<float>> means;        // by pass: the mean replica, as node 0 saw it
+  std::vector<std::vector<float>> means;        // each mean taken after a pass, as node 0 saw it
   std::vector<double> distances;                // by pass: mean of |replica - mean|^2
   std::vector<std::vector<Instant>> step_ends;  // by worker
   // By worker: a histogram of how many times averaging changed its replica during one of its steps.

@@ -13,8 +13,8 @@
 namespace hemiola::test {
 
 // Trains the model that `job` describes, with its data and settings, in the simulator, which runs
-// all nodes in one process in virtual time. It prints nothing and writes no files, and returns the
-// results of the training. Each example takes `ns_per_example` of simulated time. Throws Error.
+// all nodes in one process in virtual time. It prints only warnings, writes no files, and returns
+// the results of the training. Each example takes `ns_per_example` of simulated time. Throws Error.
 RunFinished simulate_job(const Job& job, double ns_per_example);
 
 // The triples of a knowledge graph, as lines such as `e1 TAB r0 TAB e8`. Each relation leads from

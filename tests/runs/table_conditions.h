@@ -2,7 +2,7 @@
 // the guarantees of the public API. These tests read and update a *table*, a matrix of parameters
 // whose rows are distributed over the nodes and addressed by integer keys. The conditions are the
 // size of a node's cache of other nodes' rows, the kind of keys, and the faults of the network. The
-// randomised tests in tests/tables use the same conditions.
+// randomised tests in tests/tables vary similar conditions (variation.h).
 #pragma once
 
 #include <cstdint>
@@ -24,7 +24,7 @@ struct TableConditions {
   // With `faults`: these nodes are asked to leave the job at these simulated times.
   std::vector<Simulation::NodeAt> leaves = {};
 
-  static TableConditions random(uint64_t seed);
+  static TableConditions random(uint64_t seed);  // never with lost connections or `leaves`
   std::string describe() const;
 
   // The oracles number their rows from 0. shape() describes a table of `rows` rows with `dim`

@@ -70,7 +70,7 @@ inline constexpr uint64_t kExamplesPerMicroBatch = 10;
 // Runs the program in one training thread, in exact or local steps, and fills `seen`.
 void run_training_program(Run& run, const Training& training, Observations& seen);
 
-// The observations of a job with one training thread and no faults.
+// The observations of a job with one training thread and no faults, which takes exact steps.
 Observations train_alone(const Training& training);
 // Returns `seen.violation`, or else describes the first of the hashes in `seen` that `expected`
 // lacks or contradicts. Empty if there is neither.

@@ -22,8 +22,8 @@ using Seeds = std::ranges::iota_view<uint64_t, uint64_t>;
 Seeds seeds(uint64_t some, uint64_t all);
 
 // Returns the command that runs the current test with this seed alone, for use in failure messages.
-// The command is also printed if the process aborts, for example in a failed assertion
-// (HEMIOLA_CHECK).
+// The command from the test's latest call is also printed if the process crashes, for example in a
+// failed assertion (HEMIOLA_CHECK), so call this before running the seed.
 std::string replay(uint64_t seed);
 
 // A test with real threads divides its number of repetitions by this. The thread sanitizer makes

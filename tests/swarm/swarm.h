@@ -31,8 +31,8 @@ struct Outcome {
   double loss = 0;         // the training loss of the last epoch
   uint64_t rows_lost = 0;  // rows with no copy left, reset to checkpointed or initial values
   // Whether a node and the node with the backups of its rows both failed before new backups were
-  // made. It is set only in trials in which training continues while rows are copied between nodes
-  // (Trial::has_large_tables).
+  // made. It is set only in counting jobs in which training continues while rows are copied between
+  // nodes (Trial::has_large_tables).
   bool owner_and_backup_failed = false;
   // In a counting job: the nodes that were killed while rows were being redistributed after a
   // change of the set of nodes.
@@ -45,11 +45,13 @@ struct Outcome {
   uint32_t max_nodes = 0;    // of any membership
   uint64_t events = 0;       // handled by the simulator
   double hours = 0;          // simulated
-  std::map<sim::Fault::Kind, uint64_t> faults;  // faults that happened
-  uint64_t fenced = 0;                          // nodes that were excluded while still running
-  std::set<NodeId> fenced_nodes;                // their ids
-  uint64_t partitions = 0;  // network partitions that began before the job ended
-  uint64_t left = 0;        // nodes that left the job because they were asked to
+  // Kills and requests to leave count if they happened. Other faults count once they are scheduled,
+  // even if the job ends before they are due.
+  std::map<sim::Fault::Kind, uint64_t> faults;
+  uint64_t fenced = 0;            // nodes that were excluded while still running
+  std::set<NodeId> fenced_nodes;  // their ids
+  uint64_t partitions = 0;        // network partitions that began before the job ended
+  uint64_t left = 0;              // nodes that left the job because they were asked to
 };
 
 // Runs trials. It keeps their training data, so that trials with the same settings generate them

@@ -100,8 +100,8 @@ void draw_api_level(Trial& trial);
 // Draws a trial with a random model, scheme and faults. For one seed in five it is a counting
 // trial, whose model is "counts". It has `nodes` nodes, or 2 to 5 if `nodes` is 0.
 Trial random_trial(uint64_t seed, uint32_t nodes = 0);
-// A counting trial with two copies of each row. Nodes fail one after the other, each as soon
-// as the job has recovered from the previous failure.
+// A counting trial with two copies of each row. Nodes fail or are asked to leave at random
+// times, but never before the workers have started again after the previous membership change.
 Trial counting_trial(uint64_t seed, uint32_t nodes = 0);
 // A counting trial with two copies of each row, whose only fault is a partition of the network.
 Trial partition_trial(uint64_t seed, uint32_t nodes = 0);

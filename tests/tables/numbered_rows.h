@@ -20,6 +20,7 @@ namespace hemiola::oracle {
 // The key of row `number`. The sparse keys include the smallest and the largest one, keys that
 // differ only in their upper half, and keys that share a partition (a group of rows that is stored
 // on one node).
+// REQUIRES: in a sparse table, `number` is below 2048.
 Key key_of(const TableSpec& spec, uint64_t number);
 
 // The rows with the numbers below `count`, as their owners have them. A row's owner is the node

@@ -34,7 +34,7 @@ struct Scenario {
   uint32_t rows = 12;
   uint32_t clocks = 8;  // steps of each worker per generation
   uint32_t calls = 6;   // accesses of each worker per step
-  // Steps between two barriers; 0: no barriers.
+  // Steps between two barriers, at least 2; 0: no barriers between steps.
   uint32_t barrier_every = 0;
   bool secures = false;  // workers call Client::request_safe_point() after random steps
   // Partitions are not copied to new owners or backups while workers train, as in a job that is
@@ -92,8 +92,8 @@ class SimulatedCluster {
   // copied to their homes (RebalanceReady), because they change owners only when a generation
   // begins. Afterwards every partition is at its home and has all its copies. Throws Violation.
   void run_until_balanced(const sim::WorldOptions& world);
-  // Runs one more generation without work. Then every row must have one owner and the right values,
-  // and its backup must be equal to it.
+  // Calls run_until_balanced() after set_clocks(0), so the workers make no updates. Then every row
+  // must have one owner and the right values, and its backup must be equal to it.
   void check_rows(sim::WorldOptions world);
 
   // These change the set of nodes of the next generation.

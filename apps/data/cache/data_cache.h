@@ -111,8 +111,9 @@ struct CacheSource {
 // cache gets a new version. If it is empty, the paths of the files identify the cache.
 CacheSource cache_source_of_files(const std::vector<std::string>& files, std::string source = "");
 CacheSource cache_source_of_job(const DataOptions& data);  // for the data files of a job
-// For a data set that is derived from the one with this digest. The derived set gets no digest of
-// its own.
+// For a data set that is derived from the one with this digest. `name` must differ for each way of
+// deriving it, and `bytes` is the size to compare with CacheOptions::min_bytes. The derived set
+// gets no digest of its own.
 CacheSource cache_source_of_set(const std::string& name, uint64_t digest, uint64_t bytes);
 
 // A hash of the parsed data. It is the same for equal data, whether or not they are cached.
@@ -144,7 +145,7 @@ uint64_t read_cached(const CacheOptions& options, const CacheSource& from, const
                      const std::function<void()>& clear);
 
 // Fills the empty `set` by mapping its cache, or else by calling read(set, run) and saving a cache.
-// The Runner that `read` gets (`counted`) is `run`, possibly wrapped so that it reports progress to
+// The Runner that `read` gets is `run`, possibly wrapped so that it reports progress to
 // `options.on_progress`. If the disk is full, the data stay in memory. Returns the digest of the
 // data, or 0 for a derived set.
 template <class Set, class Read>

@@ -23,7 +23,7 @@ struct DetectedFormat {
   // table.
   bool ambiguous = false;
   Columns columns;    // the separator, and which column holds what; not for libsvm or text
-  ColumnNames named;  // these columns' names or numbers, as in the setting data.columns
+  ColumnNames named;  // as in data.columns; empty if the reader finds these columns by itself
   // For clicks in a file that also has a numeric column: why that column was not taken for ratings,
   // as part of a message to the user, such as "is always 1".
   std::string why_not_ratings;
@@ -31,11 +31,12 @@ struct DetectedFormat {
   // holds the most frequent word of over 4 bytes in the first lines, or an empty string if no such
   // word occurs at least 5 times.
   std::vector<std::string> sample_values;
-  bool two_classes = false;  // for LIBSVM: there are exactly two labels
+  bool two_classes = false;  // for LIBSVM: at most two labels occur, each -1, 0, 1 or 2
 };
 
 // Detects the format of the file. If all ratings in the first lines are equal, it reads further to
-// see whether they vary. Throws Error if the file cannot be read, or is not text.
+// see whether they vary. Throws Error if the file cannot be read, is empty, is not text, or is JSON
+// other than JSON Lines.
 DetectedFormat detect_file_format(const std::string& path);
 
 // Detects the format from the first bytes of a file.

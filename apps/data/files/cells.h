@@ -30,7 +30,8 @@ struct Date {
 bool is_date(std::string_view text);
 
 // Parses a date such as `2023-05-31`, `2023/05/31 14:05`, `5/31/2023` or `31.05.2023`. Returns
-// false if the text is not a valid date with year, month and day arranged as `order` says.
+// false if the text is not a valid date with year, month and day arranged as `order` says. The year
+// must have four digits.
 bool read_date(std::string_view text, DateOrder order, Date& date);
 
 // Formats a number of days since 1970-01-01, as in `2023-05-31`.

@@ -104,8 +104,8 @@ class Chunks {
 
   explicit Chunks(std::string path, size_t chunk_bytes = kChunkBytes, Cut cut = Cut::lines);
 
-  // Returns up to `bytes` bytes from the beginning of the file. The view is valid until the next
-  // call. REQUIRES: next() has not been called.
+  // Returns the beginning of the file: at least `bytes` bytes, or all of a shorter file. The view
+  // is valid until the next call. REQUIRES: next() has not been called.
   std::string_view head(size_t bytes = 64 << 10);
   // Splits only at the ends of CSV records with this separator and quoting, because a quoted field
   // may contain newlines. REQUIRES: Cut::lines, and next() has not been called.

@@ -65,9 +65,10 @@ struct TripleOptions {
 // data.columns.head.
 std::span<const ColumnRole> triple_roles();
 
-// Reads the three files into `into`, which must be empty. A set whose path is empty stays empty.
-// `run` executes the parsing tasks, possibly on several threads. Throws an Error that names the
-// file and line if the data are invalid. A file without any triple is also an error.
+// Reads the three sets into `into`, which must be empty. Each path may be a list of files (see
+// listed_files() in files/source.h). A set whose path is empty stays empty. `run` executes the
+// parsing tasks, possibly on several threads. Throws an Error that names the file and line if the
+// data are invalid. A file without any triple is also an error.
 void read_triples(const std::string& train, const std::string& valid, const std::string& test,
                   const Runner& run, const TripleOptions& options, TripleData& into);
 inline TripleData read_triples(const std::string& train, const std::string& valid,

@@ -2,8 +2,8 @@
 //
 // The files may be CSV, TSV or similar (files/records.h), and files/columns.h decides which columns
 // are read. The file identifies users and items by arbitrary strings, their *names*. Empty lines
-// and comments, which begin with # or %, are skipped. The same pair of user and item may occur more
-// than once.
+// and comments are skipped. A comment begins with # or %, but a line such as `#1,dune,5` is read as
+// a rating. The same pair of user and item may occur more than once.
 #pragma once
 
 #include <cstdint>
@@ -56,8 +56,7 @@ struct RatingsOptions {
   // Lines that cannot be read are skipped and counted instead of being an error.
   bool skip_bad = false;
   // The column, counted from 1, with the number of each line's cross-validation fold. The lines of
-  // `test_fold` become the test set. If `fold_column` is 0, there are no folds and the test set
-  // stays empty.
+  // `test_fold` become the test set. If `fold_column` is 0, there are no folds.
   uint32_t fold_column = 0;
   int32_t test_fold = 0;
   // For implicit feedback, such as clicks: a line may end after the item. Its rating is then
@@ -72,8 +71,9 @@ struct RatingsOptions {
 // The roles, such as user and item, to which the setting data.columns can assign a column.
 std::span<const ColumnRole> rating_roles();
 
-// Fills `into`, which must be empty, from a training file and an optional test file. The reading is
-// divided into tasks, which `run` executes, possibly on several threads.
+// Fills `into`, which must be empty, from a training file and an optional test file. Each may also
+// be a list of files (see listed_files() in files/source.h). The reading is divided into tasks,
+// which `run` executes, possibly on several threads.
 //
 // Throws Error, naming the file and line, for malformed input. It is also an error if a file has no
 // ratings, if the test fold is empty or contains all lines, or if both a test fold and a test file

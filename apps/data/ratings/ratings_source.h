@@ -35,7 +35,7 @@ struct LoadedRatings {
   std::string description;   // "900 k ratings to train on, 100 k to test; 6000 users, 4000 items"
   std::string evaluated_on;  // "100 k held-out ratings"
   bool held_out = false;     // the test set was split off the training data
-  uint64_t digest = 0;       // a hash of the data
+  uint64_t digest = 0;       // a hash of the data; 0 for generated ratings
   // Numbers to be saved with the model. When training continues from an earlier model, "kept_users"
   // and "kept_items" count the users and items that the earlier model has but the new data lack.
   // Their rows (embeddings) stay in the new model; see keep_names.h.

@@ -7,9 +7,10 @@
 // last knot are clamped. A neural network uses no knots, so each number is a single feature. A date
 // becomes up to four numbers: the days since 1970, the month, the day of the week and the hour.
 //
-// Any other column is categorical, and each distinct value gets a feature of its own (one-hot
-// encoding). Such a value (Kind::category) may have several words, as "New York" does. A column
-// of free text (Kind::text) is instead split into its words, with one feature for each.
+// Columns that only identify their lines, such as ids and names, are left out. Any other column is
+// categorical, and each distinct value gets a feature of its own (one-hot encoding). Such a value
+// (Kind::category) may have several words, as "New York" does. A column of free text (Kind::text)
+// is instead split into its words, with one feature for each.
 #pragma once
 
 #include <cstdint>
@@ -26,8 +27,8 @@ namespace hemiola {
 
 // The kind of model that the table is encoded for. A neural network (`net`) distinguishes up to
 // kMaxClasses classes, and a linear model distinguishes two. `linear` uses knots, whereas `plain`
-// is a linear model with a single weight per numeric column. It never treats a number as a
-// category.
+// is a linear model with a single weight per numeric column. With `plain`, no column becomes a
+// Kind::code.
 enum class TableUse : uint8_t { linear, net, plain };
 constexpr size_t kMaxClasses = 256;
 
@@ -70,7 +71,7 @@ struct TablePlan {
   Columns file;
   std::vector<TableColumn> columns;
   size_t label = 0;  // the index of the label in `columns`
-  size_t lines = 0;  // how many lines were examined
+  size_t lines = 0;  // the lines in the first kTableHeadBytes of the file
   // The number of distinct labels. For numeric labels it is 0, unless there are exactly two.
   size_t classes = 0;
   bool lines_repeat = false;  // over half of the sampled lines duplicate an earlier one

@@ -68,7 +68,8 @@ struct DocumentSet {
 
 // Fills `set`, which must be empty, from the files that the settings data.train and data.test name.
 // `run` is the parallel for loop that is used for parsing. Without a test file, about the fraction
-// `data.hold_out` of the training documents is held out. Throws Error with file and line.
+// `data.hold_out` of the training documents is held out. Test documents with fewer than two known
+// words are dropped. Throws Error with file and line.
 void read_documents(const DataOptions& data, const DocumentOptions& options, const Runner& run,
                     DocumentSet& set);
 

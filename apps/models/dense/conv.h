@@ -16,9 +16,9 @@ class DenseConv : public DenseLayerOp {
   // weight matrix, which has a column for each filter and the biases in its last row.
   void forward(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
                size_t n) override;
-  // Call this after forward() with the same arguments. `d_out` is the gradient of `out`, and is
-  // overwritten. `d_in` receives the gradient of `in`, unless it is null. gradient() then returns
-  // the gradient of the weights, times `scale`.
+  // Call this after forward() with the same arguments. `d_out` is the gradient of `out`. `d_in`
+  // receives the gradient of `in`, unless it is null. gradient() then returns the gradient of the
+  // weights, times `scale`.
   void backward(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
                 float* d_out, float* d_in, size_t n, float scale) override;
   float* gradient() override { return gradient_.data(); }

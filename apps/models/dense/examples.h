@@ -30,7 +30,7 @@ class DenseExamples {
 
  protected:
   // Writes an example to position i of the batch. `seed` determines the augmentation; without it
-  // the example is unchanged.
+  // the example is not augmented.
   virtual void put(size_t example, std::optional<uint64_t> seed, size_t i,
                    const DensePlanes& to) const = 0;
 

@@ -63,7 +63,7 @@ class DenseLayerOp {
                        size_t n) = 0;
 
   // After forward() with the same arguments. d_out is the gradient of `out`, without surrounding
-  // zeros, and is overwritten. Unless d_in is null, it receives the gradient of `in`. After the
+  // zeros, and may be overwritten. Unless d_in is null, it receives the gradient of `in`. After the
   // call, gradient() returns the gradient of the weights, times `scale`.
   virtual void backward(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
                         float* d_out, float* d_in, size_t n, float scale) = 0;

@@ -30,7 +30,7 @@ struct DenseTable : NamedExamples {
 // Reads the data into `into`, which must be empty. `data` names the files and their format, and
 // `libsvm` has the options for parsing LIBSVM files. `run` executes a batch of tasks, possibly in
 // parallel. Throws Error for malformed data, naming the file and the line, and if there are more
-// than 65,536 features.
+// than 65,536 features or 256 classes.
 void read_dense_table(const DataOptions& data, const LibsvmOptions& libsvm, const Runner& run,
                       DenseTable& into);
 

@@ -27,7 +27,7 @@ struct KgeBatch {
   // For each table, factors that lower the learning rate of frequently used rows early in training.
   // May be empty.
   std::span<const HotRowWarmup> warmups;
-  uint64_t step = 1;  // this batch's number, counted over all epochs and all workers
+  uint64_t step = 1;  // this batch's estimated number, counted over all epochs and all workers
 
   float rate_of(TableId table, Key key) const {
     return warmups.empty() ? rate : rate * warmups[table.value].at(key, step);

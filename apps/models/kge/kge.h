@@ -100,9 +100,9 @@ struct KgeOptions {
   // epoch, but at least 4 and at most 16.
   uint32_t block = 0;
   // The standard deviation of the normally distributed initial values. 0 chooses a default for the
-  // scorer.
+  // scorer. It does not apply to the relations of rotate, which start as uniformly random angles.
   float init_scale = 0;
-  uint32_t lookahead = 4;   // rows and negatives are prefetched this many steps ahead
+  uint32_t lookahead = 4;   // steps ahead that rows and negatives are prefetched; at most a block
   Parallelism parallelism;  // the number of workers, and how they synchronise the model
   uint64_t seed = 1;
 

@@ -1,14 +1,14 @@
 // The (head, relation, tail) triples that a knowledge graph embedding was trained and evaluated
 // with, as they are saved with its model.
 //
-// Two features must leave these known triples out: the command `hemiola predict --new`, which
-// proposes only new triples, and filtered ranking, the evaluation that ranks the true head or tail
-// of a triple only against entities that do not make a known triple in its place. The model's saved
-// settings name the files that the triples came from, but a saved model must not cause the program
-// that loads it to open files outside its folder. So that folder holds the triples too, in
-// known.txt. That file has a line "HEAD RELATION TAIL" of row numbers in the embedding tables for
-// each triple of the training file (the setting data.train), then an empty line, then the triples
-// of the validation and test files (data.valid and data.test).
+// Two features need these known triples: the command `hemiola predict --new`, which proposes only
+// triples that are not in the training file, and filtered ranking, the evaluation that ranks the
+// true head or tail of a triple only against entities that do not make a known triple in its place.
+// The model's saved settings name the files that the triples came from, but a saved model must not
+// cause the program that loads it to open files outside its folder. So that folder holds the
+// triples too, in known.txt. That file has a line "HEAD RELATION TAIL" of row numbers in the
+// embedding tables for each triple of the training file (the setting data.train), then an empty
+// line, then the triples of the validation and test files (data.valid and data.test).
 #pragma once
 
 #include <functional>

@@ -84,7 +84,7 @@ class KgeRanking {
   // Copies the rows of n entities into columns_, in the layout that the kernels read.
   void pack(float* const* rows, size_t n);
   // Adds to `count` those of the entities begin .. begin + n - 1 that score at least as high as the
-  // true answer.
+  // true answer and are not known answers.
   void compare(Count& count, const float* scores, uint32_t begin, size_t n) const;
 
   const KgeShape& shape_;

@@ -51,7 +51,7 @@ struct KgeShape {
   // ld() is the leading dimension (the row stride, in floats) of a scratch matrix with n columns.
   // The kernels write whole panels (groups of up to 32 columns), so panels() rounds n up to a
   // multiple of 32. ld() adds 16 to that, so that the stride is not a power of two and rows do not
-  // compete for the same cache lines.
+  // compete for the same cache sets.
   static size_t ld(size_t n) { return (n + 31) / 32 * 32 + 16; }
   static size_t panels(size_t n) { return (n + 31) / 32 * 32; }
 };

@@ -89,7 +89,8 @@ class KgeSharedTrainer : public KgeTrainer {
   Arena<float> columns_, rows_;
   Arena<float> d_entities_, d_relations_;  // gradients, by slot
   // If scores are l2 distances: a copy of scores_ from before the weights replace them, the
-  // negatives' squared lengths, and the sums of their weights.
+  // negatives' squared lengths, and for each negative the sum of weight / distance over the
+  // questions.
   std::vector<float> saved_scores_, squares_, weight_sums_;
 };
 

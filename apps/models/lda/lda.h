@@ -58,13 +58,13 @@ class LdaTask final : public Task {
   uint32_t hook_rounds(Hook::When when) const override;
   void run_hook(const Hook& hook, Parameters& params) const override;
 
-  // The metrics are `perplexity` and its logarithm `log_loss`, on held-out documents if there are
-  // any, and `miscounted`. For the first two, a document's topic proportions are fitted to one half
-  // of its tokens and used to predict the other half (shares.h). A word's counts should add up to
-  // its number of tokens, and a topic's counts to its stored total; `miscounted` is the sum of the
-  // absolute differences. An evaluation is divided into parts that workers compute separately. Each
-  // part adds its results to `sums`, which has metric_sums() elements, and metrics() gets the
-  // totals over all parts.
+  // The metrics are `perplexity`, its logarithm `log_loss`, and `miscounted`. The first two are
+  // computed on the held-out documents, or without any on up to 1,000 training documents. A
+  // document's topic proportions are fitted to one half of its tokens and used to predict the other
+  // half (shares.h). A word's counts should add up to its number of tokens, and a topic's counts to
+  // its stored total; `miscounted` is the sum of the absolute differences. An evaluation is divided
+  // into parts that workers compute separately. Each part adds its results to `sums`, which has
+  // metric_sums() elements, and metrics() gets the totals over all parts.
   uint32_t evaluation_parts() const override { return kParts; }
   size_t metric_sums() const override { return 3; }
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;

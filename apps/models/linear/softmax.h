@@ -46,7 +46,8 @@ void to_probabilities(std::span<float> scores);
 // Computes the metrics log_loss and accuracy from kSums running sums over the examples.
 struct SoftmaxQuality {
   static constexpr size_t kSums = 3;  // the number of examples, log loss, correct predictions
-  // Adds one example. `true_class` is an index into `probabilities`.
+  // Adds one example. `true_class` is an index into `probabilities`; if it is out of range (an
+  // unknown label), the example is ignored.
   static void add(std::span<double> sums, std::span<const float> probabilities, size_t true_class);
   static std::vector<Metric> metrics(std::span<const double> sums);
 };
@@ -56,7 +57,8 @@ struct SoftmaxQuality {
 class SoftmaxTask : public WeightsTask {
  public:
   // REQUIRES: the examples outlive the task, and options.schedule.epochs is set. Throws Error if
-  // the training set has fewer than 2 or more than 4096 different labels.
+  // the training set has fewer than 2 or more than 4096 different labels, or if all its examples
+  // have the weight 0.
   SoftmaxTask(ExampleRows train, ExampleRows test, const LinearOptions& options);
   SoftmaxTask(const WeightedExamples& data, const LinearOptions& options)
       : SoftmaxTask(ExampleRows(data.train, data.weight), ExampleRows(data.test), options) {}

@@ -37,8 +37,8 @@ struct LoadedExamples {
 // Examples whose labels are classes, for the softmax loss. Each example may have a weight in the
 // loss.
 struct LoadedClasses {
-  // Owns the examples. It is empty if `train` refers to arrays that the calling program has passed
-  // in (DataOptions::memory).
+  // Owns the examples. It holds none if `train` refers to arrays that the calling program has
+  // passed in (DataOptions::memory).
   std::shared_ptr<WeightedExamples> set;
   ExampleRows train;  // a view of the training examples
   // As in LoadedExamples.

@@ -1,5 +1,5 @@
-// Divides the ratings for matrix factorisation (Mf) into a grid of blocks, with one block for each
-// pair of a group of users and a group of items.
+// Divides the ratings for matrix factorisation (mf.h) into a grid of blocks, with one block for
+// each pair of a group of users and a group of items.
 //
 // Blocks in different rows and different columns of the grid share no parameters, so workers can
 // train on them in parallel. With n groups, the user or item with id r is in group r mod n.

@@ -28,6 +28,7 @@ struct MfStep {
   float per_unit = 1;  // each rating is multiplied by this after `mean` is subtracted
 };
 
+// The errors that the kernels return are those of the normalised ratings (see MfStep::per_unit).
 struct MfKernels {
   // The kernels for each instruction set, of which kernels/vec.h selects one. `plain` is the scalar
   // reference for tests, and `baseline` runs on any CPU.

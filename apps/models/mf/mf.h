@@ -67,7 +67,7 @@ struct MfOptions {
 };
 
 struct MfData {
-  RatingSpans train;  // not used after build_train_grid()
+  RatingSpans train;  // its ratings are not read after build_train_grid()
   RatingSpans test;   // must outlive the task
   uint32_t users = 0;
   uint32_t items = 0;
@@ -83,8 +83,9 @@ struct MfData {
 bool items_stay(const MfData& data, const MfOptions& options);
 // The numbers of groups of users and of items.
 std::pair<uint32_t, uint32_t> groups_for(const MfData& data, const MfOptions& options);
-// These divide the training ratings and the test ratings into blocks, each in one sweep over the
-// ratings. They throw Error for an id that is out of range.
+// These divide the training ratings and the test ratings into blocks. build_train_grid() must come
+// first, because it checks the ids of both sets and throws Error for one that is out of range.
+// build_test_grid() leaves `grid` empty if `test` refers to the training ratings.
 void build_train_grid(const MfData& data, const MfOptions& options, MfBlockGrid& grid);
 void build_test_grid(const MfData& data, const MfOptions& options, MfBlockGrid& grid);
 

@@ -2,7 +2,8 @@
 // is the factor vector of a user or an item. A *click* is any sign that a user likes an item.
 // Epochs alternate: one fits each user's row while the items are fixed (least_squares.h), and the
 // next fits each item's row while the users are fixed. No worker reads a row that another one
-// changes, so the trained model is the same for any number of workers.
+// changes, so the trained model is the same for any number of workers, provided that they update
+// one shared table. It differs if nodes train their own copies and average or merge them.
 #pragma once
 
 #include "models/ranking/least_squares.h"

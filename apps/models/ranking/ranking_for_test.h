@@ -47,7 +47,7 @@ Kind ranking_of(const RatingsSplit& split, const RankingOptions& options) {
 
 // One worker that trains the task passed as `of`, with all tables (matrices of parameters) in its
 // own memory. With `by_pointer` it asks for a pointer to each row by the row's key, as it would if
-// rows were on other nodes, instead of indexing one array.
+// rows were on other nodes, instead of indexing one array, and it locks rows to update them.
 struct Learner {
   explicit Learner(const RankingTask& of, bool by_pointer = false)
       : task(of),

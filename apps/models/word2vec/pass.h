@@ -35,7 +35,7 @@ class Word2VecPass {
                const Block& next, Parameters& params);
 
   // Trains on the next step of the block and returns its loss. `rate` is the learning rate. The
-  // caller then tells the parameter server that the step has ended.
+  // caller must then end the step with Parameters::step().
   double train(float rate);
 
  private:

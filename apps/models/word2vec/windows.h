@@ -16,9 +16,9 @@ class Word2VecWindows {
   // `counts` says how often each word occurs. The data must outlive this object.
   //
   // Frequent words are dropped from the text at random, as in the original word2vec program. With
-  // t = `subsample`, a word whose share s of the text exceeds t is *kept* with probability
-  // sqrt(t/s) + t/s. If t is 0, all words are kept. A window extends equally far to both sides, by
-  // a random number of kept words from 1 to `window`, but not beyond its sentence.
+  // t = `subsample`, a word that makes up the share s of the text is *kept* with probability
+  // min(1, sqrt(t/s) + t/s). If t is 0, all words are kept. A window extends equally far to both
+  // sides, by a random number of kept words from 1 to `window`, but not beyond its sentence.
   Word2VecWindows(std::span<const uint32_t> tokens, std::span<const uint64_t> sentence_ends,
                   std::span<const uint64_t> counts, double subsample, uint32_t window,
                   uint64_t seed);

@@ -42,8 +42,9 @@ struct Word2VecOptions {
   uint32_t negatives = 5;  // for each pair of words, or each centre word (see Sharing)
   Sharing sharing = Sharing::own;
   float power = 0.75f;  // words are drawn as negatives in proportion to count ^ power
-  // Occurrences of words that make up more than this share of the text are skipped at random,
-  // except for words that occur fewer than about 100 times. With 0, nothing is skipped.
+  // The threshold for subsampling, as a share of the text. In a small text it is raised to 100
+  // occurrences. Occurrences of words that are over 2.6 times as frequent as the threshold are
+  // skipped at random. With 0, nothing is skipped.
   float subsample = 1e-4f;
   // The values of input rows begin within +- init_scale / dim. The original word2vec program uses
   // 0.5, and gensim uses 1; docs/models/word2vec.md compares them.
@@ -57,7 +58,9 @@ struct Word2VecOptions {
   uint32_t block = 0;               // words in a block; 0: depends on `workers` and the text
   uint32_t workers = 1;             // on all nodes; used to choose a block's size if `block` is 0
   uint32_t analogy_words = 30'000;  // analogies use only this many most frequent words
-  Parallelism parallelism;          // how many workers there are, and how they synchronise
+  // How many workers there are, and how they synchronise. `batch` and `rate` may be scaled to suit
+  // it (models/step_scaling.h).
+  Parallelism parallelism;
   uint64_t seed = 1;
 };
 
@@ -102,7 +105,8 @@ class Word2VecTask : public Task {
   // parts. The metrics "analogy", "semantic" and "syntactic" are the accuracy on all analogies, on
   // the semantic ones and on the syntactic ones. Each data set of word similarities has one metric:
   // the rank correlation between its scores and the similarities of the vectors. "held_out_loss" is
-  // the training loss on held-out sentences. A metric is left out if there are no data for it.
+  // the training loss per word on the first 100,000 held-out words. A metric is left out if there
+  // are no data for it.
   uint32_t evaluation_parts() const override {
     return evaluation_.parts() + (held_out_ ? held_out_->parts() : 0);
   }

@@ -40,8 +40,8 @@ struct Topology {
   bool directed() const { return kind == Kind::exponential || kind == Kind::one_peer; }
 };
 
-// If `text` is invalid, throws an Error that lists the valid topologies. For file(PATH) it does not
-// read the file.
+// If `text` is invalid, throws an Error that lists the valid topologies or degrees. For file(PATH)
+// it does not read the file.
 Topology parse_topology(std::string_view text);
 
 // Parses a list of edges, with two worker numbers on each line. Blank lines and text after # are

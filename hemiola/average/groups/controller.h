@@ -28,7 +28,9 @@ namespace hemiola {
 struct GroupSettings {
   // How many members must be ready or idle for a round to begin without the others.
   uint32_t quorum = 1;
-  uint32_t trade_every = 1;  // the number of rounds between proposals of a trade; 0: never
+  // The number of rounds after which the group proposes its next trade; 0: never. If the proposal
+  // is declined, it tries again after the next round.
+  uint32_t trade_every = 1;
   // Once a ready member has waited this long, two ready members suffice for a round. 0 means no
   // timeout.
   Duration patience{};

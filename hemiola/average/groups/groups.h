@@ -3,7 +3,7 @@
 //
 // Each worker trains its own copy of the model, whose parameters are called its *values*. A worker
 // is *ready* when it has finished a training step. Waiting for all workers is slow when some
-// straggle, so workers form groups of about M, and a group averages as soon as S of its members are
+// straggle, so workers form groups of up to M, and a group averages as soon as S of its members are
 // ready. See Yan, Shao: Asynchronous Distributed Data Parallelism for Machine Learning (LearningSys
 // 2015). Each worker is a GroupMember. The first worker of each group is also its *controller*
 // (GroupController), which coordinates the group.

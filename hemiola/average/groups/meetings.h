@@ -26,8 +26,8 @@ class GroupMeetings {
   // The argument lists the members that are *ready* for the next round: they wait for it, or have
   // no training work left. The others are *absent*. Returns true if the group has split: the ready
   // members have all met each other, and at least two absent members have met each other but none
-  // of the ready ones. The round should then wait for an absent member. A single slow member is
-  // thus no split, and a group never splits if a round needs more than half of it.
+  // of the ready ones. The round should then wait for an absent member. A single absent member is
+  // thus no split, and a round is never delayed if every round has more than half of the group.
   bool is_split(std::span<const uint32_t> members) const;
 
  private:

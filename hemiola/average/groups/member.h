@@ -10,7 +10,7 @@
 // assignment of workers to groups, which may be replaced during training. In a trade, two groups
 // average their means, each from a recent round.
 //
-// Everything travels in chunks, so that no buffer grows with the model. A *segment* is a range of
+// Everything travels in chunks, so that no message grows with the model. A *segment* is a range of
 // values whose chunks are sent in order: a block in a round, and in a trade the range that a block
 // of one group shares with a block of the other. A member adds the delta of a chunk as soon as it
 // arrives, which is possible because the deltas of a round or a trade add up to zero over all
@@ -56,8 +56,8 @@ class GroupMember {
   // Reports to the controller that the worker has finished a step, or, if `idle` is set, all its
   // steps in the pass over the data that has the number `pass`.
   void report_ready(bool idle, uint32_t pass);
-  // Moves this worker to the group that `plan` assigns it to. Unless the worker is in a step, this
-  // repeats its last report to the new controller.
+  // Moves this worker to the group that `plan` assigns it to. If the worker waits for a round or
+  // is idle, this repeats its last report to the new controller.
   // REQUIRES: no round or trade is in progress.
   void adopt_plan(std::shared_ptr<const GroupPlan> plan);
   // Throws InvalidMessage for an invalid message. REQUIRES: the message was sent under this
@@ -110,7 +110,7 @@ class GroupMember {
     bool is_lower = false;  // this group's index in the plan is lower than the other group's
   };
 
-  // This worker's block of the mean of the last round, which is kept for a trade.
+  // This worker's block of the mean of the last round that the controller has kept for a trade.
   struct Mean {
     uint32_t round = 0;
     uint32_t index = 0;  // of the block

@@ -35,7 +35,8 @@ enum class GroupWork : uint32_t {
 //   begin_round   to members: a round begins; a Participant for each member in it
 //   trade         to members: a trade begins; a TradeTail, then each group's list of block owners
 //   done          to the controller: the member has added all deltas
-//   close         to members: the round or trade is over, because all members have sent `done`
+//   close         to members: the round or trade is over, because all members have sent `done`; for
+//                 a round, a uint32_t that says whether the owners keep its mean for a trade
 //   ended         to the controller: the member has seen `close`
 //   drained       to a member without work left: all rounds and trades that this group began are
 //                 over; the header's `id` repeats the `sequence` of that member's last ReadyTail

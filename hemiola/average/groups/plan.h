@@ -82,8 +82,8 @@ struct CloseDecision {
 // another group needs their mean.
 CloseDecision decide_close(const GroupState& state);
 
-// The group with which `group` trades after its round of averaging number `round`, or `group`
-// itself if there is none. `groups` is the number of groups. Groups are paired at random.
+// The group to which `group` proposes a trade after its round of averaging number `round`, or
+// `group` itself if there is none. `groups` is the number of groups. Groups are paired at random.
 uint32_t trade_partner(uint32_t group, uint32_t groups, uint64_t round, uint64_t seed);
 
 // A contiguous range of the model's parameters.

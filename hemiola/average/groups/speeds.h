@@ -28,7 +28,7 @@ class GroupSpeeds {
   // of the one under which the times were measured; they are ignored unless that is the current
   // plan. Returns true if the times have led to a new plan, which requires an estimated gain of at
   // least 10% in steps per second. plan() then returns the new plan, and all speeds must be
-  // measured again. Throws InvalidMessage for an unknown worker.
+  // measured again. Throws InvalidMessage for an unknown worker or an invalid time.
   bool report(uint32_t plan, std::span<const StepTime> times);
 
   const GroupPlan& plan() const { return plan_; }

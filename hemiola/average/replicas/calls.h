@@ -41,7 +41,7 @@ struct IdleCall : AverageCall {
   IdleCall() : AverageCall(AverageOp::idle) {}
 };
 
-// All workers of the job call this after a pass over the data. Completes when every node has the
+// All workers of the job call this after a pass over the data. Completes when this node has the
 // exact mean of all replicas in a separate vector (ReplicaSet::mean()); the replicas do not change.
 // The scheme `merge` (schemes/merging.h) is an exception. Its nodes periodically combine their
 // changes to some rows of the model's matrices, and this call makes them combine their changes to
@@ -69,8 +69,8 @@ struct MeanCall : AverageCall {
 };
 
 // For checkpoints, while all workers are idle: passes each variable of the averaging scheme's
-// state, such as its momentum, to `fields`, which saves or restores it. Saving must be complete
-// before any worker continues, because the variables are passed by reference.
+// state, such as its momentum, to `fields`, which saves it. Saving must be complete before any
+// worker continues, because the variables are passed by reference.
 struct CheckpointCall : AverageCall {
   CheckpointCall() : AverageCall(AverageOp::checkpoint) {}
   StateFields* fields = nullptr;

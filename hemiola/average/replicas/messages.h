@@ -93,7 +93,7 @@ struct ChunkHead {
   uint32_t round = 0;  // numbers the successive all-reduces of a lane
   uint32_t chunk = 0;
   uint32_t worker = 0;  // the sender under DiLoCo, where each worker sends its own contribution
-  double weight = 0;    // of the node in chunk_part, and of all nodes together in chunk_mean
+  double weight = 0;    // of the contribution in chunk_part, and of all of them in chunk_mean
 };
 
 // The header of a message between two workers, as in schemes/gossip.h and

@@ -97,7 +97,7 @@ struct AverageOptions {
   uint32_t group_trade_every = 1;
   uint32_t group_regroup_every = 16;
   // groups: once a ready member has waited this long for a round, two ready members are enough to
-  // start one. With 0 there is no timeout, and no result depends on the time.
+  // start one. With 0 there is no timeout.
   double group_patience_seconds = 0;
 
   // How to weight a stale step, which is one during which averaging changed the worker's values.
@@ -110,9 +110,9 @@ struct AverageOptions {
   bool correct_participation = false;
   double max_correction = 4;
 
-  // Whether workers that have no data left in the epoch, and have taken no step since the last
-  // round, still count when the mean of all workers is taken. If they do not, and only one of n
-  // workers still has data, its steps get the weight 1 instead of 1/n. The larger weight harms a
+  // allreduce, local, outer: whether workers that have no data left in the epoch, and have taken no
+  // step since the last round, still count in the mean of a round. If they do not, and only one of
+  // n workers still has data, its steps get the weight 1 instead of 1/n. The larger weight harms a
   // neural network, but helps rarely updated parameters, such as the embeddings of rare words.
   bool idle_workers_count = false;
 
@@ -128,7 +128,7 @@ struct AverageOptions {
   AverageSabotage sabotage = AverageSabotage::none;
 };
 
-// Registers these options in `s` as settings that the user can give by name. The caller registers
+// Registers in `s` those options that the user can give by name, as settings. The caller registers
 // the scheme, the codec and the seed itself.
 void declare(Settings& s, AverageOptions& o);
 

@@ -6,7 +6,8 @@
 // either. A replica therefore has two representations. The worker trains in its *rows*, and the
 // averaging schemes read and change only its *values*. collect_changes() and update_rows() convert
 // between them. Where the two layouts are equal and no exchange changes the values during a step,
-// they are the same memory and nothing is copied.
+// they are the same memory and nothing is copied. Only the scheme `merge` (schemes/merging.h) works
+// on the rows directly.
 //
 // The rows are either in memory that Hemiola owns, or they are *borrowed*, which means that they
 // are arrays of the user's training program. The program may use borrowed rows whenever it is not
@@ -178,7 +179,7 @@ class ReplicaSet {
 
   // With compression, workers send differences from values that sender and receiver both know
   // (schemes/link_copies.h). These shared values start as common_start(), which is the initial
-  // model, or the mean at the last membership change.
+  // model, or the mean at the last membership change. It is empty if the scheme does not need it.
   std::span<const float> common_start() const { return common_start_; }
   // Does nothing if the scheme does not need common_start().
   void set_common_start(std::span<const float> values);

@@ -33,7 +33,7 @@ struct AverageRule {
 
   Kind kind = Kind::allreduce;
   uint32_t every = 1;    // local, outer, diloco, gossip: steps between two averages
-  uint32_t members = 4;  // groups: the size of a group
+  uint32_t members = 4;  // groups: the largest size of a group
   uint32_t quorum = 4;   // groups: how many members must be ready
   uint32_t max_lag = 4;  // pushsum: how many steps a sender may lag before its receiver waits
 

@@ -57,6 +57,7 @@ class ReplicaGroup {
   // This node's buffer for the mean of all replicas.
   float* mean() const { return replicas_.mean(); }
   // Values that all workers know: the initial ones, or the mean when the set of nodes last changed.
+  // They are kept only if compression needs them (replica.h).
   std::span<const float> common_start() const { return replicas_.common_start(); }
 
   // The momentum of the outer optimiser, with which some schemes apply the replicas' mean change to
@@ -164,13 +165,13 @@ class Strategy {
   virtual bool has_merged() const { return false; }
   virtual void on_message(const Envelope& message, Instant now, Outbox& out) = 0;
   // A timer that the strategy has set with Outbox::wake_at() has fired. The first argument is the
-  // number that was passed to wake_at() to identify it.
+  // number that was passed to wake_at() to identify it. AverageStateMachine reserves the number 0.
   virtual void on_timer(uint64_t, Instant, Outbox&) {}
 
   // Whether all exchanges that this idle worker began are complete.
   virtual bool exchanges_complete(WorkerId) const { return true; }
-  // Whether this node has also completed the exchanges that others began. Called when all workers
-  // of the job are idle and have completed their own exchanges.
+  // Whether this node has also completed the exchanges that others began. The pass ends when this
+  // is true and all workers of the job are idle and have completed their own exchanges.
   virtual bool all_exchanges_complete() const { return true; }
   // Each node announces when its workers are idle. Returns whether every node must receive these
   // announcements directly from their senders. Only a direct announcement shows that all earlier

@@ -45,7 +45,7 @@ struct TreeMessage {
 // The state of one worker.
 class TreeRule {
  public:
-  // REQUIRES: the tree's edges are edges of the graph.
+  // REQUIRES: `tree` is a spanning tree of `graph`. Its root is worker 0.
   TreeRule(const Graph& graph, const Graph& tree, uint32_t worker);
 
   // Returns the reason why the worker's current round may close, as a text for statistics, or an

@@ -153,7 +153,7 @@ class Diloco final : public Strategy {
   // When this node last opened a round; before the first round, when advance() was first called.
   std::optional<Instant> last_opened_;
   std::map<std::pair<uint32_t, uint32_t>, Gathered> gathered_;  // by round and chunk
-  std::vector<Bytes> means_;    // by chunk: the latest message, until all workers have applied it
+  std::vector<Bytes> means_;    // by chunk: the latest chunk_mean, for the workers to apply
   std::vector<bool> has_mean_;  // by chunk, in the open round
   uint32_t missing_means_ = 0;  // the chunks of the open round whose mean has not arrived
 };

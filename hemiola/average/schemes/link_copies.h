@@ -49,7 +49,7 @@ struct LinkCodecContext {
 
 // Makes this node's LinkCodecContext from `replica_group`, which gives access to the job's workers
 // and to this node's replicas. Returns nullptr if the job uses no codec or has only one node.
-// REQUIRES: training has not begun.
+// REQUIRES: ReplicaGroup::common_start(), the initial public copy, is equal on all nodes.
 std::unique_ptr<LinkCodecContext> make_link_codec_context(ReplicaGroup& replica_group);
 
 // A valid chunk from the peer, the worker at the other end of a link. With a codec, `floats` are

@@ -16,7 +16,7 @@
 //   multiplied by that fraction, and divided by the sum of the nodes' fractions. The nodes' dS are
 //   added unscaled. If a row has several parameters, each with its own S, a node's change is
 //   weighted by sqrt(S + dS), because AdaGrad's first step is as long for a tiny gradient as for a
-//   large one. If the caller provides the curvature (the second derivative of an epoch's loss), its
+//   large one. If the caller provides the curvature (the second derivative of the loss), its
 //   product with the node's fraction of all examples replaces dS in the numerator of c.
 // - short_sum: for embeddings without AdaGrad's S. A row's changes add up while the Euclidean norm
 //   of their sum is at most 1.2. A larger sum is clipped to that norm, or to the largest norm of
@@ -32,7 +32,8 @@
 namespace hemiola {
 
 // `plan` holds the rule and its parameters. Throws Error if one of its per-row arrays does not
-// match a table's number of rows, or if the rule needs AdaGrad sums that the tables lack.
+// match a table's number of rows, if the rule needs AdaGrad sums that the tables lack, or if the
+// plan has a curvature for rows other than those that MergeRule::begin() allows.
 void check_merge_plan(const MergePlan& plan, std::span<const TableSpec> tables);
 
 // Call begin(), then add() for each node, and then end(). All spans hold the same rows of one
@@ -43,8 +44,9 @@ class MergeRule {
   explicit MergeRule(const MergePlan& plan) : plan_(plan) {}
 
   // `before` holds the rows without the changes. It must stay valid until end(), and only `adagrad`
-  // reads it. `curvature` has, for each row, the second derivative of the loss over all nodes'
-  // examples. It may be given only for rows of one value and one AdaGrad sum.
+  // reads its contents. `curvature` has, for each row, the second derivative of the loss over the
+  // examples that all nodes have trained on since the row was last merged. It may be given only for
+  // rows of one value and one AdaGrad sum.
   void begin(const TableSpec& table, std::span<const float> before,
              std::span<const float> curvature = {});
   // Adds one node's changes. `share` is its fraction of all nodes' examples.

@@ -19,9 +19,9 @@
 // continues training from the result. The mean thus stays bitwise equal on all nodes.
 //
 // AdaGrad's step sizes shrink with the square root of time, so for a model that is trained with
-// AdaGrad the interval between rounds grows with the square root of time, up to a limit: half of
-// the first pass's rounds fall in its first quarter, and the second pass has 0.4 times as many
-// rounds.
+// AdaGrad and supplies MergePlan::times, the interval between rounds grows with the square root of
+// time, up to a limit: half of the first pass's rounds fall in its first quarter, and the second
+// pass has 0.4 times as many rounds.
 //
 // If all predictions are too high, each node lowers them through small changes to many rows, and
 // the sum of these changes would overshoot more in every round. A linear model prevents this by
@@ -151,7 +151,7 @@ class Merging final : public Strategy {
   uint32_t open_chunks_ = 0;           // how many of its chunks are not merged yet
   uint64_t examples_since_round_ = 0;  // on this node
   uint64_t quota_ = 0;                 // examples after which this node begins a round
-  uint32_t passes_ = 0;                // completed since the set of nodes last changed
+  uint32_t passes_ = 0;                // completed since this object was created
   double pass_fraction_ = 0;           // when the round is expected, as a fraction of the pass
   // The workers that have ended a step and wait for the round.
   std::vector<WorkerId> waiting_workers_;

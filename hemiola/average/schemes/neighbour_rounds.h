@@ -14,10 +14,10 @@
 // continue computing on unchanged replicas, and take part in the first round that closes after they
 // finish. Once a round is closed, nobody waits for a computation.
 //
-// Both ends of an edge must agree on whether it is used. In each round a worker therefore sends
-// each neighbour either `done` (it takes part) or `skip` (the round closed before it was ready). An
-// edge is used if both ends sent `done`, and only then do they send their replicas, in `mix`
-// messages.
+// Both ends of an edge must agree on whether it is used. Under `backup_workers`, in each round a
+// worker therefore sends each neighbour either `done` (it takes part) or `skip` (the round closed
+// before it was ready). An edge is used if both ends sent `done`, and only then do they send their
+// replicas, in `mix` messages.
 //
 // The weights are the Metropolis weights of the whole graph. If an edge is not used, each end adds
 // that edge's weight to the weight of its own replica, so every round preserves the mean of all

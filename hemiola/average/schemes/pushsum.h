@@ -6,9 +6,9 @@
 // travels along with its parameter values x. After each step the worker splits x and w into equal
 // shares, keeps one, and sends one to each of its out-neighbours in the graph of that step; the
 // graph may differ from step to step. This is called a *push*. The receiver adds a share as soon as
-// it arrives. The sums of x and of w over all workers and all messages in flight therefore never
-// change, whatever the graph and the delays. See Assran, Loizou, Ballas, Rabbat: Stochastic
-// Gradient Push (ICML 2019), and Kempe, Dobra, Gehrke (FOCS 2003).
+// it arrives. Pushes therefore never change the sums of x and of w over all workers and all
+// messages in flight, whatever the graph and the delays. See Assran, Loizou, Ballas, Rabbat:
+// Stochastic Gradient Push (ICML 2019), and Kempe, Dobra, Gehrke (FOCS 2003).
 //
 // The worker's model is x / w. If w is below 1, it is instead x + (1 - w) times the model that the
 // worker used in its last step, because x / w would amplify each step by 1 / w and diverge. For a
@@ -77,7 +77,7 @@ class PushSum final : public Strategy {
   // Called when all workers' values have been replaced by their exact mean. Resets the masses to 1.
   void continue_from_mean() override;
   void on_message(const Envelope& message, Instant now, Outbox& out) override;
-  void state(StateFields& fields) override;  // names x and the masses as checkpoint state
+  void state(StateFields& fields) override;  // adds x and the masses to the checkpoint state
   // Whether all of the worker's pushes have been sent and acknowledged.
   bool exchanges_complete(WorkerId worker) const override {
     return !member(worker).has_open_push();

@@ -4,7 +4,8 @@
 // node sends the owner its values of that block, called its *part* (the message `chunk_part`). The
 // owner adds the parts in the order of the nodes, and sends the mean to all (`chunk_mean`). With n
 // nodes, each sends 2 (n - 1) / n times the vector, and the latency is two hops. A short vector is
-// instead sent whole to every node, in one hop.
+// instead sent whole to every node, in one hop. In a large job it may go to a few owners instead
+// (see owners_).
 //
 // Blocks are cut into chunks so that adding and sending overlap. At most kWindowBytes (the
 // *window*) are in flight to each owner, and the next chunk is sent when the mean of an earlier one
@@ -39,7 +40,8 @@ class Reduction {
   static constexpr size_t kChunk = Chunking{}.values;  // floats
   static constexpr size_t kWindowBytes = 256 << 10;    // the window, which holds at least one chunk
   // A vector is short if sending it whole to all other nodes takes at most kMaxShortFloats floats
-  // in total; with a codec, if it has at most kMaxShortEncodedFloats floats.
+  // in total; with a codec, if it has at most kMaxShortEncodedFloats floats. It must also fit into
+  // one chunk.
   static constexpr size_t kMaxShortFloats = 24 << 10;
   static constexpr size_t kMaxShortEncodedFloats = 2 << 10;
 
@@ -51,8 +53,9 @@ class Reduction {
 
   // Begins the next round with this node's vector, and appends the messages to send to `out`. The
   // mean is the sum of all nodes' values divided by the sum of their weights; values with weight 0
-  // are ignored. The caller must not touch `values` until the round is complete. They then hold the
-  // mean. Returns true if it completes immediately.
+  // are ignored. If all weights are 0, the values must be equal on all nodes, and count as the
+  // mean. The caller must not touch `values` until the round is complete. They then hold the mean.
+  // Returns true if it completes immediately.
   bool begin(std::span<float> values, double weight, Outbox& out);
   // Normally the values given to begin() are already multiplied by their weight. After this call
   // they must be given unweighted, and their weighted mean is computed in double precision. That is

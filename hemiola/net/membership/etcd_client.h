@@ -25,7 +25,7 @@ namespace hemiola::net {
 class EtcdClient {
  public:
   // `access` has the addresses of the members (the endpoints) and the paths of the files for TLS.
-  // Throws Error if the endpoints are not a list of addresses.
+  // Throws Error if the endpoints are not a list of addresses, or if libcurl is not installed.
   EtcdClient(const EtcdAccess& access, const std::atomic<bool>* ended);
   ~EtcdClient();
 

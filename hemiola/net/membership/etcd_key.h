@@ -13,7 +13,7 @@ namespace hemiola::net {
 
 // `access` has the addresses of the etcd servers and the TLS files, and `key` is the name of the
 // key. Another thread may set *ended to cancel the current request to etcd and all later ones;
-// `ended` must not be null. Throws Error if the addresses are malformed.
+// `ended` must not be null. Throws Error if the addresses are malformed or libcurl is missing.
 std::unique_ptr<SharedKey> key_in_etcd(const EtcdAccess& access, const std::string& key,
                                        const std::atomic<bool>* ended);
 

@@ -41,11 +41,11 @@ struct ExternalStorePlace {
   EtcdAccess etcd;          // the endpoints (URLs) of etcd, and the paths of the TLS files
   std::string folder;       // used if `etcd` has no endpoints
   MembershipSigner signer;  // signs the values, and also provides the name of the key
-  uint64_t instance = 0;    // distinguishes the successive processes of one node
+  uint64_t instance = 0;    // identifies this process among all that the job has ever had
 };
 
-// A membership expires this long after its last member has failed. This is shorter than the default
-// timeout for a node to join (cluster.join_timeout_s).
+// A membership expires this long after a member has last renewed its lease. This is shorter than
+// the default timeout for a node to join (cluster.join_timeout_s).
 inline constexpr int kMembershipLeaseSeconds = 40;
 
 // Throws Error if the settings for etcd contradict each other or one of its TLS files cannot be

@@ -21,8 +21,9 @@
 namespace hemiola::net {
 
 // A node's connection to the store. It reports the event MembershipStored, which has the stored
-// membership, when it connects, whenever the membership changes, and once for each proposal. It
-// reports StoreLost when the store does not answer, and keeps trying to reconnect.
+// membership, when it connects, whenever the membership changes, and after a proposal, whether or
+// not that has succeeded. It reports StoreLost when the store does not answer, and keeps trying to
+// reconnect. With etcd or a folder, it also reports StoreLost if the value is deleted or forged.
 class MembershipStore {
  public:
   virtual ~MembershipStore() = default;

@@ -33,8 +33,8 @@ class SharedKey {
   virtual std::optional<bool> compare_and_swap(int64_t revision, const std::string& value,
                                                int64_t lease) = 0;
 
-  // Creates a lease and returns its id. A value that is written with this lease disappears when
-  // nobody has renewed the lease for `duration`.
+  // Creates a lease and returns its id. A value that is written with this lease expires when nobody
+  // has renewed the lease for `duration`. The key is then missing (etcd) or empty (a folder).
   virtual std::optional<int64_t> lease(std::chrono::seconds duration) = 0;
   virtual void renew(int64_t lease) = 0;
 

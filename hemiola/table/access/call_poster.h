@@ -32,10 +32,10 @@ class CallPoster {
   WorkerId worker() const { return port_.worker(); }
 
   // These return a call to fill and post(). They may wait for an earlier one. A PushCall carries
-  // updates, a FlushCall reports the rows that the worker has changed in place in memory,
-  // and an IntendCall announces rows that will be used soon. The PushCall has at least `parts`
-  // empty parts, each for the updates of one table. The time that next_push() waits is added to the
-  // statistics of `table`.
+  // updates, a FlushCall reports the rows that the worker has used through pointers, for example at
+  // the end of a step, and an IntendCall announces rows that will be used soon. The PushCall has at
+  // least `parts` empty parts, each for the updates of one table. The time that next_push() waits
+  // is added to the statistics of `table`.
   PushCall& next_push(TableId table, size_t parts);
   FlushCall& next_flush();
   IntendCall& next_intend();

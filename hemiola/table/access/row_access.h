@@ -27,7 +27,7 @@ class RowAccess final : public TableAccess {
   // A *pull* copies rows into the array that `out` describes. Both methods return nullptr when the
   // pull is complete, and otherwise a request that the event loop must serve before continue_pull()
   // is called. `kind` says whether the node may *subscribe* to the rows, so that their owners send
-  // it later changes.
+  // it later changes. It matters only for a sparse table, which creates rows on first use.
   FetchCall* begin_pull(ReadTime time, ReadKind kind, std::span<const Key> keys,
                         RowTargets out) override;
   FetchCall* continue_pull() override;
@@ -45,7 +45,8 @@ class RowAccess final : public TableAccess {
   // whether it only reads the rows or also changes them.
   void rows(ReadTime time, std::span<const Key> keys, Access access,
             std::span<float*> out) override;
-  // Sets out[i] to 1 if the row of keys[i] can be used without waiting, and otherwise to 0.
+  // Sets out[i] to 1 if the row of keys[i] can be used without waiting, and otherwise to 0. If the
+  // node is set to keep copies of all rows and has room for them, every row counts as available.
   void is_available(ReadTime time, std::span<const Key> keys, std::span<uint8_t> out) override;
   // The worker will use `keys` soon. Returns those that the event loop must know about, for example
   // to prefetch their rows.
@@ -69,8 +70,8 @@ class RowAccess final : public TableAccess {
     return tables_.place().nodes > 1 && (tables_.has_backups || table_.policy.has_subscriptions());
   }
   // Whether a pull copies each row as soon as it has found it. That is done for local tables that
-  // are sparse, which means that they create rows on first use. A pull that may have to wait copies
-  // this node's rows after the wait, when they are fresher.
+  // are sparse. A pull that may have to wait copies this node's rows after the wait, when they are
+  // fresher.
   bool copies_while_finding() const { return table_.is_local && table_.options.spec.sparse(); }
   // Looks the keys up among this node's own rows, and fills own_. With `creates` it also creates
   // missing rows (RowFinder::find_or_create()), unless own rows are used through the cache.

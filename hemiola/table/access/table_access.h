@@ -1,7 +1,8 @@
 // A worker uses the parameter server through a Client (client.h), and a TableAccess is the part of
 // the Client that handles one table. It runs in the worker's thread, and does as much as it can
 // without the node's event loop, the thread that communicates with other nodes. Its methods
-// implement those of Client, which has already checked the keys and the sizes of the buffers.
+// implement those of Client, which has already checked the keys and the buffer sizes of pulls and
+// pushes.
 //
 // A table is a matrix of parameters whose rows are addressed by keys and spread over the nodes. A
 // *pull* copies rows to the worker, and a *push* sends updates to them.
@@ -28,11 +29,12 @@ class TableAccess {
  public:
   virtual ~TableAccess() = default;
 
-  // A pull goes as far as it can without waiting, so that the worker can wait for the rows of
-  // several tables at once. begin_pull() and continue_pull() return nullptr if all rows have been
-  // written to `out`. Otherwise they return a request for missing rows, which the event loop must
-  // complete before continue_pull() is called. `kind` says whether the node may subscribe to the
-  // rows, so that their owners send it later changes, or only reads their current values.
+  // A pull does not itself wait for missing rows, so that the worker can wait for those of several
+  // tables at once. (RotatedAccess is an exception.) begin_pull() and continue_pull() return
+  // nullptr if all rows have been written to `out`. Otherwise they return a request for missing
+  // rows, which the event loop must complete before continue_pull() is called. `kind` says whether
+  // the node may subscribe to the rows, so that their owners send it later changes, or only reads
+  // their current values.
   virtual FetchCall* begin_pull(ReadTime time, ReadKind kind, std::span<const Key> keys,
                                 RowTargets out) = 0;
   virtual FetchCall* continue_pull() = 0;
@@ -50,7 +52,9 @@ class TableAccess {
   // whether it only reads them or also changes them.
   virtual void rows(ReadTime time, std::span<const Key> keys, Access access,
                     std::span<float*> out) = 0;
-  // Sets out[i] to 1 if the row of keys[i] can be used without waiting, and otherwise to 0.
+  // Sets out[i] to 1 if the row of keys[i] can be used without waiting, and otherwise to 0. If the
+  // node is set to keep copies of all rows and has room for them, every row counts as available,
+  // even before its first fetch.
   virtual void is_available(ReadTime time, std::span<const Key> keys, std::span<uint8_t> out) = 0;
   // The worker has announced that it will use `keys` soon. Returns those that the event loop has to
   // know about, for example to prefetch them.
@@ -58,7 +62,7 @@ class TableAccess {
   // Ends the worker's use of the pointers from rows(), and moves the list of these rows into
   // `uses`, which must be empty. The list tells the event loop which rows may have changed.
   virtual void release_rows(RowUses& uses) = 0;
-  // Whether release_rows() has any rows to list.
+  // Whether the event loop must be told when the worker releases its rows.
   virtual bool holds_rows() const = 0;
 
   // A helper that finds the duplicates in a list of keys.

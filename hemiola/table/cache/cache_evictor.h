@@ -3,14 +3,16 @@
 // row is its *owner*. A *slot* is the position of a copy in the cache.
 //
 // A *temporary* copy, which the owner does not update, is dropped after the training steps for
-// which it was fetched. A *subscription* is a copy that the owner keeps fresh. The table's
-// settings (cache_policy.h) decide when it is dropped. Under some, that is when no worker is
-// expected to use the row any more (WantedRows). Under others, a prefetched copy is dropped after 4
-// consecutive refreshes without a read (6 with lossy compression). When the cache exceeds its
-// capacity, the CLOCK (second chance) algorithm evicts copies that were not used lately. A copy's
-// unsent changes go to the owner first, so dropping it costs only a later fetch.
+// which it was fetched, unless CachePolicy::lifetime_of_temporary() is 0. A *subscription* is a
+// copy that the owner keeps fresh. If CachePolicy::follows_intents(), it is dropped when no worker
+// is expected to use the row any more (WantedRows). Otherwise a prefetched subscription is dropped
+// after 4 consecutive refreshes without a read (6 with lossy compression), unless the node keeps
+// copies of all rows. When the cache exceeds its capacity, the CLOCK (second chance) algorithm
+// evicts copies that were not used lately. A copy's unsent changes go to the owner first, so
+// dropping it costs only a later fetch.
 //
-// Time is counted in ticks (ends of steps), summed over all workers that use the cache.
+// Time is counted in ticks (ends of steps, and barriers), summed over all workers that use the
+// cache.
 //
 // A *lease* is a subscription to a row that only this node uses. The node may therefore delay
 // sending its changes to the owner.
@@ -55,7 +57,8 @@ class CacheEvictor {
 
   // Sends the changes of the copies that were dropped, and ends their subscriptions.
   void notify_owners();
-  // Evicts copies until the cache is within its capacity, and calls notify_owners().
+  // Evicts copies until the cache is within its capacity or no more can be dropped, and calls
+  // notify_owners().
   void finish();
 
  private:

@@ -16,8 +16,9 @@
 //   replicate   every node keeps copies of all used rows, or of its Placement::hot most used ones
 //   intent      a row is leased if only one node has an intent for it, and copied if several do
 //
-// The other placements, "relocate", "rotate" and "nups" (from the parameter server NuPS), lease a
-// row to the node with the most recent intent for it. "nups" also replicates the most used rows.
+// The placements "relocate" and "nups" (from the parameter server NuPS) lease a row to the node
+// with the most recent intent for it. "nups" also replicates the most used rows. A table with the
+// placement "rotate" has no cache, because its rows move in whole groups (rotation/rotation.h).
 #pragma once
 
 #include "hemiola/table/messages.h"
@@ -36,7 +37,7 @@ class CachePolicy {
         is_eager_(rule_.push && !options.growth.any()) {}
 
   bool fits() const { return fits_; }
-  // Every node keeps copies of all used rows.
+  // Every node keeps copies of all rows that it has used.
   bool replicates_all() const {
     return placement_.kind == Placement::Kind::replicate && placement_.hot == Placement::kAll;
   }
@@ -55,7 +56,8 @@ class CachePolicy {
   }
   // The kind of copy to request for an announced row. In a table that exceeds the cache most rows
   // are evicted before their next use, so under the placement "static" a node fetches temporary
-  // copies of them unless is_eager_ is set, and their owners need not track subscribers.
+  // copies of them unless is_eager_ is set, and their owners need not track subscribers. It does
+  // the same if the staleness bound is 0.
   CopyMode mode_on_intent() const {
     if (leases()) return CopyMode::lease;
     const bool subscribes = placement_.adapts() || is_eager_ || (rule_.bound > 0 && fits_);

@@ -1,6 +1,6 @@
 // Finds the *hot* rows of a distributed parameter table: those that this node uses so often that it
-// should always have a copy of them in its cache. A *use* is a worker's read of a row, or its
-// announcement that it will soon access the row.
+// should always have a copy of them in its cache. A *use* is a worker's read of a row for which the
+// cache has no fresh copy, or its announcement that it will soon access the row.
 //
 // Counting the uses of every key (the number of a row) would take memory in proportion to the
 // table. This class uses the frequent items algorithm of Misra and Gries instead: it has a fixed
@@ -25,7 +25,7 @@ class HotRows {
 
   // Counts one use of each of these rows.
   void count(std::span<const Key> keys);
-  // Reports that a training step, also called a clock, has ended.
+  // Reports that one of the node's workers has ended a training step, also called a clock.
   void tick() { ++clocks_; }
   bool is_hot(Key key) const { return hot_.find(key) != KeyIndex::kAbsent; }
 

@@ -48,7 +48,8 @@ class Intents {
   // Removes and returns the kept intents whose `last` is at most `clock`.
   std::vector<Intent> expire(WorkerId worker, Clock clock);
 
-  // How many clocks before its first clock an intent of this worker becomes active.
+  // How many clocks before its first clock an intent of this worker becomes active. It is 16, or
+  // `longest_lead` if that is less, until a step and a round trip have been timed.
   int32_t lead(WorkerId worker) const;
   // Reports the time from asking for a row to its arrival.
   void record_round_trip(Duration round_trip);

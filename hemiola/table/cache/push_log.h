@@ -1,7 +1,7 @@
 // A log of the pushes (batches of row updates) that this node has sent for one table, which is a
 // matrix of parameters that is distributed over the nodes. A push is kept until the *owners* of its
 // rows, the nodes that store them, report it *safe*, which means that the backups of these rows on
-// other nodes contain it too.
+// other nodes contain it too. If there are no backups, it is safe once it has been applied.
 //
 // The log has two uses. If an owner fails, its backup may lack the latest pushes, so they are sent
 // again. And a row that arrives from its owner may lack this node's pushes that were still in
@@ -41,7 +41,7 @@ class PushLog {
   // Adds a push and gives it the next number. The reference is valid until the push is safe.
   Push& append(PushHead head);
   // Notes that the push, or a part of it, has been sent to `owner`. `bytes` is the size of what was
-  // sent. Call it in ascending order of push number.
+  // sent. For each owner, call it in ascending order of push number.
   void sent(Push& push, NodeId owner, size_t bytes);
   // Records the numbers of the last pushes that `owner` has reported as received and as safe.
   void confirm(NodeId owner, PushStatus status);

@@ -11,8 +11,9 @@
 //
 // Thread safety: only the node's event loop, which handles its messages, changes the index and the
 // entries, under the exclusive lock if the change concerns what workers read: the index, an entry's
-// `state` and `complete`, and `rounds_`. Workers take the shared lock once for a list of keys.
-// Values are protected by latches, which are short-lived locks on rows.
+// `state` and `complete`, and `rounds_`. The exceptions are the atomic fields `pins` and `used`,
+// which workers change too. Workers take the shared lock once for a list of keys. Values are
+// protected by latches, which are short-lived locks on rows.
 //
 // An entry is *temporary* (the owner keeps no record of the copy), *subscribed* (the owner
 // refreshes it, in batches called *rounds*), or *leased* (this node is the only subscriber, and may

@@ -33,9 +33,9 @@ class RowFetcher {
              CacheEvictor& evictor, const WantedRows& wanted, Intents& intents);
 
   // Handles a worker's request for rows, and pulls those that are not cached or not *fresh*. A copy
-  // is fresh if it contains all updates of clocks below `call.needed`. The function pins the rows,
-  // which protects them from eviction, and adds to `call.missing` the number of rows for which the
-  // worker has to wait.
+  // is fresh if it contains all updates of clocks below `call.needed`. A copy that its owner
+  // refreshes anyway is only waited for. The function pins the rows, which protects them from
+  // eviction, and adds to `call.missing` the number of rows for which the worker has to wait.
   void fetch(FetchCall& call);
   // Requests other nodes' rows that will be used during the next `clocks` clocks. `mode` says
   // whether the owner keeps the copies fresh by sending their changes, which is called a

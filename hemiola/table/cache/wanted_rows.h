@@ -2,7 +2,8 @@
 // the time. If another node owns such a *wanted* row, this node keeps a cached copy of it or a
 // *lease*, the right to change its copy without reporting each change to the owner. No row is
 // wanted if the table's *placement*, its policy for copying and moving rows (options/placement.h),
-// is "static", under which rows never move.
+// is "static", under which rows never move, or "replicate" with Placement::kAll, under which a node
+// keeps every row that it has used.
 //
 // A row is wanted while an *intent* for it is active. An intent is a worker's announcement that it
 // will use the row (intents.h). A row is also wanted while it is *hot*, that is, among the most

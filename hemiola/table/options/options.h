@@ -38,7 +38,7 @@ enum class Sabotage : uint8_t {
   recall_skipped,    // the owner sends out a leased row, or leases it again, without recalling it
   write_back_lost,   // a holder gives up a row without sending its changes
   write_back_twice,  // a holder sends the changes of a recalled row twice
-  never_released,    // a node never evicts a copy for which the owner keeps sending new values
+  never_released,    // a node keeps unneeded copies for which the owner keeps sending new values
   // Recovery (a push is safe when the backups contain it):
   backup_skipped,        // pushes are reported safe without being sent to the backup
   resent_push_repeated,  // an owner applies resent pushes that it already has
@@ -80,11 +80,11 @@ struct TableOptions {
   RowCoding coding;
 
   // The least time between two backups of changed rows, so that repeated changes of a row travel
-  // together. Without a staleness bound it is also the least time between two refreshes of a
-  // node's cached copies, unless the placement is "static" (rows never move, and a node caches only
-  // those that it uses). A longer time can harm training, because nodes that change a frequently
-  // used row without seeing each other's changes all correct the same error of the model, and
-  // together move the row too far.
+  // together. A backup for which a worker waits is not delayed. Without a staleness bound this is
+  // also the least time between two refreshes of a node's cached copies, unless the placement is
+  // "static" (rows never move, and a node caches only those that it uses). A longer time can harm
+  // training, because nodes that change a frequently used row without seeing each other's changes
+  // all correct the same error of the model, and together move the row too far.
   Duration sync_interval = milliseconds(10);
   // After a change of the membership (the set of nodes), the workers (training threads) wait until
   // a table of up to this many bytes is spread evenly over the nodes and backed up. The partitions
@@ -127,8 +127,8 @@ struct TableOptions {
 
 // Returns the rotated tables that hold the model's table `whole`, one for each element of `ranges`.
 // If a range is divided into `count` partitions, its row r (counted from the start of the range) is
-// in row r % count of its table, at offset (r / count) * row_length. Throws Error unless the ranges
-// cover each row of `whole` once.
+// in row r % count of its table, at offset (r / count) * row_length. Throws Error if the ranges do
+// not cover each row of `whole` once, or if a partition exceeds 250 MB.
 std::vector<TableOptions> in_partitions(const TableOptions& whole,
                                         const std::vector<RowPartitions>& ranges);
 

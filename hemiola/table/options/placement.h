@@ -2,20 +2,20 @@
 // The table's *placement* decides which other nodes hold a row, and for how long.
 //
 // A remote access costs far more than a local one, and the best remedy depends on how a model uses
-// its rows. All placements share one mechanism. A row has exactly one *owner*, the node with its
-// authoritative value. A node announces which rows it will use in which training steps, and that
-// announcement is called an *intent* (cache/intents.h). The node then either gets cached copies
-// that the owner keeps up to date during those steps, or the rows *move* to it. A move is a lease
-// and does not change the owner. The node updates the row locally, and sends its changes back when
-// the owner recalls the row for another node, if not before. The placements are as follows, where
-// the *hottest* rows are those that are used most:
+// its rows. All placements but "rotate" share one mechanism. A row has exactly one *owner*, the
+// node with its authoritative value. A node announces which rows it will use in which training
+// steps, and that announcement is called an *intent* (cache/intents.h). The node then either gets
+// cached copies that the owner keeps up to date during those steps, or the rows *move* to it. A
+// move is a lease and does not change the owner. The node updates the row locally, and sends its
+// changes back when the owner recalls the row for another node, if not before. The placements are
+// as follows, where the *hottest* rows are those that are used most:
 //
 //   static      rows stay with their owners; other nodes cache them while they use them
 //   relocate    a row moves to the node that announced it last (Lapse)
 //   replicate   rows stay; each node keeps copies of all rows it has used, or of its N hottest
 //   nups        each node keeps copies of its hottest rows; the other rows move (NuPS)
 //   intent      a row moves if only one node wants it, and is copied if several do (AdaPM)
-//   rotate      as relocate, but whole partitions (groups of rows) move (TableOptions::rotated)
+//   rotate      whole partitions (groups of rows) move and change owner (TableOptions::rotated)
 //
 // Lapse, NuPS and AdaPM are the systems of these papers, in this order: Renz-Wieland et al.,
 // "Dynamic Parameter Allocation in Parameter Servers", VLDB 2020; "NuPS", SIGMOD 2022; "Good

@@ -1,5 +1,5 @@
-// Replaces parameter rows that were lost because the node that owned them and the node with their
-// backup both failed, and logs a warning about the loss.
+// Replaces parameter rows that were lost because the node that owned them has failed and no backup
+// has survived, and logs a warning about the loss.
 //
 // The rows come from a *source* (row_source.h), which is a checkpoint. Sources have increasing
 // numbers, so that the nodes can agree on the newest. Without a source, the lost rows get their

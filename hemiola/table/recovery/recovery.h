@@ -9,7 +9,7 @@
 //    any copy are reloaded from a checkpoint or get their initial values.
 // 3. When all nodes have done so, each resends its pushes (batches of updates) that were not known
 //    to be backed up. A partition skips those that it has already applied, so every update of a
-//    surviving node counts exactly once.
+//    surviving node counts exactly once, except in partitions that had no copy left.
 //
 // This class does the first two steps, and then starts each table's TableService, which serves
 // reads and updates during training. Nodes start their services at different times, so this class

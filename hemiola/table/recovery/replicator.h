@@ -8,8 +8,8 @@
 // (recovery/layout.h). Followers are updated in two ways, both of which run in the background:
 //
 // - A *sweep* sends a snapshot of the changed rows of every changed partition to its followers.
-//   Sweeps are at least the time TableOptions::sync_interval apart, so a row that changes often is
-//   sent only once per sweep.
+//   Sweeps are at least the time TableOptions::sync_interval apart, unless one is requested as
+//   urgent, so a row that changes often is sent only once per sweep.
 // - A *repair* sends a whole partition to a node that should be a follower but is not one yet. When
 //   the partition has arrived, the copies on nodes that should no longer have one are dropped.
 //
@@ -95,8 +95,8 @@ class Replicator {
     uint64_t version = 0;  // the partition's CopyState::version, which grows with each snapshot
     std::vector<uint32_t> changed;  // the slots of the rows that were sent
   };
-  // The snapshots and drop requests that are sent together. Each receiver gets one message, and
-  // acknowledges it.
+  // The snapshots and drop requests that are sent together. Each receiver gets at most one message
+  // of either kind, and acknowledges each.
   struct Batch {
     uint64_t number = 0;
     uint32_t missing_acks = 0;

@@ -32,7 +32,8 @@ namespace hemiola::table {
 const float* send_partition(Context& context, const NodeTable& table, NodeId to, Section kind,
                             const PartitionHead& head, const float* values);
 
-// For all methods, the caller must hold the mutex that guards the table's partitions.
+// Only the thread that handles the node's messages uses this class. It must hold the mutex that
+// guards the table's partitions while it calls poll(), on_backup() or on_safe(), which change them.
 class RotatedBackups {
  public:
   // `context` gives access to the time and to outgoing messages, and `table` is this node's part of
@@ -41,7 +42,8 @@ class RotatedBackups {
 
   // This node has changed a partition that it owns.
   void note_change(uint32_t partition);
-  // This node has become the owner of a partition, which counts as a change.
+  // This node has become the owner of a partition, which counts as a change. Once more than 8 MiB
+  // of partitions have arrived, they are backed up without waiting for a round.
   void note_arrival(uint32_t partition);
   // Whether a change was noted since the last round began.
   bool has_unsent_changes() const { return has_unsent_changes_; }

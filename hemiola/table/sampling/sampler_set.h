@@ -32,8 +32,8 @@ class SamplerSet {
   void begin_pass(uint32_t pass);
 
   // Announces n draws from the sampler with index `sampler`, for the clocks in [first, last), and
-  // returns a ticket. Throws Error if there is no such sampler, or if more than kMaxOpen
-  // announcements are open.
+  // returns a ticket. Throws Error if there is no such sampler, or if kMaxOpen announcements are
+  // open already.
   uint32_t prepare(uint32_t sampler, uint32_t n, Clock first, Clock last);
 
   // The next keys.size() draws of an announcement, which is forgotten with its last draw. Throws

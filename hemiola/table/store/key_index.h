@@ -23,7 +23,7 @@ class KeyIndex {
   uint32_t find(Key key) const { return cells_[position_of(key)].value; }  // or kAbsent
 
   // The value of a key, which gets `initial` if it is new. The reference is valid until the next
-  // insertion or removal. REQUIRES: no value is ever kAbsent.
+  // find_or_insert(), erase() or clear(). REQUIRES: no value is ever kAbsent.
   uint32_t& find_or_insert(Key key, uint32_t initial);
   // Does nothing if the key is absent.
   void erase(Key key);

@@ -59,7 +59,9 @@ struct CopyState {
   uint64_t base_version = 0;
   std::vector<uint32_t> changed;
   bool is_primary = false;  // this node, as the owner, was the last to change this copy
-  std::shared_ptr<const Watermarks> watermarks;  // nullptr: no push has been applied to this copy
+  // The pushes that this copy contains; nullptr means none. For the owner's copy, this is brought
+  // up to date only when the set of nodes changes.
+  std::shared_ptr<const Watermarks> watermarks;
 };
 
 // What the partitions of a table share.
@@ -96,7 +98,8 @@ class Partition {
   // Gives the rows of a dense partition their memory and initial values, unless they have them.
   void materialise();
   // Makes this node the owner. It builds a sparse partition's hash index if there is none, and
-  // resets the rows' flags (OwnedRow::flags). Without `with_flags`, the rows get no flags.
+  // clears the rows' flags (OwnedRow::flags), except that it sets kChanged for `state.changed`.
+  // Without `with_flags`, the rows get no flags.
   void become_owned(bool with_flags);
   void become_backup();
   // Empties `state.changed`, and clears the flag kChanged of these rows.
@@ -117,7 +120,7 @@ class Partition {
   PartitionView view() const;
 
   // The following are for sparse partitions. `hash` is hash_of(key), and kNoSlot means that there
-  // is no such row.
+  // is no such row. Only the owner may look up keys, because only it has the index.
   static constexpr uint32_t kNoSlot = UINT32_MAX;
   [[gnu::always_inline]] void prefetch_index(uint64_t hash) const {
     __builtin_prefetch(index_.data() + home_of(hash));

@@ -4,9 +4,9 @@
 // 64-bit number is a key, and rows are created on demand.
 //
 // Workers and the event loop, which handles the node's messages, use owned rows directly and in
-// parallel. A reader-writer lock protects the partitions' structure. It is taken once for a whole
-// list of keys, and exclusively only to create rows. The values of a row are protected by its
-// latch, a short-lived lock (core/memory/latches.h).
+// parallel. A reader-writer lock protects the partitions' structure. A look-up in a sparse table
+// takes it once for a whole list of keys, and exclusively only to create rows. The values of a row
+// are protected by its latch, a short-lived lock (core/memory/latches.h).
 #pragma once
 
 #include <memory>

@@ -109,7 +109,8 @@ class Parameters {
   virtual void sample(Samples samples, std::span<Key> keys) = 0;
 
   // The workers of a node share its rows. Hold a LatchGuard on these latches while you change a
-  // row, so that concurrent updates are not lost.
+  // row, so that concurrent updates are not lost. With the setting sync.updates=lockfree (as in
+  // Hogwild), the guard does nothing.
   virtual Latches& latches(TableId table) = 0;
 
   // Ends a step that has processed `examples` training examples, and advances this worker's clock

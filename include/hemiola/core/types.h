@@ -33,7 +33,9 @@ struct Id {
   friend constexpr auto operator<=>(Id, Id) = default;
 };
 
-using NodeId = Id<struct NodeTag, uint32_t>;            // a node; fixed for the life of its process
+// A node keeps its NodeId for the life of its process. Protocols also use this type for a node's
+// position among the current nodes, which can change when another node fails or leaves.
+using NodeId = Id<struct NodeTag, uint32_t>;
 using WorkerId = Id<struct WorkerTag, uint32_t>;        // index of a worker in the whole job
 using TableId = Id<struct TableTag, uint32_t>;          // index in the job's list of tables
 using Key = Id<struct KeyTag, uint64_t>;                // the id of a row in a table

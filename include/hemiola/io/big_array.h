@@ -38,13 +38,13 @@ class BigBytes {
 
   // Moves the bytes into a new file, in which the array continues to grow.
   void keep_in(const std::string& path);
-  // Maps a saved array read-only. The file must not change while it is mapped. If the array grows,
-  // it is first copied into memory.
+  // Maps a saved array read-only. The file must not change while it is mapped. An array that grows
+  // beyond `size` is first copied into memory; until then, writing to it crashes the process.
   static BigBytes mapped(const std::string& path, uint64_t size);
   // True after mapped() or save(), but not while the array is still being written to its file.
   bool is_mapped() const { return mapped_ && file_ < 0; }
-  // Sets the checksums, one for each page of the file (page_sums.h), against which verify() and
-  // check() verify a mapped file.
+  // Sets the checksums, one for each page of the file (page_sums.h), with which verify() and
+  // check() compare a mapped file. Without checksums, they accept every range.
   void expect(std::vector<uint32_t> sums);
 
   std::byte* data() const { return data_; }

@@ -1,8 +1,8 @@
 // Maps names to consecutive ids: the first name gets 0, the next new one 1, and so on.
 //
 // Data sets can have many millions of names, so all names are concatenated in one array and found
-// through an open-addressing hash table. This costs about 20 bytes per name besides its characters,
-// needs no allocation per name, and lets a dictionary be memory-mapped from a file.
+// through an open-addressing hash table. This costs 21 to 34 bytes per name besides its characters,
+// needs no allocation per name, and lets a dictionary be memory-mapped read-only from a file.
 //
 // Thread safety: like std::vector.
 #pragma once
@@ -16,8 +16,8 @@
 
 namespace hemiola {
 
-// This hash must never change, because it decides which examples are held out, and the files that
-// cache parsed data sets depend on it.
+// This hash must never change, because it decides which examples are held out for evaluation, and
+// the files that cache parsed data sets depend on it.
 uint64_t hash_of(std::string_view text);
 
 class Dictionary {

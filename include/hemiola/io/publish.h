@@ -21,8 +21,8 @@ namespace hemiola {
 class Publisher {
  public:
   // `store` is the file system, which tests replace. All methods throw Error if the disk fails.
-  // Until the file has been renamed, an error or the destructor removes it and leaves any existing
-  // file unchanged.
+  // The constructor also throws if `path` leads to something other than a regular file. Until the
+  // rename, any existing file is unchanged, and the destructor removes the temporary file.
   explicit Publisher(std::string path, const FileStore& store = disk());
   ~Publisher();
   Publisher(const Publisher&) = delete;

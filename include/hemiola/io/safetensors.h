@@ -69,8 +69,8 @@ class SafetensorsWriter {
 };
 
 // A memory-mapped file whose header has been validated against the file's size. Throws Error,
-// beginning with the path, if the file is invalid. Tensors of types that DType does not list are
-// tolerated but cannot be read.
+// naming the path, if the file is invalid. Tensors of the format's other common types, such as F16,
+// are tolerated but cannot be read.
 class SafetensorsFile {
  public:
   explicit SafetensorsFile(std::string path);

@@ -27,7 +27,7 @@ enum class Bottleneck : uint8_t {
   slow_node,     // a node has under 60 % of the others' speed (80 % if it makes them wait)
   stalls,        // a node has lost at least 10 % of its time to pauses or unusually long steps
   slow_link,     // too little bandwidth, or too much latency
-  hot_row,       // one row of a parameter matrix has caused at least 15 % of the waiting
+  hot_row,       // one row of a parameter matrix accounts for at least 15 % of the blocked time
   small_steps,   // a training step has too little work for the cost of synchronising it
   uneven_work,   // workers wait for each other, although no node trains more slowly
   evaluation,    // evaluating the model has taken at least 30 % of the time
@@ -50,8 +50,9 @@ struct Finding {
 };
 
 struct Diagnosis {
-  std::vector<Finding> findings;       // never empty; the most important comes first
-  std::vector<std::string> incidents;  // a sentence for each node that has failed, left or joined
+  std::vector<Finding> findings;  // never empty; the most important comes first
+  // A sentence for each node that has failed, left or joined, and one if rows have lost updates.
+  std::vector<std::string> incidents;
 };
 
 Diagnosis diagnose(const RunRecord& record);

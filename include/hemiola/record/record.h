@@ -38,7 +38,7 @@ inline constexpr std::string_view kRecordOpening = "{\"hemiola_record\":";
 inline constexpr size_t kMaxIntervals = 256;
 inline constexpr size_t kMaxProcessesPerNode = 8;  // older ones are summed into one ProcessRecord
 inline constexpr size_t kMaxMetrics = 64;          // different metric names in each process
-inline constexpr size_t kMaxIncidents = 512;       // in each process; the latest are kept
+inline constexpr size_t kMaxIncidents = 512;       // in each process; old checkpoints go first
 
 // At any time a worker does exactly one of these.
 enum class Activity : uint8_t {
@@ -58,8 +58,9 @@ struct WorkerUsage {
   std::array<double, kActivityNames.size()> seconds{};  // by Activity
   double examples = 0;
   double steps = 0;  // a micro-batch (a part of a batch) counts as one step
-  // The time spent `waiting`, by the node that was waited for. An Interval keeps only the three
-  // nodes with the longest waits; the complete sums are in ProcessRecord::peers.
+  // The time spent `waiting`, by the node that was waited for. In an Interval this is approximate:
+  // merging intervals keeps the three longest waits, and record.json attributes all waiting to the
+  // node with the longest. The exact sums are in ProcessRecord::peers.
   std::map<uint32_t, double> waited_for;
 
   double& operator[](Activity activity) { return seconds[static_cast<size_t>(activity)]; }
@@ -229,8 +230,8 @@ struct RunFacts {
   // that is really running.
   State state = State::running;
   std::string failure;  // why it has failed
-  uint32_t epochs = 0;  // complete ones
-  // These are known when the run has ended. `rows_lost` counts the table rows that were lost in
+  uint32_t epochs = 0;  // complete ones; set only once the run is `finished` or `stopped`
+  // The next three are also set only then. `rows_lost` counts the table rows that were lost in
   // failures, and so went back to a checkpoint, an older copy or their initial values.
   // `replicas_lost` counts replicas (workers' own copies of the model) whose node failed before
   // their latest steps were averaged.
@@ -247,7 +248,7 @@ struct RunFacts {
   uint64_t dense_values = 0;
   std::vector<TableFacts> tables;  // on the parameter server
 
-  std::map<std::string, std::string> settings;  // all of them, as text
+  std::map<std::string, std::string> settings;  // as text; all except those for etcd
   std::vector<std::string> written_settings;    // the keys of those that the user has set
 };
 inline constexpr std::array<std::string_view, 4> kStateNames = {"running", "finished", "stopped",

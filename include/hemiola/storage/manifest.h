@@ -11,14 +11,15 @@
 //   TABLE.N.safetensors      a shard: keys (row numbers), values (rows x columns) and optimiser
 //                            state (rows x state columns, if any); each row is in one shard.
 //                            In a *sparse* table any 64-bit id can be a key, and the rows within a
-//                            shard are grouped by a hash of the key.
+//                            shard are grouped by a hash of the key. In a model that was saved
+//                            during training, the name is TABLE-EPOCH.N.safetensors.
 //   names.TABLE.txt          one line per row, if the rows have names, such as words
 //   known.txt                optional text that predictions need, such as the items that each user
 //                            has already rated, or the classes and columns of the training file
 //   workers.N.safetensors    replaces the shards in the checkpoints of a job whose workers train
-//                            their own copies of the model and average them
-//   (any other name)         in a checkpoint: state that the user's training program keeps outside
-//                            the tables, under a name that the program chooses
+//                            their own copies of the tables and average them
+//   state.EXTENSION or       in a checkpoint: state that the user's training program keeps outside
+//   NAME.safetensors         the tables, under a name that the program chooses
 //
 // docs/guides/using-a-model.md describes the format for those who read it without Hemiola.
 #pragma once
@@ -68,7 +69,8 @@ struct StoredTable {
   std::string optimizer = {};
   // In an `exact` table, each row records which updates it contains, so that work which is repeated
   // after a failure does not count twice. These records, the *stamps*, take the last
-  // `stamp_columns` of the state columns.
+  // `stamp_columns` of the state columns. A table that limits its growth has one such column too
+  // (JobTable in row_names.h).
   bool exact = false;
   uint32_t stamp_columns = 0;
 
@@ -109,7 +111,7 @@ struct Manifest {
 
   std::string job;                              // the job's name
   std::string model;                            // the type of model (the setting model.kind)
-  std::map<std::string, std::string> settings;  // of the job, as `key=value` would set them
+  std::map<std::string, std::string> settings;  // of the job, as text, except for cluster.*
   std::map<std::string, double> facts;  // numbers needed to use the model, such as the mean rating
   std::vector<StoredTable> tables;      // in order of their numbers (TableId)
   StoredFile known;                     // known.txt; has an empty name if there is none
@@ -118,7 +120,7 @@ struct Manifest {
   uint32_t sequence = 0;  // the checkpoint's number, from 1; 0 for a model
   std::string scheme;     // how the workers synchronised, such as "ssp(3)": SSP, staleness 3
   uint64_t seed = 0;
-  uint32_t clock = 0;  // the slowest worker's count of steps
+  uint32_t clock = 0;  // the slowest worker's steps since the set of nodes last changed
   uint32_t nodes = 1;
   uint32_t workers = 1;          // on each node
   uint32_t planned_workers = 1;  // the total number of workers when the job first started

@@ -15,8 +15,9 @@
 namespace hemiola {
 
 // Returns the name of a row, which stays valid until the next call. The std::function is empty if
-// the table's rows are only numbered. Individual rows may have empty names. For example, a
-// knowledge graph model may have a second, unnamed row for the inverse of each relation.
+// the table's rows are only numbered. Names must differ from each other and contain no newline, but
+// individual rows may have empty names. For example, a knowledge graph model may have a second,
+// unnamed row for the inverse of each relation.
 using RowNames = std::function<std::string_view(uint32_t row)>;
 
 // A contiguous range of rows that stand for the same kind of thing. For example, a table may hold

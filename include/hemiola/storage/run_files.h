@@ -13,7 +13,7 @@ namespace hemiola {
 // Throws Error if a name that Hemiola uses in the folder is a symbolic link, a pipe or a device.
 // After this check, writing and deleting the run's files cannot affect files elsewhere. Only the
 // subfolder for checkpoints may be a link to another place. The user's own files in the folder may
-// be of any kind.
+// be of any kind. job.toml, record.json and report.html are checked only when they are written.
 void check_run_folder(const std::string& folder);
 
 // Extracts the run's id, a random text that tells runs apart (run_folder.h), from the content of
@@ -41,7 +41,8 @@ void remove_record_and_report(const std::string& folder);
 // Whether a run has written into the folder, even one that was killed immediately.
 bool was_run_in(const std::string& folder);
 
-// Lists the files that the run has written, except for `lock` and the checkpoints.
+// Lists the files that the run and `hemiola export` have written, except for `lock` and the
+// checkpoints.
 std::vector<std::string> files_of_run(const std::string& folder);
 
 }  // namespace hemiola

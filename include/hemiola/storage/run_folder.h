@@ -40,7 +40,9 @@ class RunFolder {
   // Files that the run has not written are kept.
   static void remove(const std::string& folder);
 
-  // If the run has produced no results (see has_run()), its last process removes the folder.
+  // If the run has produced no results (see has_run()), its last process removes the run's files.
+  // It also removes the folder if that is then empty, and is numbered or was created by this
+  // process.
   ~RunFolder();
   RunFolder(RunFolder&& other) noexcept;
   RunFolder& operator=(RunFolder&&) = delete;
@@ -81,7 +83,8 @@ std::vector<std::string> runs_in(const std::string& folder);
 
 // Resolves a job's name (NAME), a name with the number of a run (NAME/7) or a path, as typed by a
 // user, to the folder of a run. If there are several runs, it returns the newest for which `fits`
-// is true, or else the newest of all. A job name takes precedence over a path.
+// is true, or else the newest of all. The runs of the job with this name are tried before those at
+// the path. If there is no run, it returns `name`.
 std::string resolve_run(const std::string& name,
                         const std::function<bool(const std::string&)>& fits);
 bool has_model(const std::string& folder);

@@ -69,7 +69,7 @@ Json parse_json(std::string_view text, const std::string& place);
 // Writes the value on one line, except that each array element or object member in the outermost
 // `indent` levels of nesting gets a line of its own. Invalid UTF-8 becomes U+FFFD, and numbers that
 // are not finite become null. With `typed`, a double has a decimal point (3.0) or an exponent, and
-// there are no spaces within a line.
+// no space follows a comma, nor a colon if `indent` is 0.
 std::string to_text(const Json& value, unsigned indent = 0, bool typed = false);
 
 }  // namespace hemiola

@@ -44,7 +44,7 @@ class Setting {
   enum class Path : uint8_t { none, one, several };
 
   // The following functions refine a declaration and can be chained.
-  // The smallest and the largest value of a number.
+  // The smallest and the largest value of a number. Without this call they are 0 and 2^32 - 1.
   Setting& from(double low, double high = 4294967295.0) { return low_ = low, high_ = high, *this; }
   // The unit of a number, such as "MB", which is shown to users.
   Setting& unit(std::string_view unit) { return unit_ = unit, *this; }
@@ -72,7 +72,8 @@ class Setting {
 
   // The current value as it would be written after key=, such as "3", "true", "auto" or "ssp(3)".
   // "ssp(3)" is an example of a value that has its own notation. It selects stale synchronous
-  // parallel training with a staleness of 3.
+  // parallel training with a staleness of 3. REQUIRES: kind() is not `table`; use values() for
+  // that.
   std::string text() const;
   // Describes the valid values: "a whole number from 1 to 4096".
   std::string wanted() const;
@@ -204,7 +205,7 @@ class Settings {
 
 // Formats a value without quotes: 3, true, ssp(3).
 std::string text_of(const Written& value);
-// The same for an error message, where a text is marked as one: `the text "abc"`.
+// The same for an error message, where a text is marked as one: `the string "abc"`.
 std::string shown_as_written(const Written& value);
 
 // Lists words in quotes: "a", "b" or "c".
