@@ -148,11 +148,11 @@ class Parser {
     if (point != parsed_end && !is_digit(point + 1)) {
       fail("expected a digit after the decimal point");
     }
-    const bool whole = std::all_of(begin, parsed_end, [&](const char& c) { return is_digit(&c); });
+    // An integer that does not fit in 64 bits is read as a double, which is how it was written.
     uint64_t exact = 0;
-    if (whole && std::from_chars(begin, parsed_end, exact).ec != std::errc{}) {
-      fail("an integer does not fit in 64 bits");
-    }
+    const bool whole =
+        std::all_of(begin, parsed_end, [&](const char& c) { return is_digit(&c); }) &&
+        std::from_chars(begin, parsed_end, exact).ec == std::errc{};
     at_ += static_cast<size_t>(parsed_end - begin);
     return whole ? Json(exact) : Json(value);
   }

@@ -102,8 +102,6 @@ TEST(Json, A_parse_error_gives_the_reason_and_the_byte_offset) {
             "file: a key occurs twice in an object, at byte 16");
   EXPECT_EQ(parse_error_of("\"abc"), "file: unterminated string, at byte 4");
   EXPECT_EQ(parse_error_of("\"a\nb\""), "file: unescaped control character in a string, at byte 2");
-  EXPECT_EQ(parse_error_of("18446744073709551616"),
-            "file: an integer does not fit in 64 bits, at byte 0");
   EXPECT_EQ(parse_error_of("1e999"), "file: a number is out of range, at byte 0");
   EXPECT_EQ(parse_error_of("\"a\xFF\""), "file: a string is not valid UTF-8, at byte 2");
   for (const char* text :
@@ -154,6 +152,15 @@ TEST(JsonDeathTest, A_copy_that_runs_out_of_memory_throws) {
   GTEST_SKIP() << "a sanitizer's allocator ends the process instead";
 #endif
   EXPECT_EXIT(copy_without_memory(), testing::ExitedWithCode(0), "");
+}
+
+// The shortest text of such a number has neither a decimal point nor an exponent.
+TEST(Json, A_number_beyond_64_bits_is_read_back_but_not_as_an_exact_integer) {
+  const double large = 1.2345678901234567e20;
+  const Json json = parse_json(to_text(Json(large)), "file");
+  EXPECT_EQ(*json.number(), large);
+  uint64_t exact = 0;
+  EXPECT_FALSE(json.whole(exact));
 }
 
 }  // namespace
