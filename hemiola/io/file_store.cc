@@ -128,7 +128,11 @@ std::vector<std::string> names_in(const std::string& folder) {
 
 std::string text_in(const std::string& path) {
   std::ifstream file(path, std::ios::binary);
-  return {std::istreambuf_iterator<char>(file), {}};
+  try {
+    return {std::istreambuf_iterator<char>(file), {}};
+  } catch (const std::ios_base::failure&) {  // for example, it is a folder
+    return "";
+  }
 }
 
 std::string error_text(int error) { return errno_text(error); }

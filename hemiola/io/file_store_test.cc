@@ -118,5 +118,10 @@ TEST(FileStore, A_failed_call_is_reported_and_leaves_exactly_one_complete_file) 
   }
 }
 
+TEST(FileStore, The_text_of_something_that_cannot_be_read_is_empty) {
+  const test::TempFolder folder;
+  EXPECT_EQ(text_in(folder.path("")), "");
+}
+
 }  // namespace
 }  // namespace hemiola

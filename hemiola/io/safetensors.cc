@@ -125,6 +125,7 @@ std::string gap_or_overlap(const std::vector<Entry>& entries, uint64_t data_byte
 }  // namespace
 
 uint32_t crc32(std::span<const std::byte> bytes, uint32_t before) {
+  if (bytes.empty()) return before;  // zlib takes a null pointer as a request to start over
   return static_cast<uint32_t>(
       ::crc32_z(before, reinterpret_cast<const Bytef*>(bytes.data()), bytes.size()));
 }

@@ -243,6 +243,7 @@ TEST(Safetensors, The_checksum_is_the_CRC32_that_zip_uses) {
   EXPECT_EQ(crc32(std::as_bytes(std::span(text))), 0xCBF43926U);
   const auto bytes = std::as_bytes(std::span(text));
   EXPECT_EQ(crc32(bytes.subspan(4), crc32(bytes.first(4))), 0xCBF43926U);
+  EXPECT_EQ(crc32({}, 0xCBF43926U), 0xCBF43926U);
 }
 
 }  // namespace
