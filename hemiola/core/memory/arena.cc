@@ -1,5 +1,6 @@
 #include "hemiola/core/memory/arena.h"
 
+#include <sys/auxv.h>
 #include <sys/mman.h>
 
 #include <cstdlib>
@@ -39,8 +40,9 @@ ArenaBytes::ArenaBytes(size_t bytes, bool sparse) : bytes_(bytes) {
 }
 
 void ArenaBytes::release(size_t from, size_t bytes) const {
-  constexpr size_t kPage = 4096;
-  const size_t begin = (from + kPage - 1) / kPage * kPage, end = (from + bytes) / kPage * kPage;
+  // Some kernels have pages of 16 or 64 KiB, and madvise() rounds a length up to whole pages.
+  const size_t page = getauxval(AT_PAGESZ);
+  const size_t begin = (from + page - 1) / page * page, end = (from + bytes) / page * page;
   if (bytes_ < kMinMappedArenaBytes || begin >= end) return;
   madvise(static_cast<std::byte*>(data_) + begin, end - begin, MADV_DONTNEED);
 }
