@@ -41,8 +41,10 @@ bool MembershipFrameReader::read_from(int fd, const std::function<void(Membershi
   for (;;) {
     const ssize_t n = ::recv(fd, buffer.data(), buffer.size(), MSG_DONTWAIT);
     if (n < 0 && errno == EINTR) continue;
-    if (n < 0) return errno == EAGAIN && take_all(take);
-    if (n == 0) return false;
+    if (n <= 0) {
+      const bool is_open = n < 0 && errno == EAGAIN;
+      return take_all(take) && is_open;
+    }
     bytes_.append(buffer.data(), static_cast<size_t>(n));
   }
 }

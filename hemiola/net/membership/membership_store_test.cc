@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 #include <signal.h>
 #include <sys/prctl.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -11,6 +12,8 @@
 #include <filesystem>
 #include <mutex>
 #include <vector>
+
+#include "hemiola/net/membership/membership_frames.h"
 
 namespace hemiola::net {
 namespace {
@@ -127,6 +130,18 @@ TEST_F(MembershipStoreTest, A_missing_service_is_reported_once_and_retried_until
   start_service();
   ASSERT_TRUE(a.await_generation(0));
   EXPECT_EQ(a.counts().first, 1);
+}
+
+TEST(MembershipFrameReader, A_frame_that_was_sent_just_before_the_other_end_closed_is_read) {
+  int ends[2];
+  ASSERT_EQ(::socketpair(AF_UNIX, SOCK_STREAM, 0, ends), 0);
+  const Membership membership{Generation{1}, {{NodeId{0}, "unix:a", 1, {}, 10}}};
+  ASSERT_TRUE(send_membership_frame(ends[0], {Generation{0}, membership}));
+  ::close(ends[0]);
+  int frames = 0;
+  EXPECT_FALSE(MembershipFrameReader().read_from(ends[1], [&](const auto&) { ++frames; }));
+  EXPECT_EQ(frames, 1);
+  ::close(ends[1]);
 }
 
 }  // namespace
