@@ -35,7 +35,8 @@ void exit_immediately(int) {
 }
 
 void set_signal_handler(void (*handler)(int)) {
-  for (const int signal : {SIGINT, SIGTERM, SIGHUP}) ::signal(signal, handler);
+  for (const int signal : {SIGINT, SIGTERM}) ::signal(signal, handler);
+  if (::signal(SIGHUP, SIG_IGN) != SIG_IGN) ::signal(SIGHUP, handler);  // nohup has it ignored
 }
 
 void print(const Config& config, const std::string& text) { EventStream(config.output).text(text); }
@@ -321,10 +322,12 @@ int resize_command(const Command& command) {
   if (!answer && joins && job && job->engine.has_external_store())
     return join_manually(*job, command);
   if (!answer) {
-    throw Error(fmt::format(
-        "no run {} is in progress on this machine; name its folder with --out, or start "
-        "and stop nodes with the launcher that has started it",
-        out.empty() ? "of the job `" + name + "`" : "in " + out));
+    throw Error(
+        fmt::format("no run {} is in progress on this machine, or it cannot be resized because it "
+                    "has cluster.on_loss=end or at most one node (--max-nodes); name its folder "
+                    "with --out, or start "
+                    "and stop nodes with the launcher that has started it",
+                    out.empty() ? "of the job `" + name + "`" : "in " + out));
   }
   std::fputs(((answer->ok ? "" : "hemiola: ") + answer->text).c_str(),
              answer->ok ? stdout : stderr);

@@ -18,6 +18,7 @@
 #include <sstream>
 
 #include "hemiola/core/text/failure_text.h"
+#include "hemiola/net/stop_signals.h"
 
 namespace hemiola {
 namespace {
@@ -85,9 +86,7 @@ void send_on_control(int fd, const void* data, size_t size) {
 
 net::Fd intercept_stop_signals() {
   ::signal(SIGCHLD, SIG_DFL);  // if it were ignored, the children's exit statuses would be lost
-  sigset_t set;
-  sigemptyset(&set);
-  for (const int s : {SIGINT, SIGTERM, SIGHUP, SIGUSR1}) sigaddset(&set, s);
+  const sigset_t set = net::stop_signal_set();
   ::sigprocmask(SIG_BLOCK, &set, nullptr);
   net::Fd signals(::signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK));
   if (!signals) throw_errno("wait for signals");

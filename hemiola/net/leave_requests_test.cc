@@ -17,6 +17,7 @@ using StartedBy = LeaveRequests::StartedBy;
 // Sends `signal` to this process, which must be the child of a death test. Returns the exit status
 // for the resulting request: 1 for leaving, 2 for ending the whole job, and 3 if none arrives.
 int request_after_signal(StartedBy started_by, int signal) {
+  ::signal(SIGHUP, SIG_DFL);  // the tests may run under nohup
   LeaveRequests requests(started_by);
   auto received = std::make_shared<std::promise<bool>>();
   requests.set_handler([received](LeaveAsked asked) { received->set_value(asked.whole_job); });

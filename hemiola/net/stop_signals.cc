@@ -28,6 +28,13 @@ struct SignalHandling {
 };
 constinit SignalHandling signal_handling;
 
+// nohup starts a program with SIGHUP ignored, so that it survives the end of its terminal.
+bool stays_ignored(int signal) {
+  struct sigaction found = {};
+  ::sigaction(signal, nullptr, &found);
+  return signal == SIGHUP && found.sa_handler == SIG_IGN;
+}
+
 void call_earlier_handler(int signal, siginfo_t* info, void* context) {
   const struct sigaction& earlier = signal_handling.earlier[static_cast<size_t>(signal)];
   if (earlier.sa_handler == SIG_IGN) return;
@@ -60,7 +67,7 @@ void install_stop_handlers() {
   for (const int signal : kStopSignals) {
     struct sigaction found = {};
     ::sigaction(signal, nullptr, &found);
-    if (found.sa_sigaction == on_stop_signal) continue;
+    if (found.sa_sigaction == on_stop_signal || stays_ignored(signal)) continue;
     signal_handling.earlier[static_cast<size_t>(signal)] = found;
     ::sigaction(signal, &ours, nullptr);
   }
@@ -104,7 +111,9 @@ std::optional<int> StopSignals::take() const {
 sigset_t stop_signal_set() {
   sigset_t set;
   sigemptyset(&set);
-  for (const int signal : kStopSignals) sigaddset(&set, signal);
+  for (const int signal : kStopSignals) {
+    if (!stays_ignored(signal)) sigaddset(&set, signal);
+  }
   return set;
 }
 

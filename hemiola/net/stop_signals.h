@@ -1,4 +1,5 @@
-// Catches the signals that ask a process to stop: SIGINT, SIGTERM, SIGHUP and SIGUSR1.
+// Catches the signals that ask a process to stop: SIGINT, SIGTERM, SIGHUP and SIGUSR1. SIGHUP is
+// left alone if it is ignored, as under nohup.
 //
 // The kernel delivers a signal to any thread that has not blocked it, and a program may have
 // threads before it joins a training job as a node, for example because it has imported PyTorch.
@@ -34,7 +35,7 @@ class StopSignals {
   std::optional<int> take() const;
 };
 
-// The four signals that are listed at the top.
+// The signals that are caught, as listed at the top.
 sigset_t stop_signal_set();
 
 // Installs the handlers again after a library has replaced them. Does nothing unless a StopSignals

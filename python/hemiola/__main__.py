@@ -48,6 +48,8 @@ def on_ray(words, command):
         launcher = subprocess.Popen(killed_with_parent([PROGRAM, *words, *broker.arguments]),
                                     env=environment_without_ranks(), start_new_session=True)
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+            if number == signal.SIGHUP and signal.getsignal(number) == signal.SIG_IGN:
+                continue  # the command runs under nohup
             signal.signal(number, lambda received, _: launcher.send_signal(received))
         status = launcher.wait()
     return status if status >= 0 else 128 - status

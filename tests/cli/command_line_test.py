@@ -225,6 +225,20 @@ SHUTDOWN_SETTINGS = [
     ["sync.scheme=gossip"], ["cluster.on_loss=end"], ["train.save=false"]]
 
 
+@pytest.mark.parametrize("nodes", ["1", "2"])
+def test_under_nohup_a_hangup_does_not_stop_the_run(hemiola, nodes):
+    run = hemiola.start("train", hemiola.job, "--nodes", nodes, *LONG, "--quiet",
+                        preexec_fn=lambda: signal.signal(signal.SIGHUP, signal.SIG_IGN))
+    try:
+        wait_until(lambda: has_finished_an_epoch(hemiola))
+        for pid in [run.pid, *nodes_of(run.pid)]:
+            os.kill(pid, signal.SIGHUP)
+        epochs = hemiola.epochs_done()
+        wait_until(lambda: hemiola.epochs_done() >= epochs + 5, while_running=[run])
+    finally:
+        kill_and_wait(run)
+
+
 @pytest.mark.parametrize("settings", SHUTDOWN_SETTINGS, ids=" ".join)
 @pytest.mark.slow
 @pytest.mark.quick
