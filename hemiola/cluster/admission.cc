@@ -53,9 +53,9 @@ std::optional<std::string> refusal(const ClusterOptions& here, NodeId from, cons
   const std::string node_name = name_of(from);
   if (join.version != kWireVersion) {
     return fmt::format(
-        "{} uses protocol version {}, but node 0 uses version {}: run the same version of Hemiola "
+        "{} uses protocol version {}, but {} uses version {}: run the same version of Hemiola "
         "on all nodes",
-        node_name, join.version, kWireVersion);
+        node_name, join.version, name_of(here.self), kWireVersion);
   }
   if (join.rank != from) {
     return node_name + " identifies itself as " + name_of(join.rank) +
@@ -63,8 +63,8 @@ std::optional<std::string> refusal(const ClusterOptions& here, NodeId from, cons
   }
   if (join.nodes != here.nodes) {
     return fmt::format(
-        "{} expects {} nodes and node 0 expects {}: start all of them with the same cluster.nodes",
-        node_name, join.nodes, here.nodes);
+        "{} expects {} nodes and {} expects {}: start all of them with the same cluster.nodes",
+        node_name, join.nodes, name_of(here.self), here.nodes);
   }
   if (join.rank.value >= max_nodes(here)) {
     return fmt::format("there is no {} in a job of {} nodes: ranks count from 0", node_name,

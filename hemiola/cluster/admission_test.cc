@@ -36,6 +36,12 @@ TEST_F(Admission, Another_version_is_refused_and_both_versions_are_named) {
                            ": run the same version of Hemiola on all nodes");
 }
 
+TEST_F(Admission, A_refusal_names_the_current_leader) {
+  leader_options_.self = NodeId{1};
+  join_.version = 99;
+  EXPECT_NE(verdict().find("but node 1 uses"), std::string::npos) << verdict();
+}
+
 TEST_F(Admission, A_different_number_of_nodes_is_refused) {
   join_.nodes = 3;
   EXPECT_EQ(verdict(),

@@ -102,11 +102,10 @@ void Coordinator::take_over(const Membership& membership, Duration elapsed, Inst
 }
 
 void Coordinator::on_ready(NodeId from, const Ready& ready, Instant now, Outbox& out) {
-  if (phase_ == Phase::running) {
-    if (!ready.needs_leaving_nodes) need_leavers_.erase(from);
-    return;
-  }
-  if (!ready_.emplace(from, ready.data).second) return;
+  // A node that needed the leaving nodes sends a second message when it no longer does. That may
+  // arrive before the other nodes are ready.
+  if (!ready.needs_leaving_nodes) need_leavers_.erase(from);
+  if (phase_ == Phase::running || !ready_.emplace(from, ready.data).second) return;
   if (ready.needs_leaving_nodes) need_leavers_.insert(from);
   if (const auto own = ready_.find(options_.self); own != ready_.end()) {
     for (const auto& [node, data] : ready_) {

@@ -52,7 +52,7 @@ void Coordinator::on_join(NodeId from, const Join& join, Instant now, Outbox& ou
   }
   if (early_failure_) return end_after_early_failure(now, out);
   if (!is_new) return;
-  const size_t present = planner_.joining().size();
+  const size_t present = options_.nodes - absent().size();  // spare nodes do not count
   if (from != options_.self) {
     out.log(Level::info, fmt::format("{} ({} of {} nodes)", arrival, present, options_.nodes));
   }

@@ -75,6 +75,14 @@ TEST_F(CoordinatorTest, A_new_process_that_joins_after_the_start_is_refused) {
           "1: end refused: node 1 cannot join: the job has already started without that process"});
 }
 
+TEST_F(CoordinatorTest, A_spare_node_does_not_take_the_place_of_one_that_has_yet_to_arrive) {
+  options_.survives_failures = true;
+  options_.max_nodes = 3;
+  join(0, 1);
+  EXPECT_EQ(join(2, 3), Lines{});
+  EXPECT_FALSE(join(1, 2).empty());
+}
+
 TEST_F(CoordinatorTest, Work_starts_only_when_all_nodes_are_ready) {
   join(0, 1);
   EXPECT_EQ(join(1, 2).size(), 2u);  // the membership, to both
@@ -268,6 +276,34 @@ TEST_F(ElasticJobTest, A_node_leaves_only_after_all_members_have_been_heard_sinc
   EXPECT_EQ(accept(), "");
   wait(seconds(1));
   EXPECT_EQ(accept(), "1.11 2.12");
+}
+
+TEST_F(ElasticJobTest, A_postponed_request_to_leave_does_not_hasten_a_later_one) {
+  options_.min_nodes = 3;
+  start();
+  send(1, Kind::ask_leave, AskLeave{.may_wait = true}.encode());
+  wait(seconds(5));
+  options_.min_nodes = 2;
+  const Instant all_heard = now_;
+  now_ = now_ + milliseconds(1);
+  send(0, Kind::ask_leave, AskLeave{}.encode());
+  coordinator_.on_tick(now_ + seconds(1), out_, {}, all_heard);
+  EXPECT_EQ(accept(), "");
+  wait(seconds(1));
+  EXPECT_EQ(accept(), "1.11 2.12");
+}
+
+TEST_F(ElasticJobTest, A_leaving_node_is_released_if_it_is_no_longer_needed_before_all_are_ready) {
+  start();
+  send(2, Kind::ask_leave, AskLeave{}.encode());
+  wait(seconds(1));
+  ASSERT_EQ(accept(), "0.10 1.11");
+  send(1, Kind::ready, Ready{.needs_leaving_nodes = true}.encode());
+  send(1, Kind::ready, Ready{}.encode());
+  all_ready({0, 2});
+  const auto start = std::ranges::find(out_.sends, Kind::start, [](auto& s) { return s.kind; });
+  ASSERT_NE(start, out_.sends.end());
+  EXPECT_FALSE(Start::decode(start->body)->needs_leaving_nodes);
 }
 
 TEST_F(ElasticJobTest, A_node_that_is_being_preempted_ends_the_job_if_too_few_would_stay) {

@@ -153,10 +153,12 @@ bool MembershipPlanner::request_leave(NodeId node, bool may_wait, Instant now) {
 std::optional<MembershipPlanner::Departure> MembershipPlanner::next_departure(Instant now,
                                                                               Outbox& out) {
   if (leave_requests_.empty() || is_blocked()) return std::nullopt;
-  Departure departure{.first_request = now};
-  for (const auto& [node, request] : leave_requests_) {
-    departure.first_request = std::min(departure.first_request, request.since);
-  }
+  // A postponed request may be very old, so it counts only if there is no other.
+  const auto postponed_last = [](const auto& entry) {
+    return std::pair(entry.second.logged_as_postponed, entry.second.since);
+  };
+  const auto first = std::ranges::min_element(leave_requests_, {}, postponed_last);
+  Departure departure{.first_request = first->second.since};
   if (now - departure.first_request < kLeaveTogetherWithin) return std::nullopt;
   for (const Member& m : membership_.members) {
     if (removed_.contains(m.node)) continue;

@@ -84,7 +84,7 @@ class MembershipPlanner {
   struct Departure {
     std::vector<NodeId> leaving;
     size_t staying = 0;     // the number of members that remain
-    Instant first_request;  // when the oldest pending request to leave was made
+    Instant first_request;  // the time of the oldest request, preferring those not postponed
   };
   // The nodes that have asked to leave and need not wait any longer, if there are any. Requests are
   // collected for 200 ms, so that nodes leave together. They leave only after approve().
