@@ -82,10 +82,11 @@ void declare(Settings& s, ClusterOptions& o) {
       .from(0, 1e6)
       .unit("s");
   s.add("cluster.on_silence", o.on_silence, {{"wait", OnSilence::wait}, {"end", OnSilence::end}},
-        "what to do when a node is connected but silent: keep waiting, or end the job");
+        "what to do when a node is connected but silent: keep waiting, or end the job")
+      .only("cluster.on_loss=end");
   s.add("cluster.silence_limit_s", o.silence_limit,
         "how long a node may be silent before the job ends")
-      .from(0.5, 1e6)
+      .from(3, 1e6)
       .unit("s")
       .only("cluster.on_silence=end");
   s.add("cluster.on_loss", o.survives_failures, {{"continue", true}, {"end", false}},

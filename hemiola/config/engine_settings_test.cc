@@ -65,5 +65,15 @@ TEST(EngineSettings, A_removed_setting_says_what_to_do) {
             std::string::npos);
 }
 
+TEST(EngineSettings, A_reaction_to_silence_is_refused_if_silent_nodes_are_removed_anyway) {
+  EXPECT_NE(parse_error({"cluster.nodes=2", "cluster.on_silence=end"}), "");
+  EXPECT_EQ(parse_error({"cluster.nodes=2", "cluster.on_silence=end", "cluster.on_loss=end"}), "");
+}
+
+TEST(EngineSettings, The_error_for_a_number_that_is_too_large_gives_the_upper_limit) {
+  const std::string error = parse_error({"job.seed=9100000000000000000"});
+  EXPECT_NE(error.find("from 0 to"), std::string::npos) << error;
+}
+
 }  // namespace
 }  // namespace hemiola

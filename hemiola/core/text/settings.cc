@@ -10,8 +10,6 @@
 namespace hemiola {
 namespace {
 
-constexpr double kUnlimited = 4294967295.0;
-
 std::vector<std::string_view> split(std::string_view list, char separator) {
   std::vector<std::string_view> parts;
   while (!list.empty()) {
@@ -91,9 +89,7 @@ std::string Setting::text() const {
 
 std::string Setting::wanted() const {
   const std::string unit = unit_.empty() ? "" : " (" + unit_ + ")";
-  const std::string range = high_ >= kUnlimited
-                                ? "of at least " + number_text(low_)
-                                : "from " + number_text(low_) + " to " + number_text(high_);
+  const std::string range = "from " + number_text(low_) + " to " + number_text(high_);
   switch (kind_) {
     case Kind::flag:
       return "true or false";
