@@ -110,10 +110,23 @@ void check_rotation(const SyncOptions& o, const SyncContext& context) {
   throw Error("\"rotate\" sends partitions uncompressed; remove sync.compress");
 }
 
+// One table that depends on timing would make the whole run depend on it.
+void make_all_tables_strict(SyncOptions& o) {
+  for (auto& [table, staleness] : o.tables) {
+    if (staleness.name() == "bsp") staleness.strict = true;
+    if (staleness.strict) continue;
+    throw Error(
+        fmt::format("sync.tables gives `{}` the scheme \"{}\", under which runs are not "
+                    "bit-identical as `bsp strict` promises; remove one of the two",
+                    table, staleness.name()));
+  }
+}
+
 void complete_tables(SyncOptions& o, const SyncContext& context) {
   Scheme& scheme = *o.scheme;
   if (scheme.staleness.name() == "bsp") scheme.staleness.strict = o.strict;
   o.strict = o.strict || scheme.staleness.strict;
+  if (scheme.staleness.strict) make_all_tables_strict(o);
   if (scheme.shared && context.nodes > 1) {
     throw Error(fmt::format(
         "sync.scheme = \"shared\" supports only one node; with {} nodes choose bsp, bsp "
@@ -167,7 +180,7 @@ void declare(Settings& s, SyncOptions& o) {
         "Hogwild")
       .only(table_schemes);
   s.add("sync.tables", o.tables, parse_staleness,
-        "overrides the scheme for individual tables: { items = \"ssp(2)\" }")
+        "overrides the scheme for individual tables: { factors = \"ssp(2)\" }")
       .only(table_schemes);
   s.add("sync.placement", o.placement, parse_placement,
         "which node owns or copies a row: rotate, static, relocate, replicate, replicate(N), nups, "
@@ -181,7 +194,7 @@ void declare(Settings& s, SyncOptions& o) {
       .only(table_schemes);
   s.add("sync.copies", o.copies,
         "nodes that store each row: with 2, no row is lost when a node fails; auto: 2 if the job "
-        "survives lost nodes")
+        "survives lost nodes and keeps rows in tables")
       .from(1, 2)
       .automatic();
   s.add("sync.cache_mb", o.cache_mb,

@@ -13,6 +13,13 @@ TEST(Sync, Strict_is_a_kind_of_bsp) {
   EXPECT_NE(parse_error({"sync.scheme=async", "sync.strict=true"}), "");
 }
 
+TEST(Sync, A_table_with_a_scheme_of_its_own_does_not_escape_from_strict_mode) {
+  const EngineSettings job =
+      parsed({"sync.scheme=bsp", "sync.strict=true", "sync.tables.factors=bsp"});
+  EXPECT_TRUE(job.config().sync.staleness_of("factors").strict);
+  EXPECT_NE(parse_error({"sync.scheme=bsp strict", "sync.tables.factors=async"}), "");
+}
+
 TEST(Sync, An_unknown_scheme_is_rejected_with_the_valid_choices) {
   const std::string error = parse_error({"sync.scheme=allredoce"});
   EXPECT_NE(error.find("allreduce"), std::string::npos) << error;
