@@ -94,8 +94,6 @@ EXCEPTIONS = {
     "apps/models/model.cc": "one function that job/load_vectors_test.cc uses",
     "apps/models/predictor.cc": "needs saved models: cli/predict_test.cc",
     "apps/tune/tune.cc": "needs training jobs: tests/cli/tune_test.py",
-    "hemiola/average/groups/controller.cc":
-        "needs its members: tests/averaging/average_groups_test.cc",
     "hemiola/average/groups/groups.cc":
         "tested in a job: tests/averaging/average_groups_test.cc",
     "hemiola/average/groups/member.cc":

@@ -161,6 +161,7 @@ void GroupController::end_round(Instant now) {
     p.ready = false;
     p.released = now;
   }
+  if (frozen_) decline_wanted_trade();
   if (trade_ && trade_->stage == TradeStage::wanted && mean_) {
     send_owners(Kind::accept, *trade_);
     run_trade();
@@ -169,8 +170,15 @@ void GroupController::end_round(Instant now) {
   try_begin_round(now);
 }
 
+// The members of a group in which a trade is wanted may all have been told that it is drained. Only
+// the other group's open proposal then keeps the pass from ending during this group's round, so the
+// proposal is declined after that round.
 void GroupController::freeze() {
   frozen_ = true;
+  if (!open_round_) decline_wanted_trade();
+}
+
+void GroupController::decline_wanted_trade() {
   if (!trade_ || trade_->stage != TradeStage::wanted) return;
   send(Kind::busy, head_of(GroupWork::trade, trade_->initiator, trade_->id),
        controller_of(trade_->other));

@@ -124,6 +124,8 @@ class GroupController {
   WorkerId controller_of(uint32_t group) const { return plan_.controller(group); }
   MemberState* find(WorkerId worker);
   bool is_idle(const MemberState& member) const { return member.idle && member.pass == pass_; }
+  // Declines the other group's proposal if it is still waiting for a mean of this group.
+  void decline_wanted_trade();
   bool running() const { return trade_ && trade_->stage >= TradeStage::running; }
   // The header of a message about the round or trade `id`, which the group `initiator` has begun.
   // `work` says whether it is a round or a trade.
