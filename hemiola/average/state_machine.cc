@@ -257,6 +257,7 @@ void AverageStateMachine::end_pass(Outbox& out) {
   for (const WorkerId w : replica_group_.local()) {
     ReplicaGroup::State& state = replica_group_.state(w);
     if (!replicas_.shared()) replica_group_.update_rows(w, strategy_->masses(w));
+    state.changes = 0;  // the next step begins with the values after all exchanges
     out.complete(*std::exchange(state.idle, nullptr));
   }
 }

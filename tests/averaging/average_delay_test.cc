@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "tests/averaging/average_world.h"
+#include "tests/support/largest_error.h"
 
 namespace hemiola::averaging {
 namespace {
@@ -44,7 +45,7 @@ double error_on_a_quadratic(Trial trial) {
   double worst = 0;
   for (const float v : result.means.back()) {
     if (!std::isfinite(v)) return INFINITY;
-    worst = std::max(worst, std::abs(v - 1.0));
+    worst = test::larger_error(worst, std::abs(v - 1.0));
   }
   return worst;
 }
@@ -95,7 +96,7 @@ double error_of_logistic_regression(Trial trial, double rate) {
   EXPECT_TRUE(result.outcome.finished) << result.outcome.stuck_reason;
   double error = 0;
   for (size_t i = 0; i < Points::kSize; ++i) {
-    error = std::max(error, std::abs(result.means.back()[i] - Points::optimum(i)));
+    error = test::larger_error(error, std::abs(result.means.back()[i] - Points::optimum(i)));
   }
   return error;
 }
@@ -140,6 +141,17 @@ TEST(AverageDelay, The_reported_delay_of_a_step_counts_the_changes_that_it_has_m
     }
   }
   const Result result = run(slow_trial("consensus", "fixed", 1));
+  for (const auto& delays : result.delays) EXPECT_EQ(delays.max(), 0u);
+}
+
+// The worker reads fresh values when the next pass begins.
+TEST(AverageDelay, Exchanges_while_a_worker_is_idle_do_not_delay_its_next_step) {
+  Trial trial;
+  trial.options.rule = parse_average("groups(4, 4)");
+  trial.passes = 2;
+  trial.steps_of = [](WorkerId w) { return w.value == 0 ? 5u : 20u; };
+  const Result result = run(trial);
+  ASSERT_TRUE(result.outcome.finished) << result.outcome.stuck_reason;
   for (const auto& delays : result.delays) EXPECT_EQ(delays.max(), 0u);
 }
 

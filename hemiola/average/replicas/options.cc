@@ -19,7 +19,7 @@ void declare(Settings& s, AverageOptions& o) {
         "weight of a worker's change in a round; equal is for data that differ between nodes")
       .only("sync.scheme=diloco");
   s.add("sync.warm_start", o.warm_start,
-        "fraction of a PyTorch run that uses exact steps before local steps begin")
+        "fraction of the planned steps that are exact steps, before local steps begin")
       .from(0, 1)
       .only("sync.scheme=diloco");
   s.add("sync.warm_start_limit", o.warm_start_limit, "maximum number of steps in the warm start")
@@ -30,14 +30,15 @@ void declare(Settings& s, AverageOptions& o) {
       .from(0, 1e6)
       .only("sync.scheme=groups");
   s.add("sync.regroup_every", o.group_regroup_every,
-        "rounds until workers are regrouped by speed; 0: never")
+        "rounds between two checks whether to regroup the workers by speed; 0: never")
       .from(0, 1e6)
       .only("sync.scheme=groups");
   s.add("sync.participation", o.correct_participation, {{"plain", false}, {"corrected", true}},
         "corrected: steps of workers that missed rounds weigh more")
       .only("sync.scheme=consensus|backup_workers");
   s.add("train.delay", o.delay, parse_delay,
-        "weight of a step from stale values: fixed, adaptive (1 / delay), drop(R) (0 beyond R)")
+        "weight of a step from stale values: fixed, adaptive (expected delay / delay, at most 1), "
+        "drop(R) (0 beyond R)")
       .only("sync.scheme=gossip|pushsum|groups");
 }
 

@@ -56,7 +56,7 @@ void require_codec_fits(const AverageRule& rule, const CodecRule& codec) {
   using Rule = AverageRule::Kind;
   if (codec == CodecRule::Kind::none) return;
   if (rule.merges()) {
-    throw Error("compress = \"" + codec.name() +
+    throw Error("sync.compress = \"" + codec.name() +
                 "\" cannot be used with the scheme merge; average at a fixed interval, such as "
                 "sync.scheme = \"local(64)\"");
   }
