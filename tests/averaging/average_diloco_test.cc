@@ -6,6 +6,7 @@
 #include "hemiola/average/schemes/diloco.h"
 #include "hemiola/sim/faults.h"
 #include "tests/averaging/average_troubles.h"
+#include "tests/support/largest_error.h"
 
 namespace hemiola::averaging {
 namespace {
@@ -181,9 +182,9 @@ UpdateErrors update_errors_with(const char* codec, AverageSabotage sabotage) {
   for (size_t i = 0; i < expected.size(); ++i) {
     const std::vector<float>& residual = result.checkpoints[i / kChunk].vectors["residual"];
     const double kept = result.mean(i) + (residual.empty() ? 0 : residual[i % kChunk]);
-    errors.with_residuals = std::max(errors.with_residuals, std::abs(kept - expected[i]));
+    errors.with_residuals = test::larger_error(errors.with_residuals, std::abs(kept - expected[i]));
     errors.in_shared_model =
-        std::max(errors.in_shared_model, std::abs(shared.last()[i] - expected[i]));
+        test::larger_error(errors.in_shared_model, std::abs(shared.last()[i] - expected[i]));
   }
   return errors;
 }

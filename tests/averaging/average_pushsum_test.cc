@@ -7,6 +7,7 @@
 #include "hemiola/average/graphs/topology.h"
 #include "hemiola/average/schemes/pushsum.h"
 #include "tests/averaging/average_troubles.h"
+#include "tests/support/largest_error.h"
 
 namespace hemiola::averaging {
 namespace {
@@ -43,7 +44,7 @@ void record_push_sum_stats(Trial& trial, PushSumStats& stats) {
       }
     }
     for (const double sum : sums) {
-      stats.mass_drift = std::max(stats.mass_drift, std::abs(sum - nodes * per_node));
+      stats.mass_drift = test::larger_error(stats.mass_drift, std::abs(sum - nodes * per_node));
     }
   };
 }
@@ -292,7 +293,8 @@ double largest_weight_error(uint64_t seed, bool steps_by_mass) {
   const Result result = run(trial);
   EXPECT_TRUE(result.outcome.finished);
   double most = 0;
-  for (const float weight : result.means.back()) most = std::max(most, std::abs(weight - 1.0));
+  for (const float weight : result.means.back())
+    most = test::larger_error(most, std::abs(weight - 1.0));
   return most;
 }
 

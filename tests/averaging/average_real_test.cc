@@ -7,6 +7,7 @@
 #include "bench/support/processes.h"
 #include "hemiola/average/replicas/calls.h"
 #include "hemiola/core/random.h"
+#include "tests/support/largest_error.h"
 
 namespace hemiola {
 namespace {
@@ -48,8 +49,8 @@ void work(WorkerPort& port, ReplicaSet& replicas, std::span<double> figures) {
     for (uint32_t w = 0; w < kNodes * kWorkers; ++w) {
       expected += initial_value(WorkerId{w}, i) / (kNodes * kWorkers);
     }
-    error = std::max(error, std::abs(replica.rows()[i] - expected));
-    mean_error = std::max(mean_error, std::abs(replicas.mean()[i] - expected));
+    error = test::larger_error(error, std::abs(replica.rows()[i] - expected));
+    mean_error = test::larger_error(mean_error, std::abs(replicas.mean()[i] - expected));
   }
   const size_t at = 2 * (worker.value % kWorkers);
   figures[at] = 1 + error;  // more than 0 shows that this worker has run

@@ -6,6 +6,7 @@
 
 #include "hemiola/average/graphs/topology.h"
 #include "hemiola/average/replicas/messages.h"
+#include "tests/support/largest_error.h"
 
 namespace hemiola::averaging {
 
@@ -78,7 +79,8 @@ double drift_of_the_mean(Trial& trial, Result* result_out) {
       }
       const double mean = expected / trial.workers();
       if (magnitude > 0)
-        most = std::max(most, std::abs(result.means[pass][i] - mean) * trial.workers() / magnitude);
+        most = test::larger_error(
+            most, std::abs(result.means[pass][i] - mean) * trial.workers() / magnitude);
     }
   }
   return most;

@@ -6,6 +6,7 @@
 #include <stdexcept>
 
 #include "hemiola/average/replicas/calls.h"
+#include "tests/support/largest_error.h"
 
 namespace hemiola::averaging {
 namespace {
@@ -275,7 +276,8 @@ double Result::mean(size_t at) const {
 double Result::max_distance_from(std::span<const double> wanted) const {
   double most = 0;
   for (const auto& v : values) {
-    for (size_t i = 0; i < v.size(); ++i) most = std::max(most, std::abs(v[i] - wanted[i]));
+    for (size_t i = 0; i < v.size(); ++i)
+      most = test::larger_error(most, std::abs(v[i] - wanted[i]));
   }
   return most;
 }

@@ -20,6 +20,7 @@
 #include "hemiola/core/random.h"
 #include "hemiola/run.h"
 #include "tests/runs/table_conditions.h"
+#include "tests/support/largest_error.h"
 #include "tests/support/seeds.h"
 
 namespace hemiola {
@@ -92,7 +93,7 @@ struct Observations {
     double error = 0;
     for (const Values& values : replicas) {
       for (uint32_t i = 0; i < kValues; ++i) {
-        error = std::max(error, std::abs(values[i] - sum[i] / divisor));
+        error = test::larger_error(error, std::abs(values[i] - sum[i] / divisor));
       }
     }
     return error;

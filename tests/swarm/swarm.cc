@@ -167,6 +167,7 @@ bool TrialRun::trusts_rows(const WatchedProcess& reader) const {
 Ledger::Presence TrialRun::presence(const WatchedProcess& writer,
                                     const WatchedProcess& reader) const {
   if (writer.killed_at) return Ledger::Presence::failed;
+  if (writer.left) return Ledger::Presence::member;  // it must have handed over all its updates
   const bool active = !writer.over && Watch::is_member(writer, reader.membership);
   return active ? Ledger::Presence::member : Ledger::Presence::unknown;
 }

@@ -30,8 +30,8 @@ class Ledger {
   }
 
   // Whether a process is a member of the job, has failed, or neither (`unknown`), for example
-  // because it has not joined yet, has left or was removed. This determines which of its updates a
-  // cell must contain.
+  // because it has not joined yet or was removed. One that has left gracefully counts as a member.
+  // This determines which of its updates a cell must contain.
   enum class Presence : uint8_t {
     member,  // all its updates must be there
     failed,  // its updates must be there, except those since `durable_before` (see check())

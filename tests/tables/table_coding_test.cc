@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "tests/support/largest_error.h"
 #include "tests/tables/numbered_rows.h"
 #include "tests/tables/sweep.h"
 
@@ -78,7 +79,8 @@ void measure_read_error(NumberedClient& client, CodingWorkload& job) {
     const double* expected = &job.expected[job.at(Key{k})];
     for (uint32_t c = 0; c < job.length; ++c) {
       const double scale = c < job.values ? 1e-9 + job.largest[k] : std::max(1.0, expected[c]);
-      job.max_read_error = std::max(job.max_read_error, std::abs(row[c] - expected[c]) / scale);
+      job.max_read_error =
+          test::larger_error(job.max_read_error, std::abs(row[c] - expected[c]) / scale);
     }
   }
 }
@@ -126,8 +128,8 @@ CodingResult run(CodingWorkload& job, sim::WorldOptions world) {
     const auto rows = owned_rows(nodes, kTable, job.rows);
     for (uint32_t k = 0; k < job.rows; ++k) {
       for (uint32_t c = 0; c < job.length; ++c) {
-        result.max_error =
-            std::max(result.max_error, std::abs(rows[k][c] - job.expected[job.at(Key{k}) + c]));
+        result.max_error = test::larger_error(
+            result.max_error, std::abs(rows[k][c] - job.expected[job.at(Key{k}) + c]));
       }
     }
   };
