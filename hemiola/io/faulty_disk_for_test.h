@@ -199,4 +199,20 @@ class FaultyDisk final : public FileStore {
   mutable std::map<std::string, std::vector<std::function<void()>>> undo_;
 };
 
+// The real file system, except that a test may replace the function that renames files.
+struct DiskWithOwnRename final : FileStore {
+  // Change it only while no file is being written.
+  std::function<int(const std::string& from, const std::string& to)> replacement;
+
+  int rename(const std::string& from, const std::string& to) const override {
+    return replacement ? replacement(from, to) : disk().rename(from, to);
+  }
+  int create(const std::string& path, std::unique_ptr<File>& file) const override {
+    return disk().create(path, file);
+  }
+  int remove(const std::string& path) const override { return disk().remove(path); }
+  int make_folder(const std::string& path) const override { return disk().make_folder(path); }
+  int sync_folder(const std::string& path) const override { return disk().sync_folder(path); }
+};
+
 }  // namespace hemiola::test

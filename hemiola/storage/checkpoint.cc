@@ -248,7 +248,6 @@ std::shared_ptr<Checkpoints::Writing> Checkpoints::begin_writing(const Point& po
   if (program_state) require_valid_state_file(program_state->file);
   short_timeout_ = parts_lost_ = was_full_ = false;
   begun_.push_back(sequence);
-  if (begun_.size() > options_.keep + 1) begun_.erase(begun_.begin());
   auto writing = std::make_shared<Writing>();
   Manifest& manifest = writing->manifest;
   manifest = base_manifest_;
@@ -314,6 +313,12 @@ void Checkpoints::publish(Writing& writing) {
   }
   for (uint32_t n = 1; n < manifest.nodes; ++n) {
     const Manifest part = wait_for_part(writing, n);
+    // A node that cannot upload a file keeps it, and its smaller manifest may still arrive.
+    for (const StoredFile& file : part.files()) {
+      if (is_there(writing.path + "/" + file.name)) continue;
+      throw Error(fmt::format("the file {} of node {} did not arrive in {}; check the free space",
+                              file.name, n, writing.path));
+    }
     for (size_t t = 0; t < manifest.tables.size(); ++t) {
       auto& shards = manifest.tables[t].shards;
       for (const Shard& s : part.tables.at(t).shards) shards.push_back(s);

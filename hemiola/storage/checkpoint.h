@@ -122,7 +122,8 @@ class Checkpoints {
   // Unless `ok`, node 0 uses the same short timeout as after on_membership_change().
   void finish(bool ok);
 
-  // Numbers of the checkpoints that this node began to write and that may still exist, in order.
+  // Numbers of the checkpoints that this node began to write, in order. Some may have failed or
+  // been deleted.
   // REQUIRES: no worker is in take_if_due(), which changes the list.
   const std::vector<uint32_t>& begun() const { return begun_; }
   const std::string& folder() const { return options_.folder; }

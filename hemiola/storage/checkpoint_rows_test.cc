@@ -104,5 +104,17 @@ TEST_F(CheckpointRowsTest, The_resumed_checkpoint_is_used_until_the_run_has_writ
   EXPECT_EQ(first_value(source, 1), CheckpointedJob::value(1, 2));
 }
 
+TEST(CheckpointRows, The_last_complete_checkpoint_is_found_after_many_that_have_failed) {
+  const TempFolder folder;
+  test::DiskWithOwnRename store;
+  CheckpointedJob job(folder.path("c"), 1, store);
+  job.epoch_and_wait();
+  store.replacement = [](const std::string&, const std::string&) { return ENOSPC; };
+  for (int epoch = 0; epoch < 5; ++epoch) job.epoch_and_wait();
+  CheckpointRows rows(folder.path("c"), job.checkpoints[0]->begun(), "", CheckpointedJob::data(),
+                      [](Level, const std::string&) {});
+  EXPECT_EQ(rows.newest(), 1U);
+}
+
 }  // namespace
 }  // namespace hemiola

@@ -287,5 +287,19 @@ TEST(Checkpoint, The_number_of_an_abandoned_checkpoint_is_not_reused) {
   EXPECT_EQ(newest(folder.path("c"))->manifest.sequence, 2U);
 }
 
+// A node that cannot upload a shard to the leader keeps it, and its smaller files may still arrive.
+TEST(Checkpoint, A_checkpoint_that_lacks_a_shard_does_not_replace_the_previous_one) {
+  const TempFolder folder;
+  test::DiskWithOwnRename store;
+  CheckpointedJob job(folder.path("c"), 2, store, {.every = {.epochs = 1}, .keep = 1});
+  job.epoch_and_wait();
+  store.replacement = [](const std::string& from, const std::string& to) {
+    return to.ends_with("plain.1.safetensors") ? disk().remove(from) : disk().rename(from, to);
+  };
+  job.epoch_and_wait();
+  EXPECT_EQ(job.checkpoints[0]->totals().failed, 1U);
+  EXPECT_EQ(sequences(folder.path("c")), std::vector<uint32_t>{1});
+}
+
 }  // namespace
 }  // namespace hemiola

@@ -118,12 +118,14 @@ void ModelSaver::finish(std::span<const double> sums) {
   if (!failure_.empty()) throw Error("the model was not saved: " + failure_, failure_code_);
   if (sums[0] > 0 || !is_leader()) return;
   for (uint32_t n = 1; n < tables_.place().nodes; ++n) {
-    if (is_there(folder_ + "/" + shard_of(0, n))) continue;
-    drafts_.clear();
-    throw Error(
-        fmt::format("the model was not saved: the part of the node of rank {} did not arrive in "
-                    "{}; give all nodes the same --out",
-                    n, folder_));
+    for (uint32_t t = 0; t < tables_.model_table_count(); ++t) {
+      if (is_there(folder_ + "/" + shard_of(t, n))) continue;
+      drafts_.clear();
+      throw Error(
+          fmt::format("the model was not saved: the part of the node of rank {} did not arrive in "
+                      "{}; check the free space there, and give all nodes the same --out",
+                      n, folder_));
+    }
   }
   for (const auto& file : drafts_) file->commit();
   drafts_.clear();

@@ -137,5 +137,23 @@ TEST(ModelSaver, When_one_node_fails_the_old_model_stays_as_it_was) {
   EXPECT_EQ(old.values(old.table("words")).row(0)[1], 5);
 }
 
+TEST(ModelSaver, A_model_is_not_published_if_a_shard_of_any_table_has_not_arrived) {
+  const auto tables = example_model();
+  for (const TestTable& table : tables) {
+    const test::TempFolder folder;
+    const auto set0 = test_tables(tables, 0, 2), set1 = test_tables(tables, 1, 2);
+    std::vector<std::unique_ptr<ModelSaver>> nodes;
+    for (const TableSet* set : {set0.get(), set1.get()}) {
+      nodes.push_back(std::make_unique<ModelSaver>(folder.path("model"), example_manifest(),
+                                                   test_data(tables), *set));
+    }
+    std::vector<double> sums;
+    take_steps(nodes, sums);
+    ASSERT_TRUE(fs::remove(folder.path("model/" + table.name + ".1.safetensors")));
+    EXPECT_THROW(nodes[0]->finish(sums), Error) << table.name;
+    EXPECT_FALSE(folder.has("model/manifest.json")) << table.name;
+  }
+}
+
 }  // namespace
 }  // namespace hemiola
