@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 #include <filesystem>
+#include <fstream>
 #include <span>
 #include <string_view>
 #include <system_error>
@@ -201,8 +202,17 @@ class Exporter {
   void write_inputs(const std::string& path) const {
     const std::vector<NetInput> inputs = net_inputs(model_);
     if (inputs.empty()) return;
+    // The user has not chosen this name, and may have data under it.
+    const std::string header = "input,mean,deviation";
+    std::string first_line;
+    if (fs::is_regular_file(path) && std::getline(std::ifstream(path), first_line) &&
+        first_line != header) {
+      throw Error(path +
+                  " was not written by Hemiola and will not be overwritten; export to another "
+                  "folder with --out");
+    }
     BufferedTextFile file(path);
-    file << "input,mean,deviation\n";
+    file << header << "\n";
     for (const NetInput& i : inputs) {
       file << csv_field(i.name) << "," << i.mean << "," << i.deviation << "\n";
     }

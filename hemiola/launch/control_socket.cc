@@ -7,6 +7,7 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/io/untrusted.h"
+#include "hemiola/storage/run_files.h"
 #include "hemiola/storage/run_folder.h"
 
 namespace hemiola {
@@ -42,11 +43,16 @@ std::optional<ControlRequest> parse_request(const std::string& text) {
 
 ControlSocket::ControlSocket(const std::string& socket, const std::string& run_folder)
     : server_(socket), address_file_(address_file_in(run_folder)) {
+  if (has_foreign_launcher_file(run_folder)) {
+    throw Error(address_file_ +
+                " was not written by Hemiola and will not be overwritten; rename it, or choose "
+                "another folder with --out");
+  }
   std::error_code ignored;
   std::filesystem::create_directories(run_folder, ignored);
   std::filesystem::create_directory_symlink(std::filesystem::absolute(run_folder),
                                             link_to_run(socket), ignored);
-  std::ofstream(address_file_) << socket << "\n";
+  std::ofstream(address_file_) << std::filesystem::absolute(socket).string() << "\n";
 }
 
 ControlSocket::~ControlSocket() {

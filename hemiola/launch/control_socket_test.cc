@@ -68,5 +68,12 @@ TEST_F(ControlSocketTest, There_is_no_response_if_no_supervisor_is_running) {
   EXPECT_FALSE(ask_supervisor(out_, {}));
 }
 
+TEST_F(ControlSocketTest, A_file_of_the_user_is_not_overwritten_with_the_address) {
+  std::filesystem::create_directory(out_);
+  folder_.write("run/launcher", "#!/bin/sh\n");
+  EXPECT_THROW(ControlSocket(socket_, out_), Error);
+  EXPECT_EQ(folder_.read("run/launcher"), "#!/bin/sh\n");
+}
+
 }  // namespace
 }  // namespace hemiola

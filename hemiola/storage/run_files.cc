@@ -155,12 +155,19 @@ bool was_run_in(const std::string& folder) {
          !manifest_in(folder + "/model").tables.empty();
 }
 
+bool has_foreign_launcher_file(const std::string& folder) {
+  const std::string text = read_regular_file(folder + "/launcher");
+  const bool is_one_path = text.starts_with('/') && text.find('\n') == text.size() - 1;
+  return !text.empty() && !is_one_path;
+}
+
 std::vector<std::string> files_of_run(const std::string& folder) {
   std::vector<std::string> files;
   const auto add = [&](const std::string& name) {
     if (is_there(folder + "/" + name)) files.push_back(folder + "/" + name);
   };
-  for (const char* name : {"summary.json", "metrics.jsonl", "launcher"}) add(name);
+  for (const char* name : {"summary.json", "metrics.jsonl"}) add(name);
+  if (!has_foreign_launcher_file(folder)) add("launcher");
   for (const std::string& name : record_and_report_in(folder)) add(name);
   if (read_regular_file(folder + "/job.toml").starts_with(kJobHeading)) add("job.toml");
   const Manifest model = manifest_in(folder + "/model");

@@ -175,5 +175,21 @@ TEST(RunFolder, Removing_a_run_removes_its_linked_checkpoints_but_keeps_unrelate
   EXPECT_EQ(error_message_of([&] { RunFolder::remove(mine); }), "there is no run in " + mine);
 }
 
+TEST(RunFolder, A_file_of_the_user_that_is_named_latest_is_kept) {
+  const TempFolder folder;
+  folder.write("latest", "notes");
+  const std::string run = finish(RunFolder::next(folder.path("")));
+  RunFolder::remove(run);
+  EXPECT_EQ(folder.read("latest"), "notes");
+}
+
+TEST(RunFolder, Removing_a_run_keeps_a_file_of_the_user_that_is_named_launcher) {
+  const TempFolder folder;
+  const std::string run = finish(RunFolder::begin(folder.path("mine")));
+  folder.write("mine/launcher", "#!/bin/sh\n");
+  RunFolder::remove(run);
+  EXPECT_TRUE(folder.has("mine/launcher"));
+}
+
 }  // namespace
 }  // namespace hemiola

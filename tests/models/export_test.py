@@ -234,3 +234,14 @@ def test_a_damaged_model_is_refused_in_one_sentence(trained):
         "damaged/model/manifest.json is not a valid manifest: expected a key in quotes, at byte 1")
     assert "there is no saved model in damaged" in error_after_damage(
         trained, "manifest.json", os.remove)
+
+
+def test_exporting_a_network_does_not_overwrite_data_that_are_named_inputs_csv(hemiola):
+    data = "a,b,label\n" + "".join(f"{i % 7}.5,{i % 5}.5,{'xyz'[i % 3]}\n" for i in range(60))
+    hemiola.write("inputs.csv", data)
+    assert hemiola.run("train", "inputs.csv", "train.epochs=1").returncode == 0
+    arguments = ["export", "inputs", "--to", "safetensors", "--out"]
+    hemiola.refused(*arguments, "net.safetensors")
+    assert (hemiola.folder / "inputs.csv").read_text() == data
+    for _ in range(2):  # the file of an earlier export is replaced
+        assert hemiola.run(*arguments, "other/net.safetensors").returncode == 0

@@ -41,6 +41,10 @@ void remove_record_and_report(const std::string& folder);
 // Whether a run has written into the folder, even one that was killed immediately.
 bool was_run_in(const std::string& folder);
 
+// Whether the folder has a file named `launcher` that Hemiola has not written. Hemiola's own holds
+// the path of the socket through which nodes are added to the running job and removed from it.
+bool has_foreign_launcher_file(const std::string& folder);
+
 // Lists the files that the run and `hemiola export` have written, except for `lock` and the
 // checkpoints.
 std::vector<std::string> files_of_run(const std::string& folder);

@@ -84,7 +84,7 @@ std::vector<std::string> runs_in(const std::string& folder);
 // Resolves a job's name (NAME), a name with the number of a run (NAME/7) or a path, as typed by a
 // user, to the folder of a run. If there are several runs, it returns the newest for which `fits`
 // is true, or else the newest of all. The runs of the job with this name are tried before those at
-// the path. If there is no run, it returns `name`.
+// the path, unless it begins with "./", "../" or "/". If there is no run, it returns `name`.
 std::string resolve_run(const std::string& name,
                         const std::function<bool(const std::string&)>& fits);
 bool has_model(const std::string& folder);
