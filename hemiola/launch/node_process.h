@@ -86,7 +86,7 @@ class NodeProcess {
   bool finishing() const { return reports_.finishing(); }
   const std::optional<NodeOutcome>& outcome() const { return reports_.outcome(); }
   // Whether the node's outcome names this cause of failure.
-  bool reported(ErrorCode code) const { return outcome() && outcome()->code == code; }
+  bool reported(ErrorCode code) const { return outcome() && error_code() == code; }
 
   void request(Request request);
   void send_signal(int signal);

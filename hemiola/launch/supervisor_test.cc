@@ -244,5 +244,12 @@ TEST_F(Supervise, Over_ssh_reported_outcomes_are_not_confused_with_exit_codes) {
   EXPECT_EQ(run_program("send done; exit $((RANK * 7))"), 7);
 }
 
+TEST_F(Supervise, Over_ssh_the_job_is_also_restarted_if_a_node_reports_that_its_state_is_lost) {
+  use_ssh();
+  prepare("lost", {kRetryStatus, ErrorCode::state_lost, "any words"});
+  EXPECT_EQ(run_program("send lost"), kRetryStatus);
+  EXPECT_EQ(checkpoint_searches_, 3);
+}
+
 }  // namespace
 }  // namespace hemiola
