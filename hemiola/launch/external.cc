@@ -83,6 +83,16 @@ NodePlace external_place(const LaunchPlace& launched, const EngineConfig& config
   }
   const uint16_t port = listens_at_rendezvous ? rendezvous.port : uint16_t{0};
   place.listen = "tcp:" + listen_host + ":" + std::to_string(port);
+  // A machine's own name may stand for another loopback address, such as 127.0.1.1 on Debian.
+  if (listens_at_rendezvous && local && rendezvous.host != "localhost") {
+    place.listen = at.text();
+    if (!config.connections.secret_file.empty() && at.text() != rendezvous.text()) {
+      events.log(Level::warning,
+                 rendezvous.host +
+                     " is a loopback address on this machine, so nodes on other machines will not "
+                     "find node 0; use its address in the network instead");
+    }
+  }
   place.host = listens_at_rendezvous ? rendezvous.host : own_host;
   return place;
 }

@@ -38,6 +38,11 @@ TEST(LaunchExternal, A_job_on_the_loopback_interface_needs_no_settings) {
   EXPECT_EQ(first.secret.size(), 32U);
 }
 
+// Debian resolves a machine's own name to 127.0.1.1.
+TEST(LaunchExternal, Node_0_listens_at_the_loopback_address_that_the_others_connect_to) {
+  EXPECT_EQ(place_of(place(0, "tcp:127.0.1.1:29400")).listen, "tcp:127.0.1.1:29400");
+}
+
 TEST(LaunchExternal, Several_machines_need_a_secret) {
   const std::string error = error_of([] { place_of(place(0, "tcp:192.0.2.1:29400")); });
   EXPECT_NE(error.find("`cluster.secret_file`"), std::string::npos) << error;
