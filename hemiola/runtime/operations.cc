@@ -22,6 +22,12 @@ bool all_have_called(const std::vector<double>& sums, std::string_view name) {
   return sums.size() >= 2 && sums[1] == sums[0] * hash_of_name(name);
 }
 
+// Workers compare this as a part of each operation's name. With different numbers of epochs, one of
+// them would wait for the others in its last checkpoint, where nothing is compared.
+std::string epochs_text(const ProgramPosition& position) {
+  return position.epoch ? fmt::format(" in a loop of {} epochs", position.epoch->count) : "";
+}
+
 }  // namespace
 
 Error Operations::mismatch(std::string_view call) const {
@@ -122,9 +128,13 @@ std::vector<double> Operations::run(const Call& call) {
   require_outside_blocks(call.name);
   std::optional<PassTotals> totals;
   slot_.until_done([&](WorkerGeneration& generation) {
+    // The job has stopped at the end of this operation, and a node has failed during the shutdown.
+    if (totals && generation.was_concluded && !generation.catching_up()) {
+      conclude(generation, generation.node.concluded);
+    }
     if (!totals) totals = recorded(generation, call.name);
     if (!totals) {
-      synchronise(generation, call.name + call.arguments, call.averages);
+      synchronise(generation, call.name + call.arguments + epochs_text(position_), call.averages);
       if (call.work) call.work(generation);
       const double previous_end = position_.counters.last_pass_ended;
       std::vector<double> values = call.values;
@@ -174,10 +184,10 @@ void Operations::ensure_updates_applied(const std::string& name) {
   if (!position_.after_zero_copy) {
     run({.name = name, .may_stop = false});
   } else if (position_.changed || position_.stepped) {
-    throw Error(
-        fmt::format("worker {} has pushed or stepped between for_each_block() and {}; call "
-                    "barrier() after the last push or step",
-                    worker_, name));
+    throw Error(fmt::format(
+        "worker {} has pushed or stepped between for_each_block() or evaluate() and {}; call "
+        "barrier() after the last push or step",
+        worker_, name));
   }
 }
 

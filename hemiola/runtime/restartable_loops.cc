@@ -50,12 +50,13 @@ std::optional<LoopState> RestartableLoops::restore(WorkerGeneration& generation,
   position_.pass = point->pass;
   position_.counters = state.counters;
   position_.unsent_restart_points.clear();
+  // This may abort the attempt, so it comes before the records, which must not be added twice.
+  operations_.after_jump(generation);
   position_.records.resize(records_in_points_);
   for (EpochRecord& record : decode_records(point->records + state.records_of_outer_loop)) {
     position_.records.push_back(std::move(record));
   }
   if (!is_inner_loop(loop)) records_in_points_ = position_.records.size();
-  operations_.after_jump(generation);
   return state;
 }
 
@@ -89,8 +90,9 @@ std::optional<int> RestartableLoops::first_epoch(int count) {
   if (position_.epoch) throw Error("epochs() cannot be nested; use a plain loop inside an epoch");
   const auto wanted = static_cast<uint32_t>(std::max(count, 0));
   LoopState state{.count = wanted};
+  const uint32_t loop = loops_entered_++;
   slot_.until_done([&](WorkerGeneration& generation) {
-    const auto restored = enter_loop(generation);
+    const auto restored = restore(generation, loop);
     if (!restored) return;
     report_records(generation);
     state.iteration = restored->iteration;
@@ -169,7 +171,8 @@ void RestartableLoops::commit() {
   if (position_.epoch)
     throw Error("commit() cannot be called inside epochs(), which commits automatically");
   if (!std::exchange(in_commit_loop_, true)) {
-    slot_.until_done([&](WorkerGeneration& generation) { enter_loop(generation); });
+    const uint32_t loop = loops_entered_++;
+    slot_.until_done([&](WorkerGeneration& generation) { restore(generation, loop); });
     position_.after_replay();
   }
   position_.in_restartable_loop = true;

@@ -69,9 +69,6 @@ class RestartableLoops {
   void with_variables_preserved(const std::function<void()>& action);
 
  private:
-  std::optional<LoopState> enter_loop(WorkerGeneration& generation) {
-    return restore(generation, loops_entered_++);
-  }
   void make_restart_point(LoopState state) {
     make_restart_point(loops_entered_ - 1, std::move(state));
   }

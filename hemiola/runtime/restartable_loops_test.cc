@@ -172,5 +172,46 @@ TEST(RestartableLoops, Misuse_of_state_commit_and_epochs_is_rejected_with_an_exp
   });
 }
 
+// After its jump to a restart point, a replacement reads the program's replica from the tables.
+// Node 2 fails while the replacement of node 1 prepares its loop, which empties the caches, and
+// rejoins at various times. The network is so slow that some of these fall into that read.
+TEST(RestartableLoops, A_join_during_the_jump_of_a_replacement_does_not_change_its_epoch) {
+  for (int i = 0; i < 12 && !HasFailure(); ++i) {
+    SCOPED_TRACE(i);
+    Config config = silent({.nodes = 4, .scheme = "ssp(3)"});
+    config.simulation = {.ns_per_example = 4e6,
+                         .bytes_per_second = 1e6,
+                         .kills = {{1, 2.0}, {2, 3.0}},
+                         .restarts = {{1, 2.5}, {2, 3.005 + 0.005 * i}}};
+    Iterations seen;
+    simulate(config, [&](hemiola::Run& run) {
+      std::vector<float> weights(10'000);
+      run.replica("weights", weights);
+      run.barrier();
+      run.spend(1);
+      int previous = -1;
+      for (const int epoch : run.epochs(20)) {
+        seen.begin(epoch, 0, previous);
+        compute_together(run);
+      }
+      EXPECT_EQ(run.history().size(), 20u);
+      run.finish();
+    });
+  }
+}
+
+TEST(RestartableLoops, Workers_with_different_numbers_of_epochs_get_an_error) {
+  for (const bool zero_copy : {false, true}) {
+    const test::TempFolder folder;
+    const auto work = [&](hemiola::Run& run) {
+      run.table("t", {.rows = 1});
+      for ([[maybe_unused]] const int epoch : run.epochs(2 + run.id())) {
+        if (zero_copy) run.for_each_block({.blocks = {{1}, {1}}}, [](Block&) {});
+      }
+    };
+    expect_error("in the same order", [&] { simulate(in_folder(folder, {.nodes = 2}), work); });
+  }
+}
+
 }  // namespace
 }  // namespace hemiola::runtime
