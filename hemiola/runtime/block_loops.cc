@@ -231,7 +231,8 @@ bool BlockLoops::take_block(WorkerGeneration& generation) {
       added_.clear();
       stepped_in_block_ = false;
       position_.changed = position_.changed || kind_ == Kind::zero_copy;
-      rows_.begin_block(position_.counters.blocks_before + work->block);
+      // Only this kind of loop reports its blocks in time for the stamps of exact tables.
+      if (kind_ == Kind::copying) rows_.begin_block(position_.counters.blocks_before + work->block);
       return true;
     }
     totals = try_to_close(generation);
@@ -442,6 +443,8 @@ std::vector<Metric> BlockLoops::evaluate(const Evaluation& evaluation) {
   open(Kind::evaluation, std::move(plan), Purpose::evaluation);
   const Totals training_totals = totals_;
   slot_.until_done([&](WorkerGeneration& generation) { evaluate_parts(generation, evaluation); });
+  // A replayed evaluation has pushed the replicas' changes, so they must be refreshed.
+  slot_.until_done([&](WorkerGeneration& generation) { rows_.refresh_replicas(generation); });
   std::vector<double> sums = std::exchange(totals_, training_totals).sums;
   sums.resize(evaluation.sums);
   return evaluation.metrics(sums);

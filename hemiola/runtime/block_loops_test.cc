@@ -256,5 +256,35 @@ TEST_P(RotationTraffic, An_evaluation_fetches_a_partition_once_per_node_and_not_
 
 INSTANTIATE_TEST_SUITE_P(Nodes, RotationTraffic, testing::Values(3, 8));
 
+TEST(BlockLoops, An_exact_table_refuses_pushes_in_a_loop_that_could_count_them_twice) {
+  const auto work = [](hemiola::Run& run) {
+    const Table table = run.table("t", {.rows = 1, .exact = true});
+    run.for_each_block({.blocks = {{1}}}, [&](Block&) { table.push({0}, {1}); });
+  };
+  expect_error("is exact", [&] { simulate(silent({.nodes = 2}), work); });
+}
+
+// A replacement that joins during the step replays the epoch's evaluate().
+TEST(BlockLoops, Changes_to_a_replica_after_a_replayed_evaluation_are_kept) {
+  for_each_kill({"ssp(3)"}, seeds_each() / 2, 1, [](const Config& config) {
+    size_t programs = 0;
+    simulate(config, [&](hemiola::Run& run) {
+      std::vector<float> weights(32);
+      float& own = weights.at(programs++);
+      run.replica("weights", weights);
+      for ([[maybe_unused]] const int epoch : run.epochs(16)) {
+        run.evaluate({.evaluate = [](uint32_t, Parameters&, std::span<double>) {},
+                      .metrics = [](auto) { return std::vector<Metric>{}; }});
+        const float before = own;
+        own += 1;
+        run.step(100 / run.workers());
+        run.barrier();
+        EXPECT_GT(own, before);
+      }
+      run.finish();
+    });
+  });
+}
+
 }  // namespace
 }  // namespace hemiola::runtime

@@ -83,8 +83,8 @@ struct TableShape {
   // Makes every push count exactly once, as is needed when the rows hold counters. When a node
   // fails in the middle of a block, some of its pushes may have arrived, and the block is repeated.
   // An exact table skips the pushes that it already has. This requires that all pushes are made in
-  // a block or in Run::once(), and that a block pushes the same keys in the same order each time.
-  // It costs two floats in each row for each worker of the job.
+  // Run::blocks() or Run::once(), and that a block pushes the same keys in the same order each
+  // time. It costs two floats in each row for each worker of the job.
   bool exact = false;
 
   // The next two members limit the growth of a sparse table. A table with such a limit cannot be
