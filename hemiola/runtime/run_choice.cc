@@ -16,13 +16,13 @@ namespace {
 namespace fs = std::filesystem;
 
 // Returns the path of the run or the checkpoints to resume from. `requested` is the value of
-// Config::resume; if it is empty, this job's own run is used.
-std::string source_of_resume(const NodeSetup& setup, const std::string& requested) {
+// Config::resume; if it is empty, this job's own run is used. `runs` is the folder of the job's
+// runs, or of its simulations.
+std::string source_of_resume(const NodeSetup& setup, const std::string& requested,
+                             const std::string& runs) {
   if (!requested.empty()) return resolve_run(requested, has_checkpoint);
   const std::string& run_folder = setup.flags.run_folder;
-  const std::string from = run_folder.empty()
-                               ? resolve_run("runs/" + setup.settings.name(), has_checkpoint)
-                               : run_folder;
+  const std::string from = run_folder.empty() ? resolve_run(runs, has_checkpoint) : run_folder;
   if (!checkpoints_in(from + "/checkpoints").empty()) return from;
   throw Error(
       fmt::format("there is no checkpoint in {} to resume from; start without --resume, or pass "
@@ -46,7 +46,7 @@ RunFolder begin_run(NodeSetup& setup, const std::optional<std::string>& resume,
     flags.run_id = folder.run_id();
     return folder;
   }
-  const std::string from = resume ? source_of_resume(setup, *resume) : "";
+  const std::string from = resume ? source_of_resume(setup, *resume, runs) : "";
   std::error_code error;
   const bool continues =
       resume && has_run(from) && (!has_folder || fs::equivalent(from, flags.run_folder, error));

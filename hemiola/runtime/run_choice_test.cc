@@ -7,6 +7,7 @@
 #include "hemiola/core/check.h"
 #include "hemiola/io/temp_folder.h"
 #include "hemiola/launch/run_identity.h"
+#include "hemiola/run.h"
 
 namespace hemiola::runtime {
 namespace {
@@ -85,6 +86,19 @@ TEST_F(BeginRun, Each_run_gets_its_own_folder_under_checkpoint_dir) {
   const fs::path place = fs::read_symlink("runs/a/1/checkpoints");
   EXPECT_EQ(place, fs::absolute("all/a-" + first.run_id()));
   EXPECT_NE(place, fs::read_symlink("runs/a/2/checkpoints"));
+}
+
+TEST_F(BeginRun, A_simulation_resumes_the_last_simulation_and_not_the_real_run) {
+  const auto one_epoch = [](hemiola::Run& run) {
+    const Table table = run.table("t", {.rows = 1});
+    for ([[maybe_unused]] const int epoch : run.epochs(1)) table.push({0}, {1});
+  };
+  Config config{.name = "a", .output = {.quiet = true}, .simulation = {.checkpoints = true}};
+  simulate(config, one_epoch);
+  fs::copy("runs/a/sim/1", "runs/a/1", fs::copy_options::recursive);
+  config.resume = "";
+  NodeSetup setup = setup_of(config);
+  EXPECT_EQ(choose_run(setup, true).value().path(), "runs/a/sim/1");
 }
 
 }  // namespace
