@@ -4,12 +4,12 @@
 
 #include <algorithm>
 #include <cmath>
-#include <fstream>
 #include <utility>
 
 #include "hemiola/average/graphs/topology.h"
 #include "hemiola/core/hash.h"
 #include "hemiola/core/random.h"
+#include "hemiola/io/untrusted.h"
 #include "hemiola/runtime/memory_limit.h"
 #include "hemiola/runtime/state_note.h"
 #include "hemiola/storage/program_state.h"
@@ -60,9 +60,14 @@ void require_known_tables(const char* key, const std::map<std::string, T>& by_ta
 std::vector<Edge> edges_of_topology(const std::string& topology) {
   const std::string path = topology.empty() ? "" : parse_topology(topology).path;
   if (path.empty()) return {};
-  std::ifstream file(path);
-  if (!file) throw Error(fmt::format("cannot read {}, the file named in sync.topology", path));
-  const std::string text{std::istreambuf_iterator<char>(file), {}};
+  // The path may come from the record of a stranger's run, and name a pipe or a device.
+  const std::string text = read_regular_file(path);
+  if (text.empty()) {
+    throw Error(
+        fmt::format("cannot read {}, the file named in sync.topology; it must be a regular file "
+                    "that is not empty",
+                    path));
+  }
   return parse_edges(text, path);
 }
 

@@ -392,3 +392,10 @@ def test_with_too_little_address_space_a_run_names_the_limit(hemiola, nodes):
     for megabytes in range(30, 80, 5):
         status, stderr = train_with_limit(hemiola, resource.RLIMIT_AS, megabytes << 20, nodes)
         assert status == 0 or (status in (1, 75) and "ulimit -v" in stderr), (megabytes, stderr)
+
+
+def test_a_topology_file_that_is_a_pipe_is_refused_instead_of_waited_for(hemiola):
+    os.mkfifo(hemiola.folder / "edges")
+    done = hemiola.run("sim", hemiola.job, "--nodes=2", "sync.scheme=gossip",
+                       "sync.topology=file(edges)", timeout=20)
+    assert done.returncode == 1 and "edges" in done.stderr, done.stderr
