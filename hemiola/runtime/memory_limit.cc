@@ -144,8 +144,8 @@ void check_memory(const EngineConfig& config, std::span<const TableSpec> tables,
 }
 
 void require_room_for_tables(const EngineConfig& config, std::span<const TableSpec> tables,
-                             const Manifest* resumed, uint64_t memory) {
-  TableLoad load{0, config.sync.copies, config.cluster.nodes, room_for_rows_in(memory)};
+                             uint32_t copies, const Manifest* resumed, uint64_t memory) {
+  TableLoad load{0, copies, config.cluster.nodes, room_for_rows_in(memory)};
   for (const TableSpec& table : tables) load.bytes += bytes_of(table, resumed);
   if (load.fits()) return;
   throw Error("the tables do not fit into memory: " + load.advice(), ErrorCode::out_of_memory);

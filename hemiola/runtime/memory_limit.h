@@ -39,10 +39,10 @@ uint64_t memory_limit_on_one_machine(const EngineConfig& config);
 // model) that need more than `memory` bytes on each node.
 void check_memory(const EngineConfig& config, std::span<const TableSpec> tables, uint64_t memory);
 // Throws Error, with the number of nodes that would be enough, if the job's nodes, with `memory`
-// bytes each, cannot hold the tables. The size of a sparse table is taken from the checkpoint
-// `resumed`, which may be null.
+// bytes each, cannot hold `copies` copies of the tables. The size of a sparse table is taken from
+// the checkpoint `resumed`, which may be null.
 void require_room_for_tables(const EngineConfig& config, std::span<const TableSpec> tables,
-                             const Manifest* resumed, uint64_t memory);
+                             uint32_t copies, const Manifest* resumed, uint64_t memory);
 
 // The size of a job's tables in relation to its nodes.
 struct TableLoad {

@@ -116,5 +116,18 @@ TEST(MemoryLimit, A_job_without_room_for_the_rows_of_a_failed_node_stops_and_can
   EXPECT_EQ(pushes_in(folder).first, 1);
 }
 
+TEST(MemoryLimit, The_backups_of_tables_count_in_a_job_that_also_averages_a_replica) {
+  const auto work = [](hemiola::Run& run) {
+    std::vector<float> weights(10);
+    run.replica("weights", weights);
+    run.table("t", {.rows = 30'000, .dim = 100});
+    run.finish();
+  };
+  Config config = silent({.nodes = 2, .scheme = "local(8)", .settings = {"cluster.memory_mb=10"}});
+  expect_error(ErrorCode::out_of_memory, [&] { simulate(config, work); });
+  config.settings.push_back("sync.copies=1");
+  EXPECT_NO_THROW(simulate(config, work));
+}
+
 }  // namespace
 }  // namespace hemiola::runtime

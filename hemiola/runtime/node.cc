@@ -133,6 +133,10 @@ void Node::attach(NodeCore& core, ClusterStateMachine& cluster, Attachment attac
   if (const std::string& text = declared().description().text; !text.empty()) {
     setup_.events->text(text);
   }
+  // The launcher of a user's program cannot know this, because it depends on the declarations.
+  if (resumed_ && !setup_.config.frontend && !resumed_->plan.text.empty()) {
+    setup_.events->text(resumed_->plan.text + "\n");
+  }
   if (resumed_ && !resumed_->text.empty()) setup_.events->text(resumed_->text + "\n");
   // Create the report now, so that an unwritable folder is noticed before training.
   if (knows_run) report();
@@ -145,7 +149,8 @@ void Node::watch_memory() {
   memory_.emplace(shares_machine ? memory_limit_on_one_machine(config_) : memory_limit(config_),
                   driver_.simulated ? nullptr : &MemoryWatch::query_free_memory);
   if (attachment_.joins_later) return;
-  require_room_for_tables(config_, declared().specs(), nullptr, memory_->limit());
+  require_room_for_tables(config_, declared().specs(), declared().replication_factor(), nullptr,
+                          memory_->limit());
 }
 
 void Node::enter_folder() {
@@ -171,8 +176,8 @@ void Node::open_run(bool joins_later) {
   const bool resumes = flags.resume && !(joins_later && !is_there(flags.resume.path));
   resumed_ = resumes ? open_checkpoint(config_, declared(), flags.resume.path) : nullptr;
   if (resumed_ && memory_ && !joins_later) {
-    require_room_for_tables(config_, declared().specs(), &resumed_->checkpoint.manifest(),
-                            memory_->limit());
+    require_room_for_tables(config_, declared().specs(), declared().replication_factor(),
+                            &resumed_->checkpoint.manifest(), memory_->limit());
   }
   checkpoints_.reset();
   const bool allowed = !driver_.simulated || setup_.config.simulation.checkpoints;
