@@ -232,9 +232,11 @@ void RunFiles::checkpoint_within_pass(WorkerGeneration& generation) {
   if (generation.node.checkpoints) write_checkpoint(generation, checkpoint_point(generation, true));
 }
 
+// Local steps also pause for other reasons, and an interval in epochs is never over within an
+// epoch.
 void RunFiles::checkpoint_between_steps(WorkerGeneration& generation) {
-  if (generation.node.checkpoints)
-    write_checkpoint(generation, checkpoint_point(generation, false));
+  if (!generation.node.checkpoints || config_.checkpoint.every.epochs > 0) return;
+  write_checkpoint(generation, checkpoint_point(generation, false));
 }
 
 // The checkpoint is skipped after a membership change, because some workers may already be past
@@ -261,6 +263,11 @@ void RunFiles::checkpoint_after_operation(WorkerGeneration& generation, double p
 }
 
 void RunFiles::checkpoint_now(WorkerGeneration& generation) {
+  if (config_.checkpoint.every.never() && !std::exchange(warned_of_no_checkpoints_, true)) {
+    warn(generation,
+         "checkpoint() writes nothing, because checkpoint.every is \"none\"; set a long interval "
+         "instead");
+  }
   if (!generation.node.checkpoints || generation.node.first_pass == position_.pass) return;
   wait_for_checkpoint(generation);
   Checkpoints::Point point = checkpoint_point(generation, false);
@@ -313,7 +320,11 @@ std::optional<Error> RunFiles::try_to_save(WorkerGeneration& generation, uint32_
 void RunFiles::save_model(WorkerGeneration& generation, uint32_t epoch) {
   generation.defer_rebalancing();
   gather_finite_model(generation);
-  try_to_save(generation, epoch);
+  const std::optional<Error> error = try_to_save(generation, epoch);
+  if (generation.node.saver && generation.any(error.has_value())) {
+    warn(generation,
+         error ? error->what() : "the model was not saved: another node could not write its part");
+  }
   generation.allow_rebalancing();
 }
 

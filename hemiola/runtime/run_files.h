@@ -120,9 +120,10 @@ class RunFiles {
   const EngineConfig& config_;
   const Declarations& declared_;
   const ProgramPosition& position_;
-  std::vector<double> block_costs_;  // the last 65,536 values given to record_block_cost()
-  size_t blocks_timed_ = 0;          // the number of calls of record_block_cost()
-  bool warned_of_snapshot_ = false;  // take_snapshot() has warned that it lacks memory
+  std::vector<double> block_costs_;        // the last 65,536 values given to record_block_cost()
+  size_t blocks_timed_ = 0;                // the number of calls of record_block_cost()
+  bool warned_of_snapshot_ = false;        // take_snapshot() has warned that it lacks memory
+  bool warned_of_no_checkpoints_ = false;  // checkpoint_now() has warned that they are turned off
 };
 
 }  // namespace hemiola::runtime

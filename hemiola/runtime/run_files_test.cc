@@ -386,5 +386,71 @@ TEST(RunFiles, Finish_keeps_a_model_that_was_saved_outside_of_epochs) {
   }
 }
 
+size_t count_warnings(Config config, const std::function<void(hemiola::Run&)>& work) {
+  std::vector<LogMessage> logged;
+  collect(config, logged);
+  simulate(config, work);
+  return static_cast<size_t>(std::ranges::count(logged, Level::warning, &LogMessage::level));
+}
+
+TEST(RunFiles, A_save_that_fails_causes_a_warning) {
+  const test::TempFolder folder;
+  const auto work = [&](hemiola::Run& run) {
+    run.table("t", {.rows = 1});
+    folder.write("run/model", "a file in the place of the folder");
+    run.save();
+    std::filesystem::remove(folder.path("run/model"));
+  };
+  EXPECT_EQ(count_warnings(in_folder(folder), work), 1U);
+}
+
+TEST(RunFiles, Asking_for_checkpoints_while_they_are_turned_off_causes_one_warning) {
+  const test::TempFolder folder;
+  const auto work = [&](hemiola::Run& run) {
+    run.table("t", {.rows = 1});
+    run.checkpoint();
+    run.checkpoint();
+  };
+  EXPECT_EQ(count_warnings(in_folder(folder, {.settings = {"checkpoint.every=none"}}), work), 1U);
+}
+
+TEST(RunFiles, A_program_is_told_that_its_replicas_restart_from_their_mean) {
+  const test::TempFolder folder;
+  const auto work = [](hemiola::Run& run) {
+    run.table("t", {.rows = 4});
+    for ([[maybe_unused]] const int epoch : run.epochs(5 - run.workers())) run.step();
+  };
+  simulate(in_folder(folder, {.nodes = 3, .scheme = "local(2)"}), work);
+  Config config = resuming(in_folder(folder, {.nodes = 2, .scheme = "local(2)"}));
+  std::vector<TextOutput> printed;
+  collect(config, printed);
+  simulate(config, work);
+  EXPECT_TRUE(std::ranges::any_of(printed, [](const TextOutput& output) {
+    return output.text.find("starts from their mean") != std::string::npos;
+  }));
+}
+
+// The job stops at the beginning of once(). Node 2 fails at various moments of that shutdown.
+TEST(RunFiles, A_stopped_job_does_not_run_a_function_that_its_checkpoint_has_not_recorded) {
+  for (int i = 0; i < 12; ++i) {
+    const test::TempFolder folder;
+    std::stop_source stop;
+    int calls = 0;
+    const auto work = [&](hemiola::Run& run) {
+      run.table("t", {.rows = 1});
+      run.barrier();
+      stop.request_stop();
+      run.spend(1);
+      run.once([&] { ++calls; });
+    };
+    Config config = in_folder(folder, {.nodes = 3, .stop = stop.get_token()});
+    config.simulation.latency = 0.01;
+    config.simulation.kills = {{2, 1.4 + 0.03 * i}};
+    expect_error(ErrorCode::interrupted, [&] { simulate(config, work); });
+    simulate(resuming(in_folder(folder, {.nodes = 3})), work);
+    EXPECT_EQ(calls, 1) << i;
+  }
+}
+
 }  // namespace
 }  // namespace hemiola::runtime

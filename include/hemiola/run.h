@@ -245,8 +245,8 @@ class Run {
   std::vector<int64_t> owned_keys(const Table& table);
   // One worker runs `action` while the others wait. If its node fails, another worker repeats it.
   void once(const std::function<void()>& action);
-  // Writes a checkpoint now, in addition to the periodic ones (the setting checkpoint.every). It
-  // writes nothing if that setting is "none".
+  // Writes a checkpoint now, in addition to the periodic ones (the setting checkpoint.every). If
+  // that setting is "none", it only warns.
   void checkpoint();
   // Saves the tables as the run's model now, in place of an earlier one. finish() then keeps this
   // model, so calling it after each improvement keeps the best. If writing fails, training

@@ -342,7 +342,10 @@ class Run:
         self._engine.call("once", call_and_flush)
 
     def checkpoint(self) -> None:
-        """Writes a checkpoint now, in addition to those of the setting checkpoint.every."""
+        """Writes a checkpoint now, in addition to those of the setting checkpoint.every.
+
+        If that setting is "none", this only prints a warning.
+        """
         if self._engine.is_open and self._engine.has_left_a_loop and sys.exception():
             raise Error("checkpoint() cannot follow an exception that has left the training loop, "
                         "because the model may be half updated; remove it from `except` and "

@@ -131,5 +131,21 @@ TEST(LocalSteps, A_job_resumes_under_another_scheme_and_on_fewer_nodes) {
   }
 }
 
+// Local steps pause at the beginning and at the end of each loop, but no checkpoint is due then.
+TEST(LocalSteps, An_interval_in_epochs_gives_checkpoints_only_after_those_epochs) {
+  const TempFolder folder;
+  const Training training{.epochs = 4, .steps_per_epoch = 5, .scheme = "gossip"};
+  Config config = config_of(training, 2);
+  config.writes_files = config.simulation.checkpoints = true;
+  config.folder = folder.path("run");
+  config.settings = {"checkpoint.every=2 epochs"};
+  int checkpoints = 0;
+  config.listener = [&](const RunEvent& event) {
+    checkpoints += std::holds_alternative<CheckpointSaved>(event);
+  };
+  simulate_job(config, training);
+  EXPECT_EQ(checkpoints, 2);
+}
+
 }  // namespace
 }  // namespace hemiola::test
