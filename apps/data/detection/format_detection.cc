@@ -10,6 +10,7 @@
 #include <span>
 
 #include "data/detection/column_detection.h"
+#include "data/files/cells.h"
 #include "data/files/lines.h"
 #include "data/files/number.h"
 #include "data/graphs/triples.h"
@@ -60,10 +61,13 @@ bool is_libsvm(const Records& records) {
 }
 
 bool has_two_labels(const Records& records) {
-  std::set<std::string> labels;
-  for (const std::vector<std::string>& r : records)
-    labels.insert(r[0].starts_with('+') ? r[0].substr(1) : r[0]);
-  const std::set<std::string> classes = {"-1", "0", "1", "2"};
+  std::set<float> labels;
+  for (const std::vector<std::string>& record : records) {
+    float label = 0;
+    if (!read_amount(record[0], label)) return false;
+    labels.insert(label);
+  }
+  const std::set<float> classes = {-1, 0, 1, 2};
   return labels.size() <= kMaxLabels &&
          std::includes(classes.begin(), classes.end(), labels.begin(), labels.end());
 }

@@ -174,6 +174,7 @@ TEST(FormatDetectionTest, Sample_values_come_from_the_first_record_or_are_a_freq
 TEST(FormatDetectionTest, Libsvm_labels_show_whether_there_are_exactly_two_classes) {
   EXPECT_TRUE(detect_text_format("+1 1:1\n-1 2:1\n1 3:1\n").two_classes);
   EXPECT_TRUE(detect_text_format("0 1:1\n1 2:1\n").two_classes);
+  EXPECT_TRUE(detect_text_format("0.0 1:1\n1.0 2:1\n").two_classes);
   EXPECT_FALSE(detect_text_format("3.5 1:1\n1 2:1\n").two_classes);
   EXPECT_FALSE(detect_text_format("0 1:1\n1 2:1\n2 2:1\n").two_classes);
 }

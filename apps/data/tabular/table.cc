@@ -114,14 +114,23 @@ class TableReader {
     form.file.header_line = 0;
     RecordReader reader(skip_byte_order_mark(file.head()), plan_.file.form);
     next_record(reader);
+    if (plan_.file.header_line == 0) return form;
     std::vector<size_t> columns;
+    std::vector<std::string_view> unknown;
     for (const std::string_view name : reader.columns()) {
-      const auto same = [&](const TableColumn& c) { return c.name == name; };
-      const auto found = std::find_if(plan_.columns.begin(), plan_.columns.end(), same);
-      if (found == plan_.columns.end()) return form;
-      columns.push_back(static_cast<size_t>(found - plan_.columns.begin()));
+      const auto found = std::ranges::find(plan_.columns, name, &TableColumn::name);
+      if (found == plan_.columns.end()) {
+        unknown.push_back(name);
+      } else {
+        columns.push_back(static_cast<size_t>(found - plan_.columns.begin()));
+      }
     }
-    if (plan_.file.header_line == 0 || columns.size() != plan_.columns.size()) return form;
+    // A line that mostly consists of the columns' names is a header, and not data.
+    if (!unknown.empty() && columns.size() > unknown.size()) {
+      throw Error("the header of " + file.path() + " has the column `" + std::string(unknown[0]) +
+                  "`, which the first training file lacks; use the same names");
+    }
+    if (!unknown.empty() || columns.size() != plan_.columns.size()) return form;
     form.file.header_line = reader.line();
     form.columns = columns;
     return form;

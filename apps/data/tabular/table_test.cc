@@ -271,6 +271,16 @@ TEST_F(TableTest, A_test_file_has_the_same_features_whatever_the_order_of_its_co
   }
 }
 
+TEST_F(TableTest, A_test_file_whose_header_has_an_unknown_name_is_not_read_by_position) {
+  const auto read_swapped_columns = [&] {
+    read("a,b,y\n1.5,7.5,0.5\n2.5,8.5,1.5\n3.5,9.5,2.5\n", "b,a,Y\n7.5,1.5,0.5\n",
+         {.skip_bad = true, .classify = false});
+  };
+  EXPECT_EQ(error_of(read_swapped_columns),
+            "the header of " + folder_.path("test") +
+                " has the column `Y`, which the first training file lacks; use the same names");
+}
+
 TEST_F(TableTest, The_files_of_a_folder_are_read_as_one_table) {
   std::filesystem::create_directory(folder_.path("parts"));
   folder_.write("parts/1.csv", "a,b,y\n1.5,x,no\n2.5,y,yes\n");
