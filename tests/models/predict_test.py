@@ -467,3 +467,27 @@ def test_the_classes_of_images_are_predicted(hemiola):
     assert accuracy == pytest.approx(metrics["accuracy"])
     assert done.stderr == (f"200 images of test-images-idx3:  accuracy {metrics['accuracy']:.5g}  "
                            f"log_loss {metrics['log_loss']:.5g}\n")
+
+
+def test_a_network_is_not_resumed_on_data_with_other_classes(hemiola):
+    def write_data(classes):
+        lines = [f"{i % 7}.5,{i % 5}.5,{classes[i % 3]}\n" for i in range(60)]
+        hemiola.write("job.csv", "x,y,label\n" + "".join(lines))
+
+    write_data("bcd")
+    assert hemiola.run("train", "job.csv", "train.epochs=1").returncode == 0
+    write_data("abc")
+    done, _ = hemiola.run_with_events("train", "job.csv", "train.epochs=2", "--resume")
+    assert (done.returncode, hemiola.failure_codes()) == (1, {"incompatible"})
+
+
+def test_a_file_of_known_facts_is_read_with_the_columns_of_the_training_data(hemiola):
+    hemiola.write("facts.tsv", "".join(f"e{i}\te{(i + 1) % 5}\tnext\n" for i in range(5)))
+    hemiola.write("job.toml", '[data]\nkind = "triples"\ntrain = "facts.tsv"\nhold_out = 0\n'
+                              'columns = { head = 1, tail = 2, relation = 3 }\n'
+                              '[model]\nkind = "kge"\ndim = 4\n[train]\nepochs = 1\n')
+    hemiola.train()
+    query = ["predict", "job", "--head", "e0", "--relation", "next", "--new"]
+    with_file = hemiola.run(*query, "--facts", "facts.tsv")
+    assert with_file.returncode == 0, with_file.stderr
+    assert with_file.stdout == hemiola.run(*query).stdout

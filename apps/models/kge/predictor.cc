@@ -38,7 +38,8 @@ class KnownFacts {
 Triples facts_to_leave_out(const PredictOptions& o, const DataOptions& data,
                            const ModelReader& model, const SavedGraph& graph) {
   if (!o.facts.empty())
-    return graph.to_row_numbers(read_triples(o.facts, "", "", run_sequentially, {}));
+    return graph.to_row_numbers(
+        read_triples(o.facts, "", "", run_sequentially, {.columns = data.columns}));
   KnownTriples known = known_triples(model, data, graph);
   if (known.training.size() > 0) return std::move(known.training);
   throw Error("--new needs the known facts, but the model in " + model.folder() +
