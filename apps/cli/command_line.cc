@@ -245,7 +245,7 @@ void add_predict(CLI::App& app, PredictOptions& options) {
                  "score each example of this file, in the format of the training data; - reads "
                  "standard input")
       ->type_name("FILE");
-  app.add_flag("--new", options.only_new, "leave out known facts");
+  app.add_flag("--new", options.only_new, "leave out the facts of the training data");
   app.add_option(
          "--facts", options.facts,
          "file of known triples; with --new it replaces the training data, and with --input "

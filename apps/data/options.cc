@@ -58,7 +58,8 @@ void declare(Settings& s, DataOptions& o) {
         "where to download the data; shown in the error message if a file is missing")
       .only("data.kind=ratings|libsvm|table|triples|text|bow|images");
   s.add("data.hold_out", o.hold_out,
-        "without data.test: share of the training data that is held out at random to evaluate on")
+        "without data.test: share of the training data that is held out to evaluate on, whatever "
+        "job.seed is")
       .from(0, 0.9)
       .only("data.kind=ratings|libsvm|table|triples|text|bow|images");
   s.add("data.columns", o.columns, column_name,
@@ -68,9 +69,9 @@ void declare(Settings& s, DataOptions& o) {
       .only("data.kind=ratings|triples|table");
   s.add("data.skip_bad", o.skip_bad, "skip and count lines that cannot be read")
       .only("data.kind=ratings|triples|table|libsvm");
-  s.add(
-       "data.cache", o.cache,
-       "folder for cached copies of files over 64 MB, which later runs need not parse; empty: none")
+  s.add("data.cache", o.cache,
+        "folder for cached copies of files over 64 MB (4 MB with several nodes), which later runs "
+        "need not parse; empty: none")
       .only("data.kind=ratings|libsvm|table|triples|text|bow|images");
   s.add("data.memory_mb", o.memory_mb,
         "memory limit for cached data on each node, for mf, linear, kge and word2vec; 0: no limit")

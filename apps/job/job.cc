@@ -18,8 +18,8 @@ namespace {
 
 void declare(Settings& s, TrainOptions& o) {
   s.add("train.epochs", o.epochs,
-        "passes over the training data; 0: stop when the held-out metric no longer improves, and "
-        "keep the best model")
+        "passes over the training data; 0: the model's default, which for most is to stop when the "
+        "held-out metric no longer improves, and to keep the best model")
       .from(0, 1e6);
   s.add("train.evaluate_every", o.evaluate_every,
         "epochs between two evaluations; 0: only the last epoch")

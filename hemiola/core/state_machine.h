@@ -262,7 +262,7 @@ struct Outbox {
   std::vector<Call*> completions;
   std::vector<Notice> notices;
   std::vector<Dial> dials;      // connect to a peer: PeerUp or PeerLost follows
-  std::vector<NodeId> hangups;  // close the link to a peer; no event follows
+  std::vector<NodeId> hangups;  // close the link to a peer; PeerLost may follow
   std::vector<Proposal> proposals;
   std::vector<Line> lines;
 

@@ -72,7 +72,9 @@ void check(const RatingsSource& o, const DataOptions& data) {
     throw Error("`data.test` and `data.fold_column` are both set; remove one of them");
   }
   if (o.file.test_fold == 0) {
-    throw Error("`data.fold_column` is set, so `data.test_fold` must say which fold to test on");
+    throw Error(
+        "`data.fold_column` is set, so `data.test_fold` must say which fold to test on, with a "
+        "number above 0");
   }
 }
 

@@ -97,7 +97,7 @@ class Word2VecModel final : public Model {
           "negatives are sampled in proportion to the word count raised to this power")
         .from(0, 4);
     s.add("model.subsample", o.subsample,
-          "words with a larger share of the text are subsampled; 0: none")
+          "threshold for subsampling frequent words, as a share of the text; 0: none")
         .from(0, 1);
     s.add("model.analogy_words", o.analogy_words,
           "analogies are evaluated among this many of the most frequent words")

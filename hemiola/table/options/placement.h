@@ -37,8 +37,9 @@ struct Placement {
 
   Kind kind = Kind::fixed;
   // For `replicate` and `nups`: how many of its most used rows each node keeps copies of. With kAll
-  // it keeps every row from its first use on. With kByThreshold it counts its accesses, and keeps
-  // the rows that are used at least once per 50 training steps on average (cache/hot_rows.h).
+  // it keeps every row from its first use on. With kByThreshold it counts intents and cache misses,
+  // and keeps the rows that are used at least once per 50 training steps on average
+  // (cache/hot_rows.h).
   uint32_t hot = kByThreshold;
 
   // Rows may move to the nodes that use them.
