@@ -184,7 +184,10 @@ class Engine:
             self._user_events.flush()
 
     def close(self, error: BaseException | None = None) -> None:
-        """Frees the engine. If the job still runs, this node fails with `error`."""
+        """Frees the engine, and reports `error` if the job still runs.
+
+        An Error fails the whole job, and any other exception fails only this node.
+        """
         worker = self._worker
         if worker is None or not self.is_open or worker.is_in_call() or self._is_in_on_event():
             return

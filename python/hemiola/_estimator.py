@@ -56,9 +56,9 @@ def not_fitted(message):
 def temporary_run():
     """Returns the record of a new temporary run folder, which is deleted with the record."""
     run = _runs.RunRecord(tempfile.mkdtemp(prefix="model_", dir=process_temp_folder()))
-    # Unlike weakref.finalize, this also runs when a forked child exits, and only in the process
-    # that created it. At exit, the main process leaves its folders for process_temp_folder() to
-    # delete, so that an `atexit` handler can still save a model.
+    # Unlike weakref.finalize, this also runs when a child of `multiprocessing` exits, and only in
+    # the process that created it. At exit, the main process leaves its folders for
+    # process_temp_folder() to delete, so that an `atexit` handler can still save a model.
     Finalize(run, shutil.rmtree, (run.path, True), exitpriority=0 if parent_process() else None)
     return run
 
@@ -102,8 +102,10 @@ def is_collection(ids):
 class Estimator:
     """The parameters and methods that all estimators have.
 
-    A parameter that is None gets the default of `hemiola train`. `settings` takes any other setting
-    that `hemiola options --all` lists.
+    A parameter that is None gets a default, which is usually that of `hemiola train`. `nodes` is
+    the number of processes, and `workers` the number of threads in each. `verbose` shows a progress
+    bar, by default only in a terminal or a notebook. `settings` takes any other setting that
+    `hemiola options --all` lists.
 
     With `refit`, a fit that has held a part of the data out ends by training on all of them. With
     `warm_start`, a fit starts from what the estimator has already learnt.
@@ -266,7 +268,7 @@ class Estimator:
     def _refit(self, source, settings, run, start, delivery):
         """Replaces the run's model by one trained on all data for the best number of epochs.
 
-        Returns whether it was interrupted. The run then keeps its model, which is the better one.
+        Returns whether it was interrupted. The run then keeps the model of the first training.
         """
         settings = settings | {"train.epochs": run.result["epoch"], "data.hold_out": 0,
                                "train.evaluate_every": 0}

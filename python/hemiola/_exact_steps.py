@@ -36,6 +36,8 @@ class ExactSteps:
         """Adds the current micro-batch to the step. Returns False if another worker was faster.
 
         Each tensor is a contiguous buffer of float32, or None if the micro-batch has not used it.
+        `weight` is its weight in the mean, and a negative one stands for `examples`. `values` are
+        numbers to average, of which the first is reported as the loss.
         """
         return self._engine.call("contribute", list(tensors), int(examples), float(weight),
                                  [float(value) for value in values])

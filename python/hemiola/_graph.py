@@ -37,7 +37,10 @@ class KnowledgeGraph(Estimator):
 
     def fit(self, triples: Any, *, columns: Sequence[str | int] | None = None,
             on_event: EventCallback | None = None) -> Self:
-        """Learns from `triples`, which is a table or a file."""
+        """Learns from `triples`, which is a table or a file.
+
+        `columns` has the names or numbers (from 0) of the columns for head, relation and tail.
+        """
         defaults = {"data.kind": "triples"}
         if is_text_file(triples):
             defaults |= self._columns_of_file(columns)

@@ -19,7 +19,7 @@ from ._core import Error
 
 BYTES_PER_TERM = 3  # sums of up to 2**29 such terms are exact
 HEADER_TERMS = 4
-FIRST_BLOCK_SUM = 1  # the engine reports sum 0 of a loop over blocks as the training loss
+FIRST_BLOCK_SUM = 1  # progress events show sum 0 of a loop over blocks as the training loss
 MAX_TERMS = 1024 - FIRST_BLOCK_SUM  # a loop over blocks has 1024 sums
 UNEQUAL_KEYS = "the values given to mean() must all be numbers, or all dicts with the same keys"
 

@@ -34,7 +34,10 @@ def environment_without_ranks():
 
 
 def killed_with_parent(command):
-    """Wraps a command so that its process is killed when the thread that starts it ends."""
+    """Wraps a command so that its process is killed when the thread that starts it ends.
+
+    If `setpriv` is not installed, the command is returned unchanged.
+    """
     return ["setpriv", "--pdeathsig", "KILL", *command] if shutil.which("setpriv") else command
 
 

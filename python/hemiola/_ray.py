@@ -212,9 +212,10 @@ class Node:
 
 
 class Broker:
-    """A context in which `hemiola train`, given `arguments`, runs on Ray.
+    """A context in which `hemiola train` runs on Ray if its command ends with `self.arguments`.
 
-    With a UserProgram (_ray_program.py) it is for `hemiola run`, and `arguments` is its command.
+    With a UserProgram (_ray_program.py) it is for `hemiola run`, which must get `self.arguments` as
+    the program to run.
     """
 
     def __init__(self, program=None):
@@ -280,7 +281,10 @@ class Broker:
         return self.workers
 
     def stores_for(self, startup):
-        """The membership stores of this attempt, started on machines known to have Hemiola."""
+        """The membership stores of this attempt, started on machines known to have Hemiola.
+
+        An attempt lasts until the whole job is restarted.
+        """
         def write_for_supervisor(membership):
             with contextlib.suppress(OSError):
                 Path(f"{startup.store_socket}.draft").write_bytes(membership)

@@ -100,7 +100,7 @@ class Collector:
                             "meant to be elsewhere, name that folder with checkpoint.dir")
             self.patterns.insert(1, "checkpoints/*/manifest.json")
         self.lock = threading.Lock()
-        self.known = {}  # by actor: the stamps of what was fetched
+        self.known = {}  # by actor: the file_version() of each fetched file, by name
         self.is_model_incomplete = False
         self.record = RecordCopy(self.out)
 

@@ -2,8 +2,8 @@
 
 A membership may change only by compare-and-swap on its generation. The successor of generation 7
 is stored under the key 7 in Ray's internal key-value store, where only one writer can create it.
-So an actor that Ray restarts loses nothing, and two actors cannot disagree. A job has two of them,
-because a restart takes seconds.
+So an actor that Ray restarts loses nothing, and two actors cannot disagree. A job on several
+machines has two of them, because a restart takes seconds.
 
 Nodes use the frames of hemiola/net/membership/membership_store.cc.
 """

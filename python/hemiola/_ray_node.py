@@ -92,7 +92,7 @@ class HemiolaNode:
                 self.port.getsockname()[1], os.getcwd())
 
     def link(self, name, path, known):
-        """Links to the file if this machine sees the same one. Returns False if it must be sent."""
+        """Links to `path` if it has the version `known` here. Returns False if it must be sent."""
         Path(name).parent.mkdir(parents=True, exist_ok=True)
         is_visible = file_version(path) == known
         Path(name).symlink_to(path) if is_visible else Path(name).touch()

@@ -109,8 +109,11 @@ class Recommender(Estimator):
             weights: Any = None, on_event: EventCallback | None = None) -> Self:
         """Learns from `events`: a table, a file, or a sparse matrix of users by items.
 
-        With `weights` the events are clicks, each of which counts as often as its weight says. It
-        is the name or number of a column, or an array with a number for each row.
+        `columns` has the names or numbers (from 0) of the columns for user, item and, optionally,
+        rating.
+
+        With `weights` the events are clicks, each of which counts as often as its weight says.
+        `weights` is the name or number of a column, or an array with a number for each row.
         """
         if weights is not None and columns is not None and len(columns) != 2:
             raise Error("`weights` are for clicks, so `columns` must name only user and item")
@@ -173,9 +176,10 @@ class Recommender(Estimator):
         return settings.get("model.kind") == "ranking" and settings.get("model.loss") != "bpr"
 
     def fold_in(self, events: Any) -> Self:
-        """Learns new users and items from their events, and known users from all their clicks.
+        """Adds new users and items to the model, and learns their vectors from their events.
 
-        It rewrites the whole model, so give it many events at once.
+        In a model of clicks, a known user with a new click on a known item is fitted again too. All
+        other vectors stay the same. It rewrites the whole model, so give it many events at once.
         """
         with vars(self).setdefault("_folding", threading.Lock()):
             new_run = temporary_run()
@@ -191,6 +195,9 @@ class Recommender(Estimator):
 
         An unknown user gets the popular items. Only `candidates` are recommended, and no item of
         `exclude`. Each is a list of items for all users, or a dict with a list for some of them.
+
+        In a model of ratings the score is the predicted rating, but the order also depends on how
+        likely the user is to choose the item (docs/models/ranking.md).
         """
         if not is_collection(users):
             return self.recommend([users], n, candidates=candidates, exclude=exclude)[0]
@@ -239,7 +246,10 @@ class Recommender(Estimator):
         return self._items(self._top_predictions("near", [name], n))
 
     def predict(self, pairs: Any) -> np.ndarray:
-        """The rating or score for each row of user and item; the baseline if one is unknown."""
+        """The rating or score for each row of user and item.
+
+        A pair with an unknown id gets a default prediction (docs/python/recommender.md).
+        """
         if is_text_file(pairs):
             return self._scored(pairs, self._ids)[0]
         model, encoders = self._predictor("user"), [ids.encode_name for ids in self._ids]

@@ -330,7 +330,8 @@ class Run:
     def owned_keys(self, table: Table) -> np.ndarray:
         """Returns this worker's share of the table's ids, as int64. Each id goes to one worker.
 
-        A worker that is catching up gets none.
+        A worker that is catching up gets none, and the ids of a worker that fails are not given to
+        another.
         """
         return self._engine.call("owned_keys", number_of(table, self._engine))
 
@@ -355,13 +356,13 @@ class Run:
     def save(self, path: str | os.PathLike | None = None) -> None:
         """Saves the model, so that it appears completely or not at all.
 
-        With tables it takes no path. Each node writes its rows into the run's folder, in place of
-        an earlier model. finish() then keeps this model, so calling it after each improvement keeps
-        the best.
+        With tables or replicas it takes no path. Each node writes its rows into the run's folder,
+        in place of an earlier model. finish() then keeps this model, so calling save() after each
+        improvement keeps the best.
 
-        Without tables the model consists of the objects of state(), and one worker writes it to a
-        file or an fsspec URL in the safetensors format. Its keys are their names and those of their
-        entries, joined by dots.
+        Otherwise the model consists of the objects of state(), and one worker writes it to a file
+        or an fsspec URL in the safetensors format. The entry "weights" of the object "best" gets
+        the key "best.weights".
         """
         if self._has_tables and path is not None:
             raise Error("tables are saved in the run's folder, each node's rows in a file of their "
@@ -405,6 +406,9 @@ class Run:
         It is a dict, or has state_dict() and load_state_dict(), and must be the same in all
         workers. It is part of every checkpoint, and a process that catches up gets it as it was at
         the start of the current epoch or step. Call this before the first loop.
+
+        Restoring a dict replaces its entries by new objects, so always reach an array or a list
+        through the dict. Another variable that refers to it is not restored.
         """
         _state.encode(_state.of(value, name), name)  # raises now if it cannot be encoded
         self._engine.call("state", name, lambda: _state.encode(_state.of(value), name),
@@ -415,8 +419,8 @@ class Run:
     def log(self, **metrics: SupportsFloat) -> None:
         """Adds metrics to the record of the current epoch. All workers must log the same.
 
-        After the last epoch it adds to the run's result, and in a script without epochs() each call
-        makes a record of its own.
+        The name `loss` sets the epoch's training loss. After the last epoch it adds to the run's
+        result, and in a script without epochs() each call makes a record of its own.
         """
         self._engine.call("log", [(name, _means.number(value)) for name, value in metrics.items()])
 
@@ -495,7 +499,7 @@ def join(name: str | None = None, scheme: str | None = None, seed: int = 1,
          folder: str | os.PathLike | None = None, resume: str | os.PathLike | bool | None = None,
          settings: Mapping[str, Any] | Iterable[str] | None = None, quiet: bool = False,
          checkpoint_url: str | None = None, on_event: EventCallback | None = None) -> Run:
-    """Joins the job that this process was started for, and returns at once.
+    """Joins the job that this process was started for, without waiting for the other nodes.
 
     Without a launcher the process is a job of one node, which opens no socket. If an earlier run of
     this process is still open, it is ended first.
@@ -509,8 +513,8 @@ def join(name: str | None = None, scheme: str | None = None, seed: int = 1,
             runs/NAME/N.
         resume: a run, a checkpoint or a saved model to continue from, True for the job's newest
             run, or "auto" to continue only if there is a checkpoint.
-        settings: any settings that `hemiola options --all` lists, such as
-            {"checkpoint.every": "5 min"}.
+        settings: any settings of job.*, sync.*, cluster.* and checkpoint.*, such as
+            {"checkpoint.every": "5 min"}. `hemiola options --all` lists them.
         quiet: print only warnings and errors.
         checkpoint_url: an fsspec URL that gets a copy of each checkpoint. A job that has nothing
             else to resume from resumes from the newest one there.

@@ -139,7 +139,9 @@ def columns_by_name(names, roles):
 
 
 def select_columns(data, roles, ids, columns=None, preferred=None, extra=None):
-    """Returns the names and batches of the columns with these roles. Only the ids are required.
+    """Returns the names and batches of the columns with these roles, such as user, item and rating.
+
+    `ids` has an Ids object for each of the first roles, and only these roles are required.
 
     The first of these that applies is used: `columns`, the `preferred` columns if the table has
     them, the columns with typical names such as user_id, or all columns in their order. The column

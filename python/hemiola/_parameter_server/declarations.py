@@ -1,7 +1,8 @@
 """Arguments of Run.table(): the initial values of rows, and the optimizers that owners apply.
 
-The optimizers have the arguments and defaults of PyTorch's. One push is one step for each distinct
-id in it, with the sum of that id's gradients. Other rows do not change, not even by weight decay.
+The optimizers' arguments have the same names and defaults as in PyTorch, but another order, and
+`lr` is required. One push is one step for each distinct id in it, with the sum of that id's
+gradients. Other rows do not change, not even by weight decay.
 """
 
 import dataclasses
@@ -26,8 +27,8 @@ class Init:
     """The initial values of rows. Random ones depend only on the seed, the table and the id."""
 
     kind: str
-    first: float
-    second: float = 0
+    first: float  # the constant, the lower bound or the standard deviation
+    second: float = 0  # the upper bound
 
 
 def constant(value: float) -> Init:

@@ -1,4 +1,4 @@
-"""Trains any PyTorch model on unequal and unreliable machines, with the same result as on one.
+"""Trains a PyTorch model on unequal and unreliable machines, with the same result as on one.
 
     run = hemiola.torch.join(model, optimizer, state=[scheduler])
     loader = run.loader(dataset, batch_size=256, micro_batch_size=16)
@@ -11,7 +11,8 @@
 
 docs/python/pytorch.md is the tutorial. A model with an Embedding or an EmbeddingBag, whose rows are
 spread over the nodes, has the same loop and other guarantees (docs/python/embeddings.md). The
-package is plain Python on top of the engine, so the wheel does not depend on a version of PyTorch.
+package is plain Python on top of Hemiola's C++ runtime, the *engine*, so the wheel does not depend
+on a version of PyTorch.
 """
 
 from .._optional import import_optional

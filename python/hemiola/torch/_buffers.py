@@ -4,9 +4,10 @@ A forward pass changes buffers only on the node that runs it. So after each micr
 get their old values back, and the changes are summed like gradients. When the step commits, every
 node adds that sum. Each change is first multiplied by a factor:
 
-- Running statistics get the factor by which the later micro-batches would have decayed the change.
-  The result is that of one process which computes the micro-batches in order.
-- An integer with a single element is a counter, whose changes add up.
+- The running statistics of BatchNorm and InstanceNorm get the factor by which the later
+  micro-batches would have decayed the change. The result is that of one process which computes the
+  micro-batches in order.
+- An int32 or int64 with a single element is a counter, whose changes add up.
 - For any other buffer the mean of the changes is taken.
 
 Buffers that are not in the model's state_dict() are caches, and are left alone.

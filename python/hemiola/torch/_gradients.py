@@ -38,6 +38,7 @@ class Gradients:
             module.weight for module in model.modules()
             if isinstance(module, (torch.nn.Embedding, torch.nn.EmbeddingBag)) and module.sparse}
 
+        # As (name, size, averaged): gradients are averaged, and counts of rows are added up.
         self.declarations = [(name, parameter.numel(), True)
                              for name, parameter in parameters.items()]
         # Maps the index of a parameter's tensor to the index of its tensor of touched rows.

@@ -23,9 +23,10 @@ def join(model: torch.nn.Module,
 
     A process that was started without a launcher forms a job of one node.
 
-    An ordinary model is trained in exact steps, and nothing is wrapped or patched. The nodes may
-    have different random weights: before the first step, all get those of the leader. Frozen
-    parameters must be equal, because they are never sent.
+    An ordinary model is trained in exact steps, which are synchronous data-parallel steps whose
+    result does not depend on the number of nodes. Nothing is wrapped or patched. The nodes may have
+    different random weights: before the first step, all get those of the leader, which coordinates
+    the job. Frozen parameters must be equal and must not change, because they are never sent.
 
     On a slow network, choose an averaging scheme (docs/python/local-steps.md). Each node then steps
     its own optimizer on its share of each batch, and the nodes average their parameters, which move

@@ -1,8 +1,8 @@
 """Classifies a model's parameters by whether they are sent to the other nodes.
 
-A parameter that requires a gradient is summed in every step, and is part of the saved state. A
-frozen one is never sent: every node loads it by itself, and the nodes only compare a hash. A frozen
-parameter that is in an optimizer is treated as frozen until the program unfreezes it.
+A parameter that requires a gradient, or has required one since join(), is part of the saved state.
+One that has always been frozen is never sent: every node loads it by itself, and the nodes only
+compare a hash of its values at join(). The program may unfreeze it only if it is in an optimizer.
 """
 
 from collections.abc import Sequence

@@ -2,7 +2,7 @@
 
 PyTorch's DataLoader must know the order of its batches, but a node gets its micro-batches on
 demand. The engine only predicts the next ones. This pool loads those, forgets them if the
-prediction changes, and loads one that was not predicted as soon as it is asked for.
+prediction changes, and gives one that was not predicted to the next idle process.
 
 Each process has at most one pending request, so neither side of a pipe can block the other.
 """

@@ -3,9 +3,9 @@
 Tensors of float32 on the CPU are moved into that array, so the optimizer and the engine work in the
 same memory. With `allows_mirrors`, any other tensor has a *mirror* there, which is a copy in
 float32 that is exchanged with the tensor before and after the engine uses the array.
-Floating-point buffers, such as the running statistics of BatchNorm, are stored after the
-parameters, unless they have values that are not finite, as attention masks do. Frozen parameters
-stay where they are and are never sent.
+Persistent buffers of float32, such as the running statistics of BatchNorm, are stored after the
+parameters, unless they have values that are not finite, as attention masks do. With mirrors, so are
+those of other floating-point types. Frozen parameters stay where they are and are never sent.
 """
 
 import math

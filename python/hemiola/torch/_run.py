@@ -43,7 +43,8 @@ class Run(_run.Run, abc.ABC):
             batch_size: the examples in a step of the whole job, whatever the number of nodes.
             micro_batch_size: the examples that a node computes at once. The scheme "exact" needs
                 it. Under the others the default is a node's whole share of a batch.
-            shuffle: whether each pass has a new random order.
+            shuffle: whether each pass has a new random order. A model with embeddings does not
+                get the batches in order even without it.
             drop_last: whether to leave out a last batch that is smaller than the others.
             collate_fn: makes a micro-batch of a list of examples, as in PyTorch's DataLoader.
             num_workers: the processes that load micro-batches ahead; 0 loads them in this one.
@@ -57,8 +58,8 @@ class Run(_run.Run, abc.ABC):
               collate_fn: Collate | None = None) -> Generator[Any, None, None]:
         """Yields this node's batches of `data`, for an evaluation with mean().
 
-        The examples of a data set are collated as by PyTorch's DataLoader. A tensor, an array or a
-        tuple of them is sliced. Faster nodes get more batches.
+        The examples of a data set are collated as by PyTorch's DataLoader. Without `collate_fn`, a
+        tensor, an array or a tuple of them is sliced instead. Faster nodes get more batches.
         """
         columns = data if isinstance(data, tuple) else [data]
         if not collate_fn and all(isinstance(c, (torch.Tensor, np.ndarray)) for c in columns):

@@ -84,5 +84,5 @@ class Stepper:
         self._state.buffers.apply(lambda number: self.engine.result(first_buffer + number))
 
     def end_step(self) -> None:
-        """Must be called when the program has applied the update."""
+        """Must be called after the program has applied the update."""
         self._state.has_gradients = False

@@ -4,8 +4,9 @@ The rows of a look-up are a leaf of the autograd graph, so backward() leaves the
 `.grad`. At the end of a step the gradients of all look-ups are pushed together, so that a row takes
 one step of its optimizer however often the step has used it.
 
-For bags the leaf is their sums, which are added up straight from the engine's buffer. A matrix with
-a row for each id is many times larger, and new memory of that size costs page faults in every step.
+For an EmbeddingBag without weights the leaf is the sums of the bags, which are added up straight
+from the engine's buffer. A matrix with a row for each id is many times larger, and new memory of
+that size costs page faults in every step.
 """
 
 import collections

@@ -30,7 +30,8 @@ from .progress import Progress, Schedule
 _MAX_BATCHES_IN_BLOCK = 8
 _TARGET_BLOCKS = 64
 
-# Indices for Run.add() and Run.totals(). From _FIRST_SCHEDULE on, each schedule has one.
+# Indices for Run.add() and Run.totals(). From _FIRST_SCHEDULE on, each Schedule has one,
+# which counts the steps for which its end_step() returned True.
 _LOSS, _EXAMPLES_WITH_LOSS, _STEPS, _FIRST_SCHEDULE = range(4)
 
 

@@ -55,8 +55,9 @@ class Progress:
     def begin_block(self, steps: int) -> None:
         """Sets the range in which the index of the next step must lie.
 
-        The table counts only finished blocks, so the count is a lower bound. The index may be ahead
-        of it by up to `steps`, to allow for the blocks that the nodes are still working on.
+        `steps` is the number of steps in the block of batches that this node begins. The table
+        counts only finished blocks, so the count is a lower bound. The index may be ahead of it by
+        up to `steps`, to allow for the blocks that the nodes are still working on.
         """
         self._min_index, self._slack = self._count() - self._initial_count, steps
 
@@ -100,7 +101,7 @@ class Schedule:
              for key, value in group.items() if key != "params"} for group in groups]
 
     def end_step(self) -> bool:
-        """Returns whether the program has stepped the scheduler in all steps so far."""
+        """Returns whether the program has stepped the scheduler in each step of this pass."""
         if self._is_per_step and self._before_step:
             self._is_per_step = (
                 _counters(self._scheduler.state_dict()) != _counters(self._before_step[0]))
@@ -123,7 +124,7 @@ class Schedule:
 
 
 def _counters(state: dict[str, Any]) -> list[Any]:
-    """Returns the step counters of a scheduler and its children. A ChainedScheduler has none."""
+    """Returns the step counters of a scheduler (a ChainedScheduler has none) and its children."""
     return [state.get("last_epoch"), *map(_counters, state.get("_schedulers", ()))]
 
 

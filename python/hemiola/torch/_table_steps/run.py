@@ -53,7 +53,7 @@ class TableRun(Run):
         connect(model, tables)
 
     def save(self, path: str | os.PathLike | None = None) -> None:
-        """Saves the whole model in the run's folder, from which load_model() loads it.
+        """Saves the rows and the trained dense parameters in the run's folder, for load_model().
 
         Each node writes its own rows. finish() keeps the model that was saved here, and saves the
         final one only if save() was never called. If `path` is a file or an fsspec URL, the model's
