@@ -267,6 +267,7 @@ std::span<const EpochRecord> Run::history() const { return worker_.position.reco
 EventStream& Run::events() { return *worker_.setup.events; }
 
 bool Run::averages() const { return worker_.setup.settings.averages(); }
+uint64_t Run::seed() const { return worker_.setup.engine().seed; }
 int Run::workers() const {
   return static_cast<int>(worker_.setup.settings.nodes() * worker_.setup.settings.workers());
 }

@@ -281,6 +281,8 @@ class Run {
   // Whether the scheme, which the command that launched the job may have set, is one that averages
   // replicas.
   bool averages() const;
+  // The job's random seed: the setting job.seed, which the launching command may have set too.
+  uint64_t seed() const;
   // The number of workers on all nodes that this run was launched with. It does not change when
   // nodes fail, leave or join.
   int workers() const;

@@ -7,6 +7,7 @@
 
 #include "hemiola/core/hash.h"
 #include "hemiola/net/stop_signals.h"
+#include "hemiola/storage/manifest.h"
 #include "python/bindings/worker.h"
 
 namespace hemiola {
@@ -14,6 +15,19 @@ namespace {
 
 using Self = PythonWorker&;
 constexpr auto kSameValue = [](auto value) { return static_cast<uint64_t>(value); };
+
+// The facts of a Python program say where each tensor of its model is in the replica. A replica is
+// restored by position, so with other facts the weights would end up in the wrong tensors.
+Description description_of(const std::map<std::string, double>& facts, uint64_t examples) {
+  const auto require_same_facts = [facts](const Manifest& saved, bool) {
+    if (facts.empty() || saved.facts.empty() || saved.facts == facts) return ResumeChoice{};
+    throw Error(
+        "the saved model has other trained parameters or buffers than this one; build and freeze "
+        "the model as in the run that has saved it",
+        ErrorCode::incompatible);
+  };
+  return {.facts = facts, .examples = examples, .on_resume = require_same_facts};
+}
 
 struct ResultOwner {
   std::shared_ptr<JoinedRun> joined;
@@ -87,10 +101,10 @@ void bind_operations(nb::class_<PythonWorker>& worker) {
       .def("state", &PythonWorker::state)
       .def("replica", &PythonWorker::replica)
       .def("history", history_of);
-  worker.def("describe", [](Self self, const std::map<std::string, double>& facts,
-                            uint64_t examples) {
-    self.call_for_effect([&](Run& run) { run.describe({.facts = facts, .examples = examples}); });
-  });
+  worker.def(
+      "describe", [](Self self, const std::map<std::string, double>& facts, uint64_t examples) {
+        self.call_for_effect([&](Run& run) { run.describe(description_of(facts, examples)); });
+      });
   worker.def("epochs", [](Self self, int count) {
     return self.open_loop([&](Run& run) { return run.epochs(count); }, kSameValue);
   });
@@ -107,6 +121,7 @@ void bind_operations(nb::class_<PythonWorker>& worker) {
   worker.def("step", [](Self self, size_t examples) {
     self.call_for_effect([&](Run& run) { run.step(examples); });
   });
+  worker.def("seed", [](Self self) { return self.call([](Run& run) { return run.seed(); }); });
   worker.def("averages",
              [](Self self) { return self.call([](Run& run) { return run.averages(); }); });
   worker.def("block_totals",

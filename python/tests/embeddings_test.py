@@ -428,3 +428,45 @@ def test_the_click_model_reads_criteo_lines(monkeypatch):
 def test_the_two_tower_model_learns(monkeypatch):
     result = run_example("two_towers", monkeypatch, "--visits=20000")
     assert result["recall_at_20"] > 0.2  # guessing gives 0.01
+
+
+class TwoLayers(nn.Module):
+    """Has two dense layers of the same size, of which one is frozen, and counts its calls."""
+
+    def __init__(self, frozen):
+        super().__init__()
+        self.rows = Embedding("rows", 4)
+        self.layers = nn.Sequential(nn.Linear(4, 4), nn.Linear(4, 4))
+        self.layers[frozen].requires_grad_(False)
+        self.register_buffer("calls", torch.tensor(0))
+
+    def forward(self, ids):
+        self.calls = self.calls + 1
+        return self.layers(self.rows(ids)).square().mean()
+
+
+def train_two_layers(join, frozen, epochs, **options):
+    model = TwoLayers(frozen)
+    optimizer = torch.optim.SGD(model.parameters(), lr=0.1)
+    with join(model, optimizer, **options) as run:
+        loader = run.loader(torch.arange(8), 4)
+        for _ in run.epochs(epochs):
+            for step in loader:
+                for ids in step:
+                    model(ids).backward()
+                optimizer.step()
+                optimizer.zero_grad()
+    return model
+
+
+@pytest.mark.parametrize("resume", [True, "runs/test/1/model"])
+def test_saved_weights_are_not_restored_into_another_layer_of_the_same_size(join, resume):
+    train_two_layers(join, frozen=0, epochs=1)
+    with pytest.raises(hemiola.Error) as raised:
+        train_two_layers(join, frozen=1, epochs=2, resume=resume)
+    assert raised.value.code == "incompatible"
+
+
+def test_a_buffer_to_which_the_model_assigns_new_tensors_is_restored(join):
+    train_two_layers(join, frozen=0, epochs=1)
+    assert train_two_layers(join, frozen=0, epochs=2, resume=True).calls == 4

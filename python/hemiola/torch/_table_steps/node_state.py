@@ -6,7 +6,7 @@ resumes. It is encoded like the state of exact steps (../_state.py).
 """
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 import torch
@@ -20,17 +20,17 @@ class NodeState:
     """Serializes and restores a node's optimizers, `state=` objects and unaveraged buffers."""
 
     def __init__(self, optimizers: Sequence[torch.optim.Optimizer], objects: Sequence[Any],
-                 buffers: Mapping[str, torch.Tensor]) -> None:
+                 buffers: Callable[[], Mapping[str, torch.Tensor]]) -> None:
         self._optimizers = optimizers
         self._objects = objects
-        self._buffers = dict(buffers)
+        self._buffers = buffers  # a function, because a module may assign new tensors to them
         self.save()  # fail early if the state cannot be encoded
 
     def save(self) -> bytes:
         tensors: dict[str, torch.Tensor] = {}
         parts = {"optimizers": [optimizer.state_dict() for optimizer in self._optimizers],
                  "state": [thing.state_dict() for thing in self._objects],
-                 "buffers": self._buffers}
+                 "buffers": dict(self._buffers())}
         structure = {name: encode(part, name, tensors) for name, part in parts.items()}
         chunks = _safetensors.file_parts(tensors, {"structure": json.dumps(structure)})
         return b"".join(chunks)  # type: ignore[arg-type]  # arrays are buffers
@@ -44,5 +44,5 @@ class NodeState:
             thing.load_state_dict(saved)
         for optimizer, saved in zip(self._optimizers, parts["optimizers"], strict=True):
             load_optimizer(optimizer, saved)
-        for name, buffer in self._buffers.items():
+        for name, buffer in self._buffers().items():
             buffer.copy_(parts["buffers"][name])
