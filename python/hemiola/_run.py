@@ -208,7 +208,8 @@ class Run:
         The end of an epoch reports it, and writes a checkpoint if one is due. All workers may leave
         the loop together with `break`.
         """
-        return self._engine.loop("epochs", whole_number(count, "the number of epochs"))
+        count = whole_number(count, "the number of epochs", most=2**31 - 1)
+        return self._engine.loop("epochs", count)
 
     def blocks(self, count: int, size: int, *,
                evaluates: bool = False) -> Generator[slice, None, None]:
@@ -232,10 +233,10 @@ class Run:
     def shard(self, data: Any, batch_size: int = 256) -> Generator[Any, None, None]:
         """Yields this worker's batches of `data`, which are assigned like blocks().
 
-        `data` is anything with a length that can be sliced, or a tuple of arrays of one length. It
-        must be the same in all workers.
+        `data` is anything with a length that can be sliced, or a tuple of columns of one length, of
+        which at least one is an array. It must be the same in all workers.
         """
-        is_columns = isinstance(data, tuple) and data and all(getattr(c, "shape", ()) for c in data)
+        is_columns = isinstance(data, tuple) and any(getattr(c, "shape", ()) for c in data)
         lengths = [len(column) for column in data] if is_columns else [len(data)]
         if len(set(lengths)) > 1:
             raise Error(f"the arrays given to shard() must have one length, not {lengths}")

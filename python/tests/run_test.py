@@ -175,3 +175,10 @@ def test_a_mean_has_the_same_bits_in_all_workers_although_the_leader_is_killed()
     assert Job(script, nodes=3).wait() == 0
     assert {"means-1.json", "means-2.json"} < {path.name for path in Path().glob("means-*")}
     assert len({path.read_text() for path in Path().glob("means-*")}) == 1
+
+
+def test_a_tuple_of_an_array_and_a_list_is_sharded_by_rows():
+    with hemiola.join(quiet=True) as run:
+        batches = list(run.shard((np.arange(6), list("abcdef")), 2))
+    assert sorted((x.tolist(), y) for x, y in batches) == [
+        ([0, 1], ["a", "b"]), ([2, 3], ["c", "d"]), ([4, 5], ["e", "f"])]

@@ -386,3 +386,32 @@ def test_the_example_learns(name, limit, learns, monkeypatch):
     (metrics,) = Path("runs").glob("*/1/metrics.jsonl")
     last = json.loads(metrics.read_text().splitlines()[-1])
     assert learns(last | last.get("metrics", {})) and Path(f"{name}.safetensors").exists()
+
+
+def test_the_seed_among_the_settings_decides_the_order_of_the_data(join):
+    def order(**options):
+        with join(nn.Linear(1, 1), **options) as run:
+            return [number for step in run.loader(torch.arange(16), 16, 16)
+                    for batch in step for number in batch.tolist()]
+
+    assert order(settings={"job.seed": 5}) == order(seed=5) != order()
+
+
+def test_a_value_that_is_not_finite_does_not_spread_through_its_buffer(join):
+    model = nn.Linear(1, 1)
+    model.register_buffer("values", torch.tensor([1, torch.nan, -torch.inf]))
+    whole_batch(join(model), torch.zeros(2, 1), 2, lambda step, batch: model.values[0].add_(1))
+    expected = torch.tensor([2, torch.nan, -torch.inf])
+    torch.testing.assert_close(model.values, expected, equal_nan=True)
+
+
+def test_a_buffer_that_starts_at_infinity_cannot_change(join):
+    model = nn.Linear(1, 1)
+    model.register_buffer("largest", torch.tensor(-torch.inf))
+    with pytest.raises(hemiola.Error, match="largest"):
+        whole_batch(join(model), torch.zeros(2, 1), 2, lambda step, batch: model.largest.fill_(1))
+
+
+def test_a_tuple_of_tensors_is_not_collated_as_a_data_set_of_two_examples(join):
+    with pytest.raises(hemiola.Error, match="collate_fn"):
+        list(join(nn.Linear(1, 1)).shard((torch.zeros(8), torch.ones(8)), 4, collate_fn=list))

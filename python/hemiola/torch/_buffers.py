@@ -41,8 +41,16 @@ class _Buffer:
 
     def change(self) -> torch.Tensor:
         if self.before.dtype in (torch.float32, torch.float64, torch.int32, torch.int64):
-            return self.tensor.detach() - self.before
-        return self.tensor.detach().float() - self.before.float()
+            change = self.tensor.detach() - self.before
+        else:
+            change = self.tensor.detach().float() - self.before.float()
+        # No change can be added to a value that is not finite, and one NaN among the changes would
+        # spoil the engine's sum for the whole buffer.
+        was_not_finite = ~self.before.isfinite()
+        if (was_not_finite & self.tensor.isfinite()).any():
+            raise Error(f"the buffer '{self.name}' has changed a value that was infinite or NaN, "
+                        "but the nodes add up their changes; give it finite initial values")
+        return change.masked_fill_(was_not_finite, 0)
 
 
 class Buffers:

@@ -12,6 +12,7 @@ import numpy as np
 import torch
 
 from .. import _run
+from .._core import Error
 from ._loader import Collate, Loader, LoaderOptions, load_examples
 from ._refusals import check_dataset
 from ._safetensors import model_file_parts
@@ -30,7 +31,7 @@ class Run(_run.Run, abc.ABC):
     def __init__(self, model: torch.nn.Module, seed: int, **options: Any) -> None:
         self.model = model
         super().__init__(seed=seed, **options)
-        self._seed = int(seed)
+        self._seed: int = self._engine.call("seed")  # the launcher may have set another
         self._random_state = SharedRandomState(self._seed)
 
     def loader(self, dataset: Any, batch_size: int, micro_batch_size: int | None = None, *,
@@ -62,7 +63,11 @@ class Run(_run.Run, abc.ABC):
         tensor, an array or a tuple of them is sliced instead. Faster nodes get more batches.
         """
         columns = data if isinstance(data, tuple) else [data]
-        if not collate_fn and all(isinstance(c, (torch.Tensor, np.ndarray)) for c in columns):
+        has_arrays = any(isinstance(column, (torch.Tensor, np.ndarray)) for column in columns)
+        if has_arrays and collate_fn and isinstance(data, tuple):
+            raise Error("shard() slices a tuple of tensors or arrays, so it takes no collate_fn; "
+                        "pass a data set or a list of examples instead")
+        if has_arrays and not collate_fn:
             yield from super().shard(data, batch_size)
             return
         check_dataset(data)
