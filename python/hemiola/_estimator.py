@@ -88,6 +88,11 @@ def has_held_out(run):
     return float(settings.get("data.hold_out", 0)) > 0 and not has_own_test
 
 
+def column_setting(column):
+    """A column's name or number as the program takes it, which counts from 1 instead of 0."""
+    return int(column) + 1 if isinstance(column, (int, np.integer)) else column
+
+
 def checked_count(n):
     if n < 1:
         raise Error(f"n is {n}, but must be 1 or more")
@@ -334,8 +339,8 @@ class Estimator:
         return self._predictor(given, only_new).answer(names, checked_count(n))
 
     def _columns_of_file(self, columns):
-        """Returns the settings for `columns`. Python counts columns from 0, the program from 1."""
-        return {f"data.columns.{role}": name + 1 if isinstance(name, int) else name
+        """Returns the settings for `columns`."""
+        return {f"data.columns.{role}": column_setting(name)
                 for role, name in zip(self._ROLES, columns or [])}
 
     @property

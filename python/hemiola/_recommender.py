@@ -14,7 +14,8 @@ import numpy as np
 
 from ._core import (Error, Memory, detect_interactions_in_file, detect_interactions_in_text,
                     scores_of_pairs)
-from ._estimator import Estimator, checked_count, copy_run, is_collection, temporary_run
+from ._estimator import (Estimator, checked_count, column_setting, copy_run, is_collection,
+                         temporary_run)
 from ._events import EventCallback
 from ._ids import Ids
 from ._tables import as_list, select_columns, is_text_file, write_parts
@@ -155,7 +156,7 @@ class Recommender(Estimator):
             raise Error("for clicks in a file, `weights` must name one of the file's columns")
         given = self._columns_of_file(columns)
         if weights is not None:
-            given["data.columns.rating"] = weights + 1 if isinstance(weights, int) else weights
+            given["data.columns.rating"] = column_setting(weights)
             return given | {"data.kind": "ratings", "model.kind": "ranking", "model.weighted": True}
         if columns and len(columns) == 2:
             return given | {"data.kind": "clicks", "model.kind": "ranking"}

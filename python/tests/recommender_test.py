@@ -347,3 +347,9 @@ def test_an_id_that_looks_like_an_item_with_its_score_can_be_excluded():
     model = Recommender(epochs=1).fit(events)
     best = model.recommend("ann", exclude=[("tea", 0.5), ("unknown", 0.5)])
     assert [item for item, _ in best] == ["milk"]
+
+
+def test_numpy_integers_select_the_same_columns_of_a_file_as_python_integers():
+    Path("r.csv").write_text("".join(f"{n},u{n % 9},i{n % 7}\n" for n in range(40)))
+    model = Recommender(epochs=1).fit("r.csv", columns=list(np.arange(1, 3)))
+    assert sorted(model.users_) == [f"u{n}" for n in range(9)]
