@@ -14,7 +14,10 @@ from ._optional import import_optional
 def open_atomically(path: str | os.PathLike) -> Iterator[BinaryIO]:
     """An open file, which appears at a local path or an fsspec URL unless the block raises."""
     if "://" in os.fspath(path):
-        files, name = import_optional("fsspec", "saving to a URL").core.url_to_fs(os.fspath(path))
+        # A transaction covers all files of a file system object, so this one must not be shared
+        # with the thread that uploads checkpoints.
+        files, name = import_optional("fsspec", "saving to a URL").core.url_to_fs(
+            os.fspath(path), skip_instance_cache=True)
         if "file" not in files.protocol:
             with files.transaction, files.open(name, "wb") as file:
                 yield file

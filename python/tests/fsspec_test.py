@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 from conftest import COMMAND
+from hemiola._publish import open_atomically
 
 fsspec = pytest.importorskip("fsspec")
 pytest.importorskip("s3fs")
@@ -168,3 +169,12 @@ def test_failed_uploads_do_not_stop_training_but_show_in_the_exit_code(nodes):
     assert done.returncode == 75, done.stderr
     assert json.loads(Path("result.json").read_text())["epochs"] == 3
     assert list(Path("runs").glob("job/*/checkpoints/ckpt-*/manifest.json"))
+
+
+def test_a_file_that_is_being_saved_does_not_hold_back_other_uploads(s3, url):
+    with open_atomically(f"{url}/model") as file:
+        file.write(b"model")
+        files, name = fsspec.core.url_to_fs(f"{url}/checkpoint")
+        with files.open(name, "wb") as other:
+            other.write(b"checkpoint")
+        assert s3.cat_file(f"{url}/checkpoint") == b"checkpoint"
