@@ -16,10 +16,11 @@
 //   ending      the other nodes have been told why the job ends; waits for their confirmations
 //   over        the leader's node is told last, so that nobody takes its exit for a failure
 //
-// A node that is asked to leave is listed as leaving in the next membership, and may exit when the
-// members no longer need its *state*, such as the parameters that it holds. A job that is asked to
-// end early, or cannot continue without a node that must leave, shuts down gracefully: its workers
-// get no more blocks (parts of the training data), but finish the ones they have.
+// A node asks the leader to let it leave when it gets SIGTERM or the user has run `hemiola leave`.
+// It is then listed as leaving in the next membership, and may exit when the members no longer need
+// its *state*, such as the parameters that it holds. A job that is asked to end early, or cannot
+// continue without a node that has got SIGTERM, shuts down gracefully: its workers get no more
+// blocks (parts of the training data), but finish the ones they have.
 //
 // Invariants: there is one membership per generation. Training does not start before all nodes are
 // ready. The job ends once, for one reason.

@@ -52,10 +52,13 @@ class LocalSteps {
   void apply_tally(std::span<const double> sums, EpochRecord* record);
 
  private:
+  // kExamplesWithLoss counts the examples of the steps for which the program has reported a loss.
   enum TallyEntry { kExamples, kExamplesWithLoss, kLossTimesExamples, kTallyEntries };
 
-  steps::Share left_, next_share_;   // what is left of this step's share, and the next step's
-  steps::StepOutcome outcome_;       // holds weighted sums, which end() turns into means
+  steps::Share left_, next_share_;  // what is left of this step's share, and the next step's
+  // Holds sums in which each micro-batch has its Contribution::weight, by default its number of
+  // examples. end() turns them into means.
+  steps::StepOutcome outcome_;
   std::optional<uint64_t> trained_;  // the result of take_trained_examples()
   std::array<double, kTallyEntries> tally_{};
 };

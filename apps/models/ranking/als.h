@@ -25,7 +25,7 @@ class AlsTask final : public RankingTask {
   // their changes. The rule `short_sum` adds up each row's changes and clips the Euclidean norm of
   // the sum to 1.2, or to the norm of the largest single change if that is greater. An update that
   // only one node has made is therefore not diluted. Every row is merged at the end of an epoch.
-  // `times` asks for more merges of each row within the epoch, and is all zeros here.
+  // `times[table][row]` is how often a row is also merged within an epoch, which is 0 here.
   MergePlan merge_plan() const override {
     return {.rule = MergePlan::Rule::short_sum, .times = {std::vector<float>(users_ + items_)}};
   }
@@ -33,8 +33,8 @@ class AlsTask final : public RankingTask {
   // clicks, ordered by user or by item depending on the epoch. A worker processes it in batches. A
   // row is fitted in the batch that has its first click.
   BlockPlan plan(uint32_t workers) const override;
-  // Fits the rows whose first click is in the block that `work` names, and returns their summed
-  // loss and the number of clicks.
+  // Processes all batches of the block that `work` names. It thus fits the rows whose first click
+  // is in that block, and returns their summed loss and the number of clicks.
   LossSum train(const Work& work, Parameters& params) const override;
 
  private:
