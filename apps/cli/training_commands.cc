@@ -325,8 +325,7 @@ int resize_command(const Command& command) {
     throw Error(
         fmt::format("no run {} is in progress on this machine, or it cannot be resized because it "
                     "has cluster.on_loss=end or at most one node (--max-nodes); name its folder "
-                    "with --out, or start "
-                    "and stop nodes with the launcher that has started it",
+                    "with --out, or start and stop nodes with the launcher that has started it",
                     out.empty() ? "of the job `" + name + "`" : "in " + out));
   }
   std::fputs(((answer->ok ? "" : "hemiola: ") + answer->text).c_str(),

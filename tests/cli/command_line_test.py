@@ -234,7 +234,8 @@ def test_under_nohup_a_hangup_does_not_stop_the_run(hemiola, nodes):
         for pid in [run.pid, *nodes_of(run.pid)]:
             os.kill(pid, signal.SIGHUP)
         epochs = hemiola.epochs_done()
-        wait_until(lambda: hemiola.epochs_done() >= epochs + 5, while_running=[run])
+        # Epochs are so short that several of them may pass before a run reacts to a signal.
+        wait_until(lambda: hemiola.epochs_done() >= epochs + 100, while_running=[run])
     finally:
         kill_and_wait(run)
 
