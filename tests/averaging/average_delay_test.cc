@@ -44,7 +44,6 @@ double error_on_a_quadratic(Trial trial) {
   EXPECT_TRUE(result.outcome.finished) << result.outcome.stuck_reason;
   double worst = 0;
   for (const float v : result.means.back()) {
-    if (!std::isfinite(v)) return INFINITY;
     worst = test::larger_error(worst, std::abs(v - 1.0));
   }
   return worst;

@@ -327,7 +327,7 @@ double largest_distance_from_optimum(uint64_t seed, float rate, Sabotage sabotag
   trial.apply_step = [&](WorkerId, uint32_t, std::span<float> x) {
     x[0] -= rate * (x[0] - 1);
     const double distance = std::abs(x[0] - 1.0);
-    furthest = std::isfinite(distance) ? std::max(furthest, distance) : INFINITY;
+    furthest = test::larger_error(furthest, distance);
   };
   // The negative control may overflow, and a value that is not finite stops its node.
   EXPECT_TRUE(run(trial).outcome.finished || (sabotage != Sabotage::none && furthest > 1e30));

@@ -103,7 +103,7 @@ void descend(WorkerPort& port, ReplicaSet& replicas, std::span<double> figures) 
       if (random.chance(0.1)) port.sleep(microseconds(static_cast<int64_t>(random.below(3000))));
       x -= 1.5f * (x - 1);
       const double error = std::abs(x - 1.0);
-      furthest = std::isfinite(error) ? std::max(furthest, error) : INFINITY;
+      furthest = test::larger_error(furthest, error);
       post(port, step);
     }
     post(port, idle);

@@ -10,6 +10,7 @@
 #include "hemiola/kernels/optimizer.h"
 #include "hemiola/runtime/programs_for_test.h"
 #include "job/job_text.h"
+#include "tests/support/largest_error.h"
 #include "trainer/trainer.h"
 
 namespace hemiola {
@@ -125,7 +126,7 @@ struct Fitting {
 float largest_difference(const std::vector<float>& a, const std::vector<float>& b) {
   float largest = a.size() == b.size() ? 0 : INFINITY;
   for (size_t i = 0; i < a.size() && i < b.size(); ++i) {
-    largest = std::isnan(a[i] - b[i]) ? INFINITY : std::max(largest, std::abs(a[i] - b[i]));
+    largest = test::larger_error(largest, std::abs(a[i] - b[i]));
   }
   return largest;
 }
