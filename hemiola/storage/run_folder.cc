@@ -68,11 +68,10 @@ std::string new_run_id() {
   return fmt::format("{}{:07x}", static_cast<char>('a' + number % 6), number >> 4);
 }
 
-// Whether the path is a symbolic link to a numbered run beside it, as runs/NAME/latest is.
-bool is_link_to_run(const std::string& path) {
-  std::error_code error;
-  const fs::path target = fs::read_symlink(path, error);
-  return !error && number_of(target) > 0 && !target.has_parent_path();
+// Whether the target of a symbolic link is a numbered run beside the link, as that of
+// runs/NAME/latest is. It is false for the empty path, which read_symlink() returns on an error.
+bool is_run_beside_link(const fs::path& target) {
+  return number_of(target) > 0 && !target.has_parent_path();
 }
 
 // Other processes may begin and remove runs concurrently, so repeat until the link is up to date.
@@ -80,7 +79,8 @@ void link_latest(const std::string& runs) {
   const std::string link = runs + "/latest", draft = link + "." + new_run_id();
   // With --out, `runs` may be any folder, in which the user may have a file of that name.
   const bool is_taken = is_there(link) || is_link(link);
-  if (is_taken && !is_link_to_run(link)) return;
+  std::error_code not_a_link;
+  if (is_taken && !is_run_beside_link(fs::read_symlink(link, not_a_link))) return;
   for (;;) {
     const uint32_t newest = newest_in(runs);
     std::error_code error;
@@ -303,7 +303,7 @@ std::vector<std::string> runs_in(const std::string& folder) {
   std::error_code error;
   // The folder may be a link such as runs/NAME/latest.
   const fs::path target = fs::read_symlink(entry, error);
-  if (is_link_to_run(entry)) {
+  if (is_run_beside_link(target)) {
     const std::string latest = numbered(folder_of(entry), number_of(target));
     return is_link(latest) ? std::vector<std::string>() : runs_in(latest);
   }

@@ -110,11 +110,10 @@ class TableReader {
   TableForm form_of(Chunks& file, bool first) const {
     TableForm form{plan_, options_, plan_.file, {}, all_.names};
     for (size_t c = 0; c < plan_.columns.size(); ++c) form.columns.push_back(c);
-    if (first) return form;
+    if (first || plan_.file.header_line == 0) return form;
     form.file.header_line = 0;
     RecordReader reader(skip_byte_order_mark(file.head()), plan_.file.form);
     next_record(reader);
-    if (plan_.file.header_line == 0) return form;
     std::vector<size_t> columns;
     std::vector<std::string_view> unknown;
     for (const std::string_view name : reader.columns()) {
