@@ -13,6 +13,7 @@ node adds that sum. Each change is first multiplied by a factor:
 Buffers that are not in the model's state_dict() are caches, and are left alone.
 """
 
+import math
 from collections.abc import Callable
 from dataclasses import dataclass
 
@@ -44,6 +45,8 @@ class _Buffer:
             change = self.tensor.detach() - self.before
         else:
             change = self.tensor.detach().float() - self.before.float()
+        if math.isfinite(change.sum()):  # the usual case, which needs only one more operation
+            return change
         # No change can be added to a value that is not finite, and one NaN among the changes would
         # spoil the engine's sum for the whole buffer.
         was_not_finite = ~self.before.isfinite()
