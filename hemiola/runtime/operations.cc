@@ -22,8 +22,8 @@ bool all_have_called(const std::vector<double>& sums, std::string_view name) {
   return sums.size() >= 2 && sums[1] == sums[0] * hash_of_name(name);
 }
 
-// Workers compare this as a part of each operation's name. With different numbers of epochs, one of
-// them would wait for the others in its last checkpoint, where nothing is compared.
+// Workers compare this text as a part of each operation's name. A worker with fewer epochs would
+// otherwise wait forever for the others in its last checkpoint, in which no names are compared.
 std::string epochs_text(const ProgramPosition& position) {
   return position.epoch ? fmt::format(" in a loop of {} epochs", position.epoch->count) : "";
 }

@@ -50,7 +50,8 @@ std::optional<LoopState> RestartableLoops::restore(WorkerGeneration& generation,
   position_.pass = point->pass;
   position_.counters = state.counters;
   position_.unsent_restart_points.clear();
-  // This may abort the attempt, so it comes before the records, which must not be added twice.
+  // after_jump() may abort the attempt, so it is called before the records are added. The next
+  // attempt would otherwise add them a second time.
   operations_.after_jump(generation);
   position_.records.resize(records_in_points_);
   for (EpochRecord& record : decode_records(point->records + state.records_of_outer_loop)) {

@@ -174,7 +174,8 @@ TEST(RestartableLoops, Misuse_of_state_commit_and_epochs_is_rejected_with_an_exp
 
 // After its jump to a restart point, a replacement reads the program's replica from the tables.
 // Node 2 fails while the replacement of node 1 prepares its loop, which empties the caches, and
-// rejoins at various times. The network is so slow that some of these fall into that read.
+// rejoins at various times. The network is so slow that some of these joins happen during the read
+// of the replica.
 TEST(RestartableLoops, A_join_during_the_jump_of_a_replacement_does_not_change_its_epoch) {
   for (int i = 0; i < 12 && !HasFailure(); ++i) {
     SCOPED_TRACE(i);

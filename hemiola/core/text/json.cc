@@ -148,7 +148,8 @@ class Parser {
     if (point != parsed_end && !is_digit(point + 1)) {
       fail("expected a digit after the decimal point");
     }
-    // An integer that does not fit in 64 bits is read as a double, which is how it was written.
+    // An integer that does not fit in 64 bits is read as a double, because to_text() writes some
+    // large doubles as plain digits.
     uint64_t exact = 0;
     const bool whole =
         std::all_of(begin, parsed_end, [&](const char& c) { return is_digit(&c); }) &&
