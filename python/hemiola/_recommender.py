@@ -249,7 +249,8 @@ class Recommender(Estimator):
     def predict(self, pairs: Any) -> np.ndarray:
         """The rating or score for each row of user and item.
 
-        A pair with an unknown id gets a default prediction (docs/python/recommender.md).
+        A table that has all the `columns` of fit() is read as it was there. Other pairs are (user,
+        item). A pair with an unknown id gets a default prediction (docs/python/recommender.md).
         """
         if is_text_file(pairs):
             return self._scored(pairs, self._ids)[0]

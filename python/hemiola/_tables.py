@@ -145,12 +145,15 @@ def select_columns(data, roles, ids, columns=None, preferred=None, extra=None):
 
     The first of these that applies is used: `columns`, the `preferred` columns if the table has
     them, the columns with typical names such as user_id, or all columns in their order. The column
-    `extra` has none of the roles, and comes last.
+    `extra` has none of the roles, and comes last. Pairs without column names are not rows of a
+    table with three or more columns, so its `preferred` numbers do not apply to them.
     """
     names, parts = open_table(data)
     if extra is not None:
         others = [name for name in names if name != extra]
         columns = [*(columns or columns_by_name(others, roles) or others), extra]
+    if names == [0, 1] and len(preferred or []) > 2 and not hasattr(data, "tocoo"):
+        preferred = None
     if columns is None and preferred and all(name in names for name in preferred[:len(ids)]):
         columns = [name for name in preferred if name in names]
     if columns is None:

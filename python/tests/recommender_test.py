@@ -353,3 +353,12 @@ def test_numpy_integers_select_the_same_columns_of_a_file_as_python_integers():
     Path("r.csv").write_text("".join(f"{n},u{n % 9},i{n % 7}\n" for n in range(40)))
     model = Recommender(epochs=1).fit("r.csv", columns=list(np.arange(1, 3)))
     assert sorted(model.users_) == [f"u{n}" for n in range(9)]
+
+
+def test_pairs_are_user_and_item_although_the_training_had_them_in_another_order():
+    rows = [(f"i{n % 7}", f"u{n % 9}", 1 + n % 5) for n in range(60)]
+    model = Recommender(epochs=3, workers=1).fit(rows, columns=[1, 0, 2])
+    wanted = model.predict({"user": ["u0", "u1"], "item": ["i0", "i1"]}).tolist()
+    assert wanted[0] != wanted[1]
+    assert model.predict([("u0", "i0"), ("u1", "i1")]).tolist() == wanted
+    assert model.predict(rows[:2]).tolist() == wanted
