@@ -30,7 +30,9 @@ def lines_of(data, ids):
     for row, sentence in enumerate(sentences_in(data)):
         if not hasattr(sentence, "__iter__"):
             raise Error(f"sentence {row} is {sentence!r}, not a string or a list of words")
-        words = sentence.split() if isinstance(sentence, str) else as_list(sentence)
+        if isinstance(sentence, bytearray):  # whose words could not be ids
+            sentence = bytes(sentence)
+        words = sentence.split() if isinstance(sentence, (str, bytes)) else as_list(sentence)
         ids.infer_type(words)
         yield _core.format_sentence(words, ids.encode_name)
 
@@ -57,7 +59,10 @@ class Word2Vec(Estimator):
         "negative": "model.negatives", "sample": "model.subsample"}
 
     def fit(self, sentences: Any, *, on_event: EventCallback | None = None) -> Self:
-        """Learns from a file, or from an iterable of word lists or strings, which is read once."""
+        """Learns from a file, or from an iterable of word lists or strings, which is read once.
+
+        A sentence of bytes is split like a string, and its words are bytes.
+        """
         defaults = {"data.kind": "text", "model.kind": "word2vec", "data.words": "as_is",
                     "data.hold_out": 0}
         if is_text_file(sentences):

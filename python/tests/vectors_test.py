@@ -44,6 +44,11 @@ def test_words_may_contain_whitespace_or_be_numbers(sentence):
     assert fit_word2vec([sentence] * 50).words_ == sentence
 
 
+@pytest.mark.parametrize("kind", [bytes, bytearray])
+def test_a_sentence_of_bytes_is_split_into_words(kind):
+    assert fit_word2vec([kind(b"to be \xff\n")] * 50).words_ == [b"to", b"be", b"\xff"]
+
+
 def test_a_pickled_graph_model_predicts_hidden_facts_and_remembers_the_known_ones():
     facts = [(f"p {a}", step, f"p {b}") for a in range(60) for b in range(60) for step in (1, 2)
              if (a + step) % 6 == b % 6]
