@@ -363,7 +363,7 @@ class Run:
 
         Otherwise the model consists of the objects of state(), and one worker writes it to a file
         or an fsspec URL in the safetensors format. The entry "weights" of the object "best" gets
-        the key "best.weights".
+        the key "best.weights". Two entries that would get the same key are an error.
         """
         if self._has_tables and path is not None:
             raise Error("tables are saved in the run's folder, each node's rows in a file of their "

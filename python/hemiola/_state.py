@@ -110,6 +110,9 @@ def as_safetensors(states: Mapping[str, Any]) -> list[bytes]:
     header: dict[str, Any] = {"__metadata__": {}}
     parts, size = [], 0
     for key, value in _leaves(states):
+        if key in header or key in header["__metadata__"]:
+            raise Error(f"save() would write two entries under the key `{key}`, because it joins "
+                        "the names of states and their nested keys with dots; rename one of them")
         is_numeric = isinstance(value, np.ndarray | np.generic | int | float)
         if not is_numeric or (array := np.asarray(value)).dtype.kind not in "biuf":
             header["__metadata__"][key] = encode(value, key).decode()

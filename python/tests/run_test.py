@@ -80,6 +80,14 @@ def test_a_second_join_finishes_the_first_run_and_resumes_its_state():
     assert np.frombuffer(saved[-8:], np.float32).tolist() == [3, 3]
 
 
+@pytest.mark.parametrize("state", [{"a.b": 1.0, "a": {"b": 2.0}}, {"a": {1: "x", "1": "y"}}])
+def test_entries_that_would_be_saved_under_one_key_are_refused(state):
+    with pytest.raises(hemiola.Error, match=r"`m\.a\.[b1]`"), hemiola.join(quiet=True) as run:
+        run.state("m", state)
+        run.save("model.safetensors")
+    assert not Path("model.safetensors").exists()
+
+
 def test_state_keeps_its_types_and_is_never_pickled():
     state = {1: (2.5, -math.inf, None), "set": {1, 2}, "bytes": b"\0\xff", "list": [True, 2**70],
              "counter": collections.Counter({3: 1}), "scalar": np.float32(0.1),
