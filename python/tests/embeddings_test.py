@@ -470,3 +470,14 @@ def test_saved_weights_are_not_restored_into_another_layer_of_the_same_size(join
 def test_a_buffer_to_which_the_model_assigns_new_tensors_is_restored(join):
     train_two_layers(join, frozen=0, epochs=1)
     assert train_two_layers(join, frozen=0, epochs=2, resume=True).calls == 4
+
+
+def test_the_extra_state_of_a_module_is_restored_if_the_checkpoint_has_it(join, monkeypatch):
+    train_two_layers(join, frozen=0, epochs=1)
+    loaded = []
+    monkeypatch.setattr(TwoLayers, "get_extra_state", lambda self: {"calls": int(self.calls)})
+    monkeypatch.setattr(TwoLayers, "set_extra_state", lambda _, state: loaded.append(state))
+    train_two_layers(join, frozen=0, epochs=2, resume=True)
+    assert not loaded
+    train_two_layers(join, frozen=0, epochs=3, resume=True)
+    assert loaded == [{"calls": 4}]

@@ -33,9 +33,7 @@ class TrainingState:
         self.has_gradients = False
         self._optimizers = optimizers
         self._objects = objects
-        self._modules_with_extra_state = [
-            module for module in model.modules()
-            if type(module).get_extra_state is not torch.nn.Module.get_extra_state]
+        self._modules_with_extra_state = list(modules_with_extra_state(model).values())
         for thing in objects:
             if isinstance(thing, torch.amp.GradScaler):
                 # A GradScaler initializes itself in scale(), which a node without a micro-batch
@@ -116,6 +114,12 @@ class TrainingState:
             "gradients": {name: parameter.grad for name, parameter in trainable
                           if self.has_gradients and parameter.grad is not None}}
         return {name: encode(part, name, tensors) for name, part in parts.items()}
+
+
+def modules_with_extra_state(model: torch.nn.Module) -> dict[str, torch.nn.Module]:
+    """Returns the modules that define get_extra_state(), by name."""
+    return {name: module for name, module in model.named_modules()
+            if type(module).get_extra_state is not torch.nn.Module.get_extra_state}
 
 
 def _laid_out_as(parameter: torch.Tensor, tensor: torch.Tensor) -> torch.Tensor:

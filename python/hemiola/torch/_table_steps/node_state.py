@@ -1,8 +1,9 @@
 """The part of the training state that is not averaged, so that every node has its own.
 
-That is the optimizers, the objects in `state=` and the buffers outside the replica. The engine
-keeps the leader's state from the start of each epoch, and gives it to a process that joins or
-resumes. It is encoded like the state of exact steps (../_state.py).
+That is the optimizers, the objects in `state=`, the buffers outside the replica and what the
+modules return from get_extra_state(). The engine keeps the leader's state from the start of each
+epoch, and gives it to a process that joins or resumes. It is encoded like the state of exact steps
+(../_state.py).
 """
 
 import json
@@ -12,15 +13,16 @@ from typing import Any
 import torch
 
 from .. import _safetensors
-from .._state import load_optimizer
+from .._state import load_optimizer, modules_with_extra_state
 from .._structure import decode, encode
 
 
 class NodeState:
-    """Serializes and restores a node's optimizers, `state=` objects and unaveraged buffers."""
+    """Serializes and restores a node's optimizers, `state=` objects and unaveraged model state."""
 
-    def __init__(self, optimizers: Sequence[torch.optim.Optimizer], objects: Sequence[Any],
-                 buffers: Callable[[], Mapping[str, torch.Tensor]]) -> None:
+    def __init__(self, model: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer],
+                 objects: Sequence[Any], buffers: Callable[[], Mapping[str, torch.Tensor]]) -> None:
+        self._modules_with_extra_state = modules_with_extra_state(model)
         self._optimizers = optimizers
         self._objects = objects
         self._buffers = buffers  # a function, because a module may assign new tensors to them
@@ -30,7 +32,9 @@ class NodeState:
         tensors: dict[str, torch.Tensor] = {}
         parts = {"optimizers": [optimizer.state_dict() for optimizer in self._optimizers],
                  "state": [thing.state_dict() for thing in self._objects],
-                 "buffers": dict(self._buffers())}
+                 "buffers": dict(self._buffers()),
+                 "extra": {name: module.get_extra_state()
+                           for name, module in self._modules_with_extra_state.items()}}
         structure = {name: encode(part, name, tensors) for name, part in parts.items()}
         chunks = _safetensors.file_parts(tensors, {"structure": json.dumps(structure)})
         return b"".join(chunks)  # type: ignore[arg-type]  # arrays are buffers
@@ -46,3 +50,6 @@ class NodeState:
             load_optimizer(optimizer, saved)
         for name, buffer in self._buffers().items():
             buffer.copy_(parts["buffers"][name])
+        for name, module in self._modules_with_extra_state.items():
+            if name in parts.get("extra", {}):  # older checkpoints have none
+                module.set_extra_state(parts["extra"][name])

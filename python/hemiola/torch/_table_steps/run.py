@@ -31,7 +31,7 @@ class TableRun(Run):
                         "would be pushed scaled; use bfloat16, which needs none")
         dense = replica.Replica(model)
         dense.check_optimizers(optimizers)
-        node_state = NodeState(optimizers, objects, lambda: {
+        node_state = NodeState(model, optimizers, objects, lambda: {
             name: buffer for name, buffer in replica.persistent_buffers(model).items()
             if name not in dense.tensors})
 

@@ -26,8 +26,9 @@ def load_model(model: torch.nn.Module, run: str | os.PathLike) -> None:
     """Makes `model` predict as the saved model of a run does, and puts it into eval() mode.
 
     The dense parameters are copied. The embeddings look their rows up in the saved files, which are
-    memory-mapped and may be larger than RAM. Frozen parameters are not saved, nor are buffers that
-    are not float32 or not finite at join(), so set them as you did for training.
+    memory-mapped and may be larger than RAM. Frozen parameters and the modules' extra state are not
+    saved, nor are buffers that are not float32 or not finite at join(), so set them as you did for
+    training.
 
     Args:
         model: a new instance of the class that was trained, with the same arguments.
