@@ -481,3 +481,17 @@ def test_the_extra_state_of_a_module_is_restored_if_the_checkpoint_has_it(join, 
     assert not loaded
     train_two_layers(join, frozen=0, epochs=3, resume=True)
     assert loaded == [{"calls": 4}]
+
+
+def test_a_frozen_parameter_that_the_script_changes_is_restored(join):
+    for epochs in (1, 2, 3):
+        torch.manual_seed(0)
+        model = nn.Sequential(Embedding("rows", 1), nn.Linear(1, 1).requires_grad_(False))
+        nn.init.zeros_(model[1].bias)
+        with join(model, resume="auto") as run:
+            for _ in run.epochs(epochs):
+                for step in run.loader(torch.arange(2), 2):
+                    for ids in step:
+                        model(ids).sum().backward()
+                    model[1].bias.data.add_(1)
+        assert model[1].bias == epochs

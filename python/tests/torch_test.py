@@ -306,6 +306,33 @@ def test_the_state_is_a_safetensors_file_without_copies_or_frozen_parameters():
     assert other.hash() != state.hash()
 
 
+@pytest.mark.parametrize("scheme", ["exact", "diloco"])
+def test_a_frozen_parameter_that_the_script_changes_is_restored(join, scheme):
+    for epochs in (1, 2, 3):
+        torch.manual_seed(0)
+        model = nn.ModuleList([nn.Linear(1, 1), nn.Linear(1, 1).requires_grad_(False)])
+        nn.init.zeros_(model[1].bias)
+        with join(model, scheme=scheme, resume="auto") as run:
+            for _ in run.epochs(epochs):
+                for step in run.loader(torch.ones(2, 1), 2, 2):
+                    for batch in step:
+                        model[0](batch).sum().backward()
+                    model[1].bias.data.add_(1)  # which PyTorch's version counter does not see
+        assert model[1].bias == epochs
+
+
+def test_a_changed_frozen_parameter_is_sent_and_the_hashes_still_agree():
+    models = [nn.Linear(1, 1) for _ in range(2)]
+    for model in models:
+        model.bias.requires_grad_(False)
+    sender, receiver = (TrainingState(model, [torch.optim.SGD(model.parameters())], [])
+                        for model in models)
+    models[0].bias.add_(1)
+    before = sender.hash()
+    receiver.load(memoryview(b"".join(sender.save())))
+    assert models[1].bias == models[0].bias and receiver.hash() == sender.hash() == before
+
+
 def test_a_saved_model_with_tied_and_frozen_weights_loads_with_safetensors(join):
     def make():
         model = nn.Sequential(nn.Embedding(5, 3), nn.BatchNorm1d(3).requires_grad_(False),

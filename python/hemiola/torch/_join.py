@@ -26,7 +26,8 @@ def join(model: torch.nn.Module,
     An ordinary model is trained in exact steps, which are synchronous data-parallel steps whose
     result does not depend on the number of nodes. Nothing is wrapped or patched. The nodes may have
     different random weights: before the first step, all get those of the leader, which coordinates
-    the job. Frozen parameters must be equal and must not change, because they are never sent.
+    the job. Frozen parameters must be equal at the start, because they are sent and saved only
+    once the program has changed them.
 
     On a slow network, choose an averaging scheme (docs/python/local-steps.md). Each node then steps
     its own optimizer on its share of each batch, and the nodes average their parameters, which move

@@ -1,16 +1,37 @@
 """Classifies a model's parameters by whether they are sent to the other nodes.
 
 A parameter that requires a gradient, or has required one since join(), is part of the saved state.
-One that has always been frozen is never sent: every node loads it by itself, and the nodes only
-compare a hash of its values at join(). The program may unfreeze it only if it is in an optimizer.
+One that has always been frozen is sent only if the program has changed it, as it does with a moving
+average. Otherwise every node loads it by itself, and the nodes only compare a hash of its values at
+join(). The program may unfreeze it only if it is in an optimizer.
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 import torch
 
 from .._core import Error
-from ._safetensors import hash_tensors
+from ._safetensors import combine_hashes, hash_tensor
+
+
+class FrozenParameters:
+    """Finds the parameters that were frozen at join() and that the program has changed since.
+
+    It compares hashes, because a tensor's version counter misses changes made through `.data`.
+    """
+
+    def __init__(self, parameters: Mapping[str, torch.Tensor]) -> None:
+        self.by_name = {name: parameter for name, parameter in parameters.items()
+                        if not parameter.requires_grad}
+        self.initial_hashes = {name: hash_tensor(parameter)
+                               for name, parameter in self.by_name.items()}
+        self._changed: set[str] = set()
+
+    def changed(self) -> dict[str, torch.Tensor]:
+        """Returns those that have been found changed, now or earlier. It reads all the others."""
+        self._changed |= {name for name in self.by_name.keys() - self._changed
+                          if hash_tensor(self.by_name[name]) != self.initial_hashes[name]}
+        return {name: tensor for name, tensor in self.by_name.items() if name in self._changed}
 
 
 class Parameters:
@@ -37,22 +58,26 @@ class Parameters:
                           if parameter.requires_grad}
         self.trainable |= {name: parameter for name, parameter in self.by_name.items()
                            if parameter in optimized and parameter.is_floating_point()}
-        # These parameters have never required a gradient, so they still have their initial values.
-        self.never_trained = {name for name, parameter in self.by_name.items()
-                              if not parameter.requires_grad}
+        self.frozen_at_join = FrozenParameters(self.by_name)
+        # These parameters have never required a gradient.
+        self.never_trained = set(self.frozen_at_join.by_name)
 
     def trained(self) -> dict[str, torch.Tensor]:
         """Returns the parameters that training may have changed."""
         return {name: parameter for name, parameter in self.trainable.items()
                 if name not in self.never_trained}
 
+    def changed_without_training(self) -> dict[str, torch.Tensor]:
+        """Returns the parameters that have always been frozen, but that the program has changed."""
+        return {name: parameter for name, parameter in self.frozen_at_join.changed().items()
+                if name in self.never_trained}
+
     def identity(self) -> dict[str, str]:
         """Describes what must be equal on all nodes from the start."""
         lines = {f"parameter {name}": f"{parameter.dtype} {list(parameter.shape)}"
                  for name, parameter in self.by_name.items()}
-        frozen = [parameter for name, parameter in self.by_name.items()
-                  if name in self.never_trained]
-        lines["frozen parameters"] = f"{len(frozen)} with the hash {hash_tensors(frozen):016x}"
+        frozen = self.frozen_at_join.initial_hashes.values()
+        lines["frozen parameters"] = f"{len(frozen)} with the hash {combine_hashes(frozen):016x}"
         return lines
 
     def notice_changes(self) -> None:

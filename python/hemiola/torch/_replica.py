@@ -5,7 +5,7 @@ same memory. With `allows_mirrors`, any other tensor has a *mirror* there, which
 float32 that is exchanged with the tensor before and after the engine uses the array.
 Persistent buffers of float32, such as the running statistics of BatchNorm, are stored after the
 parameters, unless they have values that are not finite, as attention masks do. With mirrors, so are
-those of other floating-point types. Frozen parameters stay where they are and are never sent.
+those of other floating-point types. Frozen parameters stay where they are and are not averaged.
 """
 
 import math

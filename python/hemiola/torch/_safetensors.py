@@ -30,9 +30,17 @@ def bytes_of(tensor: torch.Tensor) -> np.ndarray:
     return flat.as_strided([flat.numel()], [1]).view(torch.uint8).numpy()
 
 
+def hash_tensor(tensor: torch.Tensor) -> int:
+    return hash_bytes(bytes_of(tensor))
+
+
+def combine_hashes(hashes: Iterable[int]) -> int:
+    return hash_bytes(np.array(list(hashes), "<u8"))
+
+
 def hash_tensors(tensors: Iterable[torch.Tensor]) -> int:
     """Returns a hash of the tensors' bytes."""
-    return hash_bytes(np.array([hash_bytes(bytes_of(tensor)) for tensor in tensors], "<u8"))
+    return combine_hashes(map(hash_tensor, tensors))
 
 
 def file_parts(tensors: Mapping[str, torch.Tensor],

@@ -23,7 +23,7 @@ _SMALL_STATE_BYTES = 64 * 1024
 
 
 class TrainingState:
-    """The trained parameters, the buffers, the optimizers and the program's other objects."""
+    """The parameters that change, the buffers, the optimizers and the program's other objects."""
 
     def __init__(self, model: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer],
                  objects: Sequence[Any]) -> None:
@@ -57,6 +57,7 @@ class TrainingState:
 
         The optimizers' tensors are left out, because a difference in them reaches the model with
         the next step. Objects of unknown classes may hold times, which differ between nodes.
+        Frozen parameters are left out too, because only save() looks for changes in them.
         """
         scalars = [[{key: value for key, value in sorted(group.items()) if key != "params"}
                     for optimizer in self._optimizers for group in optimizer.param_groups],
@@ -69,8 +70,10 @@ class TrainingState:
 
     def save(self) -> list[bytes | np.ndarray]:
         """Returns the file in parts, which share the memory of the tensors."""
-        tensors = self._model_tensors()
-        structure = json.dumps(self._encode_structure(tensors), separators=(",", ":"))
+        changed = self.parameters.changed_without_training()
+        tensors = self._model_tensors() | {f"model.{name}": changed[name] for name in changed}
+        structure = json.dumps(self._encode_structure(tensors) | {"changed_frozen": list(changed)},
+                               separators=(",", ":"))
         return _safetensors.file_parts(tensors, {"format": "pt", "structure": structure})
 
     @torch.no_grad()
@@ -83,8 +86,12 @@ class TrainingState:
             return decode(encoded, reader.tensor)
 
         gradients, frozen = read(structure["gradients"]), set(structure["frozen"])
+        changed_frozen = set(structure.get("changed_frozen", []))  # older checkpoints have none
+        for name in changed_frozen:
+            if not self.parameters.by_name[name].is_sparse:
+                self.parameters.by_name[name].copy_(reader.tensor(f"model.{name}"))
         for name, parameter in self.parameters.trainable.items():
-            if f"model.{name}" in reader:
+            if f"model.{name}" in reader and name not in changed_frozen:
                 self.parameters.never_trained.discard(name)
             parameter.requires_grad_(name not in frozen)
             parameter.grad = _laid_out_as(parameter, gradients[name]) if name in gradients else None

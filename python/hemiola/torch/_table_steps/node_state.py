@@ -1,9 +1,9 @@
 """The part of the training state that is not averaged, so that every node has its own.
 
-That is the optimizers, the objects in `state=`, the buffers outside the replica and what the
-modules return from get_extra_state(). The engine keeps the leader's state from the start of each
-epoch, and gives it to a process that joins or resumes. It is encoded like the state of exact steps
-(../_state.py).
+That is the optimizers, the objects in `state=`, the buffers outside the replica, the frozen
+parameters that the program has changed, and what the modules return from get_extra_state(). The
+engine keeps the leader's state from the start of each epoch, and gives it to a process that joins
+or resumes. It is encoded like the state of exact steps (../_state.py).
 """
 
 import json
@@ -13,6 +13,7 @@ from typing import Any
 import torch
 
 from .. import _safetensors
+from .._parameters import FrozenParameters
 from .._state import load_optimizer, modules_with_extra_state
 from .._structure import decode, encode
 
@@ -23,6 +24,7 @@ class NodeState:
     def __init__(self, model: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer],
                  objects: Sequence[Any], buffers: Callable[[], Mapping[str, torch.Tensor]]) -> None:
         self._modules_with_extra_state = modules_with_extra_state(model)
+        self._frozen = FrozenParameters(dict(model.named_parameters()))
         self._optimizers = optimizers
         self._objects = objects
         self._buffers = buffers  # a function, because a module may assign new tensors to them
@@ -33,6 +35,7 @@ class NodeState:
         parts = {"optimizers": [optimizer.state_dict() for optimizer in self._optimizers],
                  "state": [thing.state_dict() for thing in self._objects],
                  "buffers": dict(self._buffers()),
+                 "changed_frozen": self._frozen.changed(),
                  "extra": {name: module.get_extra_state()
                            for name, module in self._modules_with_extra_state.items()}}
         structure = {name: encode(part, name, tensors) for name, part in parts.items()}
@@ -50,6 +53,10 @@ class NodeState:
             load_optimizer(optimizer, saved)
         for name, buffer in self._buffers().items():
             buffer.copy_(parts["buffers"][name])
+        # Older checkpoints have neither of the following parts.
+        for name, parameter in self._frozen.by_name.items():
+            if name in parts.get("changed_frozen", {}):
+                parameter.copy_(parts["changed_frozen"][name])
         for name, module in self._modules_with_extra_state.items():
-            if name in parts.get("extra", {}):  # older checkpoints have none
+            if name in parts.get("extra", {}):
                 module.set_extra_state(parts["extra"][name])
