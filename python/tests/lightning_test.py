@@ -2,6 +2,7 @@
 
 import csv
 import shutil
+from collections import UserDict
 from pathlib import Path
 
 import framework_faults as faults
@@ -10,8 +11,9 @@ import lightning_program as program
 import pytest
 import torch
 from framework_faults import notes, run_with_faults
-from lightning.pytorch.utilities import rank_zero_only
+from lightning.pytorch.utilities import CombinedLoader, rank_zero_only
 from records import curves_of, seconds_spent
+from torch.utils.data import DataLoader
 
 import hemiola.lightning
 from hemiola.lightning import _state
@@ -122,6 +124,68 @@ def test_a_single_node_matches_the_default_strategy_of_lightning(kind, options):
     for row, expected in zip(logged("ours"), logged("original"), strict=True):
         assert row == pytest.approx(expected, rel=1e-5)
     assert checkpoints("ours").keys() == checkpoints("original").keys()
+
+
+NUMBERS = torch.arange(32.0)
+
+
+class DoublingLoader(DataLoader):
+    def __iter__(self):
+        return (2 * batch for batch in super().__iter__())
+
+
+class Echo(program.Classifier):
+    def validation_step(self, batch, batch_idx):
+        self.log("val_loss", 0.0, batch_size=1)
+        self.last_batch = batch
+        return batch
+
+
+@pytest.mark.parametrize("loader", [
+    DataLoader(NUMBERS, 4),
+    DataLoader(NUMBERS, 4, shuffle=True),
+    DoublingLoader(NUMBERS, 4),
+    CombinedLoader([DataLoader(NUMBERS, 2), DataLoader(-NUMBERS, 2)], "min_size")],
+    ids=["ordinary", "shuffled", "subclass", "combined"])
+def test_validation_step_gets_the_batches_that_callbacks_see(loader):
+    pairs = []
+    recorder = pl.callbacks.LambdaCallback(
+        on_validation_batch_end=lambda trainer, module, output, batch, index:
+        pairs.append((output, batch)))
+    module = Echo()
+    module.val_dataloader = lambda: loader
+    fit_alone(program.make(max_epochs=1, callbacks=[recorder]), module)
+    outputs, batches = zip(*pairs)
+    torch.testing.assert_close(outputs, batches)
+
+
+def test_on_validation_batch_end_of_the_module_sees_what_validation_step_has_stored():
+    class Reader(Echo):
+        def on_validation_batch_end(self, output, batch, batch_idx):
+            torch.testing.assert_close(self.last_batch, batch)
+
+    fit_alone(program.make(max_epochs=1), Reader())
+
+
+def test_the_batch_size_of_a_logged_value_may_be_a_tensor():
+    class Weighted(program.Classifier):
+        def training_step(self, batch, batch_idx):
+            self.log("index", float(batch_idx), on_epoch=True, batch_size=torch.tensor(batch_idx))
+            return super().training_step(batch, batch_idx)
+
+    trainer = program.make(max_epochs=1, limit_train_batches=8)
+    fit_alone(trainer, Weighted())
+    assert trainer.callback_metrics["index_epoch"].item() == pytest.approx(140 / 28)
+
+
+def test_training_step_may_return_any_mapping():
+    class WithMapping(program.Classifier):
+        def training_step(self, batch, batch_idx):
+            return UserDict(loss=super().training_step(batch, batch_idx))
+
+    ours = fit_alone(program.make(max_epochs=1), WithMapping())
+    expected = fit_alone(program.make(max_epochs=1), program.Classifier())
+    torch.testing.assert_close(ours.state_dict(), expected.state_dict(), atol=0, rtol=0)
 
 
 def test_an_interrupted_job_that_is_resumed_on_fewer_nodes_ends_like_an_uninterrupted_one():

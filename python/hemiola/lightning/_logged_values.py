@@ -64,7 +64,7 @@ def sum_and_weight(call: Call, batch: Any) -> tuple[float, float]:
                     "only add up their values; use 'mean' or 'sum'")
     weight = 1
     if reduction == "mean" and description["on_epoch"]:
-        weight = extract_batch_size(batch) if batch_size is None else batch_size
+        weight = extract_batch_size(batch) if batch_size is None else float(batch_size)
     return value.item() * weight, weight
 
 

@@ -1,8 +1,8 @@
 """Lets one node write the logs, and another one continue them when it fails.
 
 Lightning's loggers write only in the process with rank 0. Here that is the node that ran the most
-recent action of Run.once(), and the metrics of a step or an epoch are written within such an
-action. They also become curves in the run's report, even if the trainer has no logger.
+recent action of Collectives.once(), and the metrics of a step or an epoch are written within such
+an action. They also become curves in the run's report, even if the trainer has no logger.
 """
 
 import csv

@@ -8,7 +8,7 @@ After a local step, Lightning goes on with the gradient and the loss of this nod
 logged values are accumulated in a tally until the nodes sum them (_tally.py).
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import ExitStack
 from typing import Any
 
@@ -234,7 +234,7 @@ class Strategy(SingleDeviceStrategy):
         index = [step.index * accumulation + step.micro_batch] if takes_index else []
         with capture(trainer) as logged:
             output = super().training_step(batch, *index)
-            loss = output["loss"] if isinstance(output, dict) else output
+            loss = output["loss"] if isinstance(output, Mapping) else output
             if loss is not None:
                 # Lightning divides by the accumulation count even in an epoch's shorter last step.
                 super().backward(loss * (len(step) / accumulation), self.optimizers[0])

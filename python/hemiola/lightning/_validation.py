@@ -3,8 +3,9 @@
 Each batch goes through validation_step() on one node. Then every node runs Lightning's own loop on
 the outputs and the logged values of all batches. That would be wrong for a module that accumulates
 results itself, in a torchmetrics object or for on_validation_epoch_end(). In that case every node
-computes all batches. Either way, the callbacks of all nodes then see the metrics of one node, so
-that they make the same decisions.
+computes all batches, as it does if Lightning's loop may see other batches than the shared ones.
+Either way, the callbacks of all nodes then see the metrics of one node, so that they make the same
+decisions.
 """
 
 from collections.abc import Callable
@@ -15,12 +16,14 @@ import lightning.pytorch as pl
 import torchmetrics
 from lightning.pytorch.callbacks import ProgressBar
 from lightning.pytorch.utilities.model_helpers import is_overridden
+from torch.utils.data import BatchSampler, DataLoader, SequentialSampler
 
 from .._frameworks.collectives import Collectives, NotShareable
 from .._frameworks.step_loop import has_random_access, map_batches
 from ._logged_values import capture, replay
 
-_ACCUMULATING_HOOKS = ("on_validation_batch_start", "on_validation_epoch_end", "on_validation_end")
+_ACCUMULATING_HOOKS = ("on_validation_batch_start", "on_validation_batch_end",
+                       "on_validation_epoch_end", "on_validation_end")
 
 
 def prepare_batch(trainer: pl.Trainer, batch: Any, dataloader_idx: int) -> Any:
@@ -36,6 +39,13 @@ def _may_accumulate(trainer: pl.Trainer) -> bool:
             or any(is_overridden(hook, module, pl.LightningModule) for hook in _ACCUMULATING_HOOKS)
             or any(is_overridden("on_validation_epoch_end", callback, pl.Callback)
                    for callback in trainer.callbacks if not isinstance(callback, ProgressBar)))
+
+
+def _has_fixed_batches(loader: Any) -> bool:
+    """Whether map_batches() loads the same batches that iterating over the loader gives."""
+    return (has_random_access(loader) and type(loader).__iter__ is DataLoader.__iter__
+            and type(loader.batch_sampler) is BatchSampler
+            and type(loader.batch_sampler.sampler) is SequentialSampler)
 
 
 class SharedValidation:
@@ -79,14 +89,16 @@ class SharedValidation:
     def _compute_all(self, validation_step: Callable[..., Any], argument_count: int,
                      loader_number: int) -> list[Any] | None:
         trainer = self._trainer
-        loader = trainer.fit_loop.epoch_loop.val_loop._combined_loader.flattened[loader_number]
+        loop = trainer.fit_loop.epoch_loop.val_loop
+        loader = loop._combined_loader.flattened[loader_number]
 
         def compute(batch: Any, number: int) -> Any:
             arguments = (prepare_batch(trainer, batch, loader_number), number, loader_number)
             with capture(trainer) as calls:
                 return validation_step(*arguments[:argument_count]), calls
 
-        if self._is_shared and has_random_access(loader):
+        # Unless the loop is sequential, each of its batches combines those of all DataLoaders.
+        if self._is_shared and loop._is_sequential and _has_fixed_batches(loader):
             with suppress(NotShareable):
                 return map_batches(self._collectives, loader, compute,
                                    trainer.num_val_batches[loader_number])
