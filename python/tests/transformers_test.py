@@ -136,6 +136,47 @@ def test_the_trainer_resumes_from_its_own_checkpoint_in_the_middle_of_an_epoch()
     torch.testing.assert_close(resumed.model.state_dict(), whole.model.state_dict(), atol=0, rtol=0)
 
 
+def checkpoints(folder):
+    return {int(path.name.split("-")[1]) for path in Path(folder).glob("checkpoint-*")}
+
+
+def test_rotation_keeps_new_checkpoints_rather_than_later_steps_of_an_earlier_training():
+    for step in (100, 200):
+        os.makedirs(f"output/checkpoint-{step}")
+        os.utime(f"output/checkpoint-{step}", (step, step))
+    train_alone(program.make(max_steps=8, load_best_model_at_end=False, eval_on_start=False))
+    assert checkpoints("output") == {4, 8}
+
+
+@pytest.mark.parametrize("max_steps", [4, 8])
+def test_the_best_checkpoint_is_kept_when_resuming_with_another_path_to_output_dir(max_steps):
+    # The loss falls, so the first evaluation is the best one.
+    arguments = {"save_total_limit": 1, "greater_is_better": True, "eval_on_start": False}
+    train_alone(program.make(max_steps=4, **arguments))
+    train_alone(program.make(max_steps=max_steps, output_dir=os.path.abspath("output"),
+                             **arguments), resume_from_checkpoint=True)
+    assert checkpoints("output") == {4}
+
+
+def test_a_checkpoint_that_is_evaluated_after_it_was_saved_can_be_the_best():
+    trainer = train_alone(program.make(
+        max_steps=12, eval_strategy="epoch", save_steps=3, greater_is_better=True,
+        load_best_model_at_end=False, eval_on_start=False))
+    assert trainer.state.best_model_checkpoint == "output/checkpoint-6"
+    assert checkpoints("output") == {6, 12}
+
+
+def test_compute_metrics_gets_the_inputs_in_the_order_of_the_predictions():
+    trainer = program.make(max_steps=1, train_sampling_strategy="group_by_length",
+                           include_for_metrics=["inputs"])
+    trainer.compute_metrics = lambda prediction: {
+        "aligned": (prediction.inputs[:, 0] == prediction.label_ids[:, 0]).mean()}
+    trainer.train()
+    metrics = trainer.evaluate()
+    trainer.run.finish()
+    assert metrics["eval_aligned"] == 1
+
+
 def test_outputs_that_are_too_large_to_share_give_the_same_metrics(monkeypatch):
     trainer = program.make(max_steps=1)
     trainer.train()

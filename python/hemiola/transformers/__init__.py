@@ -4,7 +4,7 @@
 
 A batch of per_device_train_batch_size examples is a micro-batch, and gradient_accumulation_steps of
 them are one step of the whole job, however many nodes it has. On a slow network, pass
-scheme="diloco". See docs/python/frameworks.md.
+scheme="diloco"; the result then does depend on the nodes. See docs/python/frameworks.md.
 """
 
 from .._frameworks import check_version

@@ -2,8 +2,9 @@
 
 Each batch goes through the model on one node. Then every node runs Trainer's own evaluation loop on
 the outputs of all batches, so compute_metrics sees what it would see in a single process. If the
-outputs are too large to be sent, the leader evaluates alone and sends only the metrics. After local
-steps, both ways begin by averaging the models.
+batches cannot be shared, for example because the outputs are too large to be sent, the leader
+evaluates alone and sends only the metrics. After local steps, both ways begin by averaging the
+models.
 """
 
 from contextlib import suppress
@@ -36,8 +37,11 @@ class SharedEvaluation:
         self.model.eval()
         self.optimizer.eval()  # a schedule-free optimizer changes the parameters in this call
         converts_model = self.args.fp16_full_eval or self.args.bf16_full_eval
+        # Trainer's loop loads the inputs again, and a random sampler or collator gives other ones.
+        needs_inputs = "inputs" in self.args.include_for_metrics and not prediction_loss_only
         outputs = None
-        if has_random_access(dataloader) and (self.is_in_train or not converts_model):
+        if (has_random_access(dataloader) and not needs_inputs
+                and (self.is_in_train or not converts_model)):
             with suppress(NotShareable):
                 outputs = iter(map_batches(self._collectives, dataloader, partial(
                     self._predict_batch, prediction_loss_only, ignore_keys)))

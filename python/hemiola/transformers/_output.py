@@ -134,8 +134,11 @@ class SingleWriter:
         output_dir = self.args.output_dir
         # What Trainer changes in the state while it saves must change on all nodes.
         self.store_flos()
-        if self.state.best_global_step == self.state.global_step:
-            self.state.best_model_checkpoint = os.path.join(output_dir, name)
+        if best_step := self.state.best_global_step:
+            best = os.path.join(output_dir, f"{PREFIX_CHECKPOINT_DIR}-{best_step}")
+            if (best_step == self.state.global_step
+                    or self._collectives.from_leader(lambda: os.path.isdir(best))):
+                self.state.best_model_checkpoint = best
 
         def write() -> None:
             with _staging_folder(output_dir) as staging:
@@ -145,7 +148,7 @@ class SingleWriter:
                 self.state.save_to_json(str(staging / name / TRAINER_STATE_NAME))
                 _move(staging / name, Path(output_dir, name))
             rotate_checkpoints(output_dir, self.args.save_total_limit,
-                               self.state.best_model_checkpoint)
+                               self.state.best_model_checkpoint, use_mtime=True)
 
         self._collectives.once(write)
         if (self.args.load_best_model_at_end and self._collectives.run.is_up_to_date
@@ -159,7 +162,7 @@ class SingleWriter:
 
         def remove() -> None:
             for checkpoint in sort_checkpoints(self.args.output_dir):
-                if Path(checkpoint) != Path(best):
+                if Path(checkpoint).resolve() != Path(best).resolve():
                     shutil.rmtree(checkpoint, ignore_errors=True)
 
         if best is not None and self.args.save_total_limit == 1:
