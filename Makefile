@@ -36,13 +36,13 @@ bench-peers:   # the estimators compared with other libraries; ARGS="clicks -r 1
 format:
 	git ls-files '*.h' '*.cc' | xargs clang-format-14 -i
 
-tidy:          # clang-tidy checks the files that differ from main; with FILES=--all, every file
+tidy:          # style and types; clang-tidy checks only changed files unless FILES=--all
 	python3 tests/tidy.py
 	git ls-files '*.h' '*.cc' | xargs clang-format-14 --dry-run -Werror
 	scripts/lint_python.sh
 	scripts/clang_tidy.sh $(FILES)
 
-dev asan:      # the C++ tests, with debug information or with the address and UB sanitizers
+dev asan:      # dev: all tests, with debug information; asan: the C++ tests, with ASan and UBSan
 	cmake --preset $@ && cmake --build --preset $@ --target tests && ctest --test-dir build-$@ -j 2
 
 tsan:

@@ -7,7 +7,7 @@ scripts/build.sh hemiola
 scripts/wheel.sh build -k wheel_is_small
 python=build/wheel/tools/bin/python
 $python -m pip install -q implicit liblinear-official torch
-# LIBMF's package for Python leaves out its vector code unless it is told.
+# LIBMF's package for Python is compiled without its SIMD code unless it gets these flags.
 flags="-O3 -march=native -DUSEAVX"
 CFLAGS="$flags" CXXFLAGS="$flags" $python -m pip install -q --no-cache-dir libmf
 $python -W ignore::SyntaxWarning bench/peers/libraries.py "$@"

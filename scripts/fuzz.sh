@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs every fuzzer (tests/fuzz/*_fuzz.cc) for the given number of seconds, 30 unless told.
+# Runs every fuzzer (tests/fuzz/*_fuzz.cc) for the given number of seconds, 30 by default.
 set -eu
 cd "$(dirname "$0")/.."
 cmake --preset fuzz >/dev/null

@@ -4,7 +4,7 @@
 #
 #   scripts/install_requirements.sh ENVIRONMENT REQUIREMENTS_FILE
 #
-# PYTHON names another Python than that of the system.
+# PYTHON names another Python than that of the system. An existing environment keeps its Python.
 set -eu
 bin="${1:?usage: install_requirements.sh ENVIRONMENT REQUIREMENTS_FILE}/bin"
 [ -x "$bin/pip" ] || "${PYTHON:-/usr/bin/python3}" -m venv "$1"

@@ -6,8 +6,8 @@
 #   scripts/setup.sh --tests  also for the tests: git, GoogleTest, pytest, etcd, Fashion-MNIST
 #   scripts/setup.sh --browser
 #                             also for the slow tests and the screenshots of reports: Chromium
-#   scripts/setup.sh --dev    also for `make tidy`, `make fuzz`, `make bench`: clang, ccache, the
-#                             benches' peers, and launchers that runs are tested under
+#   scripts/setup.sh --dev    as --tests, and for `make tidy`, `make fuzz` and `make bench`: clang,
+#                             ccache, LIBLINEAR, and Slurm and Open MPI for the tests of launchers
 set -eu
 
 packages="g++ cmake ninja-build libcli11-dev libtomlplusplus-dev libssl-dev

@@ -4,7 +4,7 @@
 usage: tally.py FOLDER...
 
 Each folder contains ctest.xml, and the report NAME.xml of each test program. The exit code is 1 if
-a test failed, a program ended early or timed out, or a folder has no tests.
+a test failed, a program crashed, timed out or exited with an error, or a folder has no tests.
 """
 
 import sys
@@ -40,7 +40,7 @@ def main(folders):
             for case in cases_of(folder / f"{name}.xml"):
                 results[outcome(case)].append(f"{name}: {case.get('classname')}.{case.get('name')}")
             if program.get("status") != "run" and not results["failed"]:
-                results["failed"].append(f"{name}: ended early or took too long")
+                results["failed"].append(f"{name}: crashed, timed out or exited with an error")
             for status, tests in results.items():
                 found[status] += tests
     for status in ("skipped", "failed"):

@@ -3,11 +3,11 @@
 # installs it in an environment of its own, and tests it there.
 #
 #   scripts/wheel.sh                 builds the program first
-#   scripts/wheel.sh FOLDER [ARG..]  takes the one that is built there; the rest goes to pytest
+#   scripts/wheel.sh FOLDER [ARG..]  uses the build in FOLDER, and passes each ARG to pytest
 #
-# PYTHON names another Python than that of the system. With HEMIOLA_QUICK set, which scripts/test.sh
-# does, it only builds the wheel, installs it, and tests the estimators, saved models, Run,
-# tables and events.
+# To use another Python than that of the system, set PYTHON and delete build/wheel. With
+# HEMIOLA_QUICK set, as in the quick tier of scripts/test.sh, it leaves build/dist alone, and only
+# builds the wheel, installs it, and tests the estimators, saved models, Run, tables and events.
 set -eu
 cd "$(dirname "$0")/.."
 if [ $# = 0 ]; then
@@ -18,7 +18,7 @@ fi
 built="$(realpath "$1")"
 shift
 work="$built/wheel"
-rm -rf "$built/dist" "$work/raw"
+rm -rf "$work/raw"
 scripts/install_requirements.sh "$work/tools" \
   "python/tests/requirements${HEMIOLA_QUICK:+-quick}.txt"
 export PATH="$work/tools/bin:$PATH" PIP_DISABLE_PIP_VERSION_CHECK=1
@@ -32,6 +32,7 @@ if [ -n "${HEMIOLA_QUICK:-}" ]; then
   exec python -m pytest -q python/tests/estimator_test.py python/tests/saved_test.py \
     python/tests/run_test.py python/tests/tables_test.py python/tests/events_test.py "$@"
 fi
+rm -rf "$built/dist"
 python -m build -q --no-isolation --sdist -o "$built/dist"
 auditwheel repair -w "$built/dist" "$work"/raw/*.whl
 pip install -q --force-reinstall --no-deps "$built"/dist/*.whl

@@ -26,7 +26,7 @@ void translate_error(const std::exception_ptr& exception, void* type) {
 NB_MODULE(_core, m) {
   nanobind::set_leak_warnings(false);  // a daemon thread may hold a model when Python ends
   nanobind::exception<hemiola::Error>(m, "Error", PyExc_ValueError);
-  m.attr("Error").attr("code") = "invalid_input";  // a failed run replaces it with its own code
+  m.attr("Error").attr("code") = "invalid_input";  // translate_error() sets it for C++ errors
   nanobind::register_exception_translator(hemiola::translate_error, m.attr("Error").ptr());
   m.attr("version") = HEMIOLA_VERSION;
   m.def("current_key", hemiola::current_key);
