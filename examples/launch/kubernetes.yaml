@@ -1,8 +1,9 @@
-# A run of four nodes as an indexed Job, with its membership in etcd: any pod may fail, and the one that
-# takes its place joins again. kubectl apply -f examples/launch/kubernetes.yaml
-# This manifest has not been tested on a cluster.
+# A built-in model on four nodes, as an indexed Job. etcd holds the membership, so any pod may fail,
+# and its replacement joins the running job. This manifest has not been tested on a cluster.
 #
-# More nodes and fewer while it runs (up to --max-nodes; those that go hand over what they have):
+#   kubectl apply -f examples/launch/kubernetes.yaml
+#
+# To add nodes while it runs, up to --max-nodes, or to remove some, which hand over their state:
 #   kubectl patch job hemiola --type=merge -p '{"spec":{"completions":6,"parallelism":6}}'
 #   kubectl patch job hemiola --type=merge -p '{"spec":{"completions":3,"parallelism":3}}'
 #
@@ -29,15 +30,15 @@ spec:
   backoffLimit: 100
   podFailurePolicy:
     rules:
-      - action: FailJob  # another try cannot help
+      - action: FailJob  # another attempt cannot help
         onExitCodes: {containerName: node, operator: In, values: [1, 2]}
-      - action: Ignore  # it was asked to go: a new pod comes, and no try is counted
+      - action: Ignore  # the pod was asked to leave, which does not count as an attempt
         onExitCodes: {containerName: node, operator: In, values: [130]}
   template:
     spec:
       subdomain: hemiola
       restartPolicy: Never
-      # For handing over what it has, and for writing the summary and the model.
+      # On SIGTERM a node hands over its state, and the last ones write the summary and the model.
       terminationGracePeriodSeconds: 120
       containers:
         - name: node
@@ -60,7 +61,7 @@ spec:
           configMap: {name: hemiola-job}
         - name: secret
           secret: {secretName: hemiola, defaultMode: 0400}
-        # What all pods can write, for summary, checkpoints and model: node 0 may be any of them.
+        # Holds the summary, the checkpoints and the model. It is shared, because any pod may lead.
         - name: run
           persistentVolumeClaim: {claimName: hemiola-run}
 ---
@@ -87,7 +88,7 @@ spec:
   accessModes: ["ReadWriteMany"]
   resources: {requests: {storage: 10Gi}}
 ---
-# One member: while it is away the run goes on, but nobody can come or go.
+# etcd has one member. While it is down, training continues, but no node can join or leave.
 apiVersion: v1
 kind: Service
 metadata:

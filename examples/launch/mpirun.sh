@@ -1,6 +1,9 @@
 #!/bin/sh
-# Trains on NODES processes (else 4) of Open MPI's mpirun: examples/launch/mpirun.sh JOB.toml ...
-# For several machines: MPIRUN="mpirun --hostfile FILE", and cluster.secret_file=FILE and
-# --rendezvous tcp:HOST:PORT, for Open MPI does not say where rank 0 is.
+# Trains under Open MPI's mpirun, on NODES processes in total (4 by default):
+#
+#   examples/launch/mpirun.sh JOB.toml [key=value ...]
+#
+# For several machines, set MPIRUN="mpirun --hostfile FILE" and pass cluster.secret_file=FILE. Also
+# pass --rendezvous tcp:HOST:PORT, because Open MPI does not tell the processes where rank 0 is.
 # shellcheck disable=SC2086
 exec ${MPIRUN:-mpirun} -n "${NODES:-4}" hemiola train "$@"

@@ -5,10 +5,10 @@
 #SBATCH --ntasks=4
 #SBATCH --output=hemiola-%j.log
 #SBATCH --time=1-00:00:00
-# A minute before the time is up, and with `scancel --signal=TERM`, all tasks are asked to leave: the
-# run shuts down gracefully, with summary and model as they stand.
+# One minute before the time limit, or on `scancel --signal=TERM`, the run shuts down gracefully and
+# saves its summary and the current model.
 #SBATCH --signal=TERM@60
-# A machine or a task that fails must not take the others with it: they go on without it.
+# When a machine or a task fails, Slurm must let the others continue.
 #SBATCH --no-kill
 
 exec srun --no-kill --kill-on-bad-exit=0 hemiola train "$@"

@@ -54,8 +54,9 @@ def as_uniform(hashes: np.ndarray) -> np.ndarray:
 class GeneratedClicks(torch.utils.data.Dataset):
     """Synthetic examples that take no memory, because each is computed from its index.
 
-    The features have between 10 and 100 million values, which follow Zipf's law. Every value has a
-    hidden effect on the odds of a click, and so have the counts and one pair of features.
+    The smallest categorical feature has about 10 values and the largest 100 million, and their
+    frequencies follow Zipf's law. Every value has a hidden effect on the odds of a click, and so
+    have three of the counts and one pair of features.
     """
 
     LOG_SIZES = np.log(np.geomspace(10, 1e8, CATEGORIES, dtype=np.float32))

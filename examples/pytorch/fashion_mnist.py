@@ -1,7 +1,9 @@
 """Trains a convolutional network with BatchNorm and data augmentation on Fashion-MNIST.
 
     python fashion_mnist.py                      # alone
-    hemiola run -n 4 python fashion_mnist.py     # on four processes, with the same result
+    hemiola run -n 4 python fashion_mnist.py     # on four processes
+
+Both commands give the same result, bit for bit, if you set OMP_NUM_THREADS to the same value.
 
 The images come from Debian's package dataset-fashion-mnist, or from a folder (--data) with the four
 .gz files of https://github.com/zalandoresearch/fashion-mnist.

@@ -2,7 +2,9 @@
 
     pip install torch transformers accelerate peft
     python lora_trainer.py --text book.txt                     # alone
-    hemiola run -n 4 python lora_trainer.py --text book.txt    # the same result on four nodes
+    hemiola run -n 4 python lora_trainer.py --text book.txt    # on four nodes
+
+Both commands give the same result if you set OMP_NUM_THREADS to the same value.
 
 Only the import of Trainer differs from a script for one machine. The model is downloaded from the
 Hugging Face Hub by each node. Its 82 million frozen parameters are never sent: a step exchanges

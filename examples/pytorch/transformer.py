@@ -1,7 +1,9 @@
 """Trains a small transformer that predicts the next byte of a text.
 
     python transformer.py                        # alone
-    hemiola run -n 4 python transformer.py       # on four processes, with the same result
+    hemiola run -n 4 python transformer.py       # on four processes
+
+Both commands give the same result, bit for bit, if you set OMP_NUM_THREADS to the same value.
 
 The examples are lines of different lengths, so micro-batches have different numbers of tokens and
 are weighted by them. The default text is the language reference that comes with Python.
