@@ -69,10 +69,20 @@ def compare_schemes(folder: Path, seed: int, schemes: list[str]) -> bool:
     return True
 
 
+def has_run_out_of_memory(events: Path) -> bool:
+    return any(event["event"] == "run_failed" and event["code"] == "out_of_memory"
+               for event in map(json.loads, events.read_text().splitlines()))
+
+
 def outgrow_a_node(folder: Path, seed: int) -> bool:
     common = ("--held-out", 4096, "--dim", LARGE_DIM, "--seed", seed)
     limits = (f"cluster.memory_mb={MEMORY_MB}", "sync.cache_mb=64", "sync.copies=1")
-    one = train(folder / "alone", 1, *common, "--examples", 72_000, options=limits)
+    events = folder / "alone.jsonl"
+    one = train(folder / "alone", 1, *common, "--examples", 72_000,
+                options=(*limits, "--events", str(events)))
+    if not has_run_out_of_memory(events):
+        print("The single node should have failed with the error out_of_memory, but has not.")
+        return False
     four = train(folder / "large", 4, *common, "--examples", 72_000, options=limits)
     if four["exit_code"] != 0:
         return False
@@ -87,8 +97,7 @@ def outgrow_a_node(folder: Path, seed: int) -> bool:
           f"{five['exit_code']} on five, which has {five['rows']} rows")
     print(f"RESULT click_tables_over_node_memory {megabytes / MEMORY_MB:.2f} ratio >=1")
     print(f"RESULT click_export_difference {difference:g} logit <=0")
-    return (one["exit_code"] != 0 and four["exit_code"] == five["exit_code"] == 0
-            and megabytes > MEMORY_MB and difference == 0)
+    return five["exit_code"] == 0 and megabytes > MEMORY_MB and difference == 0
 
 
 def main() -> int:

@@ -11,6 +11,8 @@ first epoch creates the rows, and the wall time of the second is measured.
 TorchRec gets a table for each feature, with AdaGrad. Its planner decides where each is placed, and
 may copy small ones to both processes. Its ids are mapped to row numbers beforehand, which is not
 timed. Hemiola runs with its defaults, so it also keeps a backup of every row on the other process.
+TorchRec's steps are synchronous, whereas each of Hemiola's processes takes steps of its own and may
+read stale values (docs/python/embeddings.md). The quality of the models is not compared.
 """
 
 import argparse

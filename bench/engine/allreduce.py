@@ -4,13 +4,15 @@ all of them equally.
 
 usage: bench/engine/allreduce.py [--build DIR] [--rounds N] [--nodes 2,4] [--bytes LIST]
 
-Each process is bound to a core if there are enough, because otherwise the result would vary with
-their placement. For each number of processes n, the script prints a table with:
+Each process is bound to a core, because otherwise the result would vary with their placement. If
+there are more processes than cores, those of Open MPI are not bound. For each number of processes
+n, the script prints a table with:
 
-- our median and minimum time;
+- our median and minimum time over Unix sockets, and our median time over TCP;
 - the bytes per second that all nodes send together, which is 2 (n - 1) D per all-reduce of D bytes;
 - that rate as a share of the rate at which our transport streams between the same processes;
-- our speed as a multiple of each other library's, as the median of the ratios within each turn.
+- our speed over Unix sockets as a multiple of each other library's, as the median of the ratios
+  within each turn. Gloo always uses TCP.
 
 It needs Debian's openmpi-bin, libopenmpi-dev and libgloo-dev. A library that is not installed is
 skipped with a notice.

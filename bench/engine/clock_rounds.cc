@@ -1,7 +1,7 @@
 // How many clocks per second are possible, and what does a row cost? Two processes have one worker
 // each. In each clock a worker reads 1000 random rows of 2000, with 32 floats each, and adds to
-// them. The reference is a known system on a similar machine: 47 clocks/s and 4.9 us of CPU per row
-// with its eager scheme at staleness 0 (sources: docs/reference/results.md).
+// them. The budgets are based on another parameter server, which on a similar machine reached
+// 47 clocks/s and needed 4.9 us of CPU per row with its eager scheme at staleness 0.
 #include "bench/support/processes.h"
 #include "bench/support/report.h"
 #include "hemiola/core/random.h"

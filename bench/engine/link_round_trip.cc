@@ -1,5 +1,6 @@
 // How long do a 64-byte request and its 64-byte answer take, from a worker through its node to a
-// state machine in another process and back? The reference is a bare socket with epoll.
+// state machine in another process and back? The reference is a bare socket with epoll, which
+// never encrypts.
 
 #include <algorithm>
 

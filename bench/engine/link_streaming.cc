@@ -1,7 +1,7 @@
 // How many small messages per second, and how many bytes per second in large ones, can one node
 // send to another, compared with a bare socket? A small message takes 64 bytes on the socket, and a
 // large one 1 MB. The reference copies small messages one by one into a buffer of 64 KB, writes the
-// buffer, and reads each message on arrival.
+// buffer, and reads each message on arrival. It never encrypts.
 
 #include <algorithm>
 #include <cstring>

@@ -1,6 +1,7 @@
 // What does access to a local row cost? The benchmark reads and adds to rows of 64 floats through a
-// table on one node, and compares that with the same loop over a plain array, for rows that fit in
-// the CPU cache and rows that do not. It also measures the speedup of two threads over one.
+// table on one node, and compares that with a loop over a plain array, for rows that fit in the CPU
+// cache and rows that do not. The loop over the table prefetches rows, whereas the plain loop in
+// the reported ratio does not. It also measures the speedup of two threads over one.
 #include <algorithm>
 #include <memory>
 #include <thread>

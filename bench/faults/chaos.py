@@ -155,6 +155,8 @@ def main():
                 print(f", pause {statistics.median(found):.2f} s in the median, "
                       f"{max(found):.2f} s at most", end="")
             print(flush=True)
+            if any(run["final"]["metrics"].get("missing") for run in (fault_free, chaos)):
+                sys.exit("chaos.py: updates were lost")
 
 
 if __name__ == "__main__":

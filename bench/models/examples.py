@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Do the shipped examples learn the same on any number of nodes? Trains each with the settings of
 its job file on one node, on 4 processes, and on 16 simulated nodes, under the scheme that the
-program chooses. Prints the table of docs/reference/steps.md.
+program chooses. With --no-sim, it prints the table of docs/reference/steps.md. The example
+`wordnet` needs the files that `hemiola data wordnet` writes.
 
     bench/models/examples.py [--data ../shared/data] [--job NAME] [--no-sim]
 """
@@ -54,7 +55,7 @@ def quality(name, metric, settings, setup):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--data", default=f"{ROOT}/../shared/data")
-    parser.add_argument("--job")
+    parser.add_argument("--job", choices=list(jobs("")))
     parser.add_argument("--no-sim", action="store_true")
     arguments = parser.parse_args()
     setups = [("train", "--nodes", "1"), ("train", "--nodes", "4")]

@@ -12,6 +12,8 @@ LEFT, RIGHT, TOP, BOTTOM = 62, 322, 62, 252  # the edges of its plot area
 class Axis:
     def __init__(self, values, start, end, log=False):
         low, high = min(values), max(values)
+        if low == high:  # an axis needs two different ends
+            high += abs(high) or 1
         if log:
             powers = range(math.floor(math.log2(low)), math.ceil(math.log2(high)) + 1)
             self.ticks = [2 ** power for power in powers]

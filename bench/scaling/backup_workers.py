@@ -2,7 +2,7 @@
 """What do backup workers gain? Ten workers train, and one step in ten takes six times as long.
 
 usage: bench/scaling/backup_workers.py [--jobs NAMES] [--epochs N] [--real] [--set SETTING]...
-                               [--program build/hemiola]
+                                       [--program build/hemiola] [--data FOLDER]
 
 Trains each job under two schemes, on the same random graph of degree 4. Under `consensus` each
 worker waits for all its neighbours. Under `backup_workers` it leaves out the slowest ones, whose
@@ -10,7 +10,8 @@ number is chosen again in every round. By default the jobs are simulated, with r
 steps of 20 ms that vary by up to 30 %. With --real they run in ten processes on this machine, which
 sleep to emulate the stalls.
 
-The data are in the folders mnist and cifar10 of ../shared/data, or of --data FOLDER.
+The data are in the folders mnist (IDX, gzip) and cifar10 (binary batches) of ../shared/data, or of
+--data FOLDER. A job whose data are missing is skipped.
 """
 
 import argparse

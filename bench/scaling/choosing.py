@@ -2,7 +2,7 @@
 """Which scheme for which situation? Two jobs under every scheme in four simulated situations.
 
 usage: bench/scaling/choosing.py [--jobs dense,sparse] [--situations NAMES] [--schemes NAMES]
-                         [--program build/hemiola] [--data FOLDER]
+                                 [--program build/hemiola] [--data FOLDER] [--again]
 
 Both jobs have 8 workers. `dense` trains a network of 25 k weights on MNIST, in steps of 1.3 ms.
 `sparse` factorises the ratings of 20,000 users and 5,000 items. The parameter server's schemes sum
@@ -13,6 +13,7 @@ of epochs, and the quality after them. The results are saved in bench-results/ch
 
 import argparse
 import json
+import re
 import subprocess
 import sys
 import tempfile
@@ -33,6 +34,8 @@ SCHEMES = {
     "sparse": ["bsp", "essp(3)", "async", "async intent", "allreduce", "local(8)", "outer(8)",
                "gossip"],
 }
+# A scheme of the parameter server, optionally followed by a placement.
+TABLE_SCHEME = re.compile(r"(bsp strict|bsp|e?ssp\(\d+\)|async)(?: (.+))?")
 # For each job: the metric, the length of a stall (which makes a step six times as long), the
 # settings, and the simulated time per example.
 JOBS = {
@@ -48,15 +51,14 @@ JOBS = {
 
 
 def simulate(args, job, situation, scheme):
+    """`scheme` has the form "SCHEME [PLACEMENT] [+ CODEC]", as in "async intent + bf16"."""
     metric, stall, settings, cost = JOBS[job]
-    if job == "dense" and scheme.split("(")[0].split()[0] in ("bsp", "essp", "async"):
-        settings = [*settings, f"train.learning_rate={0.1 / NODES}"]
-    scheme, _, codec = scheme.partition(" + ")
-    sync_scheme, _, placement = scheme.partition(" ")
-    if "(" in scheme:
-        sync_scheme, placement = scheme, ""
-    if sync_scheme.startswith(("bsp", "essp", "async")):
-        placement = placement or "static"
+    sync_scheme, _, codec = scheme.partition(" + ")
+    placement = ""
+    if table_scheme := TABLE_SCHEME.fullmatch(sync_scheme):
+        sync_scheme, placement = table_scheme[1], table_scheme[2] or "static"
+        if job == "dense":
+            settings = [*settings, f"train.learning_rate={0.1 / NODES}"]
     with tempfile.TemporaryDirectory() as out:
         Path(out, "empty.toml").touch()
         extra = list(SITUATIONS[situation][1])

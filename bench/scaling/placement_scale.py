@@ -9,9 +9,10 @@ Trains each job in the simulator on 1, 8, 16 and 64 nodes of 8 workers under eac
 data are generated, with keys drawn from a power law of exponent 1.1. The speed-up is the time of
 the last epoch on one node divided by that on many. An example costs the same time in all runs.
 
-Results are cached in bench-results/placement_scale.json, so the benchmark can be run in parts.
---again ignores the cache. --plot only draws docs/img/placement_scale.svg and prints the tables from
-the cached results.
+It prints tables and draws docs/img/placement_scale.svg. Results are cached in
+bench-results/placement_scale.json, so the benchmark can be run in parts. The cache does not notice
+a change of the program, so after one use --again, which repeats the runs. --plot runs nothing and
+shows the cached results. The exit code is 1 if a run has failed.
 """
 
 import argparse
@@ -167,7 +168,9 @@ def print_results(results, job):
 
 
 def run_all(results, args, jobs, placements, counts):
+    """Returns whether all runs have succeeded."""
     make_data()
+    is_success = True
     for job in jobs:
         wanted = [("one", 1)] + [(p, n) for n in counts for p in placements]
         for placement, nodes in wanted:
@@ -181,9 +184,11 @@ def run_all(results, args, jobs, placements, counts):
             RESULTS_FILE.write_text(json.dumps(results, indent=1), encoding="utf-8")
             if "error" in result:
                 print(result["error"])
+                is_success = False
                 continue
             print(f"{result['seconds']:.4g} s, loss {result['loss']:.4g}; {result['busy']}",
                   flush=True)
+    return is_success
 
 
 def main():
@@ -200,8 +205,7 @@ def main():
     counts = [int(n) for n in args.nodes.split(",")]
     RESULTS_FILE.parent.mkdir(exist_ok=True)
     results = json.loads(RESULTS_FILE.read_text(encoding="utf-8")) if RESULTS_FILE.exists() else {}
-    if not args.plot:
-        run_all(results, args, jobs, placements, counts)
+    is_success = args.plot or run_all(results, args, jobs, placements, counts)
     for job in jobs:
         print_table(results, job, counts)
     for job in jobs:
@@ -210,7 +214,7 @@ def main():
                      for p, name in PLACEMENTS.items()}) for job in JOBS]
     PLOT.parent.mkdir(parents=True, exist_ok=True)
     PLOT.write_text(scale_plot.draw(panels), encoding="utf-8")
-    return 0
+    return 0 if is_success else 1
 
 
 if __name__ == "__main__":

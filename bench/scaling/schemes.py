@@ -42,7 +42,7 @@ def train(job, settings, scheme, nodes):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--data", default=f"{ROOT}/../shared/data")
-    parser.add_argument("--job")
+    parser.add_argument("--job", choices=list(jobs("")))
     arguments = parser.parse_args()
     missed = 0
     for name, (metric, job, settings) in jobs(os.path.abspath(arguments.data)).items():

@@ -37,6 +37,7 @@ import time
 ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
 CORES = sorted(os.sched_getaffinity(0))
 LOOPBACK = ["--latency", "20us", "--bandwidth", "40Gbit"]
+MODELS = ["mf", "kge", "linear", "word2vec", "dense"]
 OTHER_SCHEMES = ["merge", "local(8)", "async"]
 
 
@@ -318,7 +319,9 @@ def main():
                             default="usual")
     arguments = parser.parse_args()
     short = arguments.size == "short"
-    arguments.only = arguments.only or ("mf,linear" if short else "mf,kge,linear,word2vec,dense")
+    arguments.only = arguments.only or ("mf,linear" if short else ",".join(MODELS))
+    if not set(arguments.only.split(",")) <= set(MODELS):
+        parser.error(f"the models are {', '.join(MODELS)}")
     arguments.most = arguments.most or (1.5 if short else 1.2)
     with tempfile.TemporaryDirectory() as folder:
         jobs = Jobs(arguments.program, os.path.abspath(arguments.data), folder)

@@ -9,8 +9,8 @@ usage: bench/tables/large_table.py [--memory-mb 2000] [--cgroup FOLDER] [SCENARI
   outgrown  Two nodes run out of memory with the table of `large`, and stop with a checkpoint. The
             job is then resumed on four nodes.
 
-Each scenario checks every value of the saved model, and prints each node's peak memory and its
-longest time between two steps. It needs disk space for three times the table.
+Each scenario checks that the saved model has every update, and prints each node's peak memory and
+its longest time between two steps. It needs disk space for three times the table.
 
 --cgroup names a memory control group in which this user may create groups, one for each node.
 Without it, the nodes learn their limit from cluster.memory_mb, and this script kills a node whose

@@ -13,6 +13,7 @@ sys.path.append(str(ROOT / "bench"))
 from reproduction import data
 from reproduction.claims import EXPERIMENTS
 from reproduction.lab import Lab, target_reached_at
+from reproduction.picture import lines, svg
 
 # Negative controls. Each has a key of EXPERIMENTS, a phrase that identifies one of its claims, and
 # a pattern and a replacement that switch the mechanism off in the arguments of its runs.
@@ -65,3 +66,9 @@ def test_a_claim_fails_without_its_mechanism(reproduce, control):
 def test_a_target_counts_as_reached_only_once_the_curve_stays_below_it():
     points = [(1, 9), (2, 4), (3, 6), (4, 2)]
     assert [target_reached_at(points, target) for target in (10, 5, 1)] == [1, 3.25, math.inf]
+
+
+@pytest.mark.parametrize("log", ["", "xy"])
+def test_a_plot_is_drawn_if_only_one_run_has_reached_the_target(log):
+    panel = lines("time", "nodes", "seconds", {"static": [(1, 8.9), (16, math.inf)]}, log=log)
+    assert ElementTree.fromstring(svg([[panel]])).tag.endswith("svg")
