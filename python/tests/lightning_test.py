@@ -188,6 +188,22 @@ def test_training_step_may_return_any_mapping():
     torch.testing.assert_close(ours.state_dict(), expected.state_dict(), atol=0, rtol=0)
 
 
+def assert_trains_like_the_default_strategy(kind, **options):
+    ours = fit_alone(program.make(folder="ours", **options), kind(is_random=False))
+    original = kind(is_random=False)
+    program.make("auto", folder="original", **options).fit(original)
+    assert ours.global_step == original.global_step
+    torch.testing.assert_close(ours.state_dict(), original.state_dict(), atol=1e-5, rtol=0)
+
+
+def test_a_step_that_a_hook_skips_does_not_count_towards_max_steps():
+    class Skipping(program.Classifier):
+        def on_train_batch_start(self, batch, batch_idx):
+            return -1 if batch_idx >= 8 else None
+
+    assert_trains_like_the_default_strategy(Skipping, max_steps=5)
+
+
 def test_an_interrupted_job_that_is_resumed_on_fewer_nodes_ends_like_an_uninterrupted_one():
     alone = program.result_of(program.make(), program.Classifier())
     shutil.move("output", "alone")

@@ -128,6 +128,7 @@ class StepLoop:
         self._seed = seed
         self._steps = self._run._stepper.engine.steps(cast(int, min(max_steps, _MAX_STEPS)))
         self._index: int | None = None  # the step that has begun, until take() returns it
+        self._taken_index: int | None = None
         self._epoch_number: int | None = None
         self._epoch: _Epoch | None = None
 
@@ -152,11 +153,15 @@ class StepLoop:
         if self.begin() is None:
             raise Error("the job's training is over, but the framework asks for another step; to "
                         "train for longer, start a new job from one of the framework's checkpoints")
-        self._index = None
+        self._taken_index, self._index = self._index, None
         data = self._data_of(epoch)
         self._run._random_state.move_to(derive_key(data.key, "step", index))
         return ExactStep(self._run._stepper, self._run._random_state,
                          data, index)  # type: ignore[arg-type]
+
+    def put_back(self) -> None:
+        """Undoes take() for a step that the framework has skipped, so that it is not counted."""
+        self._index = self._taken_index
 
     def load(self, epoch: int, number: int) -> Any:
         """Returns a micro-batch by its number in the epoch."""

@@ -112,7 +112,7 @@ class Strategy(SingleDeviceStrategy):
         self._collectives: Collectives | None = None
         self._loop: StepLoop | None = None
         self._validation: SharedValidation | None = None
-        self._step: hemiola_torch.Step | None = None
+        self._step: hemiola_torch.Step | None = None  # until training_step() has computed it
         self._values = StepValues()
         self._tally = Tally()
         self._gradients: list[tuple[torch.Tensor, torch.Tensor | None]] = []
@@ -192,6 +192,8 @@ class Strategy(SingleDeviceStrategy):
     def _begin_step(self) -> Any:
         """Moves Lightning's counters to the last micro-batch of the next step, and returns it."""
         self._before_first_step.close()
+        if self._step is not None:  # on_train_batch_start() has returned -1, or the batch was None
+            self._loop.put_back()
         self._loop.begin()
         trainer = self.lightning_module.trainer
         batches = trainer.fit_loop.epoch_loop.batch_progress
@@ -220,6 +222,7 @@ class Strategy(SingleDeviceStrategy):
         elif step.number == 0 or metrics_are_due(module.trainer):
             # The first step is included so that a monitored metric exists from the start.
             self._tally.add_up(module.trainer, self._collectives)
+        self._step = None
         # Lightning may call zero_grad() between this method and backward().
         self._gradients = [(parameter, parameter.grad) for parameter in module.parameters()]
         module.zero_grad(set_to_none=True)
