@@ -2,7 +2,7 @@
 
 import csv
 import shutil
-from collections import UserDict
+from collections import OrderedDict, UserDict, namedtuple
 from pathlib import Path
 
 import framework_faults as faults
@@ -157,6 +157,21 @@ def test_validation_step_gets_the_batches_that_callbacks_see(loader):
     fit_alone(program.make(max_epochs=1, callbacks=[recorder]), module)
     outputs, batches = zip(*pairs)
     torch.testing.assert_close(outputs, batches)
+
+
+@pytest.mark.parametrize("part", [namedtuple("Pair", "a b")(1, 2), OrderedDict(a=1)])
+def test_callbacks_get_the_outputs_of_validation_step_with_their_types(part):
+    class Nested(Echo):
+        def validation_step(self, batch, batch_idx):
+            super().validation_step(batch, batch_idx)
+            return {"parts": [part]}
+
+    types = set()
+    recorder = pl.callbacks.LambdaCallback(
+        on_validation_batch_end=lambda trainer, module, output, batch, index:
+        types.add(type(output["parts"][0])))
+    fit_alone(program.make(max_steps=2, callbacks=[recorder]), Nested())
+    assert types == {type(part)}
 
 
 def test_on_validation_batch_end_of_the_module_sees_what_validation_step_has_stored():

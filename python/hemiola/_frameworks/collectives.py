@@ -19,7 +19,7 @@ import numpy as np
 from .. import _exit, _means
 from .._core import Error
 from ..torch import Run
-from .packing import pack, unpack
+from .packing import has_plain_containers, pack, unpack
 
 T = TypeVar("T")
 
@@ -199,4 +199,4 @@ def _pack_or_none(value: Any, max_bytes: int) -> bytes | None:
         data = pack(value)
     except Error:
         return None
-    return data if len(data) <= max_bytes else None
+    return data if len(data) <= max_bytes and has_plain_containers(value) else None

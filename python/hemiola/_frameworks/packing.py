@@ -2,7 +2,8 @@
 
 import base64
 import json
-from collections.abc import Callable
+from collections import Counter
+from collections.abc import Callable, Mapping
 from typing import Any
 
 import torch
@@ -23,6 +24,16 @@ def unpack(data: bytes) -> Any:
     """The inverse of pack()."""
     reader = _safetensors.Reader(memoryview(data))
     return decode(json.loads(reader.metadata["structure"]), reader.tensor)
+
+
+def has_plain_containers(value: Any) -> bool:
+    """Whether unpack() restores the types of all containers. It does not for a namedtuple."""
+    if isinstance(value, Mapping):
+        return type(value) in (dict, Counter) and all(map(has_plain_containers, value.items()))
+    sequences = (list, tuple, set, frozenset)
+    if isinstance(value, sequences):
+        return type(value) in sequences and all(map(has_plain_containers, value))
+    return True
 
 
 class StateAtEachStep:
