@@ -219,6 +219,21 @@ def test_a_step_that_a_hook_skips_does_not_count_towards_max_steps():
     assert_trains_like_the_default_strategy(Skipping, max_steps=5)
 
 
+@pytest.mark.parametrize("missing", [1, 3], ids=["inside_a_step", "last_of_a_step"])
+def test_a_batch_that_is_none_is_skipped(missing):
+    class WithGap(program.Classifier):
+        def __init__(self, is_random):
+            super().__init__(is_random)
+            self.net[1] = torch.nn.Identity()  # a skipped step would change BatchNorm's statistics
+
+        def train_dataloader(self):
+            batches = list(super().train_dataloader())
+            batches[missing] = None
+            return DataLoader(batches, collate_fn=lambda items: items[0])
+
+    assert_trains_like_the_default_strategy(WithGap, max_steps=3)
+
+
 def test_an_interrupted_job_that_is_resumed_on_fewer_nodes_ends_like_an_uninterrupted_one():
     alone = program.result_of(program.make(), program.Classifier())
     shutil.move("output", "alone")

@@ -236,7 +236,7 @@ class Strategy(SingleDeviceStrategy):
         batch = prepare_batch(trainer, batch, dataloader_idx=0)
         index = [step.index * accumulation + step.micro_batch] if takes_index else []
         with capture(trainer) as logged:
-            output = super().training_step(batch, *index)
+            output = None if batch is None else super().training_step(batch, *index)
             loss = output["loss"] if isinstance(output, Mapping) else output
             if loss is not None:
                 # Lightning divides by the accumulation count even in an epoch's shorter last step.
