@@ -300,7 +300,8 @@ def test_training_resumes_from_a_lightning_checkpoint_in_the_middle_of_an_epoch(
 @pytest.mark.parametrize("options, cause", [
     ({"devices": 2}, "devices=1"),
     ({"val_check_interval": 6}, "multiple of accumulate_grad_batches"),
-    ({"reload_dataloaders_every_n_epochs": 1}, "reload_dataloaders")])
+    ({"reload_dataloaders_every_n_epochs": 1}, "reload_dataloaders"),
+    ({"callbacks": [pl.callbacks.BackboneFinetuning()]}, "BackboneFinetuning cannot")])
 def test_options_that_cannot_work_are_refused(options, cause):
     with pytest.raises(hemiola.Error, match=cause):
         program.make(**options).fit(program.Classifier())

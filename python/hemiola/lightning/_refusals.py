@@ -43,6 +43,10 @@ def check_trainer(trainer: pl.Trainer, devices: int) -> None:
             "run the finder without this strategy"),
         "StochasticWeightAveraging": (has(callbacks.StochasticWeightAveraging), "it replaces the "
                                       "scheduler during training; use WeightAveraging"),
+        "BackboneFinetuning": (
+            has(callbacks.BackboneFinetuning), "it adds parameters to the optimizer during "
+            "training; give the optimizer all parameters, and both freeze and unfreeze the "
+            "backbone with requires_grad_() in on_train_epoch_start()"),
         "a checkpoint on exceptions": (
             has(callbacks.OnExceptionCheckpoint) or any(
                 getattr(callback, "save_on_exception", False) for callback in trainer.callbacks),
