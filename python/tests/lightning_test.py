@@ -182,6 +182,21 @@ def test_on_validation_batch_end_of_the_module_sees_what_validation_step_has_sto
     fit_alone(program.make(max_epochs=1), Reader())
 
 
+@pytest.mark.parametrize("hook", ["on_validation_start", "on_validation_epoch_start"])
+def test_a_module_that_clears_a_list_before_a_validation_fills_it_in_lightnings_loop(hook):
+    class Collector(Echo):
+        def validation_step(self, batch, batch_idx):
+            super().validation_step(batch, batch_idx)
+            self.seen.append(batch_idx)
+
+    setattr(Collector, hook, lambda self: setattr(self, "seen", []))
+    lengths = []
+    recorder = pl.callbacks.LambdaCallback(
+        on_validation_batch_end=lambda trainer, module, *_: lengths.append(len(module.seen)))
+    fit_alone(program.make(max_steps=2, num_sanity_val_steps=0, callbacks=[recorder]), Collector())
+    assert lengths == [1, 2, 3, 4, 5, 6]
+
+
 def test_the_batch_size_of_a_logged_value_may_be_a_tensor():
     class Weighted(program.Classifier):
         def training_step(self, batch, batch_idx):

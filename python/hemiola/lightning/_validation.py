@@ -22,7 +22,8 @@ from .._frameworks.collectives import Collectives, NotShareable
 from .._frameworks.step_loop import has_random_access, map_batches
 from ._logged_values import capture, replay
 
-_ACCUMULATING_HOOKS = ("on_validation_batch_start", "on_validation_batch_end",
+_ACCUMULATING_HOOKS = ("on_validation_start", "on_validation_epoch_start",
+                       "on_validation_batch_start", "on_validation_batch_end",
                        "on_validation_epoch_end", "on_validation_end")
 
 
