@@ -2,6 +2,7 @@
 
 import csv
 import shutil
+import warnings
 from collections import OrderedDict, UserDict, namedtuple
 from pathlib import Path
 
@@ -247,6 +248,16 @@ def test_a_batch_that_is_none_is_skipped(missing):
             return DataLoader(batches, collate_fn=lambda items: items[0])
 
     assert_trains_like_the_default_strategy(WithGap, max_steps=3)
+
+
+@pytest.mark.parametrize("kind, count", [(DataLoader, 0), (DoublingLoader, 1)])
+def test_a_training_loader_with_its_own_iter_gets_a_warning(kind, count):
+    module = program.Classifier()
+    module.train_dataloader = lambda: kind(program.examples(32, seed=1), 4)
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always")
+        fit_alone(program.make(max_steps=1), module)
+    assert sum("__iter__()" in str(warning.message) for warning in caught) == count
 
 
 def test_an_interrupted_job_that_is_resumed_on_fewer_nodes_ends_like_an_uninterrupted_one():

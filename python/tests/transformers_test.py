@@ -188,6 +188,11 @@ def test_outputs_that_are_too_large_to_share_give_the_same_metrics(monkeypatch):
     trainer.run.finish()
 
 
+@pytest.mark.filterwarnings("error:.*__iter__")
+def test_the_loader_of_accelerate_gets_no_warning_about_its_iter():
+    train_alone(program.make(max_steps=1, eval_on_start=False))
+
+
 @pytest.mark.parametrize("option", ["auto_find_batch_size", "push_to_hub", "save_on_each_node"])
 def test_unsupported_training_arguments_are_rejected(option):
     with pytest.raises(hemiola.Error, match=option):

@@ -43,13 +43,18 @@ def check_no_embeddings(model: torch.nn.Module) -> None:
 
 
 def check_train_loader(loader: Any) -> None:
-    """Raises Error unless any node can load any batch."""
+    """Raises Error unless any node can load any batch, and warns of code that will not run."""
     if isinstance(loader, torch.utils.data.DataLoader):
         check_dataset(loader.dataset)
     if not has_random_access(loader):
         raise Error(f"the training data is a {type(loader).__name__} without a batch sampler of "
                     "known length, but any node must be able to load any batch; pass a DataLoader "
                     "with a batch_size")
+    # Accelerate's subclass only moves the batches to the device, which Trainer does again.
+    if not type(loader).__iter__.__module__.startswith(("torch.", "accelerate.")):
+        warnings.warn(f"{type(loader).__name__}.__iter__() is not called for the training data, "
+                      "because any node must be able to load any batch; move its work to the data "
+                      "set, the sampler or collate_fn", stacklevel=2)
 
 
 class Batches:
