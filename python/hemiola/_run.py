@@ -418,7 +418,7 @@ class Run:
         self._objects[name] = value
         return value
 
-    def log(self, **metrics: SupportsFloat) -> None:
+    def log(self, /, **metrics: SupportsFloat) -> None:
         """Adds metrics to the record of the current epoch. All workers must log the same.
 
         The name `loss` sets the epoch's training loss. After the last epoch it adds to the run's
@@ -426,7 +426,7 @@ class Run:
         """
         self._engine.call("log", [(name, _means.number(value)) for name, value in metrics.items()])
 
-    def plot(self, **metrics: SupportsFloat) -> None:
+    def plot(self, /, **metrics: SupportsFloat) -> None:
         """Adds points to the learning curves in the run's report, for example after every step.
 
         Unlike log(), it changes neither the history nor the result. Only the leader's values count.

@@ -177,6 +177,14 @@ def test_the_way_a_script_exits_decides_whether_the_run_finishes(ending, code, f
     assert Path("runs/train/1/summary.json").exists() == finishes
 
 
+def test_a_metric_may_be_named_self():
+    with hemiola.join(quiet=True) as run:
+        for _ in run.epochs(1):
+            run.plot(self=1)
+            run.log(self=2)
+    assert run.history[0]["self"] == 2
+
+
 def test_a_signal_stops_a_script_with_threads_and_keeps_a_checkpoint():
     job = Job(write_script("""
         import threading, hemiola
