@@ -193,6 +193,15 @@ def test_the_loader_of_accelerate_gets_no_warning_about_its_iter():
     train_alone(program.make(max_steps=1, eval_on_start=False))
 
 
+def test_train_takes_the_keys_to_ignore_by_position():
+    trainer = program.make(max_steps=1)
+    ignored = []
+    trainer.evaluate = lambda ignore_keys: ignored.append(ignore_keys) or {"eval_loss": 1.0}
+    trainer.train(None, None, ["hidden_states"])
+    trainer.run.finish()
+    assert ignored[0] == ["hidden_states"]
+
+
 @pytest.mark.parametrize("option", ["auto_find_batch_size", "push_to_hub", "save_on_each_node"])
 def test_unsupported_training_arguments_are_rejected(option):
     with pytest.raises(hemiola.Error, match=option):

@@ -92,13 +92,13 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         self._last_update: tuple[Any, ...] = (None, None, None)  # step, gradient norm, LR
 
     def train(self, resume_from_checkpoint: str | bool | None = None, trial: Any = None,
-              **options: Any) -> Any:
+              *arguments: Any, **options: Any) -> Any:
         """Joins the job and trains. It can be called once in a process."""
         if self.run or trial is not None:
             raise Error("train() can be called only once in a process, and not by "
                         "hyperparameter_search(); start a new job for each training run")
         try:
-            return super().train(resume_from_checkpoint, **options)
+            return super().train(resume_from_checkpoint, trial, *arguments, **options)
         finally:
             if self._loop:
                 self._loop.close()
