@@ -202,6 +202,12 @@ def test_train_takes_the_keys_to_ignore_by_position():
     assert ignored[0] == ["hidden_states"]
 
 
+def test_the_default_training_arguments_are_checked_too(monkeypatch):
+    monkeypatch.setattr(transformers.TrainingArguments, "n_gpu", 2)
+    with pytest.raises(hemiola.Error, match="more than one GPU"):
+        program.Trainer(torch.nn.Linear(1, 1))
+
+
 @pytest.mark.parametrize("option", ["auto_find_batch_size", "push_to_hub", "save_on_each_node"])
 def test_unsupported_training_arguments_are_rejected(option):
     with pytest.raises(hemiola.Error, match=option):

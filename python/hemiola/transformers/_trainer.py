@@ -82,6 +82,8 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         if args is not None:
             _check_arguments(args)
         super().__init__(model, args, *others, **options)
+        if args is None:  # the defaults depend on the machine and on the environment
+            _check_arguments(self.args)
         self._join_options = {"scheme": scheme, "seed": self.args.seed, **(join_options or {})}
         self._loop: StepLoop | None = None
         self._tally = Tally(self.args.logging_nan_inf_filter)
