@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 from pathlib import Path
 
 import framework_faults as faults
@@ -156,6 +157,18 @@ def test_the_best_checkpoint_is_kept_when_resuming_with_another_path_to_output_d
     train_alone(program.make(max_steps=max_steps, output_dir=os.path.abspath("output"),
                              **arguments), resume_from_checkpoint=True)
     assert checkpoints("output") == {4}
+
+
+def test_the_last_checkpoint_is_kept_if_the_best_one_is_not_on_this_machine():
+    class LoseBest(transformers.TrainerCallback):
+        def on_save(self, args, state, control, **_):
+            if state.global_step == 8:
+                shutil.rmtree(state.best_model_checkpoint)
+
+    train_alone(program.make(max_steps=8, save_total_limit=1, greater_is_better=True,
+                             load_best_model_at_end=False, eval_on_start=False,
+                             callbacks=[LoseBest()]))
+    assert checkpoints("output") == {8}
 
 
 def test_a_checkpoint_that_is_evaluated_after_it_was_saved_can_be_the_best():

@@ -161,6 +161,8 @@ class SingleWriter:
         best = self.state.best_model_checkpoint
 
         def remove() -> None:
+            if not os.path.isdir(best):  # an earlier leader may have written it on its own machine
+                return
             for checkpoint in sort_checkpoints(self.args.output_dir):
                 if Path(checkpoint).resolve() != Path(best).resolve():
                     shutil.rmtree(checkpoint, ignore_errors=True)

@@ -8,6 +8,7 @@ After a local step, Trainer goes on with this node's gradient and a loss of zero
 loss and the counts from the nodes' tallies (_tally.py) before it logs, evaluates or saves.
 """
 
+import os
 import time
 from collections.abc import Iterator, Mapping
 from typing import Any
@@ -252,7 +253,9 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         self._add_up_tallies()
         self._collectives.average_models()
         self._remove_all_but_best_checkpoint()
-        return super()._finalize_training(trial, num_train_samples, self._start_time)
+        # Hide the checkpoints from Trainer's own removal, which raises if the best one is missing.
+        with patch_attributes(self, _get_output_dir=lambda trial: os.devnull):
+            return super()._finalize_training(trial, num_train_samples, self._start_time)
 
     def _stateful_callbacks(self) -> list[Any]:
         return [callback for callback in self.callback_handler.callbacks
