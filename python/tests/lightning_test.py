@@ -260,6 +260,15 @@ def test_a_training_loader_with_its_own_iter_gets_a_warning(kind, count):
     assert sum("__iter__()" in str(warning.message) for warning in caught) == count
 
 
+def test_the_objects_in_the_option_state_are_restored_when_the_job_resumes():
+    def fit(counter, **options):
+        strategy = hemiola.lightning.Strategy(state=[counter], folder="run", **options)
+        fit_alone(program.make(strategy, max_steps=1), program.Classifier())
+        return counter.count
+
+    assert fit(Counter(3)) == fit(Counter(), resume=True) == 3
+
+
 def test_an_interrupted_job_that_is_resumed_on_fewer_nodes_ends_like_an_uninterrupted_one():
     alone = program.result_of(program.make(), program.Classifier())
     shutil.move("output", "alone")

@@ -3,6 +3,7 @@
 import json
 import os
 import shutil
+from functools import partial
 from pathlib import Path
 
 import framework_faults as faults
@@ -219,6 +220,16 @@ def test_the_default_training_arguments_are_checked_too(monkeypatch):
     monkeypatch.setattr(transformers.TrainingArguments, "n_gpu", 2)
     with pytest.raises(hemiola.Error, match="more than one GPU"):
         program.Trainer(torch.nn.Linear(1, 1))
+
+
+def test_the_objects_in_the_join_option_state_are_restored_when_the_job_resumes():
+    def train(value, **options):
+        extra = torch.nn.ParameterList([torch.tensor(value)])
+        kind = partial(program.Trainer, join_options={"state": [extra], "folder": "run", **options})
+        train_alone(program.make(kind, max_steps=1, eval_on_start=False))
+        return extra[0].item()
+
+    assert train(3.0) == train(0.0, resume=True) == 3
 
 
 @pytest.mark.parametrize("option", ["auto_find_batch_size", "push_to_hub", "save_on_each_node"])

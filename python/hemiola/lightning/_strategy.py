@@ -23,6 +23,7 @@ from .._core import Error, reclaim_signals
 from .._frameworks.collectives import Collectives
 from .._frameworks.packing import StateAtEachStep, StateWithModel, pack, unpack
 from .._frameworks.step_loop import StepLoop, check_no_embeddings, check_train_loader
+from ..torch._refusals import state_objects
 from . import _loggers, _state
 from ._logged_values import StepValues, capture
 from ._refusals import check_local_steps, check_loops, check_trainer
@@ -108,6 +109,7 @@ class Strategy(SingleDeviceStrategy):
         self.num_nodes = 1
         self._has_own_device = device is not None
         self._seed = seed
+        self._user_state = state_objects(options.pop("state", ()))
         self._options = {"scheme": scheme, **options}
         self._collectives: Collectives | None = None
         self._loop: StepLoop | None = None
@@ -156,6 +158,7 @@ class Strategy(SingleDeviceStrategy):
         state.append(StateWithModel(lambda: _state.other_callback_states(trainer),
                                     lambda saved: _state.restore_other_callbacks(trainer, saved)))
         state += [scaler] if (scaler := getattr(self.precision_plugin, "scaler", None)) else []
+        state += self._user_state
         self.run = hemiola_torch.join(self.lightning_module, self.optimizers, state=state,
                                       seed=self._seed, **self._options)
         if self.run.averages:

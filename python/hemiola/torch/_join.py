@@ -1,6 +1,6 @@
 """Checks a model, and chooses the way in which it is trained."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 import torch
@@ -9,7 +9,7 @@ from .._core import Error
 from ._embeddings.modules import embeddings_in
 from ._exact_run import ExactRun
 from ._table_steps.run import TableRun
-from ._refusals import check_model, check_objects, check_optimizers
+from ._refusals import check_model, check_objects, check_optimizers, state_objects
 from ._run import Run
 
 _OPTIONS_OF_EXACT_STEPS = ("precision", "check_every")
@@ -54,13 +54,10 @@ def join(model: torch.nn.Module,
             start of "diloco", takes less traffic and memory.
             `check_every` is the number of steps between two comparisons of the nodes' models (32).
     """
-    if isinstance(state, Mapping) or not isinstance(state, Iterable):
-        raise Error(f"state is a {type(state).__name__}, but must be a list, as in "
-                    "state=[scheduler]")
     model = getattr(model, "_orig_mod", model)
     optimizers = (list(optimizer) if isinstance(optimizer, Sequence)
                   else [] if optimizer is None else [optimizer])
-    objects = [thing for thing in state if thing is not None]
+    objects = state_objects(state)
     check_model(model)
     check_optimizers(optimizers)
     check_objects(objects)

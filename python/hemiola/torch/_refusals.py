@@ -3,7 +3,7 @@
 Classes are recognised by their names, because importing them would take seconds.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 import torch
@@ -64,6 +64,14 @@ def check_optimizers(optimizers: Sequence[torch.optim.Optimizer]) -> None:
         if not hasattr(optimizer, "param_groups"):
             raise Error(f"the optimizer is a {type(optimizer).__name__}, but must be a "
                         "torch.optim.Optimizer or a list of them")
+
+
+def state_objects(state: Any) -> list[Any]:
+    """Returns the objects in `state=` other than None. Raises Error if it is not like a list."""
+    if isinstance(state, Mapping) or not isinstance(state, Iterable):
+        raise Error(f"state is a {type(state).__name__}, but must be a list, as in "
+                    "state=[scheduler]")
+    return [thing for thing in state if thing is not None]
 
 
 def check_objects(objects: Sequence[Any]) -> None:

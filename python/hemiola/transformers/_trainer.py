@@ -23,6 +23,7 @@ from .._frameworks import pair_with_saved, patch_attributes, reject_unsupported,
 from .._frameworks.collectives import Collectives
 from .._frameworks.packing import StateAtEachStep, StateWithModel
 from .._frameworks.step_loop import StepLoop, check_no_embeddings, check_train_loader
+from ..torch._refusals import state_objects
 from ._environment import launcher_visible
 from ._evaluation import SharedEvaluation
 from ._output import SingleWriter
@@ -86,6 +87,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         if args is None:  # the defaults depend on the machine and on the environment
             _check_arguments(self.args)
         self._join_options = {"scheme": scheme, "seed": self.args.seed, **(join_options or {})}
+        self._user_state = state_objects(self._join_options.pop("state", ()))
         self._loop: StepLoop | None = None
         self._tally = Tally(self.args.logging_nan_inf_filter)
         self._steps_in_tally = 0  # the job's local steps since the tallies were last added up
@@ -128,6 +130,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         self._initial_global_step = self._initial_num_input_tokens_seen = 0
         state = [self.lr_scheduler, StateWithModel(self._history, self._restore_history)]
         state += [self.accelerator.scaler] if self.accelerator.scaler else []
+        state += self._user_state
         with launcher_visible():
             self.run = hemiola_torch.join(self.model, self.optimizer.optimizer, state=state,
                                           **self._join_options)
