@@ -232,6 +232,15 @@ def test_the_objects_in_the_join_option_state_are_restored_when_the_job_resumes(
     assert train(3.0) == train(0.0, resume=True) == 3
 
 
+def test_a_subclass_with_its_own_get_batch_samples_is_refused():
+    class Custom(program.Trainer):
+        def get_batch_samples(self, *arguments):
+            return [], None
+
+    with pytest.raises(hemiola.Error, match="get_batch_samples"):
+        program.make(Custom)
+
+
 @pytest.mark.parametrize("option", ["auto_find_batch_size", "push_to_hub", "save_on_each_node"])
 def test_unsupported_training_arguments_are_rejected(option):
     with pytest.raises(hemiola.Error, match=option):

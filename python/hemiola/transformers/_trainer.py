@@ -81,6 +81,10 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
     def __init__(self, model: Any = None, args: transformers.TrainingArguments | None = None,
                  *others: Any, scheme: str = "exact", join_options: Mapping[str, Any] | None = None,
                  **options: Any) -> None:
+        reject_unsupported({f"{type(self).__name__}.get_batch_samples()": (
+            type(self).get_batch_samples is not transformers.Trainer.get_batch_samples,
+            "each node loads only its own micro-batches of a step; change the batches in the data "
+            "collator, and the loss in compute_loss()")})
         if args is not None:
             _check_arguments(args)
         super().__init__(model, args, *others, **options)
