@@ -64,6 +64,7 @@ def main() -> None:
     lines = list(dict.fromkeys(line.strip()[:CONTEXT + 1] for line in text.splitlines()
                                if len(line.strip()) > 1))[:options.limit]
     training, validation = lines[len(lines) // 10:], lines[:len(lines) // 10]
+    validation_tokens = sum(len(line) - 1 for line in validation)
 
     torch.manual_seed(0)
     model = Transformer()
@@ -92,7 +93,11 @@ def main() -> None:
         model.eval()
         with torch.no_grad():
             batches = run.shard(validation, batch_size=16, collate_fn=pad)
-            run.log(validation_loss=run.mean(mean_loss(*batch) for batch in batches))
+            # run.mean() weights each batch by its lines, so it needs a loss per line.
+            per_line = run.mean(
+                mean_loss(inputs, targets) * (targets != PADDING).sum() / len(inputs)
+                for inputs, targets in batches)
+            run.log(validation_loss=per_line * len(validation) / max(validation_tokens, 1))
         run.checkpoint()
     run.save("transformer.safetensors")
     run.finish()

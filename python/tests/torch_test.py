@@ -415,6 +415,21 @@ def test_the_example_learns(name, limit, learns, monkeypatch):
     assert learns(last | last.get("metrics", {})) and Path(f"{name}.safetensors").exists()
 
 
+def test_the_validation_loss_of_the_transformer_example_is_the_mean_over_tokens(monkeypatch):
+    # The validation has one batch of short lines, and one of a single long line.
+    validation = [b"%02d" % number for number in range(16)] + [b"a" * 60]
+    Path("text").write_bytes(b"\n".join(validation + [b"%d" % n for n in range(100, 253)]))
+    monkeypatch.setattr(sys, "argv", ["transformer.py", "--text=text", "--epochs=1"])
+    example = runpy.run_path(str(ROOT / "examples/pytorch/transformer.py"), run_name="__main__")
+    model = example["Transformer"]().eval()
+    model.load_state_dict(safetensors.torch.load_file("transformer.safetensors"), strict=False)
+    inputs, targets = example["pad"](validation)
+    expected = cross_entropy(model(inputs).flatten(0, 1), targets.flatten()).item()
+    (folder,) = Path("runs").glob("*/1")
+    last = json.loads((folder / "metrics.jsonl").read_text().splitlines()[-1])
+    assert (last | last.get("metrics", {}))["validation_loss"] == pytest.approx(expected, rel=1e-4)
+
+
 def test_the_seed_among_the_settings_decides_the_order_of_the_data(join):
     def order(**options):
         with join(nn.Linear(1, 1), **options) as run:
