@@ -62,7 +62,7 @@ def sum_and_weight(call: Call, batch: Any) -> tuple[float, float]:
     if reduction not in ("mean", "sum"):
         raise Error(f"training_step() logs '{name}' with reduce_fx={reduction}, but the nodes can "
                     "only add up their values; use 'mean' or 'sum'")
-    weight = 1
+    weight: float = 1
     if reduction == "mean" and description["on_epoch"]:
         weight = extract_batch_size(batch) if batch_size is None else float(batch_size)
     return value.item() * weight, weight
