@@ -16,6 +16,19 @@ struct UserItem {
 // A radix sort with the result of std::sort, but several times as fast.
 void sort_pairs(std::vector<UserItem>& pairs);
 
+// The users and items whose rows were trained. The row of one that occurs only in held-out data
+// keeps its random initial values, so such pairs must not be saved as known.
+class TrainedIds {
+ public:
+  TrainedIds(uint32_t users, uint32_t items) : users_(users), items_(items) {}
+
+  void add(UserItem trained) { users_[trained.user] = true, items_[trained.item] = true; }
+  bool has_both(UserItem pair) const { return users_[pair.user] && items_[pair.item]; }
+
+ private:
+  std::vector<bool> users_, items_;
+};
+
 // An index into the text in which each user's known items are saved. A recommender model writes
 // that text in Task::known() (task.h). The text has a line "USER: ITEM ITEM ..." for each user, in
 // any order. USER and ITEM are numeric ids, counted from 0.

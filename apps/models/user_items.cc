@@ -27,6 +27,10 @@ std::string unknown_name_text(const char* kind, const std::string& name) {
 
 }  // namespace
 
+bool is_zero(std::span<const float> row) {
+  return std::ranges::all_of(row, [](float value) { return value == 0; });
+}
+
 uint32_t users_of(const ModelReader& model) {
   const double users = fact(model, "users");
   if (!(users >= 1 && users < model.table("factors").rows)) {
@@ -38,6 +42,24 @@ uint32_t users_of(const ModelReader& model) {
 KnownItems known_items_of(const ModelReader& model) {
   const uint32_t users = users_of(model);
   return KnownItems(model.known(), users, model.table("factors").rows - users);
+}
+
+std::vector<bool> learnt_rows(const ModelReader& model, const Matrix& rows,
+                              const KnownItems& known) {
+  // The last users and items are *kept*: they occur only in the data of an earlier run, or were
+  // added after training. Models of earlier versions do not list their pairs, so a kept row counts
+  // as learnt unless it is all zeros.
+  const uint32_t users = users_of(model);
+  const uint32_t first_kept_user = users - static_cast<uint32_t>(fact_or(model, "kept_users", 0));
+  const uint32_t first_kept_item =
+      rows.rows - static_cast<uint32_t>(fact_or(model, "kept_items", 0));
+  std::vector<bool> is_learnt(rows.rows);
+  for (uint32_t row = 0; row < rows.rows; ++row) {
+    const bool has_pairs = row < users ? known.has_user(row) : known.has_item(row - users);
+    const bool is_kept = row >= (row < users ? first_kept_user : first_kept_item);
+    is_learnt[row] = !known.available() || has_pairs || (is_kept && !is_zero(rows.row(row)));
+  }
+  return is_learnt;
 }
 
 std::vector<UserItem> known_pairs_of(const std::string& model, const RatingsSplit& ratings) {
@@ -68,14 +90,10 @@ UserItems::UserItems(const ModelReader& model, std::optional<RatingScale> rating
       labels_(model, model.table("factors")),
       rows_(model.values(model.table("factors"))),
       known_(known_items_of(model)),
-      users_(users_of(model)) {
-  const auto kept = [&](const char* name) {
-    return static_cast<uint32_t>(fact_or(model, name, 0));
-  };
-  first_kept_user_ = users_ - kept("kept_users");
-  first_kept_item_ = rows_.rows - users_ - kept("kept_items");
-  for (uint32_t i = 0; i < rows_.rows - users_; ++i) {
-    if (!knows_item(i)) unknown_items_.push_back(i);
+      users_(users_of(model)),
+      is_learnt_(learnt_rows(model, rows_, known_)) {
+  for (uint32_t i = 0; i < items(); ++i) {
+    if (!is_learnt_[users_ + i]) unknown_items_.push_back(i);
   }
 }
 
@@ -102,13 +120,13 @@ float UserItems::rating_of(uint32_t user_id, uint32_t item_id, float product) co
 
 uint32_t UserItems::user(const std::string& name) const {
   const uint32_t row = labels_.row_of("user " + name);
-  return row < users_ && knows_user(row) ? row : Dictionary::kNone;
+  return row < users_ && is_learnt_[row] ? row : Dictionary::kNone;
 }
 
 uint32_t UserItems::item(const std::string& name) const {
   const uint32_t row = labels_.row_of("item " + name), item = row - users_;
   if (row == Dictionary::kNone || row < users_) return Dictionary::kNone;
-  return knows_item(item) ? item : Dictionary::kNone;
+  return is_learnt_[row] ? item : Dictionary::kNone;
 }
 
 // Suggests a similar name for an unknown one, but no similar number, which would not help. An

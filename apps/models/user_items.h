@@ -33,6 +33,15 @@ inline constexpr const char* kHighestRating = "highest_rating";
 uint32_t users_of(const ModelReader& model);
 KnownItems known_items_of(const ModelReader& model);
 
+// Whether all values are 0, as in the row of a user or item that fold_in() could not fit.
+bool is_zero(std::span<const float> row);
+
+// Returns for each of the model's `rows` whether anything was learnt about its user or item: in the
+// training run that saved the model, in an earlier run from whose model it started, or afterwards
+// (ranking/fold_in.h). If the model was saved without known items, all rows count as learnt.
+std::vector<bool> learnt_rows(const ModelReader& model, const Matrix& rows,
+                              const KnownItems& known);
+
 // For training that continues from an earlier model on the new data `ratings`. Returns the (user,
 // item) pairs of that model's training data, renumbered with the ids of `ratings`. Recommendations
 // must still leave these pairs out, although the new data may no longer contain them. Empty if the
@@ -98,15 +107,6 @@ class UserItems : public Predictor {
   float popularity(uint32_t item) const;
 
  private:
-  // Whether anything was learnt about the user or item, either in the training run that saved the
-  // model or in an earlier run from whose model it started. Always true if the model was saved
-  // without the list of what each user rated or clicked.
-  bool knows_user(uint32_t user) const {
-    return !known_.available() || known_.has_user(user) || user >= first_kept_user_;
-  }
-  bool knows_item(uint32_t item) const {
-    return !known_.available() || known_.has_item(item) || item >= first_kept_item_;
-  }
   // Translates a file's ids to the model's, and counts lines with unknown names in `scored`.
   Ratings read(RatingsSplit file, ScoredFile& scored) const;
   // These two return the id for a name, or Dictionary::kNone if nothing was learnt about it.
@@ -140,9 +140,7 @@ class UserItems : public Predictor {
   const Matrix rows_;
   const KnownItems known_;
   const uint32_t users_;
-  // Users and items from these ids on occur only in the data of an earlier run, or were added after
-  // training (ranking/fold_in.h).
-  uint32_t first_kept_user_, first_kept_item_;
+  const std::vector<bool> is_learnt_;    // by row
   std::vector<uint32_t> unknown_items_;  // items about which nothing was learnt
   // These two are computed on first use. item_choice_ estimates which items a user would choose.
   std::optional<ItemChoice> item_choice_;

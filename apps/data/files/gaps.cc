@@ -33,7 +33,8 @@ void Gaps::add(const Gaps& next) {
   records += next.records;
 }
 
-Gaps gaps_in(std::string_view text, const std::optional<RecordForm>& form, bool comments) {
+Gaps gaps_in(std::string_view text, const std::optional<RecordForm>& form, bool comments,
+             std::span<const uint64_t> more_comments) {
   Gaps gaps;
   const bool quoted = form && form->quotes && text.find('"') != text.npos;
   bool may_have_gaps = quoted;
@@ -56,10 +57,11 @@ Gaps gaps_in(std::string_view text, const std::optional<RecordForm>& form, bool 
   RecordReader reader(text, *form);
   for (uint64_t before = 0;; before = reader.lines()) {
     const bool found = comments ? next_record(reader) : reader.next();
-    const uint64_t end = found ? reader.line() - 1 : reader.lines();
+    const bool is_record = found && !std::ranges::binary_search(more_comments, reader.line());
+    const uint64_t end = is_record ? reader.line() - 1 : reader.lines();
     gaps.at.insert(gaps.at.end(), end - before, gaps.records);
     if (!found) return gaps;
-    ++gaps.records;
+    if (is_record) ++gaps.records;
   }
 }
 

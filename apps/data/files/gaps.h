@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string_view>
 #include <vector>
 
@@ -23,7 +24,9 @@ struct Gaps {
 
 // Finds the gaps in `text`. `form` describes its format, such as the separator of columns. Leave
 // `form` unset for LIBSVM files, in which any # begins a comment. With a `form`, comment lines
-// count as gaps only if `comments` is true.
-Gaps gaps_in(std::string_view text, const std::optional<RecordForm>& form, bool comments = true);
+// count as gaps only if `comments` is true, and the lines with the ascending numbers in
+// `more_comments` (from 1) count too.
+Gaps gaps_in(std::string_view text, const std::optional<RecordForm>& form, bool comments = true,
+             std::span<const uint64_t> more_comments = {});
 
 }  // namespace hemiola

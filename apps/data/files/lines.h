@@ -54,6 +54,9 @@ struct PartLines {
   uint64_t skipped = 0;            // malformed lines that were skipped
   std::optional<LineError> first_skipped;
   Gaps gaps;  // where empty lines and comments are; filled only if SkippedLines::gaps is set
+  // The numbers of lines such as "#note", which begin like a record with the name "#note", and
+  // which the parser took for comments because they are not valid records.
+  std::vector<uint64_t> more_comments;
 
   // Records a malformed line. If `skips_bad` is set, the line counts as skipped. Otherwise it
   // becomes `error`, and the result is false because parsing must stop.
@@ -170,7 +173,8 @@ uint64_t parse_lines(Chunks& file, const Runner& run, Parse&& parse, Append&& ap
         parse(text, lines == 0 && task == 1, parts[task - 1]);
         if (skipped && skipped->gaps) {
           // `comments` says whether the file's format has comments.
-          parts[task - 1].gaps = gaps_in(text, file.records(), skipped->gaps->comments);
+          PartLines& part = parts[task - 1];
+          part.gaps = gaps_in(text, file.records(), skipped->gaps->comments, part.more_comments);
         }
       }
     });

@@ -135,8 +135,12 @@ class RatingRecordParser {
   void read() {
     while (next_record(reader_)) {
       const std::string error = add(reader_.columns());
-      if (error.empty() || reader_.text().find_first_of("#%") == 0) continue;
-      if (!part_.skip({reader_.line(), error}, form_.options.skip_bad)) return;
+      if (error.empty()) continue;
+      if (reader_.text().find_first_of("#%") == 0) {
+        part_.more_comments.push_back(reader_.line());
+      } else if (!part_.skip({reader_.line(), error}, form_.options.skip_bad)) {
+        return;
+      }
     }
     part_.lines = reader_.lines();
   }

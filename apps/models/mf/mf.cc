@@ -212,14 +212,27 @@ void MfTask::known(const std::function<void(std::string_view)>& write) const {
   const auto add = [&](UserItem pair) {
     extra_pairs[pair.user % grid_.user_groups()].push_back(pair);
   };
-  for (size_t i = 0; knows_test_ && i < test_.size(); ++i) add({test_.users[i], test_.items[i]});
-  for (const UserItem& pair : known_) add(pair);
-  for (uint32_t b = 0; b < grid_.blocks(); ++b) {
-    const MfGroup users = user_group(grid_.user_group(b)), items = item_group(grid_.item_group(b));
-    for (const MfRating& r : grid_.block(b)) {
-      rated.push_back(
-          {users.first + r.user * users.stride, items.first + r.item * items.stride - users_});
+  const auto for_each_pair = [&](uint32_t block, const auto& use) {
+    const MfGroup users = user_group(grid_.user_group(block));
+    const MfGroup items = item_group(grid_.item_group(block));
+    for (const MfRating& r : grid_.block(block)) {
+      use({users.first + r.user * users.stride, items.first + r.item * items.stride - users_});
     }
+  };
+  for (const UserItem& pair : known_) add(pair);
+  if (knows_test_) {
+    TrainedIds trained(users_, items_);
+    for (const UserItem& pair : known_) trained.add(pair);
+    for (uint32_t b = 0; b < grid_.blocks(); ++b) {
+      for_each_pair(b, [&](UserItem pair) { trained.add(pair); });
+    }
+    for (size_t i = 0; i < test_.size(); ++i) {
+      const UserItem pair{test_.users[i], test_.items[i]};
+      if (trained.has_both(pair)) add(pair);
+    }
+  }
+  for (uint32_t b = 0; b < grid_.blocks(); ++b) {
+    for_each_pair(b, [&](UserItem pair) { rated.push_back(pair); });
     // The blocks of one group of users are consecutive, so wait for the last of them.
     if (grid_.item_group(b) + 1 < grid_.item_groups()) continue;
     const auto& more = extra_pairs[grid_.user_group(b)];

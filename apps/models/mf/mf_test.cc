@@ -308,5 +308,17 @@ TEST(Mf, Invalid_data_and_settings_are_rejected_with_an_error_that_names_the_pro
   EXPECT_NE(make({}, 9).find("no ratings"), std::string::npos);
 }
 
+// User 1 and item 3 occur only in the held-out ratings, so their rows keep their random values.
+TEST(Mf, A_held_out_rating_does_not_make_an_untrained_user_or_item_known) {
+  const std::vector<uint32_t> users = {0, 2}, items = {1, 2};
+  const std::vector<uint32_t> test_users = {0, 0, 1}, test_items = {2, 3, 1};
+  const std::vector<float> values = {3, 4}, test_values = {3, 4, 5};
+  const MfTask task({{users, items, values}, {test_users, test_items, test_values}, 3, 4, true},
+                    {.groups = 1});
+  std::string text;
+  task.known([&](std::string_view line) { text += line; });
+  EXPECT_EQ(text, "0: 1 2\n2: 2\n");
+}
+
 }  // namespace
 }  // namespace hemiola

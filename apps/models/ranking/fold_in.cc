@@ -109,7 +109,9 @@ class ExtendedModel {
       return StoredFile{std::string(file_name), text.size(), crc32(std::as_bytes(std::span(text)))};
     };
     std::string known;
-    for (uint32_t user = 0; user < users_; ++user) known += KnownItems::line(user, seen_[user]);
+    for (uint32_t user = 0; user < users_; ++user) {
+      if (is_fitted_[user]) known += KnownItems::line(user, seen_[user]);
+    }
     manifest.known = publish(kKnownFile, known);
     publish(kManifestFile, to_json(manifest));
   }
@@ -135,12 +137,14 @@ class ExtendedModel {
     rows_ = Matrix(names_.size(), old.columns);
     std::fill_n(rows_.data.data(), size_t{rows_.rows} * rows_.columns, 0.0F);
     is_fitted_.resize(rows_.rows), seen_.resize(users_);
+    const KnownItems known = known_items_of(model_);
+    const std::vector<bool> is_learnt = learnt_rows(model_, old, known);
     for (uint32_t r = 0; r < old.rows; ++r) {
+      if (!is_learnt[r] || is_zero(old.row(r))) continue;
       const uint32_t row = r < old_users_ ? r : r - old_users_ + users_;
       std::ranges::copy(old.row(r), rows_.row(row).begin());
-      is_fitted_[row] = std::ranges::any_of(old.row(r), [](float v) { return v != 0; });
+      is_fitted_[row] = true;
     }
-    const KnownItems known = known_items_of(model_);
     for (uint32_t user = 0; user < old_users_; ++user) {
       seen_[user] = known.of(user);
       if (is_bpr_) click_users_.insert(click_users_.end(), seen_[user].size(), user);

@@ -73,10 +73,13 @@ Matrix rows_with_baselines(const UserItems& model, uint32_t users, uint32_t item
   return rows;
 }
 
-// Evaluates the model on a file's clicks, in the same way as on a test set in training.
-std::vector<Metric> evaluate_on_clicks(const Ratings& clicks, const UserItems& model,
-                                       RankingOptions options, const Runner& run) {
-  if (!model.known().available()) return {};
+// Evaluates the model on a file's clicks, in the same way as on a test set in training, and puts
+// the result into `scored`.
+void evaluate_on_clicks(const Ratings& clicks, const UserItems& model, RankingOptions options,
+                        const Runner& run, ScoredFile& scored) {
+  scored.quality.clear();
+  scored.evaluated = 0;
+  if (!model.known().available()) return;
   RatingsSplit ratings;
   const auto add = [](Ratings& to, uint32_t user, uint32_t item, float value) {
     to.user.push_back(user), to.item.push_back(item), to.value.push_back(value);
@@ -89,7 +92,7 @@ std::vector<Metric> evaluate_on_clicks(const Ratings& clicks, const UserItems& m
   for (size_t i = 0; i < clicks.size(); ++i) {
     add(ratings.test, clicks.user[i], clicks.item[i], clicks.value[i]);
   }
-  if (ratings.test.size() == 0) return {};
+  if (ratings.test.size() == 0) return;
   ratings.train.users = ratings.test.users = clicks.users;
   ratings.train.items = ratings.test.items = clicks.items;
   const Matrix extended = rows_with_baselines(model, clicks.users, clicks.items);
@@ -108,7 +111,8 @@ std::vector<Metric> evaluate_on_clicks(const Ratings& clicks, const UserItems& m
   for (const auto& part : parts) {
     for (size_t i = 0; i < sums.size(); ++i) sums[i] += part[i];
   }
-  return task->metrics(sums);
+  scored.quality = task->metrics(sums);
+  scored.evaluated = task->evaluated_clicks();
 }
 
 class RankingModel final : public Model {
@@ -171,6 +175,7 @@ class RankingModel final : public Model {
     const bool has_test = ratings.test.size() > 0;
     auto task = make_ranking_task(ratings, bpr(), options);
     const size_t test_clicks = has_test ? task->test().size() : 0;
+    const size_t evaluated_clicks = has_test ? task->evaluated_clicks() : 0;
     const std::string text =
         human_count(task->clicks().size()) + " clicks to train on, " + human_count(test_clicks) +
         " to test; " + human_count(task->clicks().users()) + " users, " +
@@ -183,7 +188,7 @@ class RankingModel final : public Model {
             std::move(task),
             text,
             {names},
-            evaluated_on_text(test_clicks, "clicks"),
+            evaluated_on_text(evaluated_clicks, "clicks"),
             source.digest,
             {},
             std::move(source.facts)};
@@ -201,9 +206,8 @@ class RankingModel final : public Model {
     ScoredFile scored;
     const Ratings clicks = recommender.score(data.columns, wanted, scored);
     scored.examples = "clicks";
-    scored.evaluated = clicks.size();
-    scored.quality =
-        evaluate_on_clicks(clicks, recommender, {.min_rating = options_.min_rating}, wanted.run);
+    evaluate_on_clicks(clicks, recommender, {.min_rating = options_.min_rating}, wanted.run,
+                       scored);
     return scored;
   }
 

@@ -51,6 +51,7 @@ TEST_F(RankingAnswers, A_file_is_scored_and_its_new_clicks_are_ranked_as_in_trai
   const ScoredFile scored = score("0 0\n2 2\n1 0\n0 2\n");
   EXPECT_EQ(written_, "3\n0\n0.33333334\n15\n") << "a third of the users clicked item 0";
   EXPECT_EQ(scored.unscored, 1U);
+  EXPECT_EQ(scored.evaluated, 3U) << "the last click is in the training data";
   std::map<std::string, double> quality;
   for (const Metric& m : scored.quality) quality[m.name] = m.value;
   // User 0's new click beats item 1, which is the only other one. User 2 has no others left.
@@ -65,6 +66,11 @@ TEST_F(RankingAnswers, A_click_on_an_unknown_item_is_a_miss) {
   EXPECT_EQ(scored.evaluated, 1U);
   ASSERT_EQ(scored.quality.size(), 3U);
   for (const Metric& m : scored.quality) EXPECT_EQ(m.value, 0) << m.name;
+}
+
+TEST_F(RankingAnswers, A_comment_without_a_space_gets_an_empty_line) {
+  score("0 0\n\n#note\n# note\n0 2\n%end\n");
+  EXPECT_EQ(written_, "3\n\n\n\n15\n\n");
 }
 
 }  // namespace

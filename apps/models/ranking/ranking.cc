@@ -118,11 +118,18 @@ std::map<std::string, double> RankingTask::facts() const {
 }
 
 void RankingTask::known(const std::function<void(std::string_view)>& write) const {
+  TrainedIds trained(users_, items_);
+  for (const UserItem pair : options_.known) trained.add(pair);
+  for (uint32_t user = 0; user < users_; ++user) {
+    for (const uint32_t item : clicks_.of(user)) trained.add({user, item});
+  }
   auto earlier = options_.known.begin();
   for (uint32_t user = 0; user < users_; ++user) {
-    const auto clicked = clicks_.of(user), tested = test().of(user);
+    const auto clicked = clicks_.of(user);
     std::vector<uint32_t> items(clicked.begin(), clicked.end());
-    if (options_.knows_test) items.insert(items.end(), tested.begin(), tested.end());
+    for (const uint32_t item : test().of(user)) {
+      if (options_.knows_test && trained.has_both({user, item})) items.push_back(item);
+    }
     for (; earlier != options_.known.end() && earlier->user == user; ++earlier)
       items.push_back(earlier->item);
     if (items.size() > clicked.size()) std::sort(items.begin(), items.end());
@@ -151,6 +158,12 @@ LossSum RankingTask::require_finite(LossSum loss, const Work& work) {
                 ErrorCode::diverged);
   }
   return loss;
+}
+
+size_t RankingTask::evaluated_clicks() const {
+  size_t clicks = 0;
+  for (const uint32_t user : evaluated_users_) clicks += test().of(user).size();
+  return clicks;
 }
 
 uint32_t RankingTask::evaluation_parts() const {

@@ -36,7 +36,8 @@ struct RankingOptions {
   // The clicks in a step, after which a worker synchronises with the others. Under als, a step
   // solves for the vectors of as many users or items as have about this many clicks together.
   uint32_t batch = 4096;
-  bool knows_test = false;  // whether RankingTask::known() lists the test clicks too
+  // Whether RankingTask::known() also lists the test clicks whose user and item were trained.
+  bool knows_test = false;
   // When an earlier model is trained further: the clicks that were saved with it, sorted.
   // RankingTask::known() lists them too.
   std::vector<UserItem> known;
@@ -79,6 +80,9 @@ class RankingTask : public Task {
   // cumulative gain of the first ten recommendations) and hit10, the share of users with a test
   // item among their first ten.
   std::vector<Metric> metrics(std::span<const double> sums) const override;
+
+  // The number of test clicks that the metrics cover.
+  size_t evaluated_clicks() const;
 
   const Clicks& clicks() const { return clicks_; }
   const Clicks& test() const { return test_ ? *test_ : clicks_; }

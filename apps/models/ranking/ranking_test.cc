@@ -89,5 +89,23 @@ TEST(SlowRanking, MovieLens_100k_is_ranked_well) {
   EXPECT_GT(measured.at("ndcg10"), 0.2);
 }
 
+// User 1 and item 3 occur only in the held-out clicks, so their rows keep their random values.
+TEST(Ranking, A_held_out_click_does_not_make_an_untrained_user_or_item_known) {
+  const AlsTask task =
+      ranking_of({{{0, 2}, {1, 2}, {1, 1}, 3, 4}, {{0, 0, 1}, {2, 3, 1}, {1, 1, 1}, 3, 4}},
+                 {.knows_test = true});
+  std::string text;
+  task.known([&](std::string_view line) { text += line; });
+  EXPECT_EQ(text, "0: 1 2\n2: 2\n");
+}
+
+TEST(Ranking, A_user_or_item_of_an_earlier_model_counts_as_trained) {
+  const AlsTask task = ranking_of({{{0}, {1}, {1}, 3, 4}, {{0, 1}, {3, 1}, {1, 1}, 3, 4}},
+                                  {.knows_test = true, .known = {{1, 3}}});
+  std::string text;
+  task.known([&](std::string_view line) { text += line; });
+  EXPECT_EQ(text, "0: 1 3\n1: 1 3\n");
+}
+
 }  // namespace
 }  // namespace hemiola
