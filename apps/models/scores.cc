@@ -4,6 +4,7 @@
 #include <charconv>
 #include <cmath>
 
+#include "data/tabular/examples.h"
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/json.h"
 
@@ -57,7 +58,9 @@ void ScoreLines::add_from(size_t column, std::string& to,
   for (const float score : scores) {
     begin(column++, to);
     char text[32];
-    if (std::isfinite(score)) {
+    if (score == std::round(score) && std::abs(score) < kLabelLimit) {
+      to += std::to_string(static_cast<int32_t>(score));  // a class such as 100000 is not 1e+05
+    } else if (std::isfinite(score)) {
       to.append(text, std::to_chars(text, text + sizeof text, score).ptr);
     } else {
       to += json_ ? "null" : "nan";

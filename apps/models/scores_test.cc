@@ -43,5 +43,11 @@ TEST(Scores, Parts_are_written_in_order_and_their_metric_sums_are_added) {
   EXPECT_EQ(text, all);
 }
 
+TEST(Scores, A_whole_number_such_as_a_class_has_no_exponent) {
+  std::string text;
+  ScoreLines({"class", "score"}, false).add(text, {100000, 1e20F});
+  EXPECT_EQ(text, "100000\t1e+20\n");
+}
+
 }  // namespace
 }  // namespace hemiola

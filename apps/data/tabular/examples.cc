@@ -1,10 +1,14 @@
 #include "data/tabular/examples.h"
 
+#include <fmt/core.h>
+
 #include <bit>
 #include <cmath>
 #include <limits>
 #include <numeric>
 #include <sstream>
+
+#include "hemiola/error.h"
 
 namespace hemiola {
 namespace {
@@ -80,6 +84,14 @@ ExamplesForm::ExamplesForm(const std::string& text) {
 float ExamplesForm::class_of(std::string_view name) const {
   if (name == positive) return 1;
   return name == negative ? -1 : std::numeric_limits<float>::quiet_NaN();
+}
+
+void require_exact_class(float label) {
+  if (std::abs(label) < kLabelLimit) return;
+  throw Error(
+      fmt::format("a label of about {:.0f} is too large for a class, which must be below {:.0f}; "
+                  "number the classes from 0",
+                  label, kLabelLimit));
 }
 
 void centre_labels(NamedExamples& examples) {

@@ -47,6 +47,12 @@ struct NamedExamples : SparseSplit {
   }
 };
 
+// Labels are floats, which cannot tell all whole numbers apart from this magnitude on.
+inline constexpr float kLabelLimit = 1 << 24;
+
+// Throws Error if a numeric label is so large that several classes may have been rounded to it.
+void require_exact_class(float label);
+
 // Subtracts the mean from the labels and sets `mean` and `deviation`. Without this, a model that
 // starts at 0 would need many steps to reach labels that are far from 0, such as years.
 void centre_labels(NamedExamples& examples);

@@ -183,6 +183,11 @@ class TableReader {
                                                          : static_cast<float>(known));
         continue;
       }
+      if (name.find('\n') != name.npos) {  // the names of classes are saved one per line
+        throw_line_error(path, part.lines_before,
+                         LineError{part.class_lines[c], "the class in column `" + label_.name +
+                                                            "` has a line break; rename it"});
+      }
       class_of_.push_back(static_cast<float>(classes_.add(name)));
       if (classes_.size() <= (for_net() ? kMaxClasses : 2)) continue;
       if (for_net()) {

@@ -31,7 +31,10 @@ void name_classes(const std::string& path, DenseTable& into) {
                       path, kMaxClasses));
     }
   }
-  for (const float label : labels) into.classes.add(number_text(label));
+  for (const float label : labels) {
+    require_exact_class(label);
+    into.classes.add(number_text(label));
+  }
   for (SparseExamples* set : {&into.train, &into.test}) {
     for (float& label : set->label) {
       label = static_cast<float>(std::distance(labels.begin(), labels.find(label)));

@@ -86,5 +86,15 @@ TEST_F(DenseTableTest, A_net_learns_to_separate_three_concentric_rings) {
   EXPECT_EQ(task.row_kinds()[0][0].rows, 2U);
 }
 
+TEST_F(DenseTableTest, A_class_name_with_a_line_break_is_refused) {
+  std::string text = "a,y\n";
+  for (int row = 0; row < 50; ++row) text += "1.5,no\n2.5,yes\n";
+  EXPECT_THROW(read(text + "3.5,\"yes\nplease\"\n"), Error);
+}
+
+TEST_F(DenseTableTest, Labels_that_a_float_cannot_tell_apart_are_refused) {
+  EXPECT_THROW(read("1 1:1\n16777216 1:2\n16777217 1:3\n", DataOptions::Kind::libsvm), Error);
+}
+
 }  // namespace
 }  // namespace hemiola

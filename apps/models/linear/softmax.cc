@@ -110,6 +110,7 @@ void SoftmaxTask::find_classes() {
         "linear: there are over 4096 different labels, which are too many classes for the softmax "
         "loss; use model.loss=squared for regression");
   }
+  for (const float label : classes) require_exact_class(label);
   if (classes.size() < 2) throw Error("linear: the examples must have at least two classes");
 }
 

@@ -50,5 +50,11 @@ TEST(Softmax, Training_data_with_only_one_class_are_rejected) {
   EXPECT_THROW(SoftmaxTask(data, kSoftmax), Error);
 }
 
+TEST(Softmax, Labels_that_a_float_cannot_tell_apart_are_rejected) {
+  WeightedExamples data;
+  for (const float label : {1, 1 << 24}) add_example(data.train, label, 1);
+  EXPECT_THROW(SoftmaxTask(data, kSoftmax), Error);
+}
+
 }  // namespace
 }  // namespace hemiola
