@@ -211,5 +211,17 @@ TEST(Job, A_run_prints_only_the_settings_that_have_an_effect) {
   EXPECT_EQ(text.find("dim ="), std::string::npos) << text;
 }
 
+TEST(Job, Settings_that_could_have_no_effect_or_cannot_hold_are_refused) {
+  EXPECT_EQ(
+      error_of({"cluster.nodes=3", "cluster.max_nodes=2"}),
+      "`cluster.max_nodes` is 2, but the job starts with 3 nodes; raise it or leave it unset");
+  EXPECT_EQ(error_of({"data.kind=ratings", "data.train=x", "data.test_fold=2"}),
+            "`data.test_fold` is set, so `data.fold_column` must say which column has the folds");
+  EXPECT_EQ(
+      error_of({"model.kind=dense", "data.kind=table", "data.train=x", "model.filters=4"}),
+      "`model.filters` needs images, but these data are a table or sparse examples; remove it");
+  EXPECT_NE(error_of({"model.kind=kge", "data.train=x", "model.dim=9000"}), "");
+}
+
 }  // namespace
 }  // namespace hemiola

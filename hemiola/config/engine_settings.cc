@@ -161,6 +161,11 @@ void EngineSettings::apply(const WrittenSettings& written, Settings& all) {
 }
 
 void EngineSettings::complete(const Workload& workload) {
+  if (const uint32_t limit = config_->cluster.max_nodes; limit > 0 && limit < nodes()) {
+    throw Error(fmt::format(
+        "`cluster.max_nodes` is {}, but the job starts with {} nodes; raise it or leave it unset",
+        limit, nodes()));
+  }
   hemiola::complete(config_->sync,
                     {.workload = workload,
                      .nodes = nodes(),

@@ -67,7 +67,12 @@ void declare(Settings& s, RatingsSource& o, const DataOptions& data) {
 }
 
 void check(const RatingsSource& o, const DataOptions& data) {
-  if (data.kind != DataOptions::Kind::ratings || o.file.fold_column == 0) return;
+  if (data.kind != DataOptions::Kind::ratings) return;
+  if (o.file.fold_column == 0) {
+    if (o.file.test_fold == 0) return;
+    throw Error(
+        "`data.test_fold` is set, so `data.fold_column` must say which column has the folds");
+  }
   if (!data.test.empty()) {
     throw Error("`data.test` and `data.fold_column` are both set; remove one of them");
   }

@@ -98,6 +98,10 @@ class DenseModel final : public Model {
 
   // The default data set is Fashion-MNIST, which comes from a Debian package.
   void complete(DataOptions& data) override {
+    if (data.kind != Kind::images && !options_.filters.empty()) {
+      throw Error(
+          "`model.filters` needs images, but these data are a table or sparse examples; remove it");
+    }
     if (data.kind != Kind::images || !data.train.empty() || !data.test.empty()) return;
     data.train = fashion_mnist_train();
     data.test = fashion_mnist_test();

@@ -14,7 +14,7 @@ struct AutoSetting {
   double least, most;
 };
 
-constexpr AutoSetting kDimSetting{"model.dim", 1, 65'536};
+constexpr AutoSetting kDimSetting{"model.dim", 1, KgeOptions::kMaxDim};
 constexpr AutoSetting kNegativesSetting{"model.negatives", 0, 1e6};
 constexpr AutoSetting kN3Setting{"model.n3", 0, 1e6};
 constexpr AutoSetting kDropoutSetting{"model.dropout", 0, 0.99};

@@ -46,7 +46,7 @@ void check_data(const KgeData& data) {
 }
 
 void check_options(const KgeOptions& o) {
-  const uint32_t max_dim = o.scorer == KgeScorer::rescal ? 1024 : 8192;
+  const uint32_t max_dim = o.scorer == KgeScorer::rescal ? 1024 : KgeOptions::kMaxDim;
   if (o.dim == 0 || o.dim > max_dim) {
     throw Error(fmt::format("kge: model.dim must be between 1 and {}, not {}", max_dim, o.dim));
   }

@@ -72,6 +72,8 @@ enum class KgeSharing : uint8_t {
 enum class KgeAdagradState : uint8_t { value, row };
 
 struct KgeOptions {
+  static constexpr uint32_t kMaxDim = 8192;
+
   KgeScorer scorer = KgeScorer::complex;
   // The length of an embedding: in floats, or for the scorers complex and rotate in complex numbers
   // of 2 floats. A relation of rescal has dim * dim floats.

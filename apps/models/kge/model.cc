@@ -55,7 +55,7 @@ class KgeModel final : public Model {
     s.add("model.dim", o.dim,
           "embedding dimension (in complex numbers for complex and rotate); auto: larger for a "
           "graph with many entities")
-        .from(1, 65'536)
+        .from(1, KgeOptions::kMaxDim)
         .automatic();
     s.add("model.norm", o.norm, "norm of the distance")
         .from(1, 2)
