@@ -220,6 +220,14 @@ DetectedFormat detect_format_with_hints(const std::string& path, const JobText& 
                                command_line.last("data.kind") == kClicks);
 }
 
+// Whether the line is a section header such as `[data]`, and not a line of JSON or of prose.
+bool is_section_header(std::string_view line) {
+  line = line.substr(0, line.find('#'));
+  line = line.substr(0, line.find_last_not_of(" \t\r") + 1);
+  return line.size() > 2 && line.starts_with('[') && line.ends_with(']') &&
+         line.find_first_not_of("abcdefghijklmnopqrstuvwxyz_.", 1) == line.size() - 1;
+}
+
 }  // namespace
 
 bool is_job_file(const std::string& path) {
@@ -235,8 +243,7 @@ bool is_job_file(const std::string& path) {
     const std::string_view line = head.substr(0, head.find('\n'));
     const size_t at = line.find_first_not_of(" \t\r");
     if (at != line.npos && line[at] != '#') {
-      // A section header has a letter after the bracket, unlike the `[{` of a JSON list.
-      return line[at] == '[' && at + 1 < line.size() && std::isalpha(line[at + 1]);
+      return is_section_header(line.substr(at));
     }
     head.remove_prefix(std::min(head.size(), line.size() + 1));
   }

@@ -159,6 +159,9 @@ TEST_F(FileJobTest, A_job_file_is_recognised_by_its_name_or_its_first_line) {
   EXPECT_TRUE(is_job_file(folder_.write("job", "# mine\n\n[data]\ntrain = 1\n")));
   EXPECT_FALSE(is_job_file(folder_.write("data", "# mine\n1 2 3\n")));
   EXPECT_FALSE(is_job_file(folder_.write("empty", "")));
+  EXPECT_TRUE(is_job_file(folder_.write("commented", "[sync.placements] # mine\r\n")));
+  EXPECT_FALSE(is_job_file(folder_.write("book", "[Chapter 1]\nCall me Ishmael.\n")));
+  EXPECT_FALSE(is_job_file(folder_.write("speech", "[applause] thank you\n")));
 }
 
 }  // namespace

@@ -372,8 +372,11 @@ DetectedFormat detect_file_format(const std::string& path) {
   if (head.find('\0') != head.npos) {
     throw Error(path + " is not a text file; image data need a job file (see examples/)");
   }
+  // Prose may begin with a bracket too, as in "[Chapter 1]", but JSON has no letter after it.
   const size_t first = head.find_first_not_of(" \t\r\n");
-  if (first != head.npos && (head[first] == '{' || head[first] == '[')) {
+  const std::string_view start = head.substr(std::min(first, head.size()), 2);
+  if (start.starts_with('{') ||
+      (start.starts_with('[') && !std::isalpha(static_cast<unsigned char>(start.back())))) {
     throw Error(path +
                 " is JSON, but does not have one object per line; convert it with `jq -c '.[]'`");
   }
