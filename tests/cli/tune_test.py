@@ -87,3 +87,9 @@ def test_impossible_searches_are_refused(hemiola):
     assert "--time" in hemiola.refused("tune", "books.csv", "--time", "0s")
     assert "train.rte" in hemiola.refused("tune", "books.csv", "train.rte=1")
     assert files(hemiola) == ["books.csv", "job.toml"]
+
+
+def test_word_vectors_cannot_be_tuned_without_held_out_text(hemiola):
+    (hemiola.folder / "book.txt").write_text("[Chapter 1]\n" + 300 * (
+        "the cat sat on the mat, and then it went to the house of the dog.\nIt slept.\n"))
+    assert "no held-out data" in hemiola.refused("tune", "book.txt", "data.hold_out=0")

@@ -1,4 +1,5 @@
 // model.kind = "word2vec": its settings and its data.
+#include "data/hold_out.h"
 #include "data/memory_data.h"
 #include "data/ratings/keep_names.h"
 #include "data/text/text.h"
@@ -33,6 +34,13 @@ struct LoadedText {
     }
     return unknown == 0 ? text
                         : text + "; " + human_count(unknown) + " with unknown words are left out";
+  }
+
+  // Empty if there is something to evaluate on, because the names of the metrics say what it is.
+  std::string evaluated_on() const {
+    const bool has_questions =
+        !analogies.semantic.empty() || !analogies.syntactic.empty() || !similarities.empty();
+    return has_questions || corpus.held_tokens.size() > 0 ? "" : kTrainingDataText;
   }
 
   Word2VecData data() const {
@@ -147,7 +155,7 @@ class Word2VecModel final : public Model {
             std::make_unique<Word2VecTask>(text->data(), options),
             text->description(),
             {names_of(words), names_of(words)},
-            {},
+            text->evaluated_on(),
             digest,
             memory_limit(
                 shape.cache, [set = &text->corpus](DataFields& f) { f("tokens", set->tokens); },
