@@ -156,11 +156,12 @@ class ExternalStore final : public MembershipStore {
 
   bool leaves_repair_to_others() const { return !stored_ && steady_clock::now() < repair_from_; }
 
-  // Reports why there is no membership, once for each time that it goes missing.
+  // Reports why there is no membership, once for each time that it goes missing. That of other
+  // processes is expected to go missing: it expires when all of them have failed.
   void report_loss(const KeyEntry& entry) {
     if (stored_) loss_reported_ = false;
     const bool forged = !stored_ && !entry.value.empty();
-    const bool vanished = !stored_ && newest_.generation > Generation{0};
+    const bool vanished = !stored_ && includes_this_process(newest_);
     if (!(forged || vanished) || std::exchange(loss_reported_, true)) return;
     notify_(StoreLost{forged ? "somebody without the job's secret has written " + signer_.key() +
                                    " in " + key_->name() + "; that value is ignored"

@@ -44,8 +44,9 @@ class UnauthorisedWriter {
 
 // One node's connection to the store, with the events that it has reported.
 struct ObservedStore {
-  explicit ObservedStore(const EtcdForTest& etcd)
-      : store(external_membership_store(place_in(etcd))) {
+  explicit ObservedStore(const EtcdForTest& etcd) : ObservedStore(place_in(etcd)) {}
+  explicit ObservedStore(const ExternalStorePlace& place)
+      : store(external_membership_store(place)) {
     store->start([this](Event event) {
       const std::lock_guard lock(mutex);
       if (const auto* stored = std::get_if<MembershipStored>(&event))
@@ -226,6 +227,24 @@ TEST(SlowEtcdStoreTest, A_forged_value_is_reported_once_as_no_membership_and_can
   EXPECT_EQ(a.losses(), lost_before + 1);
   EXPECT_NE(UnauthorisedWriter(etcd).get().lease, 0)
       << "the repaired membership would never expire";
+}
+
+// After all nodes have failed, their replacements wait until the old membership has expired.
+TEST(SlowEtcdStoreTest, Only_its_members_report_that_a_membership_was_lost) {
+  SKIP_WITHOUT_ETCD();
+  const EtcdForTest etcd;
+  const Membership membership = membership_of(1, 1);
+  ExternalStorePlace place_of_member = place_in(etcd);
+  place_of_member.instance = membership.members[0].instance;
+  ObservedStore member(place_of_member), replacement(etcd);
+  ASSERT_TRUE(member.propose_and_await(Generation{0}, membership));
+  ASSERT_TRUE(replacement.await_generation(1));
+  const int lost_before = replacement.losses();
+  UnauthorisedWriter(etcd).remove();
+  EXPECT_TRUE(member.await([](const ObservedStore& l) { return l.lost > 0; }));
+  ASSERT_TRUE(replacement.await_generation(0));
+  ASSERT_TRUE(replacement.propose_and_await(Generation{0}, membership_of(1, 2)));
+  EXPECT_EQ(replacement.losses(), lost_before);
 }
 
 TEST(SlowEtcdStoreTest, The_end_of_an_earlier_run_cannot_be_replayed) {
