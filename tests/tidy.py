@@ -185,6 +185,7 @@ EXCEPTIONS = {
 CATCHES = {
     "hemiola/core/node_core.cc": "non-finite values are detected deep inside a state machine",
     "hemiola/average/state_machine.cc": "a malformed message is dropped with a log line",
+    "hemiola/average/leaver.cc": "a malformed message is dropped with a log line",
     "hemiola/table/access/call_poster.cc": "its destructor waits for calls that may fail",
 }
 

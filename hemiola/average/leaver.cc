@@ -1,5 +1,7 @@
 #include "hemiola/average/leaver.h"
 
+#include <fmt/core.h>
+
 namespace hemiola {
 
 void AverageLeaver::on(Event& event, Instant, Outbox& out) {
@@ -9,7 +11,12 @@ void AverageLeaver::on(Event& event, Instant, Outbox& out) {
   if (auto* arrived = std::get_if<MessageArrived>(&event)) {
     const Envelope& message = arrived->envelope;
     if (message.kind != Kind::chunk_part && message.kind != Kind::chunk_mean) return;
-    has_mean = mean_.on_message(message, out);
+    try {
+      has_mean = mean_.on_message(message, out);
+    } catch (const InvalidMessage& error) {
+      out.log(Level::warning,
+              fmt::format("dropped a message from node {}: {}", message.from.value, error.what()));
+    }
   } else if (const auto* notice = std::get_if<Notice>(&event)) {
     has_mean = std::holds_alternative<Connected>(*notice) && mean_.begin(out);
   }

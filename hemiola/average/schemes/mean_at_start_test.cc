@@ -125,5 +125,15 @@ TEST_F(MeanAtStartTest, A_node_that_joins_while_another_leaves_starts_from_the_m
   EXPECT_FALSE(sets_[1]->lacks_model());
 }
 
+TEST_F(MeanAtStartTest, A_leaving_node_drops_a_malformed_message) {
+  make("gossip", 2, 1);
+  AverageLeaver leaver(*sets_[2]);
+  Event event = MessageArrived{
+      {NodeId{2}, NodeId{2}, Generation{2}, Kind::chunk_mean, Bytes::copy_of(std::string("x"))}};
+  Outbox out;
+  EXPECT_NO_THROW(leaver.on(event, Instant{}, out));
+  EXPECT_TRUE(out.notices.empty());
+}
+
 }  // namespace
 }  // namespace hemiola
