@@ -17,6 +17,7 @@
 #include "hemiola/io/safetensors.h"
 #include "hemiola/io/untrusted.h"
 #include "hemiola/storage/model_reader.h"
+#include "hemiola/storage/run_files.h"
 #include "models/dense/inputs.h"
 #include "models/exported.h"
 #include "models/predictor.h"
@@ -207,9 +208,7 @@ class Exporter {
     std::string first_line;
     if (fs::is_regular_file(path) && std::getline(std::ifstream(path), first_line) &&
         first_line != header) {
-      throw Error(path +
-                  " was not written by Hemiola and will not be overwritten; export to another "
-                  "folder with --out");
+      refuse_to_overwrite(path, "export to another folder with --out");
     }
     BufferedTextFile file(path);
     file << header << "\n";

@@ -34,9 +34,7 @@ void write_page_to(const std::string& typed_path, const std::string& page) {
   refuse_special_file(path);
   const std::string existing = read_regular_file(path);
   if (!existing.empty() && !existing.starts_with(record::kPageOpening)) {
-    throw Error(
-        typed_path +
-        " was not written by Hemiola and will not be overwritten; choose another file with --out");
+    refuse_to_overwrite(typed_path, "choose another file with --out");
   }
   publish_file(path, page);
 }

@@ -44,9 +44,7 @@ std::optional<ControlRequest> parse_request(const std::string& text) {
 ControlSocket::ControlSocket(const std::string& socket, const std::string& run_folder)
     : server_(socket), address_file_(address_file_in(run_folder)) {
   if (has_foreign_launcher_file(run_folder)) {
-    throw Error(address_file_ +
-                " was not written by Hemiola and will not be overwritten; rename it, or choose "
-                "another folder with --out");
+    refuse_to_overwrite(address_file_, "rename it, or choose another folder with --out");
   }
   std::error_code ignored;
   std::filesystem::create_directories(run_folder, ignored);

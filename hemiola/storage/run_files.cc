@@ -99,6 +99,10 @@ void check_run_folder(const std::string& folder) {
   refuse_special_files_below(is_link(checkpoints) ? checkpoints + "/." : checkpoints);
 }
 
+void refuse_to_overwrite(const std::string& path, const std::string& remedy) {
+  throw Error(path + " was not written by Hemiola and will not be overwritten; " + remedy);
+}
+
 std::string run_id_in(const std::string& lock_text, const std::string& path) {
   const std::string run_id = lock_text.substr(0, lock_text.find('\n'));
   const bool fits =
@@ -124,7 +128,7 @@ void remove_job_of_run(const std::string& folder) {
 void write_file_of_run(const std::string& folder, std::string_view name, const std::string& text) {
   const std::string path = folder + "/" + std::string(name);
   if ((is_there(path) || is_link(path)) && !is_written_by_run(folder, name)) {
-    throw Error(path + " was not written by Hemiola and will not be overwritten; rename it");
+    refuse_to_overwrite(path, "rename it");
   }
   publish_file(path, text);
 }

@@ -16,6 +16,9 @@ namespace hemiola {
 // be of any kind. job.toml, record.json and report.html are checked only when they are written.
 void check_run_folder(const std::string& folder);
 
+// Throws the Error for a user's own file that is in the way. `remedy` says what the user can do.
+[[noreturn]] void refuse_to_overwrite(const std::string& path, const std::string& remedy);
+
 // Extracts the run's id, a random text that tells runs apart (run_folder.h), from the content of
 // the file `lock`, which a run keeps locked in its folder. `path` is for the error message. Returns
 // an empty string if the file is empty, and throws Error if it was not written by a run.
