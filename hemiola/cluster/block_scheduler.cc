@@ -18,18 +18,14 @@ uint64_t hash_of(const BlockPlan& plan) {
   return hash;
 }
 
-std::vector<uint32_t> assignment_order(uint32_t blocks, uint64_t seed, bool in_order) {
-  std::vector<uint32_t> order(blocks);
-  std::iota(order.begin(), order.end(), 0u);
-  if (in_order) return order;
-  Random random(seed);
-  shuffle(order, random);
-  return order;
-}
-
 std::vector<uint32_t> unfinished_blocks(uint32_t blocks, uint64_t seed, bool in_order,
                                         uint32_t pass, const ProgressLog& progress_log) {
-  std::vector<uint32_t> order = assignment_order(blocks, seed, in_order);
+  std::vector<uint32_t> order(blocks);
+  std::iota(order.begin(), order.end(), 0u);
+  if (!in_order) {
+    Random random(seed);
+    shuffle(order, random);
+  }
   if (pass == progress_log.pass()) {
     std::erase_if(order, [&](uint32_t block) { return progress_log.has(block); });
   }

@@ -11,7 +11,7 @@
 //  - If a block should go to the same node in every pass (BlockPlan::stays), block b belongs to
 //    node b mod N of the N nodes. A node that has finished its own blocks takes the last ones of
 //    another node.
-//  - Otherwise the worker gets the next block in the pass's assignment_order().
+//  - Otherwise the worker gets the next of the pass's unfinished_blocks().
 //
 // With fixed assignment (fixed_share), block b belongs to worker b mod P of the P workers, which
 // makes runs reproducible. Only the order of a worker's blocks depends on the seed.
@@ -38,12 +38,9 @@ namespace hemiola {
 // Nodes compare this hash to find out whether they have divided their data in the same way.
 uint64_t hash_of(const BlockPlan& plan);
 
-// The order in which blocks are assigned: 0 to blocks - 1, shuffled by the seed unless
-// `in_order` is set.
-std::vector<uint32_t> assignment_order(uint32_t blocks, uint64_t seed, bool in_order = false);
-
-// The blocks of assignment_order() that are not yet finished in `pass`, according to
-// `progress_log`, the job's list of finished blocks.
+// The blocks that are not yet finished in `pass`, according to `progress_log`, the job's list of
+// finished blocks. They are in the order of assignment: 0 to blocks - 1, shuffled by the seed
+// unless `in_order` is set.
 std::vector<uint32_t> unfinished_blocks(uint32_t blocks, uint64_t seed, bool in_order,
                                         uint32_t pass, const ProgressLog& progress_log);
 
