@@ -27,6 +27,9 @@ inline void start(char** first, const std::function<void(hemiola::Run&)>& work) 
       config.settings.push_back(word);
     }
   }
+  if (!simulated && !config.simulation.kills.empty()) {
+    throw hemiola::Error("kill= works only in a simulation; add the argument sim");
+  }
   simulated ? hemiola::simulate(config, work) : hemiola::run(config, work);
 }
 

@@ -30,7 +30,7 @@ int main(int argc, char** argv) try {
 
     // Returns the share of pairs that the model ranks in the right order.
     const auto pass = [&](const Data::Ratings& set, int epoch, bool learns) {
-      for (auto block : run.blocks(set.size(), 10'000 / run.workers())) {
+      for (auto block : run.blocks(set.size(), 10'000 / run.planned_workers())) {
         hemiola::Random random(hemiola::mix(epoch, block[0]));
         std::vector<size_t> pairs;
         for (size_t e : block) pairs.insert(pairs.end(), {set.item[e], random.below(data.items)});
