@@ -26,3 +26,8 @@ jobs:
       - uses: actions/checkout@v5
       - run: scripts/setup.sh --dev
       - run: ${{ matrix.command }}
+      - if: failure() && contains(matrix.command, 'fuzz')
+        uses: actions/upload-artifact@v6
+        with:
+          name: fuzzer-inputs
+          path: build-fuzz/*-*
