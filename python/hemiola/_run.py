@@ -408,13 +408,12 @@ class Run:
         workers. It is part of every checkpoint, and a process that catches up gets it as it was at
         the start of the current epoch or step. Call this before the first loop.
 
-        A dict is restored in place, and so are the dicts, lists and sets inside it. Arrays and
-        tensors are replaced by new ones, so always reach them through the dict.
+        Restoring a dict replaces its entries by new objects, so always reach an array or a list
+        through the dict. Another variable that refers to it is not restored.
         """
         _state.encode(_state.of(value, name), name)  # raises now if it cannot be encoded
-        objects = self._objects.values()  # so that the engine holds no reference to this Run
         self._engine.call("state", name, lambda: _state.encode(_state.of(value), name),
-                          lambda saved: _state.restore(value, _state.decode(saved), objects))
+                          lambda saved: _state.restore(value, _state.decode(saved)))
         self._objects[name] = value
         return value
 

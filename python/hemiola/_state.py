@@ -9,7 +9,7 @@ import base64
 import collections
 import json
 import sys
-from collections.abc import Iterable, Iterator, Mapping, MutableMapping
+from collections.abc import Iterator, Mapping, MutableMapping
 from typing import Any
 
 import numpy as np
@@ -28,49 +28,12 @@ def of(value: Any, name: str = "") -> Any:
                 "state_dict() and load_state_dict()")
 
 
-def restore(value: Any, state: Any, registered: Iterable[Any]) -> None:
-    """Gives `value`, which is one of the `registered` objects, a decoded state."""
+def restore(value: Any, state: Any) -> None:
     if hasattr(value, "load_state_dict"):
         value.load_state_dict(state)
-        return
-    # Two entries may be one object now and differ in the saved state, so only one can keep it.
-    taken = {id(part): part for other in registered if other is not value for part in _parts(other)}
-    _refill_dict(value, state, taken | {id(value): value})
-
-
-def _parts(value: Any) -> Iterator[Any]:
-    yield value
-    if isinstance(value, Mapping | list | tuple):
-        for entry in value.values() if isinstance(value, Mapping) else value:
-            yield from _parts(entry)
-
-
-def _refill_dict(old: MutableMapping[Any, Any], saved: Any, taken: dict[int, Any]) -> None:
-    entries = {key: _refilled(old.get(key), entry, taken) for key, entry in saved.items()}
-    old.clear()
-    old.update(entries)
-
-
-def _refilled(old: Any, saved: Any, taken: dict[int, Any]) -> Any:
-    """`old` with the content of `saved` if it is such a container and not taken, or else `saved`.
-
-    Arrays and tensors are never overwritten, because they may share memory with a live model.
-    """
-    is_container = isinstance(saved, dict | list | tuple | set)
-    if not (is_container and isinstance(old, type(saved))) or id(old) in taken:
-        return saved
-    taken[id(old)] = old
-    if isinstance(old, dict):
-        _refill_dict(old, saved, taken)
-    elif isinstance(old, set):
-        old.clear()
-        old.update(saved)
     else:
-        entries = [_refilled(*pair, taken) for pair in zip(old, saved)] + list(saved[len(old):])
-        if isinstance(old, tuple):
-            return tuple(entries)
-        old[:] = entries
-    return old
+        value.clear()
+        value.update(state)
 
 
 def _is_tensor(value: Any) -> bool:

@@ -80,33 +80,6 @@ def test_a_second_join_finishes_the_first_run_and_resumes_its_state():
     assert np.frombuffer(saved[-8:], np.float32).tolist() == [3, 3]
 
 
-def test_the_containers_inside_a_state_are_restored_in_place():
-    for epochs in (2, 3):
-        counts, layer, losses, seen = collections.defaultdict(int), {"steps": 0}, [], set()
-        with hemiola.join(folder="nested", resume="auto", quiet=True) as run:
-            run.state("all", {"counts": counts, "layers": ([layer],), "more": [losses, seen]})
-            for epoch in run.epochs(epochs):
-                counts[epoch] += 1
-                layer["steps"] += 1
-                losses.append(epoch)
-                seen.add(epoch)
-    assert (counts, layer) == ({0: 1, 1: 1, 2: 1}, {"steps": 3})
-    assert (losses, seen) == ([0, 1, 2], {0, 1, 2})
-
-
-def test_entries_that_begin_as_one_object_are_restored_to_their_own_values():
-    for _ in range(2):
-        initial, weights = {"loss": 9}, np.zeros(1)
-        with hemiola.join(folder="shared", resume="auto", quiet=True) as run:
-            one = run.state("one", {"a": initial, "b": initial, "best": weights})
-            other = run.state("other", {"c": initial})
-            for _ in run.epochs(1):
-                one.update(a={"loss": 1}, b={"loss": 2}, best=weights + 1)
-                other.update(c={"loss": 3})
-        assert one == {"a": {"loss": 1}, "b": {"loss": 2}, "best": 1}
-        assert other == {"c": {"loss": 3}} and weights == 0
-
-
 @pytest.mark.parametrize("state", [{"a.b": 1.0, "a": {"b": 2.0}}, {"a": {1: "x", "1": "y"}}])
 def test_entries_that_would_be_saved_under_one_key_are_refused(state):
     with pytest.raises(hemiola.Error, match=r"`m\.a\.[b1]`"), hemiola.join(quiet=True) as run:
