@@ -36,8 +36,8 @@ class NodeState:
                  "state": [thing.state_dict() for thing in self._objects],
                  "buffers": dict(self._buffers()),
                  "changed_frozen": self._frozen.changed(),
-                 "extra": {name: module.get_extra_state()
-                           for name, module in self._modules_with_extra_state.items()}}
+                 "extra_state": {name: module.get_extra_state()
+                                 for name, module in self._modules_with_extra_state.items()}}
         structure = {name: encode(part, name, tensors) for name, part in parts.items()}
         chunks = _safetensors.file_parts(tensors, {"structure": json.dumps(structure)})
         return b"".join(chunks)  # type: ignore[arg-type]  # arrays are buffers
@@ -58,5 +58,5 @@ class NodeState:
             if name in parts.get("changed_frozen", {}):
                 parameter.copy_(parts["changed_frozen"][name])
         for name, module in self._modules_with_extra_state.items():
-            if name in parts.get("extra", {}):
-                module.set_extra_state(parts["extra"][name])
+            if name in parts.get("extra_state", {}):
+                module.set_extra_state(parts["extra_state"][name])
