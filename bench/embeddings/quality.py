@@ -48,13 +48,14 @@ def compare_nodes(folder: Path, seed: int) -> bool:
     one = train(folder / "one", 1, *arguments)["log_loss"]
     four = train(folder / "four", 4, *arguments)["log_loss"]
     killed = train(folder / "killed", 4, *arguments, "--kill")
-    lost = killed["record"].summary["survived"]["nodes_lost"]
+    survived = killed["record"].summary["survived"]
+    lost, joined = survived["nodes_lost"], survived["nodes_joined"]
     print(f"log loss: {one:.5f} on one node, {four:.5f} on four, {killed['log_loss']:.5f} on four "
-          f"of which {lost} failed")
+          f"of which {lost} failed and {joined} joined")
     ratios = {"four_nodes": four / one, "four_nodes_with_kill": killed["log_loss"] / one}
     for name, ratio in ratios.items():
         print(f"RESULT click_log_loss_{name} {ratio:.4f} ratio 0.995..1.005")
-    return lost == 1 and all(abs(ratio - 1) <= 0.005 for ratio in ratios.values())
+    return lost == joined == 1 and all(abs(ratio - 1) <= 0.005 for ratio in ratios.values())
 
 
 def compare_schemes(folder: Path, seed: int, schemes: list[str]) -> bool:
@@ -91,7 +92,7 @@ def outgrow_a_node(folder: Path, seed: int) -> bool:
     model = ClickModel(LARGE_DIM)
     hemiola.torch.load_model(model, five["record"].path)
     difference = np.abs(predictions_of(model) - np.load(folder / "large/predictions.npy")).max()
-    megabytes = four["rows"] * 2 * LARGE_DIM * 4 / 2**20  # with AdaGrad's sums
+    megabytes = four["rows"] * 2 * LARGE_DIM * 4 / 1e6  # with AdaGrad's sums
     print(f"{four['rows']} rows take {megabytes:.0f} MB, and a node may use {MEMORY_MB}; exit "
           f"codes: {one['exit_code']} on one node, {four['exit_code']} on four, "
           f"{five['exit_code']} on five, which has {five['rows']} rows")

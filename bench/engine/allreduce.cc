@@ -250,6 +250,10 @@ Job parse(int argc, char** argv) {
   for (size_t b = 1024; job.bytes.empty() || (b <= 64 << 20 && argc == 1); b *= 4) {
     job.bytes.push_back(b);
   }
+  for (const size_t bytes : job.bytes) {
+    if (bytes <= 1024 || bytes % 1024 == 0) continue;
+    throw Error("--bytes " + std::to_string(bytes) + " is above 1024, but no multiple of it");
+  }
   return job;
 }
 

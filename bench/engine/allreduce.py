@@ -4,15 +4,16 @@ all of them equally.
 
 usage: bench/engine/allreduce.py [--build DIR] [--rounds N] [--nodes 2,4] [--bytes LIST]
 
-Each process is bound to a core, because otherwise the result would vary with their placement. If
-there are more processes than cores, those of Open MPI are not bound. For each number of processes
-n, the script prints a table with:
+Our processes are bound to cores, because otherwise the result would vary with their placement. Each
+other library runs both with and without binding, and its better time counts: Gloo has a second
+thread for the network, which may have to wait if it shares a core with the caller. For each number
+of processes n, the script prints a table with:
 
 - our median and minimum time over Unix sockets, and our median time over TCP;
 - the bytes per second that all nodes send together, which is 2 (n - 1) D per all-reduce of D bytes;
 - that rate as a share of the rate at which our transport streams between the same processes;
-- our speed over Unix sockets as a multiple of each other library's, as the median of the ratios
-  within each turn. Gloo always uses TCP.
+- our speed as a multiple of each other library's, as the median of the ratios within each turn.
+  Shared memory is compared with our Unix sockets, and TCP, which Gloo always uses, with our TCP.
 
 It needs Debian's openmpi-bin, libopenmpi-dev and libgloo-dev. A library that is not installed is
 skipped with a notice.
@@ -28,7 +29,9 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 OUT = ROOT / "bench-results"
-PEERS = ["mpi shared memory", "mpi tcp", "gloo ring", "gloo halving"]
+# Each other system, and which of our transports it is compared with.
+PEERS = {"mpi shared memory": "ours", "mpi tcp": "ours tcp", "gloo ring": "ours tcp",
+         "gloo halving": "ours tcp"}
 
 
 def build(name, compiler, *libraries):
@@ -60,20 +63,29 @@ def run_ours(program, nodes, sizes, *more):
     return rounds_in(text), next(rates, None)
 
 
-def run_mpi(program, nodes, sizes, *more):
-    bound = [] if nodes > os.cpu_count() else ["--bind-to", "core"]
-    command = ["mpirun", "--allow-run-as-root", "--oversubscribe", *bound, *more, "-n", str(nodes),
+def run_mpi(is_bound, program, nodes, sizes, *more):
+    command = ["mpirun", "--allow-run-as-root", "--oversubscribe", "--bind-to",
+               "core:overload-allowed" if is_bound else "none", *more, "-n", str(nodes),
                str(program), *map(str, sizes)]
     return rounds_in(subprocess.run(command, capture_output=True, text=True, check=True).stdout)
 
 
-def run_gloo(program, nodes, sizes, algorithm):
+def run_gloo(is_bound, program, nodes, sizes, algorithm):
+    def start(rank, folder):
+        binding = ["taskset", "-c", str(rank % os.cpu_count())] if is_bound else []
+        return subprocess.Popen(
+            [*binding, program, algorithm, str(rank), str(nodes), folder, *map(str, sizes)],
+            stdout=subprocess.PIPE, text=True)
+
     with tempfile.TemporaryDirectory() as folder:
-        ranks = [subprocess.Popen(["taskset", "-c", str(rank % os.cpu_count()), program, algorithm,
-                                   str(rank), str(nodes), folder, *map(str, sizes)],
-                                  stdout=subprocess.PIPE, text=True) for rank in range(nodes)]
+        ranks = [start(rank, folder) for rank in range(nodes)]
         texts = [rank.communicate()[0] for rank in ranks]
     return rounds_in(texts[0])
+
+
+def with_better_binding(run, *arguments):
+    bound, unbound = run(True, *arguments), run(False, *arguments)
+    return {size: min(bound[size], unbound[size]) for size in bound}
 
 
 def run_turn(programs, nodes, sizes):
@@ -83,11 +95,13 @@ def run_turn(programs, nodes, sizes):
     times["ours"], rate = run_ours(ours, nodes, sizes)
     times["ours tcp"], _ = run_ours(ours, nodes, sizes, "--tcp")
     if mpi:
-        times["mpi shared memory"] = run_mpi(mpi, nodes, sizes)
-        times["mpi tcp"] = run_mpi(mpi, nodes, sizes, "--mca", "btl", "tcp,self")
+        times["mpi shared memory"] = with_better_binding(run_mpi, mpi, nodes, sizes)
+        times["mpi tcp"] = with_better_binding(run_mpi, mpi, nodes, sizes,
+                                               "--mca", "btl", "tcp,self")
     if gloo:
-        times["gloo ring"] = run_gloo(gloo, nodes, sizes, "ring")
-        times["gloo halving"] = run_gloo(gloo, nodes, sizes, "halving_doubling")
+        times["gloo ring"] = with_better_binding(run_gloo, gloo, nodes, sizes, "ring")
+        times["gloo halving"] = with_better_binding(run_gloo, gloo, nodes, sizes,
+                                                    "halving_doubling")
     return times, rate
 
 
@@ -113,7 +127,7 @@ def print_table(nodes, sizes, turns):
                  f"{statistics.median(rates):.2f}", f"{share:.2f}",
                  f"{median('ours tcp'):.0f} us"]
         for peer in peers:
-            ratio = statistics.median(t[peer][size][0] / t["ours"][size][0] for t, _ in turns)
+            ratio = statistics.median(t[peer][size][0] / t[PEERS[peer]][size][0] for t, _ in turns)
             cells.append(f"{ratio:.2f}")
         print("| " + " | ".join(cells) + " |", flush=True)
 

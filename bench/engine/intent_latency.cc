@@ -105,7 +105,8 @@ void measure_idle() {
     Client client(tables, port);
     std::vector<Key> keys;
     for (uint32_t k = 0; k < 1000; ++k) keys.push_back(Key{k});
-    for (uint32_t k = 0; k < 1000; ++k) keys.push_back(Key{2000 + 2 * k + port.worker().value});
+    const uint32_t other_node = 1 - port.worker().value;
+    for (uint32_t k = 0; k < 1000; ++k) keys.push_back(Key{2000 + 2 * k + other_node});
     client.intend(kTable, keys, client.clock(), kClockNever);
     std::vector<float> ones(keys.size() * kDim, 1);
     client.push(kTable, keys, ones);

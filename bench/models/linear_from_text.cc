@@ -46,8 +46,9 @@ void run(const fs::path& program, const fs::path& folder) {
                                         "test = \"test\"\n[model]\nkind = \"linear\"\nl2 = 1e-5\n"
                                         "[train]\nepochs = 4\nevaluate_every = 0\n";
   const std::string out = (folder / "out").string();
-  const double ours = seconds_of(program.string() + " train " + (folder / "job.toml").string() +
-                                 " --quiet --out " + out);
+  const double ours =
+      seconds_of(program.string() + " train " + (folder / "job.toml").string() +
+                 " data.cache=" + (folder / "cache").string() + " --quiet --out " + out);
   if (std::isnan(ours)) std::exit(1);
   result("clicks_text_to_model", ours, "s", "<=3.3");
   result("clicks_text_log_loss", last_number(folder / "out" / "summary.json", "log_loss"),

@@ -45,7 +45,8 @@ def train(text, epochs, seed=1):
 
 def speed(bench):
     """Prints gensim's words per CPU second and, if `bench` is given, compares Hemiola with it."""
-    _, seconds, words = train(sentences(15_000_000), 1)
+    text = sentences(15_000_000)
+    seconds, words = min(train(text, 1)[1:] for _ in range(3))  # the best of three, as for Hemiola
     rate = words / seconds / 1000
     print(f"RESULT gensim_own {rate:.4g} k_words/s/core -")
     if bench:

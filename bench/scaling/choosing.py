@@ -44,7 +44,7 @@ JOBS = {
                "data.test={data}/mnist/t10k-images-idx3-ubyte.gz", "model.kind=dense",
                "model.hidden=32", "train.learning_rate=0.1", "train.batch_size=64",
                "train.epochs=3"], "20us"),
-    "sparse": ("rmse", "1.6ms",
+    "sparse": ("rmse", "2.8ms",
                ["data.generator=ratings", "data.examples=1000000", "data.users=20000",
                 "data.items=5000", "model.dim=8", "train.epochs=6"], "500ns"),
 }

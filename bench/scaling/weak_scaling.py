@@ -39,6 +39,7 @@ MAX_CPU_SECONDS, MAX_BYTES = 300, 8e9
 
 # Each node of `mf` has 10 M ratings of its own users, which take 20 ns each. One simulated rating
 # stands for 500, so the simulation needs little memory, and its messages have the real sizes.
+# Already four nodes have more users than there are items, so the items rotate at every size.
 MF_JOB = """
 [model]
 kind = "mf"
@@ -46,14 +47,14 @@ dim = 32
 
 [train]
 epochs = 1
-learning_rate = 0.005  # at the default rate, the skewed job diverges on 256 nodes
+learning_rate = 0.005  # at the default rate, the skewed job ends as diverged on 256 nodes
 evaluate_every = 0
 save = false
 
 [sync]
 scheme = "rotate"
 """
-MF_RATINGS_PER_NODE, MF_USERS_PER_NODE, MF_ITEMS, MF_COST = 20_000, 200, 20_000, "10us"
+MF_RATINGS_PER_NODE, MF_USERS_PER_NODE, MF_ITEMS, MF_COST = 20_000, 6_000, 20_000, "10us"
 
 
 class Measured(NamedTuple):
