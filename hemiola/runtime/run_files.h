@@ -33,11 +33,11 @@ inline constexpr size_t kPlanInBlock = 0, kExamplesInBlock = 1, kFirstSumInBlock
 double examples_done_in(const ProgressLog& log);
 
 // The program divides the work of evaluating the model into numbered parts, such as slices of the
-// test data. Calls `evaluate_part` for each part that this worker evaluates, and releases the rows
-// that the calls have read. Under the synchronisation scheme "rotate", the parameters are split
-// into partitions that move from node to node. If `evaluation` says which partition each part
-// reads, the worker then gets only parts whose partition is on its node. All workers must call this
-// function.
+// test data. Calls `evaluate_part` for each part that this worker evaluates, and then lets the
+// cache evict the parameters that the calls have read, which were pinned in it. Under the
+// synchronisation scheme "rotate", the parameters are split into partitions that move from node to
+// node. If `evaluation` says which partition each part reads, the worker then gets only parts whose
+// partition is on its node. All workers must call this function.
 void for_each_local_part(WorkerGeneration& generation, const Evaluation& evaluation,
                          const std::function<void(uint32_t part)>& evaluate_part);
 

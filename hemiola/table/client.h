@@ -130,7 +130,7 @@ class Client final : public SampledRows {
   // For a *rotated* table, whose partitions (groups of rows) move as a whole to the node that needs
   // them. Workers take turns with each partition (rotation/reservations.h). Releases the partition
   // that the last call has returned, waits until it is this worker's turn at one of the partitions
-  // in `wanted`, and returns that one.
+  // in `wanted`, and returns that one. Each Key here is a partition's number.
   // REQUIRES: `wanted` is not empty, and later calls list each of its partitions again until a call
   // has returned that partition. Between these calls the worker must not wait for other workers.
   Key reserve_next(TableId table, std::span<const Key> wanted);
@@ -167,10 +167,10 @@ class Client final : public SampledRows {
   // Returns an increasing number that stands for all changes of this worker so far. Once
   // safe_point() has reached it, the changes are in the backups (duplicates of the rows on other
   // nodes) and survive the failure of a node. With `wait`, request_safe_point() blocks until then,
-  // and until the node that has this node's backups has confirmed that all earlier messages have
-  // arrived. Without backups, request_safe_point() returns 0. In *strict* tables, which make
-  // training bitwise reproducible, updates take effect only at the end of the step, so
-  // request_safe_point() first calls tick() if there are such updates.
+  // and until the node that has this node's backups has confirmed the arrival of all messages that
+  // this node sent it before the call. Without backups, request_safe_point() returns 0. In *strict*
+  // tables, which make training bitwise reproducible, updates take effect only at the end of the
+  // step, so request_safe_point() first calls tick() if there are such updates.
   uint64_t request_safe_point(bool wait);
   uint64_t safe_point() const { return tables_.safe_point.load(std::memory_order_acquire); }
 

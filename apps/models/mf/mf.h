@@ -73,7 +73,7 @@ struct MfData {
   uint32_t items = 0;
   // The trained model's recommendations for a user leave out the items that this user has already
   // rated.
-  bool knows_test = false;           // whether pairs of `test` count too, if both were trained
+  bool knows_test = false;           // whether pairs of `test` count too (see TrainedIds)
   std::vector<UserItem> known = {};  // further pairs that count as already rated
 };
 

@@ -36,7 +36,8 @@ struct RankingOptions {
   // The clicks in a step, after which a worker synchronises with the others. Under als, a step
   // solves for the vectors of as many users or items as have about this many clicks together.
   uint32_t batch = 4096;
-  // Whether RankingTask::known() also lists the test clicks whose user and item were trained.
+  // Whether RankingTask::known() also lists the test clicks whose user and item each occur in a
+  // training click.
   bool knows_test = false;
   // When an earlier model is trained further: the clicks that were saved with it, sorted.
   // RankingTask::known() lists them too.
@@ -51,9 +52,8 @@ inline constexpr float kUnknownItemScore = -1e30F;
 
 class RankingTask : public Task {
  public:
-  // Throws Error if `clicks` is empty. An evaluation ranks each of a user's test clicks among the
-  // items that the user has never clicked. Without `test`, the training clicks serve as test
-  // clicks.
+  // Throws Error if `clicks` is empty. `test` has the clicks on which evaluate() measures the
+  // quality. Without `test`, the training clicks serve as test clicks.
   RankingTask(Clicks clicks, std::optional<Clicks> test, const RankingOptions& options);
 
   std::vector<TableSpec> tables() const override;

@@ -30,11 +30,11 @@ class TableAccess {
   virtual ~TableAccess() = default;
 
   // A pull does not itself wait for missing rows, so that the worker can wait for those of several
-  // tables at once. (RotatedAccess is an exception.) begin_pull() and continue_pull() return
-  // nullptr if all rows have been written to `out`. Otherwise they return a request for missing
-  // rows, which the event loop must complete before continue_pull() is called. `kind` says whether
-  // the node may subscribe to the rows, so that their owners send it later changes, or only reads
-  // their current values.
+  // tables at once. (The subclass for tables whose partitions move between nodes, in
+  // rotated_access.h, does wait.) begin_pull() and continue_pull() return nullptr if all rows have
+  // been written to `out`. Otherwise they return a request for missing rows, which the event loop
+  // must complete before continue_pull() is called. `kind` says whether the node may subscribe to
+  // the rows, so that their owners send it later changes, or only reads their current values.
   virtual FetchCall* begin_pull(ReadTime time, ReadKind kind, std::span<const Key> keys,
                                 RowTargets out) = 0;
   virtual FetchCall* continue_pull() = 0;

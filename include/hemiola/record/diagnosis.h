@@ -25,9 +25,9 @@ namespace hemiola::record {
 enum class Bottleneck : uint8_t {
   none,          // no other cause applies, or the run has taken fewer than 5 steps
   slow_node,     // a node has under 60 % of the others' speed (80 % if it makes them wait)
-  stalls,        // a node has lost at least 10 % of its time to pauses or unusually long steps
+  stalls,        // for 10 % of its time or more, a node was suspended or in unusually long steps
   slow_link,     // too little bandwidth, or too much latency
-  hot_row,       // one row of a parameter matrix accounts for at least 15 % of the blocked time
+  hot_row,       // one row of parameters causes 15 % or more of all waiting for messages or workers
   small_steps,   // a training step has too little work for the cost of synchronising it
   uneven_work,   // workers wait for each other, although no node trains more slowly
   evaluation,    // evaluating the model has taken at least 30 % of the time
@@ -51,7 +51,8 @@ struct Finding {
 
 struct Diagnosis {
   std::vector<Finding> findings;  // never empty; the most important comes first
-  // A sentence for each node that has failed, left or joined, and one if rows have lost updates.
+  // A sentence for each node that has failed, left or joined, and one if a failure has made
+  // parameters lose their latest updates.
   std::vector<std::string> incidents;
 };
 
