@@ -8,6 +8,7 @@
 #include "hemiola/core/check.h"
 #include "hemiola/core/memory/arena.h"
 #include "hemiola/kernels/vec.h"
+#include "models/model.h"
 #include "models/ranking/kernels.h"
 
 namespace hemiola {
@@ -23,6 +24,10 @@ constexpr double kRatingWeight = 0.5;
 
 std::string unknown_name_text(const char* kind, const std::string& name) {
   return std::string("no ") + kind + " " + name + " in the training data";
+}
+
+bool has_saved_model(const std::string& folder) {
+  return !folder.empty() && is_there(folder + "/" + std::string(kManifestFile));
 }
 
 }  // namespace
@@ -47,8 +52,8 @@ KnownItems known_items_of(const ModelReader& model) {
 std::vector<bool> learnt_rows(const ModelReader& model, const Matrix& rows,
                               const KnownItems& known) {
   // The last users and items are *kept*: they occur only in the data of an earlier run, or were
-  // added after training. Models of earlier versions do not list their pairs, so a kept row counts
-  // as learnt unless it is all zeros.
+  // added after training. Their pairs may not be listed, so a kept row counts as learnt unless it
+  // is all zeros.
   const uint32_t users = users_of(model);
   const uint32_t first_kept_user = users - static_cast<uint32_t>(fact_or(model, "kept_users", 0));
   const uint32_t first_kept_item =
@@ -64,7 +69,7 @@ std::vector<bool> learnt_rows(const ModelReader& model, const Matrix& rows,
 
 std::vector<UserItem> known_pairs_of(const std::string& model, const RatingsSplit& ratings) {
   std::vector<UserItem> pairs;
-  if (model.empty() || !is_there(model + "/" + std::string(kManifestFile))) return pairs;
+  if (!has_saved_model(model)) return pairs;
   const ModelReader reader(model);
   const KnownItems known = known_items_of(reader);
   const RowLabels labels(reader, reader.table("factors"));
@@ -83,6 +88,14 @@ std::vector<UserItem> known_pairs_of(const std::string& model, const RatingsSpli
   }
   std::sort(pairs.begin(), pairs.end());
   return pairs;
+}
+
+bool has_pairs_of_all_learnt_rows(const InheritedState& inherited) {
+  if (!has_saved_model(inherited.model)) return false;
+  const ModelReader model(inherited.model);
+  const Manifest& manifest = model.manifest();
+  return !manifest.known.name.empty() && !manifest.facts.contains("kept_users") &&
+         model.table("factors").rows == inherited.rows(0).size();
 }
 
 UserItems::UserItems(const ModelReader& model, std::optional<RatingScale> rating_scale)

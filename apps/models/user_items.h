@@ -24,6 +24,8 @@
 
 namespace hemiola {
 
+struct InheritedState;  // model.h
+
 // The names under which the range of the training ratings is saved with the model.
 inline constexpr const char* kLowestRating = "lowest_rating";
 inline constexpr const char* kHighestRating = "highest_rating";
@@ -47,6 +49,11 @@ std::vector<bool> learnt_rows(const ModelReader& model, const Matrix& rows,
 // must still leave these pairs out, although the new data may no longer contain them. Empty if the
 // folder `model` has no saved model.
 std::vector<UserItem> known_pairs_of(const std::string& model, const RatingsSplit& ratings);
+
+// Whether known_pairs_of() has a pair for each learnt row that a run inherits. If so, the run must
+// not save LoadedRatings::facts, which would make all rows that its data lack count as learnt. It
+// is false if the earlier run was interrupted before it saved a model with these rows.
+bool has_pairs_of_all_learnt_rows(const InheritedState& inherited);
 
 // Restricts the items that are recommended. Names that the model does not know are ignored.
 struct ItemFilter {

@@ -454,3 +454,23 @@ def test_with_one_copy_lost_rows_are_restored_from_the_last_checkpoint(hemiola, 
         assert worst < 1.05, losses
     finally:
         kill_and_wait(run)
+
+
+@pytest.mark.parametrize("kind", ["mf", "ranking"])
+def test_a_user_who_was_never_trained_stays_unknown_after_training_on_new_data(hemiola, kind):
+    def train(users, *more):
+        hemiola.write("shop.tsv", "".join(f"{user}\tb{item}\t{1 + item % 5}\n"
+                                          for user in users for item in range(20)))
+        done = hemiola.run("train", "shop.tsv", f"model.kind={kind}", "data.test=test.tsv",
+                           "train.epochs=2", *more)
+        assert done.returncode == 0, done.stderr
+
+    def is_known(user):
+        return hemiola.run("predict", "shop", "--user", user, "--item", "b1").returncode == 0
+
+    hemiola.write("test.tsv", "ann\tb20\t3\nnew\tb1\t3\n")
+    train(["ann", "ben"])
+    assert is_known("ben") and not is_known("new")
+    hemiola.write("test.tsv", "ann\tb20\t3\n")
+    train(["ann", "eve"], "--resume")
+    assert is_known("ben") and not is_known("new")

@@ -61,6 +61,7 @@ class MfModel final : public Model {
     }
     LoadedRatings loaded =
         load_ratings(source_, data, shape.seed, shape.cache, shape.inherited.rows(0), run);
+    if (has_pairs_of_all_learnt_rows(shape.inherited)) loaded.facts.clear();
     auto ratings = std::make_shared<RatingsSplit>(std::move(loaded.split));
     const Ratings& train = ratings->train;
     const bool has_test = ratings->test.size() > 0;

@@ -164,6 +164,7 @@ class RankingModel final : public Model {
     options.parallelism = shape.parallelism;
     LoadedRatings source =
         load_ratings(source_, data, shape.seed, shape.cache, shape.inherited.rows(0), run);
+    if (has_pairs_of_all_learnt_rows(shape.inherited)) source.facts.clear();
     options.knows_test = source.held_out;
     const auto loaded = std::make_shared<RatingsSplit>(std::move(source.split));
     RatingsSplit& ratings = *loaded;
