@@ -5,6 +5,7 @@
 #include <numeric>
 #include <sstream>
 
+#include "data/tabular/examples.h"
 #include "hemiola/core/check.h"
 #include "hemiola/core/random.h"
 
