@@ -16,8 +16,8 @@ struct UserItem {
 // A radix sort with the result of std::sort, but several times as fast.
 void sort_pairs(std::vector<UserItem>& pairs);
 
-// The users and items whose rows were trained. The row of one that occurs only in held-out data
-// keeps its random initial values, so such pairs must not be saved as known.
+// The users and items whose rows were trained. A user or item that occurs only in held-out data
+// keeps its random initial values, so its held-out pairs must not be saved in KnownItems.
 class TrainedIds {
  public:
   TrainedIds(uint32_t users, uint32_t items) : users_(users), items_(items) {}

@@ -51,8 +51,9 @@ std::vector<bool> learnt_rows(const ModelReader& model, const Matrix& rows,
 std::vector<UserItem> known_pairs_of(const std::string& model, const RatingsSplit& ratings);
 
 // Whether known_pairs_of() has a pair for each learnt row that a run inherits. If so, the run must
-// not save LoadedRatings::facts, which would make all rows that its data lack count as learnt. It
-// is false if the earlier run was interrupted before it saved a model with these rows.
+// not save the numbers "kept_users" and "kept_items" (LoadedRatings::facts), because learnt_rows()
+// would then count every row that the new data lack. The result is false if the earlier model has
+// these numbers itself, or if its run was interrupted before it saved a model with these rows.
 bool has_pairs_of_all_learnt_rows(const InheritedState& inherited);
 
 // Restricts the items that are recommended. Names that the model does not know are ignored.

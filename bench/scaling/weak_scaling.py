@@ -47,7 +47,7 @@ dim = 32
 
 [train]
 epochs = 1
-learning_rate = 0.005  # at the default rate, the skewed job ends as diverged on 256 nodes
+learning_rate = 0.005  # below the default, because the skewed job is unstable on 256 nodes
 evaluate_every = 0
 save = false
 

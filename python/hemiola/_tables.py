@@ -152,7 +152,8 @@ def select_columns(data, roles, ids, columns=None, preferred=None, extra=None):
     if extra is not None:
         others = [name for name in names if name != extra]
         columns = [*(columns or columns_by_name(others, roles) or others), extra]
-    if names == [0, 1] and len(preferred or []) > 2 and not hasattr(data, "tocoo"):
+    is_unnamed_pairs = names == [0, 1] and not hasattr(data, "tocoo")  # not a sparse matrix
+    if is_unnamed_pairs and len(preferred or []) > 2:
         preferred = None
     if columns is None and preferred and all(name in names for name in preferred[:len(ids)]):
         columns = [name for name in preferred if name in names]

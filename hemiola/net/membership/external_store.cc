@@ -156,8 +156,9 @@ class ExternalStore final : public MembershipStore {
 
   bool leaves_repair_to_others() const { return !stored_ && steady_clock::now() < repair_from_; }
 
-  // Reports why there is no membership, once for each time that it goes missing. That of other
-  // processes is expected to go missing: it expires when all of them have failed.
+  // Reports why there is no membership, once for each time that it goes missing. The loss of a
+  // membership without this process is not reported, because it is expected to expire when all of
+  // its members have failed.
   void report_loss(const KeyEntry& entry) {
     if (stored_) loss_reported_ = false;
     const bool forged = !stored_ && !entry.value.empty();

@@ -28,7 +28,7 @@ class FrozenParameters:
         self._changed: set[str] = set()
 
     def changed(self) -> dict[str, torch.Tensor]:
-        """Returns those that have been found changed, now or earlier. It reads all the others."""
+        """Returns the changed parameters. It hashes each one not yet known to have changed."""
         self._changed |= {name for name in self.by_name.keys() - self._changed
                           if hash_tensor(self.by_name[name]) != self.initial_hashes[name]}
         return {name: tensor for name, tensor in self.by_name.items() if name in self._changed}
