@@ -35,6 +35,14 @@ def within(value, budget):
     return float(low) <= value <= float(high)
 
 
+def result(name, value, unit, budget="-"):
+    """Prints a RESULT line, and returns whether the value meets its budget. It is for benchmarks
+    that are scripts, which this program does not run and which therefore set their own exit code.
+    """
+    print(f"RESULT {name} {value:.4g} {unit} {budget}", flush=True)
+    return within(value, budget)
+
+
 def results_in(text):
     """Yields (name, value, unit, budget, whether the budget is met) for each RESULT line."""
     for line in text.splitlines():

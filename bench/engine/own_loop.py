@@ -15,9 +15,12 @@ import pathlib
 import resource
 import statistics
 import subprocess
+import sys
 import tempfile
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from compare import ROOT, result  # noqa: E402
+
 SAME_WORK = ("model.dim=64 model.bias=false model.l2=0.05 train.optimizer=sgd "
              "train.learning_rate=0.02 train.epochs=20 train.evaluate_every=0 "
              "cluster.workers=1").split()
@@ -46,7 +49,7 @@ def compare(program, example, ratings, nodes, runs):
         cpu, rmse = map(statistics.median, zip(*results))
         print(f"{name} on {nodes}: {cpu:.2f} CPU s, rmse {rmse:.4f}")
         seconds.append(cpu)
-    print(f"RESULT own_loop_cpu_on_{nodes} {seconds[0] / seconds[1]:.2f} x <=1.25")
+    return result(f"own_loop_cpu_on_{nodes}", seconds[0] / seconds[1], "x", "<=1.25")
 
 
 def main():
@@ -61,10 +64,10 @@ def main():
     with tempfile.TemporaryDirectory() as folder:
         ratings = f"{folder}/ratings.tsv"
         subprocess.run(["zstd", "-qd", args.data, "-o", ratings], check=True)
-        for nodes in args.nodes:
-            compare(args.program.resolve(), args.examples.resolve() / "ratings", ratings, nodes,
-                    args.runs)
+        passed = [compare(args.program.resolve(), args.examples.resolve() / "ratings", ratings,
+                          nodes, args.runs) for nodes in args.nodes]
+    return 0 if all(passed) else 1
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())

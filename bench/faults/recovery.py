@@ -21,7 +21,8 @@ import tempfile
 import time
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+from compare import ROOT, result  # noqa: E402
 
 
 def nodes_of(launcher):
@@ -75,9 +76,10 @@ def main():
     with tempfile.TemporaryDirectory() as folder:
         before, after, survived = measure(parser.parse_args(), Path(folder))
     print(f"peak memory in MB: {before} before, {after} after; {survived}")
-    print(f"RESULT recovery_memory {max(a / b for a, b in zip(after, before)):.3g} x <=1.45")
-    print(f"RESULT recovery_pause {survived['longest_pause']:.3g} s <=1")
+    passed = [result("recovery_memory", max(a / b for a, b in zip(after, before)), "x", "<=1.45"),
+              result("recovery_pause", survived["longest_pause"], "s", "<=1")]
+    return 0 if all(passed) else 1
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())

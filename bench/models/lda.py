@@ -24,17 +24,12 @@ import tempfile
 import time
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
-from compare import ROOT, within  # noqa: E402
+from compare import ROOT, result  # noqa: E402
 
 ALPHA, BETA, HELD_OUT = 0.1, 0.01, 150
 # For each number of topics: the target perplexity, the maximum number of epochs, and the budget.
 TARGETS = {100: (1610, 150, "<=1"), 1000: (1298, 60, "<=0.6")}
 EVAL_EVERY = 5  # epochs between two evaluations
-
-
-def result(name, value, budget):
-    print(f"RESULT {name} {value:.4f} x {budget}", flush=True)
-    return within(value, budget)
 
 
 def split_nips(data):
@@ -123,7 +118,8 @@ def peer(data, topics):
     assert on_nips(topics, reached[0])["final"]["metrics"]["perplexity"] <= target
     seconds = sum(os.times()[2:4]) - start
     print(f"{topics} topics to {target}\n  hemiola: {reached[0]} epochs, {seconds:.1f} s")
-    return result(f"lda_time_{topics}", seconds / tomotopy_seconds(target, topics, *nips), budget)
+    ratio = seconds / tomotopy_seconds(target, topics, *nips)
+    return result(f"lda_time_{topics}", ratio, "x", budget)
 
 
 def stale(data, topics):
@@ -131,7 +127,7 @@ def stale(data, topics):
     one, four = (on_nips(topics, 100, *more)["final"]["metrics"]
                  for more in ([], ["--nodes=4", "sync.scheme=ssp(3)"]))
     print(f"one thread: {one}\n4 nodes: {four}")
-    return result(f"lda_ssp_{topics}", four["log_loss"] / one["log_loss"], "0.995..1.005")
+    return result(f"lda_ssp_{topics}", four["log_loss"] / one["log_loss"], "x", "0.995..1.005")
 
 
 def on_cores(topics, nodes):
@@ -161,7 +157,7 @@ def cores(data, topics):
     pathlib.Path("secret").touch(0o600)
     pathlib.Path("secret").write_text(secrets.token_hex())
     gain = statistics.median(on_cores(topics, 1) / on_cores(topics, 2) for _ in range(3))
-    return result(f"lda_two_cores_{topics}", gain, ">=1.5")
+    return result(f"lda_two_cores_{topics}", gain, "x", ">=1.5")
 
 
 def main():

@@ -14,9 +14,13 @@ import re
 import subprocess
 import sys
 import time
+from pathlib import Path
 
 import torch
 from torch import nn
+
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+from compare import result  # noqa: E402
 
 BATCH = 64
 ROUNDS = 3
@@ -70,13 +74,15 @@ def main(args):
         for name, value in (run_ours(args[0]) if args else {}).items():
             ours[name] = max(ours.get(name, 0), value)
     for name, value in peer.items():
-        print(f"RESULT torch_{name} {value:.4g} samples/s/core -")
+        result(f"torch_{name}", value, "samples/s/core")
+    passed = True
     for name, value in ours.items():
-        print(f"RESULT dense_{name} {value:.4g} samples/s/core -")
+        result(f"dense_{name}", value, "samples/s/core")
         for net_name in peer:
             if re.fullmatch(net_name + "(_momentum|_latched|_by_pointer)?", name):
-                print(f"RESULT dense_{name}_over_torch {value / peer[net_name]:.3g} x >=1")
+                passed &= result(f"dense_{name}_over_torch", value / peer[net_name], "x", ">=1")
+    return 0 if passed else 1
 
 
 if __name__ == "__main__":
-    main(sys.argv[1:])
+    sys.exit(main(sys.argv[1:]))

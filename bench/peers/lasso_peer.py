@@ -24,7 +24,7 @@ from sklearn.linear_model import Lasso
 from threadpoolctl import threadpool_limits
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
-from compare import ROOT, within  # noqa: E402
+from compare import ROOT, result  # noqa: E402
 
 EXAMPLES, FEATURES, SUPPORT_SIZE, L1 = 20_000, 5_000, 100, 5e-3
 
@@ -91,8 +91,7 @@ def main():
     missed = False
     with tempfile.TemporaryDirectory() as folder, threadpool_limits(1):
         for name, value, unit, budget in results(program, Path(folder)):
-            print(f"RESULT lasso_{name} {value:.3g} {unit} {budget}")
-            missed |= not within(value, budget)
+            missed |= not result(f"lasso_{name}", value, unit, budget)
     return missed
 
 

@@ -17,11 +17,15 @@ import os
 import re
 import resource
 import statistics
+import sys
 from pathlib import Path
 
 os.environ.update(OMP_NUM_THREADS="1", OPENBLAS_NUM_THREADS="1", MKL_NUM_THREADS="1")
 
 import libraries_tasks as tasks
+
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+from compare import result  # noqa: E402
 
 EFFORTS = [1, 2, 3, 4, 5, 6, 8, 10, 12, 15, 20, 25, 30, 40, 60]
 
@@ -77,8 +81,8 @@ def compare(name, task, repeats):
         print(f"  {program:13} effort {effort:2}  {abs(quality):.4f}  {cost[0]:7.2f} s  "
               f"{cost[1]:5.0f} MB{'' if reaches_goal else '  does not reach it'}", flush=True)
     ours, best = costs.pop("hemiola"), min(costs.values())
-    print(f"RESULT {name}_time {ours[0] / best[0]:.2f} x <=0.5")
-    print(f"RESULT {name}_memory {ours[1] / best[1]:.2f} x <=1")
+    return all([result(f"{name}_time", ours[0] / best[0], "x", "<=0.5"),
+                result(f"{name}_memory", ours[1] / best[1], "x", "<=1")])
 
 
 def frame_memory():
@@ -91,7 +95,7 @@ def frame_memory():
     model = tasks.hm.Recommender(epochs=1, refit=False, settings={"data.hold_out": 0.1})
     _, seconds, extra_mb = trial(lambda: model.fit(frame), lambda _: 0)
     print(f"\nframe: {size:.0f} MB; fit takes {extra_mb:.0f} MB more, and {seconds:.1f} s")
-    print(f"RESULT frame_memory {1 + extra_mb / size:.2f} x <=2")
+    return result("frame_memory", 1 + extra_mb / size, "x", "<=2")
 
 
 def main():
@@ -102,16 +106,19 @@ def main():
                         help="the number of repetitions (`large` runs only once)")
     parser.add_argument("--data", type=Path, default="../shared/data")
     args = parser.parse_args()
+    passed = True
     for name in args.tasks:
         if name not in names:
             parser.error(f"there is no task {name}; there are {', '.join(names)}")
         elif name == "frame":
-            frame_memory()
+            passed &= frame_memory()
         elif name != "large" and not args.data.exists():
             print(f"{name} is skipped: there are no data in {args.data} (--data)")
         else:
-            compare(name, getattr(tasks, name)(args.data), 1 if name == "large" else args.repeats)
+            repeats = 1 if name == "large" else args.repeats
+            passed &= compare(name, getattr(tasks, name)(args.data), repeats)
+    return 0 if passed else 1
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())

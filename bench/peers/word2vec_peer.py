@@ -19,6 +19,9 @@ from pathlib import Path
 
 from gensim.models.word2vec import Word2Vec
 
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+from compare import result  # noqa: E402
+
 WIKI = Path("../shared/data/wiki100m/wiki100m.bz2")
 SETTINGS = dict(vector_size=100, window=5, negative=5, sample=1e-4, min_count=5, sg=1, hs=0,
                 alpha=0.025, min_alpha=0.025 * 1e-4)
@@ -44,27 +47,30 @@ def train(text, epochs, seed=1):
 
 
 def speed(bench):
-    """Prints gensim's words per CPU second and, if `bench` is given, compares Hemiola with it."""
+    """Prints gensim's words per CPU second and, if `bench` is given, compares Hemiola with it.
+    Returns whether the budgets are met."""
     text = sentences(15_000_000)
     seconds, words = min(train(text, 1)[1:] for _ in range(3))  # the best of three, as for Hemiola
     rate = words / seconds / 1000
-    print(f"RESULT gensim_own {rate:.4g} k_words/s/core -")
+    result("gensim_own", rate, "k_words/s/core")
+    passed = True
     if bench:
         out = subprocess.run([bench], capture_output=True, text=True, check=True).stdout
         print(out, end="")
         for name, ours in re.findall(r"RESULT word2vec_(\w+) (\S+) k_words", out):
-            print(f"RESULT word2vec_{name}_over_gensim {float(ours) / rate:.4g} x >=1")
+            passed &= result(f"word2vec_{name}_over_gensim", float(ours) / rate, "x", ">=1")
+    return passed
 
 
 def main(args):
     if args[:1] == ["speed"]:
-        speed(args[1] if len(args) > 1 else None)
-    elif args[:1] == ["train"] and len(args) in (3, 4):
+        return 0 if speed(args[1] if len(args) > 1 else None) else 1
+    if args[:1] == ["train"] and len(args) in (3, 4):
         model, _, _ = train(sentences(), int(args[1]), *map(int, args[3:]))
         model.wv.save_word2vec_format(args[2], binary=False)
-    else:
-        sys.exit(__doc__)
+        return 0
+    sys.exit(__doc__)
 
 
 if __name__ == "__main__":
-    main(sys.argv[1:])
+    sys.exit(main(sys.argv[1:]))

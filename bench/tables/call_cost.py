@@ -20,6 +20,9 @@ from pathlib import Path
 
 import numpy as np
 
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+from compare import result  # noqa: E402
+
 BATCH, BATCHES, ROWS = 1000, 500, 500_000
 CALLS_IN_TURN, TURNS = 50, 60
 
@@ -44,6 +47,8 @@ def cost(side, call, first, count):
 
 
 def compare(programs, folder, pattern, dim):
+    """Returns whether both calls meet their budget."""
+    passed = True
     sides = [subprocess.Popen([*program, "ids", str(dim)], cwd=folder, text=True,
                               stdin=subprocess.PIPE, stdout=subprocess.PIPE)
              for program in programs]
@@ -56,12 +61,13 @@ def compare(programs, folder, pattern, dim):
                 for turn in range(TURNS)])
             print(f"{call}, {pattern} ids, dim {dim}: C++ {np.median(cpp):.0f} us, "
                   f"Python {np.median(python):.0f} us")
-            print(f"RESULT call_cost.{call}.{pattern}.{dim} {np.median(python / cpp):.2f} x <=1.2",
-                  flush=True)
+            passed &= result(f"call_cost.{call}.{pattern}.{dim}", float(np.median(python / cpp)),
+                             "x", "<=1.2")
     finally:
         for side in sides:
             side.kill()  # finishing would save the table
             side.wait()
+    return passed
 
 
 def main():
@@ -71,19 +77,21 @@ def main():
     options = parser.parse_args()
     if options.serve:
         serve_in_python(options.serve[0], int(options.serve[1]))
-        return
+        return 0
     os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})
     programs = ([options.build.resolve() / "bench/tables/call_cost"],
                 [sys.executable, Path(__file__).resolve(), "--serve"])
     random = np.random.default_rng(0)
     patterns = {"uniform": random.integers(ROWS, size=BATCH * BATCHES),
                 "zipf": random.zipf(1.05, size=BATCH * BATCHES) % ROWS}
+    passed = True
     with tempfile.TemporaryDirectory() as folder:
         for pattern, ids in patterns.items():
             ids.tofile(Path(folder, "ids"))
             for dim in (16, 64):
-                compare(programs, folder, pattern, dim)
+                passed &= compare(programs, folder, pattern, dim)
+    return 0 if passed else 1
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())
