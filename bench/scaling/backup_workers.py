@@ -21,7 +21,9 @@ import sys
 import tempfile
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+from compare import ROOT, result  # noqa: E402
+
 NODES = 10
 BATCH = 64
 STEP_MS = 20
@@ -105,6 +107,7 @@ def main():
     args = parser.parse_args()
     print("| job | scheme | a round | samples/s | time to target | accuracy at the end |")
     print("|---|---|---|---|---|---|")
+    passed = True
     for job in args.jobs.split(","):
         target = TARGETS[job]
         results = {}
@@ -120,12 +123,14 @@ def main():
         if len(results) < 2:
             continue
         full, part = results["consensus"], results["backup_workers"]
-        print(f"RESULT backup_{job}_round_cut {1 - part['round'] / full['round']:.3g} share >=0.55")
+        passed &= result(f"backup_{job}_round_cut", 1 - part["round"] / full["round"], "share",
+                         ">=0.55")
         if full["target"] and part["target"]:
-            print(f"RESULT backup_{job}_to_target {full['target'] / part['target']:.3g} x >=1.5")
-        print(f"RESULT backup_{job}_accuracy_off {abs(full['accuracy'] - part['accuracy']):.3g} "
-              "accuracy <=0.005", flush=True)
-    return 0
+            passed &= result(f"backup_{job}_to_target", full["target"] / part["target"], "x",
+                             ">=1.5")
+        passed &= result(f"backup_{job}_accuracy_off", abs(full["accuracy"] - part["accuracy"]),
+                         "accuracy", "<=0.005")
+    return 0 if passed else 1
 
 
 if __name__ == "__main__":

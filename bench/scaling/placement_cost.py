@@ -19,7 +19,9 @@ import sys
 import tempfile
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+from compare import ROOT, result  # noqa: E402
+
 TEXT_BYTES = 20_000_000
 DISTRIBUTED = ["sync.scheme=async", "sync.updates=lockfree", "sync.sampling=local", "sync.copies=1"]
 
@@ -73,6 +75,7 @@ def cost(args, folder, name, settings):
     baseline, _ = epoch_cpu(args.program, folder, [*settings, "sync.updates=lockfree"], 1,
                             args.nodes)
     print(f"{name}: 1 node of {args.nodes} workers: {baseline:.2f} CPU s per epoch", flush=True)
+    passed = True
     for placement in ("intent", "nups"):
         distributed = [*settings, *DISTRIBUTED, f"sync.placement={placement}"]
         cpu, run = epoch_cpu(args.program, folder, distributed, args.nodes, 1)
@@ -82,19 +85,22 @@ def cost(args, folder, name, settings):
               f"accesses, {rows['moved'] / 1e6:.2f} M row migrations, {run['messages'] / 1e6:.2f} "
               f"M messages, {run['bytes_sent'] / run['samples']:.0f} B sent per "
               "example", flush=True)
-        print(f"RESULT placement_cost_{name}_{placement}_cpu {cpu / baseline:.4g} x <=1.25")
+        passed &= result(f"placement_cost_{name}_{placement}_cpu", cpu / baseline, "x", "<=1.25")
         local = 100 * share_local(rows)
-        print(f"RESULT placement_cost_{name}_{placement}_local {local:.4g} % >=98", flush=True)
+        passed &= result(f"placement_cost_{name}_{placement}_local", local, "%", ">=98")
+    return passed
 
 
 def traffic(args, folder):
     settings = [*kge_settings(args.data, "wn18"), "model.dim=100", "model.negatives=10",
                 "model.sharing=own", "train.state=row", "train.epochs=3", *DISTRIBUTED]
+    passed = True
     for placement in ("intent", "nups"):
         run = train(args.program, folder, [*settings, f"sync.placement={placement}"], 2, 1)
         sent = run["bytes_sent"] / run["samples"] / 1000
-        print(f"RESULT placement_cost_wn18_2_nodes_{placement}_sent {sent:.4g} kB/triple <=1.0",
-              flush=True)
+        passed &= result(f"placement_cost_wn18_2_nodes_{placement}_sent", sent, "kB/triple",
+                         "<=1.0")
+    return passed
 
 
 def main():
@@ -108,16 +114,17 @@ def main():
     if not args.data.is_dir():
         print(f"skipped: there is no {args.data}; give the data folder with --data")
         return 0
+    passed = True
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
         for job in args.jobs.split(","):
             if job == "traffic":
-                traffic(args, folder)
+                passed &= traffic(args, folder)
                 continue
             if job == "word2vec":
                 make_text(args.data, folder)
-            cost(args, folder, job, jobs(args.data)[job])
-    return 0
+            passed &= cost(args, folder, job, jobs(args.data)[job])
+    return 0 if passed else 1
 
 
 if __name__ == "__main__":

@@ -12,7 +12,7 @@ the last epoch on one node divided by that on many. An example costs the same ti
 It prints tables and draws docs/img/placement_scale.svg. Results are cached in
 bench-results/placement_scale.json, so the benchmark can be run in parts. The cache does not notice
 a change of the program, so after one use --again, which repeats the runs. --plot runs nothing and
-shows the cached results. The exit code is 1 if a run has failed.
+shows the cached results. The exit code is 1 if a run has failed or a budget was missed.
 """
 
 import argparse
@@ -25,9 +25,9 @@ import tempfile
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
+from compare import ROOT, result  # noqa: E402
 from support import scale_plot  # noqa: E402
 
-ROOT = Path(__file__).resolve().parents[2]
 RESULTS_FILE = ROOT / "bench-results" / "placement_scale.json"
 DATA = ROOT / "bench-results" / "placement_scale"
 PLOT = ROOT / "docs" / "img" / "placement_scale.svg"
@@ -160,11 +160,15 @@ def print_table(results, job, counts):
 
 
 def print_results(results, job):
+    """Returns whether the budgets are met."""
     intent, static = speed_up(results, job, "intent", 16), speed_up(results, job, "static", 16)
+    passed = True
     if intent:
-        print(f"RESULT placement_scale_{job}_intent_16_over_linear {intent / 16:.4g} x >=0.8")
+        passed &= result(f"placement_scale_{job}_intent_16_over_linear", intent / 16, "x", ">=0.8")
     if intent and static:
-        print(f"RESULT placement_scale_{job}_intent_over_static_16 {intent / static:.4g} x >=8")
+        passed &= result(f"placement_scale_{job}_intent_over_static_16", intent / static, "x",
+                         ">=8")
+    return passed
 
 
 def run_all(results, args, jobs, placements, counts):
@@ -179,15 +183,14 @@ def run_all(results, args, jobs, placements, counts):
             if "seconds" in results.get(f"{job} {placement} {nodes}", {}) and not args.again:
                 continue
             print(f"{job} {placement} {nodes}: ", end="", flush=True)
-            result = simulate(args.program, job, placement, nodes)
-            results[f"{job} {placement} {nodes}"] = result
+            run = simulate(args.program, job, placement, nodes)
+            results[f"{job} {placement} {nodes}"] = run
             RESULTS_FILE.write_text(json.dumps(results, indent=1), encoding="utf-8")
-            if "error" in result:
-                print(result["error"])
+            if "error" in run:
+                print(run["error"])
                 is_success = False
                 continue
-            print(f"{result['seconds']:.4g} s, loss {result['loss']:.4g}; {result['busy']}",
-                  flush=True)
+            print(f"{run['seconds']:.4g} s, loss {run['loss']:.4g}; {run['busy']}", flush=True)
     return is_success
 
 
@@ -209,7 +212,7 @@ def main():
     for job in jobs:
         print_table(results, job, counts)
     for job in jobs:
-        print_results(results, job)
+        is_success &= print_results(results, job)
     panels = [(job, {name: [(n, speed_up(results, job, p, n)) for n in counts]
                      for p, name in PLACEMENTS.items()}) for job in JOBS]
     PLOT.parent.mkdir(parents=True, exist_ok=True)

@@ -14,7 +14,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+from compare import ROOT, result  # noqa: E402
+
 NAMESPACES = ["hemiola-slow-0", "hemiola-slow-1"]
 BYTES = 16 << 20
 
@@ -72,8 +74,8 @@ def main():
     ratio = statistics.median(a / b for a, b in turns)
     print(f"16 MB over {arguments.rate}: dense {1e3 * dense:.1f} ms, {arguments.codec} "
           f"{1e3 * compressed:.1f} ms")
-    print(f"RESULT slow_link_codec_over_dense {ratio:.3g} x >=3")
+    return 0 if result("slow_link_codec_over_dense", ratio, "x", ">=3") else 1
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())
