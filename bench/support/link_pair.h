@@ -14,6 +14,7 @@
 #include <cerrno>
 #include <chrono>
 #include <cstdio>
+#include <cstdlib>
 #include <functional>
 #include <vector>
 
@@ -58,6 +59,7 @@ class BareSocket {
         data += sent;
         size -= static_cast<size_t>(sent);
       } else {
+        HEMIOLA_CHECK(errno == EAGAIN || errno == EINTR);  // otherwise the peer has failed
         want(EPOLLOUT);
         sleep();
         want(EPOLLIN);
@@ -111,6 +113,15 @@ inline void connected_pair(Transport transport, int (&ends)[2]) {
   for (const int end : ends) net::configure_connection(end, transport == Transport::tcp, 15'000);
 }
 
+// Waits for the child process, and exits if it has failed, because the measurement is then invalid.
+inline void wait_for_success(pid_t child) {
+  int status = 0;
+  HEMIOLA_CHECK(::waitpid(child, &status, 0) == child);
+  if (status == 0) return;
+  std::fprintf(stderr, "the child process has failed with wait status %d\n", status);
+  std::exit(1);
+}
+
 // Runs `near` here and `far` in a child process, each with its end of a bare connection.
 inline void bare_pair(Transport transport, Cores cores,
                       const std::function<void(BareSocket&)>& near,
@@ -132,13 +143,13 @@ inline void bare_pair(Transport transport, Cores cores,
     BareSocket socket(ends[0]);
     near(socket);
   }
-  ::waitpid(child, nullptr, 0);
+  wait_for_success(child);
 }
 
 // Runs node 0 here, with `near` as its worker, and node 1 in a child process, with `far`. A
 // WorkerPort is a worker's interface to its node. The nodes do not train. They run the minimal
 // state machines from net::toy_core(), which only connect, echo messages and end the job. `tls`
-// says whether to encrypt.
+// says whether to encrypt. If either node fails, the process exits with 1.
 inline void node_pair(Transport transport, Cores cores, net::TlsSettings::Use tls,
                       const std::function<void(WorkerPort&)>& near,
                       const std::function<void(WorkerPort&)>& far) {
@@ -165,10 +176,11 @@ inline void node_pair(Transport transport, Cores cores, net::TlsSettings::Use tl
                    });
     const JobOver end = node.run();
     fine = end.ok;
-    if (!fine) std::printf("node %u: %s\n", self, end.reason.c_str());
+    if (!fine) std::fprintf(stderr, "node %u: %s\n", self, end.reason.c_str());
   }
   if (child == 0) ::_exit(fine ? 0 : 1);
-  ::waitpid(child, nullptr, 0);
+  wait_for_success(child);
+  if (!fine) std::exit(1);
 }
 
 }  // namespace hemiola::bench
