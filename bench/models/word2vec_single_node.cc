@@ -4,6 +4,7 @@
 //   word2vec_single_node train SHARING EPOCHS THREADS [SUBSAMPLE]    quality on all of it
 //   word2vec_single_node evaluate FILE                vectors of another program, as text
 //
+// SHARING is `own` or `window`.
 // bench/peers/word2vec_peer.py runs gensim with the same settings.
 #include <algorithm>
 #include <atomic>
@@ -193,7 +194,8 @@ int main(int argc, char** argv) {
       measure_speed(dataset, Word2VecOptions::Sharing::own, "own", false);
       measure_speed(dataset, Word2VecOptions::Sharing::own, "own_by_pointer", true);
       measure_speed(dataset, Word2VecOptions::Sharing::window, "window", false);
-    } else if (args[0] == "train" && args.size() >= 4) {
+    } else if (args[0] == "train" && (args.size() == 4 || args.size() == 5) &&
+               (args[1] == "own" || args[1] == "window")) {
       measure_quality(Dataset(kWiki), args[1], static_cast<uint32_t>(std::stoul(args[2])),
                       static_cast<uint32_t>(std::stoul(args[3])),
                       args.size() > 4 ? std::stof(args[4]) : 1e-4f);
