@@ -9,7 +9,7 @@ Trains each job in the simulator on 1, 8, 16 and 64 nodes of 8 workers under eac
 data are generated, with keys drawn from a power law of exponent 1.1. The speed-up is the time of
 the last epoch on one node divided by that on many. An example costs the same time in all runs.
 
-It prints tables and draws docs/img/placement_scale.svg. Results are cached in
+It prints tables and draws bench-results/placement_scale.svg. Results are cached in
 bench-results/placement_scale.json, so the benchmark can be run in parts. The cache does not notice
 a change of the program, so after one use --again, which repeats the runs. --plot runs nothing and
 shows the cached results. The exit code is 1 if a run has failed or a budget was missed.
@@ -30,7 +30,7 @@ from support import scale_plot  # noqa: E402
 
 RESULTS_FILE = ROOT / "bench-results" / "placement_scale.json"
 DATA = ROOT / "bench-results" / "placement_scale"
-PLOT = ROOT / "docs" / "img" / "placement_scale.svg"
+PLOT = ROOT / "bench-results" / "placement_scale.svg"
 PLACEMENTS = {"intent": "intent", "nups": "nups", "relocate": "relocate",
               "replicate": "replicate all", "static": "static"}
 WORKERS = 8
@@ -215,7 +215,6 @@ def main():
         is_success &= print_results(results, job)
     panels = [(job, {name: [(n, speed_up(results, job, p, n)) for n in counts]
                      for p, name in PLACEMENTS.items()}) for job in JOBS]
-    PLOT.parent.mkdir(parents=True, exist_ok=True)
     PLOT.write_text(scale_plot.draw(panels), encoding="utf-8")
     return 0 if is_success else 1
 
