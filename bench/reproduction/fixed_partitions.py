@@ -12,12 +12,12 @@ from statistics import median
 
 from . import data
 from .claims import Finding
-from .lab import ExperimentError, target_sort_key
+from .lab import ExperimentError, target_reached_at, target_sort_key
 from .picture import lines, svg
 
 EXAMPLES = 3200
 TOLERANCE = 0.01  # the target is the optimum of the training objective plus this share of it
-SECONDS = 20  # the time limit of a run, by which it must reach the target and stay there
+SECONDS = 20  # the time limit of a run
 RATES = [0.125, 0.18, 0.25, 0.35, 0.5, 0.7, 1, 1.4, 2, 2.8, 4, 5.6, 8, 11, 16, 22, 32]
 TUNING_SEEDS, SEEDS = range(101, 104), range(1, 11)
 
@@ -59,6 +59,12 @@ class Experiment:
     def sort_key(self, run):
         return target_sort_key(run["curve"], self.target)
 
+    def seconds_to_target(self, run):
+        """Returns the time t from which the run stays at the target, or infinity if the time limit
+        is before 2t. A run that keeps crossing the target may meet it at the limit by chance."""
+        seconds = target_reached_at(run["curve"], self.target)
+        return seconds if 2 * seconds <= SECONDS else math.inf
+
     def runs(self, args, rate, seeds):
         """Returns one run for each seed, sorted from the best to the worst."""
         fixed = [f"rate={rate}", f"target={self.target:.6f}", f"seconds={SECONDS}"]
@@ -81,7 +87,7 @@ class Experiment:
     def measure(self, args):
         rate = self.best_rate(args)
         runs = self.runs(args, rate, SEEDS)
-        times = [self.sort_key(run)[0] for run in runs]
+        times = [self.seconds_to_target(run) for run in runs]
         excess = [[(t, 100 * (y / self.optimum - 1)) for t, y in run["curve"]] for run in runs]
         return {"rate": rate, "seconds": median(times), "times": times,
                 "excess": median(points[-1][1] for points in excess),
