@@ -158,7 +158,8 @@ def groups(lab):
     panels = [[draw("one of 16 is 6 times as slow", slow),
                draw("one fails at 1 s and rejoins at 2.5 s", failure)]
               for draw in (speeds, accuracies)]
-    head = ["gradients per second; accuracy", "equal speeds", "one slow", "one fails and rejoins"]
+    head = ["gradients per second; accuracy", "equal speeds, 12 epochs", "one slow, 12 epochs",
+            "one fails and rejoins, 24 epochs"]
     table = [head] + [
         [f"`{s}`", *(f"{speed(results[s]):.0f}; {accuracy(results[s]):.3f}"
                      for results in runs.values())]
@@ -169,8 +170,8 @@ def groups(lab):
         "within a point of accuracy":
             speed(slow[grouped]) > 3 * speed(slow["allreduce"])
             and accuracy(slow[grouped]) > accuracy(slow["allreduce"]) - 0.01,
-        "one fails and rejoins: groups(4) is back at 98 % of its speed, "
-        "within a point of accuracy":
+        "one fails and rejoins: groups(4) is back at 98 % of its speed, and its accuracy after "
+        "24 epochs is at most a point below that after 12 epochs without a failure":
             failure[grouped]["survived"]["nodes_lost"] == 1
             and median(map(speed, failure[grouped]["epochs"][-7:]))
             > 0.98 * speed(fault_free[grouped])
