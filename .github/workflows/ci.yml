@@ -38,9 +38,11 @@ jobs:
           fetch-depth: 0  # clang-tidy checks the files that differ from an earlier commit
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: scripts/setup.sh --dev
-      - run: make tidy
+      # The commit before a push is unknown if the push has created the branch or was forced.
+      - run: |
+          if git cat-file -e "$TIDY_BASE^{commit}"; then make tidy; else make tidy FILES=--all; fi
         env:
-          TIDY_BASE: ${{ github.event.pull_request.base.sha || 'HEAD^' }}
+          TIDY_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
 
   site:
     runs-on: ubuntu-latest
