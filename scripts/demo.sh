@@ -16,15 +16,25 @@ build/hemiola data wordnet --out runs/wordnet
 stage "4/4 train on three nodes: node 2 is four times slower, and node 1 is killed after 3 s"
 build/hemiola train examples/wordnet.toml job.name=demo --nodes 3 --slow-node 2:4x --kill 1:3s "$@"
 
+# The run is in the folder that --out names, if the arguments have that option.
+run=runs/demo/latest
+previous=
+for argument; do
+  [ "$previous" != --out ] || run="$argument"
+  case "$argument" in --out=*) run="${argument#--out=}" ;; esac
+  previous="$argument"
+done
+run="$(cd "$run" && pwd -P)"
+
 # Facts that were kept for testing: the model has not seen them.
 ask() {
   echo
   echo "$1 $2 ..."
-  build/hemiola predict demo --head "$1" --relation "$2" --top 3
+  build/hemiola predict "$run" --head "$1" --relation "$2" --top 3
 }
 ask everest.n.01 instance_hypernym
 ask kenya.n.01 instance_hypernym
 ask passport.n.02 synset_domain_topic_of
 echo
 stage "done; open the report in a browser:"
-echo "$(cd runs/demo/latest && pwd -P)/report.html"
+echo "$run/report.html"
