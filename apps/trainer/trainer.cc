@@ -271,8 +271,8 @@ Program training_program(const Job& job) {
 std::string evaluated_and_chosen_on(const Job& job, const LoadedTask& loaded,
                                     const std::string& chosen) {
   constexpr std::string_view kHeldOut = "held-out";
-  const std::string fold = job.engine.text("data.test_fold");
-  const bool has_test_data = !job.data.test.empty() || (!fold.empty() && fold != "0");
+  const std::string fold_column = job.engine.text("data.fold_column");
+  const bool has_test_data = !job.data.test.empty() || (!fold_column.empty() && fold_column != "0");
   std::string text = loaded.evaluated_on;
   const size_t at = text.find(kHeldOut);
   if (!has_test_data || at == text.npos) return text;

@@ -221,6 +221,14 @@ def test_a_test_fold_that_does_not_occur_in_the_data_is_rejected(hemiola):
     assert "r.tsv" in hemiola.refused("train", job, "--quiet")
 
 
+def test_fold_0_can_be_the_test_fold(hemiola):
+    lines = "".join(f"{i % 5}\t{i % 7}\t{1 + i % 4}\t{i % 3}\n" for i in range(30))
+    job = ratings_job(hemiola, "r.tsv", lines, "fold_column = 4\ntest_fold = 0\n")
+    done = hemiola.run("train", job, "train.epochs=1")
+    assert done.returncode == 0, done.stderr
+    assert hemiola.summary()["data"]["examples"] == 20
+
+
 def test_a_model_that_does_not_match_the_kind_of_data_is_rejected(hemiola):
     message = hemiola.refused("train", hemiola.job, "model.kind=linear")
     assert message == ('model.kind = "linear" learns from sparse examples, but data.generator is '

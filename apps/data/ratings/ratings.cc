@@ -104,7 +104,7 @@ class RatingsReader {
         fmt::format("fold {} in column {}", options_.test_fold, options_.fold_column);
     if (all_.test.size() == 0) {
       throw Error("no line of " + path + " has " + fold + ", so there is nothing to test on; " +
-                  "the folds are " + list);
+                  "set data.test_fold to one of " + list);
     }
     throw Error("all lines of " + path + " have " + fold + ", so there is nothing to train on");
   }

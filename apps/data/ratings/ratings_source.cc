@@ -76,11 +76,6 @@ void check(const RatingsSource& o, const DataOptions& data) {
   if (!data.test.empty()) {
     throw Error("`data.test` and `data.fold_column` are both set; remove one of them");
   }
-  if (o.file.test_fold == 0) {
-    throw Error(
-        "`data.fold_column` is set, so `data.test_fold` must say which fold to test on, with a "
-        "number above 0");
-  }
 }
 
 LoadedRatings load_ratings(const RatingsSource& from, const DataOptions& data, uint64_t seed,
@@ -121,7 +116,7 @@ LoadedRatings load_ratings(const RatingsSource& from, const DataOptions& data, u
                        human_count(loaded.split.test.size()) + " to test; " +
                        human_count(train.users) + " users, " + human_count(train.items) + " items" +
                        extra_text + loaded.split.skipped.text();
-  loaded.held_out = data.test.empty() && from.file.test_fold == 0 && loaded.split.test.size() > 0;
+  loaded.held_out = data.test.empty() && from.file.fold_column == 0 && loaded.split.test.size() > 0;
   loaded.evaluated_on = evaluated_on_text(loaded.split.test.size(), "ratings");
   return loaded;
 }

@@ -272,7 +272,7 @@ TEST_F(RatingsTest, Wrong_folds_are_reported) {
   const RatingsOptions options{.fold_column = 4, .test_fold = 9};
   EXPECT_EQ(error("1 2 3 2\n1 2 3 1\n1 2 3 2\n", options),
             "no line of FILE has fold 9 in column 4, so there is nothing to test on; "
-            "the folds are 1, 2");
+            "set data.test_fold to one of 1, 2");
   EXPECT_EQ(error("1 2 3 9\n", options),
             "all lines of FILE have fold 9 in column 4, so there is nothing to train on");
   EXPECT_EQ(error("1 2 3 9\n1 2 3\n", options),
