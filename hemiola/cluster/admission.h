@@ -14,8 +14,8 @@ namespace hemiola {
 // Returns why the request `join` from node `from` is refused, or nullopt if the node may join. The
 // leader, which is the node that coordinates the job, calls this with its own options as `here`.
 // `joined` holds the accepted requests of the nodes that are still waiting to become part of the
-// job. A request for a rank (the number of a node) that another process has claimed there is
-// refused, but the same process may repeat its request.
+// job. A request for a rank (the number of a node) is refused if `joined` has a request of another
+// process for that rank. The same process may repeat its request.
 std::optional<std::string> refusal(const ClusterOptions& here, NodeId from, const Join& join,
                                    const std::map<NodeId, Join>& joined);
 

@@ -73,6 +73,8 @@ struct LinkFrame {
   std::string payload;
 };
 
+// These encode a membership, and a node's proposal to change it. (An Outbox collects the actions
+// that a node's protocols have decided on, and such a proposal is one kind of action.)
 LinkFrame membership_frame(const Membership& membership);
 LinkFrame proposal_frame(const Outbox::Proposal& proposal);
 // These return nothing for a frame of another kind or with a malformed payload.
@@ -102,7 +104,8 @@ class RemoteLink {
   bool readable() const;  // not closed(), and the input can be read without blocking
   // The other end has closed the link, or has sent malformed data.
   bool closed() const { return closed_; }
-  // The other end has started, but nothing has come from it for kSilenceLimit.
+  // Nothing has come from the other end for kSilenceLimit. At the supervisor's end this is false
+  // until the wrapper's greeting has arrived.
   bool silent() const;
 
  private:

@@ -83,8 +83,9 @@ struct TableShape {
   // Makes every push count exactly once, as is needed when the rows hold counters. When a node
   // fails in the middle of a block, some of its pushes may have arrived, and the block is repeated.
   // An exact table skips the pushes that it already has. This requires that all pushes are made in
-  // Run::blocks() or Run::once(), and that a block pushes the same keys in the same order each
-  // time. It costs two floats in each row for each worker of the job.
+  // Run::blocks() or in Run::once(), which runs a function on one worker as if it were a block. A
+  // block must also push the same keys in the same order each time. It costs two floats in each row
+  // for each worker of the job.
   bool exact = false;
 
   // The next two members limit the growth of a sparse table. A table with such a limit cannot be
@@ -173,9 +174,9 @@ class Table {
   // of its gradients.
   void push(const Keys& keys, std::span<const float> updates) const;
   void push(const Keys& keys, std::initializer_list<float> updates) const;
-  // Changes the optimizer's learning rate for the later pushes of this worker. The rate is restored
-  // like a variable of Run::state() in a process that resumes from a checkpoint or replaces a
-  // failed one, so all workers should set the same rate.
+  // Changes the optimizer's learning rate for the later pushes of this worker. A process that
+  // resumes from a checkpoint or replaces a failed one gets the rate that one of the workers had
+  // set, so all workers should set the same rate.
   void set_learning_rate(double rate) const;
   // Returns rows that may be changed in place. The changes are pushed at the latest by the next
   // Run::step(), which ends a training step, or the next collective operation. Exact tables and

@@ -23,7 +23,7 @@ inline nb::object python_text(std::string_view text) {
 }
 
 void bind_arrow(nb::module_& m);   // reading data through Apache Arrow's C interface
-void bind_lines(nb::module_& m);   // turning Python values into training data, as text or in memory
+void bind_lines(nb::module_& m);   // Python values as training data: lines of a file, or in memory
 void bind_models(nb::module_& m);  // saved models and their predictions
 void bind_train(nb::module_& m);   // training a built-in model in Python's process
 void bind_launch(nb::module_& m);  // messages between a training process and its launcher

@@ -30,8 +30,9 @@ class Ledger {
   }
 
   // Whether a process is a member of the job, has failed, or neither (`unknown`), for example
-  // because it has not joined yet or was removed. One that has left gracefully counts as a member.
-  // This determines which of its updates a cell must contain.
+  // because it has not joined yet, or because the others could not reach it and went on without it
+  // although it is alive. One that has left gracefully counts as a member. This determines which of
+  // its updates a cell must contain.
   enum class Presence : uint8_t {
     member,  // all its updates must be there
     failed,  // its updates must be there, except those since `durable_before` (see check())

@@ -1,6 +1,7 @@
 // Finds the *hot* rows of a distributed parameter table: those that this node uses so often that it
 // should always have a copy of them in its cache. A *use* is a worker's read of a row for which the
-// cache has no fresh copy, or its announcement that it will soon access the row.
+// cache has no copy within the staleness bound, or its announcement that it will soon access the
+// row.
 //
 // Counting the uses of every key (the number of a row) would take memory in proportion to the
 // table. This class uses the frequent items algorithm of Misra and Gries instead: it has a fixed
