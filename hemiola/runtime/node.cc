@@ -305,6 +305,9 @@ void Node::write_emergency_checkpoint(BlockedJob blocked) {
   if (!checkpoints_ || !state_->generation()) return;
   // A model in the program's memory can be saved only by that program, which is waiting in a step.
   if (declared().exact_steps() || declared().borrows_replicas()) return;
+  // The workers are in the middle of their blocks. A resumed run would repeat these blocks, and
+  // could not tell which of their pushes an exact table already has.
+  if (declared().has_stamps()) return;
   emergency_checkpoints_.write(std::move(blocked), *state_->generation(), declared(),
                                *setup_.events);
 }

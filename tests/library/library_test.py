@@ -68,7 +68,8 @@ int main(int argc, char** argv) try {
         table.push({n % 20}, {1}), run.step();
         if (++pushes != 15 || run.id() != node || access("done", F_OK) == 0) continue;
         std::ofstream("done");
-        if (what == "kill") raise(SIGKILL);
+        if (what == "kill_with_store") rename("members", "gone"), std::ofstream("members");
+        if (what.starts_with("kill")) raise(SIGKILL);
         if (what == "exit") _exit(7);
         if (what == "error") throw hemiola::Error("mine", hemiola::ErrorCode::diverged);
         if (what.ends_with("exception")) throw std::runtime_error("mine");
@@ -419,6 +420,16 @@ def test_a_count_is_exact_when_a_node_fails_in_a_block(here, what, node):
     printed = run(here, f"hemiola run -n 4 {EVENTS} ./probe {what} {node}").split()
     assert printed.count("right") == 1 and "wrong" not in printed
     assert [event["nodes_lost"] for event in here.events("run_finished")] == [1]
+
+
+def test_a_count_is_exact_after_a_node_has_failed_together_with_the_membership_store(here):
+    """An emergency checkpoint, which is written after 3 seconds, would have half-done blocks."""
+    (here.folder / "members").mkdir()
+    done = here.run("run", "-n", "3", "--out=out", "cluster.membership_dir=members",
+                    "cluster.patience_s=5", "./probe", "kill_with_store", "2")
+    assert done.returncode == 75, done.stderr
+    printed = run(here, "hemiola run -n 2 --out=out --resume=auto ./probe nothing -1").split()
+    assert printed.count("right") == 1 and "wrong" not in printed
 
 
 @pytest.mark.parametrize("what, node, status, code", [
