@@ -26,10 +26,6 @@ std::string unknown_name_text(const char* kind, const std::string& name) {
   return std::string("no ") + kind + " " + name + " in the training data";
 }
 
-bool has_saved_model(const std::string& folder) {
-  return !folder.empty() && is_there(folder + "/" + std::string(kManifestFile));
-}
-
 }  // namespace
 
 bool is_zero(std::span<const float> row) {
@@ -69,7 +65,7 @@ std::vector<bool> learnt_rows(const ModelReader& model, const Matrix& rows,
 
 std::vector<UserItem> known_pairs_of(const std::string& model, const RatingsSplit& ratings) {
   std::vector<UserItem> pairs;
-  if (!has_saved_model(model)) return pairs;
+  if (!has_manifest(model)) return pairs;
   const ModelReader reader(model);
   const KnownItems known = known_items_of(reader);
   const RowLabels labels(reader, reader.table("factors"));
@@ -91,7 +87,7 @@ std::vector<UserItem> known_pairs_of(const std::string& model, const RatingsSpli
 }
 
 bool has_pairs_of_all_learnt_rows(const InheritedState& inherited) {
-  if (!has_saved_model(inherited.model)) return false;
+  if (!has_manifest(inherited.model)) return false;
   const ModelReader model(inherited.model);
   const Manifest& manifest = model.manifest();
   return !manifest.known.name.empty() && !manifest.facts.contains("kept_users") &&

@@ -110,8 +110,7 @@ void announce_folder(const NodeSetup& setup) {
 
 ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from,
                                  EventStream& events) {
-  const bool is_model = !from.empty() && is_there(from + "/" + std::string(kManifestFile)) &&
-                        read_manifest(from).sequence == 0;
+  const bool is_model = has_manifest(from) && read_manifest(from).sequence == 0;
   if (is_model) return start_from_model(setup, from, events);
   const std::string own_folder = checkpoint_folder(setup.engine(), setup.flags);
   auto candidates = from.empty() ? checkpoints_in(own_folder) : resolve_checkpoints(from);

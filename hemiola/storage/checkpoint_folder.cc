@@ -39,10 +39,6 @@ bool is_folder(const std::string& path) {
   return fs::is_directory(path, error) && !error;
 }
 
-bool has_manifest(const std::string& checkpoint) {
-  return is_there(checkpoint + "/" + std::string(kManifestFile));
-}
-
 uint32_t crc32_of(std::string_view text) { return crc32(std::as_bytes(std::span(text))); }
 
 void require_size(const std::string& path, const StoredFile& file) {
@@ -112,6 +108,10 @@ Manifest read_manifest(const std::string& folder) {
                 ", which is written last");
   }
   return parse_manifest(text_in(path), path);
+}
+
+bool has_manifest(const std::string& folder) {
+  return !folder.empty() && is_there(folder + "/" + std::string(kManifestFile));
 }
 
 void verify_file(const std::string& path, const StoredFile& file) {

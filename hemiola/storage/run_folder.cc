@@ -337,9 +337,7 @@ std::string resolve_run(const std::string& name,
   return newest.empty() ? name : newest;
 }
 
-bool has_model(const std::string& folder) {
-  return is_there(folder + "/model/" + std::string(kManifestFile));
-}
+bool has_model(const std::string& folder) { return has_manifest(folder + "/model"); }
 
 bool has_trained_model(const std::string& folder) {
   std::error_code error;
@@ -348,9 +346,8 @@ bool has_trained_model(const std::string& folder) {
 
 bool has_checkpoint(const std::string& folder) {
   const auto places = checkpoints_in(folder + "/checkpoints");
-  return std::any_of(places.begin(), places.end(), [](const CheckpointPlace& place) {
-    return is_there(place.path + "/" + std::string(kManifestFile));
-  });
+  return std::any_of(places.begin(), places.end(),
+                     [](const CheckpointPlace& place) { return has_manifest(place.path); });
 }
 
 }  // namespace hemiola

@@ -39,6 +39,10 @@ namespace hemiola {
 inline constexpr std::string_view kManifestFile = "manifest.json";
 inline constexpr std::string_view kKnownFile = "known.txt";
 
+// Whether the folder holds a complete checkpoint or model. The manifest is written last, so it is
+// enough to look for that file. False if `folder` is empty.
+bool has_manifest(const std::string& folder);
+
 // A file of the folder. Its size and checksum are verified before it is used.
 struct StoredFile {
   std::string name;  // in the same folder
