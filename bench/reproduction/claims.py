@@ -133,11 +133,14 @@ def groups(lab):
     scenarios = {"fault_free": [], "slow": ["--slow-node=5:6x"],
                  "lost": ["--kill=5:1s", "--restart=5:2.5s", "train.epochs=24"]}
     runs = {scenario: {} for scenario in scenarios}
-    for scheme in ("allreduce", "groups(4)", "groups(4, 3)"):
+    grouped = "groups(4)"
+    for scheme in ["allreduce", grouped] if lab.short else ["allreduce", grouped, "groups(4, 3)"]:
         scheme_args = [*args, f"sync.scheme={scheme}"]
         scheme_args.append(
             lab.best_rate_for_run("groups", scheme, scheme_args + scenarios["slow"], final_loss))
         for scenario, flags in scenarios.items():
+            if lab.short and scheme == "allreduce" and scenario != "slow":
+                continue  # no claim uses these runs
             # Seeds change the final accuracy by half a point, so the run is the median of three.
             repeats = [lab.run("groups", [*scheme_args, *flags, f"job.seed={seed}"])
                        for seed in (1, 2, 3)]
@@ -162,9 +165,8 @@ def groups(lab):
             "one fails and rejoins, 24 epochs"]
     table = [head] + [
         [f"`{s}`", *(f"{speed(results[s]):.0f}; {accuracy(results[s]):.3f}"
-                     for results in runs.values())]
-        for s in fault_free]
-    grouped = "groups(4)"
+                     if s in results else "" for results in runs.values())]
+        for s in slow]
     return Finding(svg(panels), [table], {
         "one slow: groups(4) computes over 3 times as many gradients as allreduce, "
         "within a point of accuracy":
