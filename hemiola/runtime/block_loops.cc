@@ -101,7 +101,9 @@ void BlockLoops::open(Kind kind, BlockPlan plan, Purpose purpose) {
     kind_ = kind;
     plan_ = std::move(plan);
   });
-  plan_hash_ = static_cast<double>(hash_of(plan_) >> 32);
+  // If a run is resumed with another number of epochs, an epoch may take the place of a loop that
+  // followed the epochs, or the reverse. Their hashes must differ even if their plans are equal.
+  plan_hash_ = static_cast<double>((hash_of(plan_) >> 32) + position_.ended_epoch_loops);
   plan_examples_ = plan_.examples();
   files_.loop_examples = kind == Kind::evaluation ? 0 : plan_examples_;
   own_totals_ = {};
@@ -134,9 +136,9 @@ std::shared_ptr<const BlockPlan> BlockLoops::plan_for(WorkerGeneration& generati
   return std::make_shared<const BlockPlan>(std::move(plan));
 }
 
-// A resumed run cannot rely on the stamps of a block that was left half done: its workers overwrite
-// them, and with another number of workers they are not restored at all. The blocks that a failed
-// node may have begun are therefore repeated before the pass is interrupted for a checkpoint.
+// A resumed run cannot rely on the stamps of a block that was left half done, because stamps are
+// not restored from checkpoints. The blocks that a failed node may have begun are therefore
+// repeated before the pass is interrupted for a checkpoint.
 uint32_t BlockLoops::urgent_blocks(WorkerGeneration& generation, uint64_t seed) const {
   // A failed leader may have been one pass ahead of what the survivors know.
   const bool after_failure = failed_in_pass_ && position_.pass <= *failed_in_pass_ + 1;
@@ -184,8 +186,9 @@ void BlockLoops::open_pass(WorkerGeneration& generation) {
   generation.state->begin_pass(loop);
 }
 
-// A run may be resumed in the middle of a pass with data that are cut into other blocks. Each
-// finished block has the hash of its plan, so all workers notice that.
+// A run may be resumed in the middle of a pass with data that are cut into other blocks, or with a
+// number of epochs that leads to another loop. Each finished block has the plan_hash_ of its loop,
+// so all workers notice that.
 void BlockLoops::discard_blocks_of_other_plan(WorkerGeneration& generation) {
   if (position_.pass != generation.log().pass()) return;
   const auto of_this_plan = [&](const auto& done) {
@@ -195,8 +198,8 @@ void BlockLoops::discard_blocks_of_other_plan(WorkerGeneration& generation) {
   operations_.discard_pass(generation);
   if (RunReport* report = generation.report()) {
     report->events().text(
-        "the data are now split into different blocks, so the unfinished epoch restarts, keeping "
-        "its updates so far\n");
+        "the blocks of the data or the number of epochs have changed, so the interrupted loop over "
+        "blocks does not continue where it stopped; its updates so far are kept\n");
   }
 }
 

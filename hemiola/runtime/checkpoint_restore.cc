@@ -90,9 +90,7 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
     manifest.progress_log->start_over();
     manifest.epochs.clear();
   }
-  // The stamps of exact tables (row_copies.h) refer to the checkpoint's blocks.
-  const bool same_blocks = is_checkpoint && !other_data && !choice.start_over;
-  CheckpointReader checkpoint(std::move(good), declared.job_data(), same_blocks);
+  CheckpointReader checkpoint(std::move(good), declared.job_data());
   require_same_kind_of_state(checkpoint, declared, path);
   if (checkpoint.matches_few_rows()) {
     throw Error(

@@ -123,6 +123,7 @@ std::optional<int> RestartableLoops::first_epoch(int count) {
   state.left = state.left || state.iteration >= wanted;
   make_restart_point(state);
   position_.in_restartable_loop = !state.left;
+  if (state.left) ++position_.ended_epoch_loops;
   position_.after_zero_copy = false;
   return state.left ? std::nullopt : begin_epoch(state.iteration, wanted);
 }
@@ -143,6 +144,7 @@ void RestartableLoops::complete_epoch(bool leaves_loop) {
   if (record.seconds == 0) record.seconds = record.elapsed - epoch.began;
   has_new_record_ = true;
   position_.in_restartable_loop = !leaves_loop;
+  if (leaves_loop) ++position_.ended_epoch_loops;
   position_.after_zero_copy = false;
   make_restart_point({epoch.index + 1, epoch.count, leaves_loop});
 }

@@ -52,9 +52,9 @@ Parameters& RowCopies::for_reading(WorkerGeneration& generation) const {
 }
 
 // A process that is catching up would read newer values than the others did at the same point of
-// the program, so it withdraws from the job. There are two exceptions. Inside a restartable loop
-// only registered state outlives the iteration, and in a resumed job all workers read the same
-// values.
+// the program, so it withdraws from the job. There are two exceptions. In a resumed job all workers
+// read the same values. Inside a restartable loop only registered state outlives the iteration, and
+// the documentation warns against computing that state from such a read.
 void RowCopies::withdraw_if_reads_may_differ(WorkerGeneration& generation) const {
   if (generation.catching_up() && !position_.in_restartable_loop && !generation.node.first_pass)
     withdraw_(generation);

@@ -264,6 +264,63 @@ TEST(RunFiles, An_exact_table_resumes_on_another_number_of_nodes) {
   }
 }
 
+// A program whose epochs each add 1 to every row of an exact table, and which then adds 1000 in
+// another loop over the same blocks.
+struct LoopAfterEpochs {
+  static constexpr size_t kRows = 200;
+  int epochs = 0;
+  // The program asks for a stop early in its loop over blocks with this index.
+  int stops_in_loop = -1;
+  std::stop_source stop = {};
+  std::vector<float> values = {};
+
+  void operator()(hemiola::Run& run) {
+    const Table table = run.table("t", {.rows = kRows, .exact = true});
+    const auto add_to_all_rows = [&](float value, int loop) {
+      for (const Examples block : run.blocks(kRows, 2)) {
+        for (const size_t row : block) table.push({row}, {value}), run.step(1);
+        if (loop == stops_in_loop) stop.request_stop();
+      }
+    };
+    for (const int epoch : run.epochs(epochs)) add_to_all_rows(1, epoch);
+    add_to_all_rows(1000, epochs);
+    run.checkpoint();
+    run.once([&] { values = table.values(); });
+  }
+
+  // Runs the program until it stops, and then resumes it with another number of epochs.
+  std::vector<float> resumed_with(int other_epochs) {
+    const test::TempFolder folder;
+    const Config job = in_folder(folder, {.nodes = 2, .simulation = {.ns_per_example = 1e7}});
+    Config first = job;
+    first.stop = stop.get_token();
+    if (stops_in_loop < 0) {
+      simulate(first, std::ref(*this));
+    } else {
+      expect_error(ErrorCode::interrupted, [&] { simulate(first, std::ref(*this)); });
+    }
+    LoopAfterEpochs resumed{.epochs = other_epochs};
+    simulate(resuming(job), std::ref(resumed));
+    return resumed.values;
+  }
+};
+
+TEST(RunFiles, An_exact_table_has_the_pushes_of_an_epoch_that_is_added_after_a_later_loop) {
+  EXPECT_EQ(LoopAfterEpochs{.epochs = 2}.resumed_with(3),
+            std::vector<float>(LoopAfterEpochs::kRows, 2003));
+}
+
+// The rows that the interrupted loop has reached keep its pushes, so there are two right values.
+TEST(RunFiles, A_loop_does_not_inherit_finished_blocks_when_the_number_of_epochs_changes) {
+  const auto distinct = [](const std::vector<float>& all) {
+    return std::set(all.begin(), all.end());
+  };
+  EXPECT_EQ(distinct(LoopAfterEpochs{.epochs = 5, .stops_in_loop = 2}.resumed_with(2)),
+            (std::set<float>{1002, 1003}));
+  EXPECT_EQ(distinct(LoopAfterEpochs{.epochs = 2, .stops_in_loop = 2}.resumed_with(3)),
+            (std::set<float>{1003, 2003}));
+}
+
 TEST(RunFiles, Resuming_does_not_mistake_the_stamps_of_an_exact_table_for_optimizer_state) {
   const test::TempFolder folder;
   const auto with_state = [](uint64_t floats) {

@@ -87,11 +87,11 @@ bool same_state(const StoredTable& saved, const StoredTable& now) {
 }
 
 // How many floats at the start of each row are taken from the checkpoint.
-uint32_t restored_length(const StoredTable& saved, const StoredTable& now, bool keeps_stamps) {
+uint32_t restored_length(const StoredTable& saved, const StoredTable& now) {
   if (!same_state(saved, now) || saved.optimizer != now.optimizer) return now.columns;
   // In a table that is not exact, the stamp is the age of the row. It does not refer to blocks, so
-  // it can be restored even without `keeps_stamps`.
-  const bool with_stamps = (keeps_stamps || !now.exact) && saved.row_length() == now.row_length();
+  // it is restored.
+  const bool with_stamps = !now.exact && saved.row_length() == now.row_length();
   return now.row_length() - (with_stamps ? 0 : now.stamp_columns);
 }
 
@@ -133,7 +133,7 @@ void require_fits(const Manifest& manifest, const JobData& now) {
   }
 }
 
-CheckpointReader::CheckpointReader(GoodCheckpoint checkpoint, const JobData& now, bool keeps_stamps)
+CheckpointReader::CheckpointReader(GoodCheckpoint checkpoint, const JobData& now)
     : CheckpointReader(std::move(checkpoint)) {
   require_fits(good_.manifest, now);
   now_ = now;
@@ -141,7 +141,7 @@ CheckpointReader::CheckpointReader(GoodCheckpoint checkpoint, const JobData& now
   bool matches_any_row = false;
   for (size_t t = 0; t < tables_.size(); ++t) {
     tables_[t].row_length = wanted[t].row_length();
-    tables_[t].restored_length = restored_length(spec(t), wanted[t], keeps_stamps);
+    tables_[t].restored_length = restored_length(spec(t), wanted[t]);
     if (!spec(t).sparse()) match_rows(t);
     matches_any_row = matches_any_row || !tables_[t].match.matches_no_rows();
   }

@@ -44,9 +44,9 @@ class CheckpointReader {
   //
   // If JobTable::exact is set for a table, each row ends with *stamps*, floats that record
   // which updates it contains, so that work that is repeated after a failure does not count twice.
-  // They are restored only with `keeps_stamps`, and only if the job's rows have as many stamps as
-  // the checkpoint's.
-  CheckpointReader(GoodCheckpoint checkpoint, const JobData& now, bool keeps_stamps = false);
+  // They are not restored. A checkpoint contains no half-done work that they could protect, and a
+  // resumed run may give other work the numbers that they record, which would then be skipped.
+  CheckpointReader(GoodCheckpoint checkpoint, const JobData& now);
 
   const std::string& path() const { return good_.path; }
   const Manifest& manifest() const { return good_.manifest; }
@@ -107,7 +107,7 @@ class CheckpointReader {
     RowMatch match;           // maps the job's keys to those of the checkpoint
     uint32_t row_length = 0;  // the number of floats in a row of the job's table
     // How many floats at the start of a row are restored. The rest get their initial values. That
-    // applies to stamps that are not kept, and to the optimizer's state if the job starts from a
+    // applies to the stamps of exact tables, and to the optimizer's state if the job starts from a
     // saved final model, which lacks that state.
     uint32_t restored_length = 0;
   };
