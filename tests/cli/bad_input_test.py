@@ -226,7 +226,7 @@ def test_fold_0_can_be_the_test_fold(hemiola):
     job = ratings_job(hemiola, "r.tsv", lines, "fold_column = 4\ntest_fold = 0\n")
     done = hemiola.run("train", job, "train.epochs=1")
     assert done.returncode == 0, done.stderr
-    assert hemiola.summary()["data"]["examples"] == 20
+    assert hemiola.summary("runs/data")["samples"] == 20
 
 
 def test_a_model_that_does_not_match_the_kind_of_data_is_rejected(hemiola):
