@@ -137,11 +137,14 @@ TEST(RunFiles, A_finished_run_resumes_with_more_equally_many_or_fewer_epochs) {
   EXPECT_EQ(trained_with(2), (std::set{0, 1}));
   EXPECT_EQ(trained_with(4), (std::set{2, 3}));
   EXPECT_EQ(trained_with(4), std::set<int>());
-  EXPECT_EQ(trained_with(3), std::set<int>());
+  // A run that trains no epoch saves its once() in a checkpoint. A second such run in a row would
+  // not repeat that call, in which Counting reads its result.
   EXPECT_EQ(trained_with(5), std::set{4});
-  EXPECT_EQ(finished.back().epochs, 5u);
-  EXPECT_EQ(reported.size(), 5u);
-  EXPECT_EQ(std::ranges::count(folder.read("run/metrics.jsonl"), '\n'), 5);
+  EXPECT_EQ(trained_with(3), std::set<int>());
+  EXPECT_EQ(trained_with(6), std::set{5});
+  EXPECT_EQ(finished.back().epochs, 6u);
+  EXPECT_EQ(reported.size(), 6u);
+  EXPECT_EQ(std::ranges::count(folder.read("run/metrics.jsonl"), '\n'), 6);
 }
 
 // Runs a Counting job and stops it after `steps` steps. An epoch has 200 steps.
@@ -308,6 +311,11 @@ struct LoopAfterEpochs {
 TEST(RunFiles, An_exact_table_has_the_pushes_of_an_epoch_that_is_added_after_a_later_loop) {
   EXPECT_EQ(LoopAfterEpochs{.epochs = 2}.resumed_with(3),
             std::vector<float>(LoopAfterEpochs::kRows, 2003));
+}
+
+TEST(RunFiles, Resuming_with_fewer_epochs_does_not_repeat_a_finished_loop_that_followed_them) {
+  EXPECT_EQ(LoopAfterEpochs{.epochs = 3}.resumed_with(2),
+            std::vector<float>(LoopAfterEpochs::kRows, 1003));
 }
 
 // The rows that the interrupted loop has reached keep its pushes, so there are two right values.
