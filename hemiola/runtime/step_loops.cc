@@ -13,6 +13,17 @@
 namespace hemiola::runtime {
 namespace {
 
+void warn_of_other_count(WorkerGeneration& generation, const LoopState& saved, uint64_t count) {
+  RunReport* report = generation.report();
+  if (!report) return;
+  report->events().log(
+      Level::warning,
+      fmt::format("the checkpoint was written after {} of the {} steps of a pass that now has {}, "
+                  "so this pass may skip or repeat examples; to avoid that, change the data or the "
+                  "batch size only after a checkpoint at the end of a pass",
+                  saved.iteration, saved.count, count));
+}
+
 // In restart points, the ids of loops of steps start at this number, to keep them apart from those
 // of epochs() and commit().
 constexpr uint32_t kFirstLoopOfSteps = 2u << 30;
@@ -237,9 +248,13 @@ std::optional<uint64_t> StepLoops::first_step(Cursor& loop, uint64_t count) {
     loop.index = restored->iteration;
     was_left = restored->left;
     skipped_a_break_ = restored->left && restored->iteration < restored->count;
-    // A resumed run may have more steps than the original one. The operations that followed the end
-    // of the shorter loop are then skipped instead of replayed.
-    if (restored->left && restored->iteration == restored->count && count > restored->count) {
+    if (position_.epoch) {
+      // Inside an epoch, another number of steps means that the data or the batch size differ.
+      // A finished loop stays finished, or the code that followed it would take effect twice.
+      if (!was_left && count != restored->count) warn_of_other_count(generation, *restored, count);
+    } else if (was_left && restored->iteration == restored->count && count > restored->count) {
+      // A resumed run may have more steps than the original one. The operations that followed the
+      // end of the shorter loop are then skipped instead of replayed.
       was_left = false;
       position_.pass = generation.log().pass();
     }

@@ -217,6 +217,45 @@ TEST_F(ExactCheckpoints, Resuming_with_more_epochs_fails_if_steps_followed_the_l
   }
 }
 
+// Reopening the loop would also repeat what follows it in the epoch, such as a scheduler's step.
+TEST_F(ExactCheckpoints, A_finished_loop_in_an_epoch_stays_finished_when_the_data_have_grown) {
+  for (const int steps : {4, 5}) {
+    const bool resumes = steps == 5;
+    float value = 0;
+    const Job done = run_job(job(1, resumes), [&](hemiola::Run& run, Observations&) {
+      ExactSteps exact = declare_value(run, value);
+      for ([[maybe_unused]] const int epoch : run.epochs(2)) {
+        count_steps(exact, value, steps);
+        run.checkpoint();
+        if (!resumes) run.barrier(), throw Error("the end of this run", ErrorCode::job_failed);
+      }
+      run.finish();
+    });
+    EXPECT_EQ(done.error.has_value(), !resumes);
+    EXPECT_EQ(value, resumes ? 4 + 5 : 4);
+  }
+}
+
+TEST_F(ExactCheckpoints, Resuming_in_a_loop_of_an_epoch_warns_if_its_number_of_steps_has_changed) {
+  const auto warnings_with = [&](uint32_t steps_per_epoch, bool resumes) {
+    std::stop_source stop;
+    Config config = job(1, resumes);
+    config.stop = stop.get_token();
+    int warnings = 0;
+    config.listener = [&](const RunEvent& event) {
+      const auto* message = std::get_if<LogMessage>(&event);
+      warnings += message && message->level == Level::warning;
+    };
+    Training training{.epochs = 1, .steps_per_epoch = steps_per_epoch};
+    training.after_step = [&](hemiola::Run&, uint64_t, float&) { stop.request_stop(); };
+    EXPECT_EQ(run_job(config, training).error, ErrorCode::interrupted);
+    return warnings;
+  };
+  warnings_with(200, false);
+  const int with_same_steps = warnings_with(200, true);
+  EXPECT_EQ(warnings_with(400, true), with_same_steps + 1);
+}
+
 TEST(ExactSteps, Progress_events_take_no_virtual_time) {
   Config config = quiet_job(1);
   const double unwatched_seconds = run_job(config, Training{}).result.seconds;
