@@ -113,7 +113,11 @@ TEST(Job, Evaluation_needs_a_file_or_held_out_data) {
 TEST(Job, A_missing_training_file_setting_is_reported) {
   EXPECT_EQ(error_of({"data.kind=ratings"}),
             "`data.train` is missing: data.kind is \"ratings\", which needs a file to train on");
-  EXPECT_NE(error_of({"data.kind=ratings", "data.train=x", "data.fold_column=4"}), "");
+}
+
+TEST(Job, The_test_fold_is_0_unless_it_is_set) {
+  const Job job = job_with({"data.kind=ratings", "data.train=x", "data.fold_column=4"});
+  EXPECT_EQ(job.engine.text("data.test_fold"), "0");
 }
 
 std::string error_in_file(const std::string& key, const Written& value) {

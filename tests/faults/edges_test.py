@@ -152,7 +152,7 @@ def test_an_unfinished_epoch_restarts_if_the_resumed_run_has_different_blocks(he
     interrupt_run(hemiola, ["train.batch_size=64", "--nodes=4"], 0.12)
     assert newest_checkpoint(hemiola)["progress"]["done"]
     done = hemiola.train("train.batch_size=64", "--nodes=2", "--resume")
-    assert "the unfinished epoch restarts" in done.stdout
+    assert "does not continue where it stopped" in done.stdout
     assert hemiola.summary()["samples"] == 4 * 54_000
 
 
