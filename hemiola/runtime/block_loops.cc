@@ -101,8 +101,9 @@ void BlockLoops::open(Kind kind, BlockPlan plan, Purpose purpose) {
     kind_ = kind;
     plan_ = std::move(plan);
   });
-  // If a run is resumed with another number of epochs, an epoch may take the place of a loop that
-  // followed the epochs, or the reverse. Their hashes must differ even if their plans are equal.
+  // A run that resumes with another number of epochs may be inside its epochs where the checkpoint
+  // was already past them, or the reverse. The two loops over blocks must then have different
+  // hashes even if their plans are equal, so that one does not inherit the other's finished blocks.
   plan_hash_ = static_cast<double>((hash_of(plan_) >> 32) + position_.ended_epoch_loops);
   plan_examples_ = plan_.examples();
   files_.loop_examples = kind == Kind::evaluation ? 0 : plan_examples_;

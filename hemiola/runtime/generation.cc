@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "hemiola/runtime/memory_limit.h"
+#include "hemiola/runtime/run_report.h"
 
 namespace hemiola::runtime {
 
@@ -221,6 +222,10 @@ RunTotals totals_of_all_workers(WorkerGeneration& generation) {
   totals.history = generation.log().history().counts();
   totals.membership_changes = totals.history.changes;
   return totals;
+}
+
+void WorkerGeneration::warn(std::string_view line) const {
+  if (RunReport* to = report()) to->events().log(Level::warning, line);
 }
 
 }  // namespace hemiola::runtime

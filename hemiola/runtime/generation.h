@@ -124,6 +124,8 @@ class WorkerGeneration {
   bool is_leader() const { return port.worker().value == 0; }
   bool is_first_of_node() const { return port.worker() == place().first_worker(); }
   RunReport* report() const { return is_leader() ? node.report : nullptr; }
+  // Shows a warning to the user. Only the leader's call has an effect, so all workers may call it.
+  void warn(std::string_view line) const;
   // The job has already completed the collective operation that this worker will call next.
   bool catching_up() const { return position_.pass < log().pass(); }
   // The progress log as it was when the generation began.

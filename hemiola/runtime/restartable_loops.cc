@@ -99,7 +99,8 @@ std::optional<int> RestartableLoops::first_epoch(int count) {
     state.iteration = restored->iteration;
     // If the number of epochs has changed, the model that save() has kept is no longer the result.
     if (restored->count != wanted) position_.counters.saved_epoch = 0;
-    // A loop that has ended continues only if its number of epochs has changed and is not reached.
+    // A loop that has ended continues only if the program now asks for another number of epochs,
+    // and that number is higher than the number of epochs that are done.
     state.left = restored->left && (restored->count == wanted || state.iteration >= wanted);
     // A resumed run may have a different number of epochs. If that changes whether the loop
     // continues, the passes that were logged after the restart point no longer apply, and are

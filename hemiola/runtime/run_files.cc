@@ -34,10 +34,6 @@ std::optional<Error> error_of(const std::function<void()>& attempt) {
   return std::nullopt;
 }
 
-void warn(WorkerGeneration& generation, const std::string& line) {
-  if (RunReport* report = generation.report()) report->events().log(Level::warning, line);
-}
-
 // Prepares the model for being saved. If a node's part of it is not finite, this throws on that
 // node, before anything is written or reported.
 void gather_finite_model(WorkerGeneration& generation) {
@@ -63,7 +59,7 @@ bool make_room_on_disk(WorkerGeneration& generation) {
   const std::string removed =
       generation.is_leader() ? remove_spare_checkpoint(checkpoints->folder()) : "";
   if (!removed.empty())
-    warn(generation, "the disk is full, so " + removed + " was deleted to free space");
+    generation.warn("the disk is full, so " + removed + " was deleted to free space");
   return generation.any(!removed.empty());
 }
 
@@ -209,9 +205,9 @@ void RunFiles::take_snapshot(WorkerGeneration& generation) {
   generation.snapshot.reset();
   if (!has_room_for_snapshot(generation)) {
     if (std::exchange(warned_of_snapshot_, true)) return;
-    return warn(generation,
-                "the tables are too large to be copied at the start of each epoch, so a run that "
-                "resumes in the middle of an epoch will not be bit-identical to this run");
+    return generation.warn(
+        "the tables are too large to be copied at the start of each epoch, so a run that "
+        "resumes in the middle of an epoch will not be bit-identical to this run");
   }
   generation.snapshot = checkpoints->make_snapshot(checkpoint_point(generation, false),
                                                    generation.port, generation.sum_function());
@@ -264,9 +260,9 @@ void RunFiles::checkpoint_after_operation(WorkerGeneration& generation, double p
 
 void RunFiles::checkpoint_now(WorkerGeneration& generation) {
   if (config_.checkpoint.every.never() && !std::exchange(warned_of_no_checkpoints_, true)) {
-    warn(generation,
-         "checkpoint() writes nothing, because checkpoint.every is \"none\"; set a long interval "
-         "instead");
+    generation.warn(
+        "checkpoint() writes nothing, because checkpoint.every is \"none\"; set a long interval "
+        "instead");
   }
   if (!generation.node.checkpoints || generation.node.first_pass == position_.pass) return;
   wait_for_checkpoint(generation);
@@ -322,8 +318,8 @@ void RunFiles::save_model(WorkerGeneration& generation, uint32_t epoch) {
   gather_finite_model(generation);
   const std::optional<Error> error = try_to_save(generation, epoch);
   if (generation.node.saver && generation.any(error.has_value())) {
-    warn(generation,
-         error ? error->what() : "the model was not saved: another node could not write its part");
+    generation.warn(error ? error->what()
+                          : "the model was not saved: another node could not write its part");
   }
   generation.allow_rebalancing();
 }
@@ -345,9 +341,9 @@ bool RunFiles::retry_on_all_workers(WorkerGeneration& generation,
       return false;
     }
     if (!std::exchange(is_waiting, true)) {
-      warn(generation, fmt::format("{}; waiting up to {} for disk space (cluster.patience_s)",
-                                   error ? error->what() : "the disk of another node is full",
-                                   text_of(patience)));
+      generation.warn(fmt::format("{}; waiting up to {} for disk space (cluster.patience_s)",
+                                  error ? error->what() : "the disk of another node is full",
+                                  text_of(patience)));
       if (RunReport* report = generation.report()) {
         report->events().emit(WaitingForDiskSpace{patience.seconds()});
       }

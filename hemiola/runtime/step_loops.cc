@@ -13,11 +13,8 @@
 namespace hemiola::runtime {
 namespace {
 
-void warn_of_other_count(WorkerGeneration& generation, const LoopState& saved, uint64_t count) {
-  RunReport* report = generation.report();
-  if (!report) return;
-  report->events().log(
-      Level::warning,
+void warn_of_changed_pass(WorkerGeneration& generation, const LoopState& saved, uint64_t count) {
+  generation.warn(
       fmt::format("the checkpoint was written after {} of the {} steps of a pass that now has {}, "
                   "so this pass may skip or repeat examples; to avoid that, change the data or the "
                   "batch size only after a checkpoint at the end of a pass",
@@ -251,7 +248,7 @@ std::optional<uint64_t> StepLoops::first_step(Cursor& loop, uint64_t count) {
     if (position_.epoch) {
       // Inside an epoch, another number of steps means that the data or the batch size differ.
       // A finished loop stays finished, or the code that followed it would take effect twice.
-      if (!was_left && count != restored->count) warn_of_other_count(generation, *restored, count);
+      if (!was_left && count != restored->count) warn_of_changed_pass(generation, *restored, count);
     } else if (was_left && restored->iteration == restored->count && count > restored->count) {
       // A resumed run may have more steps than the original one. The operations that followed the
       // end of the shorter loop are then skipped instead of replayed.

@@ -44,8 +44,9 @@ class CheckpointReader {
   //
   // If JobTable::exact is set for a table, each row ends with *stamps*, floats that record
   // which updates it contains, so that work that is repeated after a failure does not count twice.
-  // They are not restored. A checkpoint contains no half-done work that they could protect, and a
-  // resumed run may give other work the numbers that they record, which would then be skipped.
+  // Stamps are not restored. They are not needed, because a checkpoint contains no half-done work.
+  // They would also do harm, because a resumed run may reuse the numbers by which stamps identify
+  // work, and new updates would then be skipped as repetitions.
   CheckpointReader(GoodCheckpoint checkpoint, const JobData& now);
 
   const std::string& path() const { return good_.path; }
