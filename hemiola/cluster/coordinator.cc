@@ -132,6 +132,15 @@ void Coordinator::on_ready(NodeId from, const Ready& ready, Instant now, Outbox&
                            work_.rows_recovered().initial),
                now, out, ErrorCode::rows_lost);
   }
+  // Rolling back only the lost rows would leave them behind the job's progress. A resumed run rolls
+  // back all rows and the progress together.
+  if (work_.rows_recovered().lost() > 0 && options_.needs_every_update &&
+      !options_.allow_row_reset) {
+    return end(Result::retryable,
+               "some rows were lost with all nodes that had them, so an `exact` table would have "
+               "wrong values; continue from the last checkpoint with --resume",
+               now, out, ErrorCode::state_lost);
+  }
   phase_ = Phase::running;
   phase_since_ = now;
   work_.start(now);

@@ -89,6 +89,9 @@ struct ClusterOptions {
   uint32_t min_nodes = 1;  // the fewest nodes with which the job continues
   // The job continues even if a failure has reset some parameters to their initial values.
   bool allow_row_reset = false;
+  // The job promises to count each update once, so it cannot continue with rows that may have lost
+  // updates, even if they were restored from a checkpoint. `allow_row_reset` overrides this.
+  bool needs_every_update = false;
   MembershipStorage membership_storage = MembershipStorage::leader;
   // How long a job that cannot continue waits for the membership store, for a quorum (half of the
   // nodes that may still be running) to be reachable, or for space on a disk.

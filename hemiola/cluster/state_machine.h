@@ -119,6 +119,9 @@ class ClusterStateMachine : public StateMachine {
   // If such a node runs a roll call, it waits before it proposes a membership, so that a node that
   // has the model can propose one first (roll_call.h).
   void set_model_check(std::function<bool()> lacks_model) { lacks_model_ = std::move(lacks_model); }
+  // Sets ClusterOptions::needs_every_update, which is known only when the program has declared its
+  // tables. Call it before the first event.
+  void set_needs_every_update(bool needs) { options_.needs_every_update = needs; }
   // Sets the record of finished work from which the job resumes. Call it before the first event. If
   // the node has other state machines that hold model parameters, such as that of the parameter
   // server (ClusterOptions::state_machines), it may instead be called from the callback that

@@ -46,7 +46,7 @@ constexpr int kMaxEarlyFailures = 3;
 constexpr int kCheckIntervalMs = 200;
 // Before the nodes have met, they cannot remove a stopped node. We kill it after this many checks.
 constexpr int kMaxStoppedChecks = 15;
-// The job fails when all nodes were lost this many times without a new checkpoint.
+// The job fails when its model was lost this many times without a new checkpoint.
 constexpr int kMaxAttemptsWithoutProgress = 3;
 
 // How many processes each node has had, over all attempts.
@@ -72,7 +72,7 @@ class Supervisor {
   }
   ~Supervisor() { kill_all(); }
 
-  // Returns the job's exit code, or nothing if all nodes that had the job's state were lost.
+  // Returns the job's exit code, or nothing if the job's state was lost, wholly or in part.
   std::optional<int> run() {
     for (uint32_t n = 0; n < config_.cluster.nodes; ++n) start_node(n, false);
     while (any_running()) handle_events();
@@ -502,14 +502,14 @@ int supervise(const EngineConfig& config, const Flags& flags, const LaunchOption
   for (int without_progress = 0;;) {
     if (const auto status = Supervisor(config, attempt, options, starts, listener).run())
       return *status;
-    std::fputs("hemiola: all working nodes have failed\n", stderr);
+    std::fputs("hemiola: the running nodes no longer have the whole model\n", stderr);
     const ResumeFlags next = newer_checkpoint(newest, known, attempt.resume);
     without_progress = next.path == attempt.resume.path ? without_progress + 1 : 0;
     attempt.resume = next;
     if (without_progress == kMaxAttemptsWithoutProgress) {
       listener(RunFailed{
           ErrorCode::state_lost,
-          fmt::format("the job ends: all nodes have failed {} times without a new checkpoint",
+          fmt::format("the job ends: it has lost its model {} times without a new checkpoint",
                       kMaxAttemptsWithoutProgress)});
       return kRetryStatus;
     }

@@ -18,8 +18,8 @@
 //   - The process was killed, or the other nodes have removed it from the membership: the
 //     supervisor starts a replacement, unless three successive processes of the node have each
 //     ended within 2 seconds of starting. But if no other process in the membership is still
-//     running, it restarts all nodes from the newest checkpoint instead, and gives up when all
-//     nodes have been lost three times without a new checkpoint.
+//     running, it restarts all nodes from the newest checkpoint instead, and gives up when the
+//     model has been lost three times without a new checkpoint.
 //   - The process was started to join the running job and has failed, or one of its workers has
 //     thrown an exception that concerns only this node: the job continues without the node. As a
 //     rule, that is any exception that is not of Hemiola's class Error.

@@ -128,6 +128,7 @@ void Node::attach(NodeCore& core, ClusterStateMachine& cluster, Attachment attac
   open_run(attachment_.joins_later);
   if (resumed_ && !attachment_.joins_later) state_->preload(*resumed_);
   cluster.set_model_check([this] { return state_->lacks_model(); });
+  cluster.set_needs_every_update(declared().has_stamps());
   core.on_renew([this, &core, &cluster](const Membership& now) { renew(core, cluster, now); });
   if (self_.value != 0 || attachment_.joins_later) return;
   if (const std::string& text = declared().description().text; !text.empty()) {

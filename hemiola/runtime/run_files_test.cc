@@ -256,6 +256,28 @@ TEST(RunFiles, A_resumed_run_survives_a_failure) {
   });
 }
 
+// Node 2 holds the backups of node 1, so some rows are lost when both fail at once.
+TEST(RunFiles, A_job_that_loses_rows_of_an_exact_table_ends_and_is_exact_after_a_resume) {
+  for (const char* interval : {"checkpoint.every=1 epoch", "checkpoint.every=0.2 s"}) {
+    SCOPED_TRACE(interval);
+    const Config job{.nodes = 4,
+                     .settings = {interval},
+                     .simulation = {.ns_per_example = 1e7, .kills = {{1, 1.9}, {2, 1.9}}}};
+    const test::TempFolder folder;
+    expect_error(ErrorCode::state_lost, [&] { simulate(in_folder(folder, job), Counting()); });
+    Counting resumed;
+    simulate(resuming(in_folder(folder, {.nodes = 2})), std::ref(resumed));
+    resumed.expect_exact();
+
+    const test::TempFolder other_folder;
+    Config tolerant = in_folder(other_folder, job);
+    tolerant.settings.emplace_back("cluster.allow_row_reset=true");
+    Counting continued;
+    simulate(tolerant, std::ref(continued));
+    EXPECT_NE(continued.exact, resumed.exact) << "negative control: a job that continues is wrong";
+  }
+}
+
 TEST(RunFiles, An_exact_table_resumes_on_another_number_of_nodes) {
   for (const auto& [nodes_before, nodes_after] : {std::pair(1, 3), {3, 1}, {3, 2}, {2, 4}}) {
     SCOPED_TRACE(testing::Message() << nodes_before << " nodes, then " << nodes_after);

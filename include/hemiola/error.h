@@ -29,7 +29,7 @@ enum class ErrorCode : uint8_t {
   unavailable,    // a required node or service does not answer; a later attempt may succeed
   other_job,      // the node that this one connected to belongs to another job
   cut_off,        // this node reaches fewer than half of the nodes that may still be running
-  state_lost,     // no surviving node has the job's state, such as its model
+  state_lost,     // the job must resume from a checkpoint, because the nodes have lost its model
   rows_lost,      // rows of a parameter matrix were lost together with all their backups
   removed,        // the other nodes continue without this one, because it did not answer
   left,           // this node has left the job because it was asked to; the others continue

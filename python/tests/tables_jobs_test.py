@@ -49,6 +49,27 @@ def test_every_push_counts_after_a_kill_and_a_resume_on_fewer_nodes():
     assert 0 < change.min() and change.max() < 0.05
 
 
+def test_a_job_that_loses_rows_of_an_exact_table_restarts_from_its_checkpoint():
+    # Without backups, one failure is enough to lose rows.
+    script = write_script("""
+        import os, signal, hemiola, numpy as np
+        doomed = os.environ["RANK"] == "1" and os.environ["HEMIOLA_RESTARTS"] == "0"
+        run = hemiola.join()
+        counts = run.table("counts", rows=100, exact=True)
+        for epoch in run.epochs(3):
+            for block in run.blocks(100, size=5):
+                counts.push(np.arange(100)[block], np.ones((5, 1)))
+            if epoch == 0:
+                run.checkpoint()
+            if doomed and epoch == 1:
+                os.kill(os.getpid(), signal.SIGKILL)
+    """)
+    job = Job(script, nodes=2, options=["sync.copies=1"])
+    assert job.wait() == 0
+    assert job.events("node_killed")
+    assert (hemiola.load("train").table("counts").pull(range(100)) == 3).all()
+
+
 def test_every_consistency_model_and_placement_adds_all_pushes():
     models = ["bsp", "ssp(2)", "essp(2)", "async"]
     placements = ["static", "relocate", "replicate", "nups", "intent"]
