@@ -25,7 +25,7 @@ StoredFile feed_names(const JobTable& table, const NamesSink& sink) {
     const std::string_view name = table.names(row);
     HEMIOLA_CHECK(name.find('\n') == name.npos);  // names are read from single lines
     if (name.empty()) {
-      chunk += fmt::format("#{}", row);
+      chunk += name_of_unnamed_row(row);
     } else {
       chunk += name;
     }
@@ -40,6 +40,8 @@ StoredFile feed_names(const JobTable& table, const NamesSink& sink) {
 }
 
 }  // namespace
+
+std::string name_of_unnamed_row(uint32_t row) { return fmt::format("#{}", row); }
 
 StoredFile write_names(const std::string& folder, const JobTable& table, const FileStore& store,
                        Drafts* drafts) {

@@ -4,6 +4,7 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/number_text.h"
+#include "hemiola/storage/names_file.h"
 
 namespace hemiola {
 namespace {
@@ -48,8 +49,10 @@ RowMatch::RowMatch(std::span<const RowKind> saved, const Dictionary& names, cons
         return row == kNew ? kNew : row - saved_previous;
       }
       if (names.size() == 0) return now.names ? number_in(now.names(begin + i), kind.name) : i;
-      const uint32_t row =
-          now.names ? names.find(now.names(begin + i)) : row_of_number(i, kind.name, names);
+      const uint32_t row = !now.names ? row_of_number(i, kind.name, names)
+                           : now.names(begin + i).empty()
+                               ? names.find(name_of_unnamed_row(saved_begin + i))
+                               : names.find(now.names(begin + i));
       return row == Dictionary::kNone ? kNew : row - saved_begin;
     };
     uint32_t found = 0;

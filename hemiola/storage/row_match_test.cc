@@ -40,6 +40,12 @@ TEST(RowMatch, Rows_are_found_by_their_names) {
   EXPECT_EQ(found.text(), "2 new entities, 1 is gone");
 }
 
+TEST(RowMatch, A_row_with_an_empty_name_keeps_its_position_within_its_kind) {
+  const RowMatch found = match(table_of({{"input", 2}, {"bias", 1}}, {"a", "b"}),
+                               table_of({{"input", 3}, {"bias", 1}}, {"b", "x", "a"}));
+  EXPECT_EQ(saved_rows(found, 4), (std::vector<uint32_t>{1, kNew, 0, 2}));
+}
+
 TEST(RowMatch, Rows_of_an_unnamed_kind_are_matched_like_those_of_the_preceding_kind) {
   const RowMatch found = match(table_of({{"relation", 2}, {"", 2}}, {"likes", "knows"}),
                                table_of({{"relation", 3}, {"", 3}}, {"knows", "hates", "likes"}));
