@@ -265,6 +265,18 @@ void read_knots(const Dictionary& features, uint32_t missing, NumericEncoding& e
   std::reverse(encoding.knots.begin(), encoding.knots.end());
 }
 
+// Returns the knots of an earlier run, extended by those `current` knots that lie outside their
+// range. One such knot is not enough, because it may stand for a single extreme value, from which
+// its weight could not be learnt. Two enclose a whole segment's share of the examples.
+std::vector<float> extended_knots(std::vector<float> earlier, const std::vector<float>& current) {
+  if (earlier.empty()) return earlier;
+  const auto inside = std::ranges::lower_bound(current, earlier.front());
+  const auto above = std::ranges::upper_bound(current, earlier.back());
+  if (inside - current.begin() >= 2) earlier.insert(earlier.begin(), current.begin(), inside);
+  if (current.end() - above >= 2) earlier.insert(earlier.end(), above, current.end());
+  return earlier;
+}
+
 void number_features(TablePlan& plan) {
   plan.numeric_features = 0;
   for (TableColumn& column : plan.columns) {
@@ -414,7 +426,10 @@ void reuse_encoding(const Dictionary& features, TablePlan& plan) {
   for (TableColumn& column : plan.columns) {
     for (NumericEncoding& encoding : column.encodings) {
       const uint32_t missing = features.find(encoding.name + " missing");
-      if (missing != Dictionary::kNone) read_knots(features, missing, encoding);
+      if (missing == Dictionary::kNone) continue;
+      const std::vector<float> current = encoding.knots;
+      read_knots(features, missing, encoding);
+      encoding.knots = extended_knots(std::move(encoding.knots), current);
     }
     const bool was_categorical = prefixes.contains(column.name);
     if (column.kind == TableColumn::Kind::code && !was_categorical) {
