@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -154,6 +155,12 @@ class Model {
   virtual ScoredFile score(const DataOptions& data, const ModelReader& model,
                            const ScoreRequest& wanted) const;
 };
+
+// A classifier's weights belong to the classes by position, so other classes would get the weights
+// of the earlier ones. This adds a hash of the `classes`, in their order, to the facts that are
+// saved with `loaded`. It throws Error if the run that is resumed has saved another hash.
+void record_and_check_classes(std::span<const std::string> classes, const InheritedState& inherited,
+                              LoadedTask& loaded);
 
 // Returns a function from a row's number to its name in `names`, which must outlive the result.
 RowNames names_of(const Dictionary& names);

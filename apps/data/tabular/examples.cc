@@ -94,10 +94,10 @@ void require_exact_class(float label) {
                   label, kLabelLimit));
 }
 
-void centre_labels(NamedExamples& examples) {
+void centre_labels(NamedExamples& examples, std::optional<double> earlier_mean) {
   const BigArray<float>& labels = examples.train.label;
   const auto count = static_cast<double>(labels.size());
-  examples.mean = std::accumulate(labels.begin(), labels.end(), 0.0) / count;
+  examples.mean = earlier_mean.value_or(std::accumulate(labels.begin(), labels.end(), 0.0) / count);
   for (SparseExamples* set : {&examples.train, &examples.test}) {
     for (float& label : set->label) label = static_cast<float>(label - examples.mean);
   }

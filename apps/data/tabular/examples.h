@@ -1,6 +1,7 @@
 // The labelled sparse examples that linear models train on, independent of the file format.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -54,8 +55,10 @@ inline constexpr float kLabelLimit = 1 << 24;
 void require_exact_class(float label);
 
 // Subtracts the mean from the labels and sets `mean` and `deviation`. Without this, a model that
-// starts at 0 would need many steps to reach labels that are far from 0, such as years.
-void centre_labels(NamedExamples& examples);
+// starts at 0 would need many steps to reach labels that are far from 0, such as years. A run
+// that continues an earlier model passes `earlier_mean`, which is then subtracted instead, because
+// that model's weights are relative to it.
+void centre_labels(NamedExamples& examples, std::optional<double> earlier_mean = std::nullopt);
 
 // Removes the features that are not `kept` from both sets, and renumbers the rest.
 void keep_features(const std::vector<bool>& kept, NamedExamples& examples);

@@ -6,7 +6,6 @@
 #include "data/images/images.h"
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/human.h"
-#include "hemiola/io/untrusted.h"
 #include "hemiola/storage/manifest.h"
 #include "models/dense/dense.h"
 #include "models/dense/scores.h"
@@ -157,7 +156,6 @@ class DenseModel final : public Model {
     const uint64_t digest = read_cached(
         shape.cache, cache_source_of_job(data), run, *table,
         [&](DenseTable& into, const Runner& r) { read_dense_table(data, libsvm_, r, into); });
-    require_same_classes(*table, shape.inherited.model);
     const SparseExamples &train = table->train, &test = table->test;
     LoadedTask loaded{table, std::make_unique<DenseTask>(input_of(*table), options)};
     loaded.description = fmt::format(
@@ -167,18 +165,11 @@ class DenseModel final : public Model {
     if (table->names.size() > 0) loaded.names = {names_of(table->names)};
     loaded.evaluated_on = evaluated_on_text(test.rows(), "examples");
     loaded.digest = digest;
+    std::vector<std::string> classes;
+    for (uint32_t c = 0; c < table->classes.size(); ++c)
+      classes.emplace_back(table->classes.name(c));
+    record_and_check_classes(classes, shape.inherited, loaded);
     return loaded;
-  }
-
-  // The network's outputs belong to the classes by position, so other classes would get the
-  // weights of the old ones. `saved_model` is the folder of the resumed run's model, if it has one.
-  static void require_same_classes(const DenseTable& table, const std::string& saved_model) {
-    if (saved_model.empty()) return;
-    const std::string saved = read_regular_file(saved_model + "/" + std::string(kKnownFile));
-    if (saved.empty() || DenseColumns(saved).classes == DenseColumns(table).classes) return;
-    throw Error("these data have other classes than the model in " + saved_model +
-                    "; resume with the same classes, or start without --resume",
-                ErrorCode::incompatible);
   }
 
   CacheSource image_cache_source(const DataOptions& data) const {

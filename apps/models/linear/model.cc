@@ -1,6 +1,9 @@
 // model.kind = "linear": its settings and its data.
+#include <array>
+
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/human.h"
+#include "hemiola/core/text/number_text.h"
 #include "models/descent.h"
 #include "models/linear/linear.h"
 #include "models/linear/softmax.h"
@@ -16,19 +19,24 @@ SparseSpans spans(const SparseExamples& e) {
   return {e.offset, e.index, e.value, e.label, e.on_disk() ? &e : nullptr};
 }
 
-LoadedTask softmax_task(LoadedClasses from, const LinearOptions& options) {
+LoadedTask softmax_task(LoadedClasses from, const LinearOptions& options,
+                        const InheritedState& inherited) {
   const WeightedExamples& set = *from.set;
   auto task = std::make_unique<SoftmaxTask>(std::move(from.train), ExampleRows(set.test), options);
   const std::string text = human_count(task->examples().rows()) + " examples to train on, " +
                            human_count(set.test.rows()) + " to test; " +
                            human_count(task->examples().features()) + " features, " +
                            human_count(task->form().classes.size()) + " classes";
-  return {.data = from.set,
-          .task = std::move(task),
-          .description = text + set.skipped.text(),
-          .evaluated_on = evaluated_on_text(set.test.rows(), "examples"),
-          .digest = from.digest,
-          .facts = std::move(from.facts)};
+  std::vector<std::string> classes;
+  for (const float label : task->form().classes) classes.push_back(number_text(label));
+  LoadedTask loaded{.data = from.set,
+                    .task = std::move(task),
+                    .description = text + set.skipped.text(),
+                    .evaluated_on = evaluated_on_text(set.test.rows(), "examples"),
+                    .digest = from.digest,
+                    .facts = std::move(from.facts)};
+  record_and_check_classes(classes, inherited, loaded);
+  return loaded;
 }
 
 class LinearModel final : public Model {
@@ -88,7 +96,9 @@ class LinearModel final : public Model {
     options.seed = shape.seed;
     options.parallelism = shape.parallelism;
     options.schedule.set_epochs(shape.epochs);
-    if (is_softmax()) return softmax_task(source_.load_classes(data, shape, run), options);
+    if (is_softmax()) {
+      return softmax_task(source_.load_classes(data, shape, run), options, shape.inherited);
+    }
     const LoadedExamples from = source_.load(data, options.loss, shape, run);
     const auto& loaded = from.set;
     const SparseExamples &train = loaded->train, &test = loaded->test;
@@ -102,6 +112,10 @@ class LinearModel final : public Model {
     LoadedTask task = from.with_task(std::make_unique<LinearTask>(examples, options, counts));
     task.on_examples_read = memory_limit(
         shape.cache, [set = loaded.get()](DataFields& f) { set->train.fields(f); }, train.rows());
+    if (options.loss == LinearLoss::logistic) {
+      const ExamplesForm form(loaded->form);
+      record_and_check_classes(std::array{form.negative, form.positive}, shape.inherited, task);
+    }
     return task;
   }
 

@@ -3,7 +3,9 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <bit>
 #include <cmath>
+#include <optional>
 
 #include "data/memory_data.h"
 #include "data/tabular/table.h"
@@ -26,10 +28,23 @@ std::string form_text_for_classes(const Classes& classes) {
   return form.text();
 }
 
-// A run that is resumed on more data must encode numeric columns as it did before, so it gets a
-// cache entry of its own.
-CacheSource examples_cache_source(const DataOptions& data, const Dictionary& before, TableUse use) {
+// The mean that an earlier run has subtracted from its labels, if this run must use it too. The
+// Lasso (TableUse::plain) need not, because it solves its problem exactly from any start.
+std::optional<double> earlier_mean_of(const InheritedState& inherited, TableUse use) {
+  const auto mean = inherited.facts.find("mean");
+  if (use == TableUse::plain || mean == inherited.facts.end()) return std::nullopt;
+  return mean->second;
+}
+
+// A resumed run must encode numeric columns and labels as it did before, so it gets a cache entry
+// of its own.
+CacheSource examples_cache_source(const DataOptions& data, const InheritedState& inherited,
+                                  TableUse use) {
+  const Dictionary& before = inherited.rows(0);
   CacheSource from = cache_source_of_job(data);
+  if (const auto mean = earlier_mean_of(inherited, use)) {
+    from.name += fmt::format("-{:x}", std::bit_cast<uint64_t>(*mean));
+  }
   if (data.kind != DataOptions::Kind::table) return from;
   if (use == TableUse::plain) from.name += "-plain";
   if (use == TableUse::plain || before.size() == 0) return from;
@@ -93,10 +108,9 @@ LoadedExamples ExampleSource::load(const DataOptions& data, LinearLoss loss, con
   uint64_t digest = 0;
   const bool from_file = data.kind != DataOptions::Kind::synthetic;
   if (from_file) {
-    const Dictionary& before = shape.inherited.rows(0);
     digest = read_cached(
-        shape.cache, examples_cache_source(data, before, use_), run, *loaded,
-        [&](NamedExamples& into, const Runner& r) { read(data, loss, before, r, into); });
+        shape.cache, examples_cache_source(data, shape.inherited, use_), run, *loaded,
+        [&](NamedExamples& into, const Runner& r) { read(data, loss, shape.inherited, r, into); });
   } else {
     GeneratedExamples generated = make(data.generator, shape.seed, run);
     loaded->description_suffix = data.generator == Generator::lasso
@@ -142,8 +156,9 @@ ScoredFile ExampleSource::score(const DataOptions& data, LinearLoss loss, const 
                                                : sparse_scores(loss, file_, model, wanted);
 }
 
-void ExampleSource::read(const DataOptions& data, LinearLoss loss, const Dictionary& before,
+void ExampleSource::read(const DataOptions& data, LinearLoss loss, const InheritedState& inherited,
                          const Runner& run, NamedExamples& into) const {
+  const Dictionary& before = inherited.rows(0);
   const bool classify = loss == LinearLoss::logistic;
   if (data.kind == DataOptions::Kind::table) {
     read_table(
@@ -162,7 +177,7 @@ void ExampleSource::read(const DataOptions& data, LinearLoss loss, const Diction
     if (classes) into.form = form_text_for_classes(*classes);
     name_sparse_features(into, options.first_index);
   }
-  if (!classify) centre_labels(into);
+  if (!classify) centre_labels(into, earlier_mean_of(inherited, use_));
 }
 
 void ExampleSource::read_classes(const DataOptions& data, const Runner& run,

@@ -69,9 +69,9 @@ class ExampleSource {
  private:
   using Generator = DataOptions::Generator;
 
-  // `before` has the feature names of the model that this run resumes, if any.
-  void read(const DataOptions& data, LinearLoss loss, const Dictionary& before, const Runner& run,
-            NamedExamples& into) const;
+  // Encodes the examples in the same way as the run that `inherited` describes, if there is one.
+  void read(const DataOptions& data, LinearLoss loss, const InheritedState& inherited,
+            const Runner& run, NamedExamples& into) const;
   void read_classes(const DataOptions& data, const Runner& run, WeightedExamples& into) const;
   LibsvmOptions file_options(const DataOptions& data, bool two_classes) const;
   // Generates synthetic examples.
