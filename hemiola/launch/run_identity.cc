@@ -1,6 +1,7 @@
 #include "hemiola/launch/run_identity.h"
 
 #include "hemiola/core/wire.h"
+#include "hemiola/io/file_store.h"
 
 namespace hemiola {
 
@@ -31,7 +32,13 @@ bool decode_run_identity(const std::string& text, Flags& flags) {
 std::string checkpoint_folder(const EngineConfig& config, const Flags& flags) {
   const std::string& shared = config.checkpoint.folder;
   if (shared.empty()) return flags.run_folder + "/checkpoints";
-  return flags.run_id.empty() ? shared : shared + "/" + config.name + "-" + flags.run_id;
+  if (flags.run_id.empty()) return shared;
+  // The job may have had another name when the run began.
+  const std::string ending = "-" + flags.run_id;
+  for (const std::string& name : names_in(shared)) {
+    if (name.ends_with(ending)) return shared + "/" + name;
+  }
+  return shared + "/" + config.name + ending;
 }
 
 }  // namespace hemiola

@@ -23,7 +23,7 @@ bool decode_run_identity(const std::string& text, Flags& flags);
 
 // The folder of this run's checkpoints, which by default is inside the run's folder. If the setting
 // `checkpoint.dir` is set, it is that folder's subfolder JOBNAME-RUNID, or that folder itself if
-// the run has no id.
+// the run has no id. A run keeps its subfolder if it is resumed under another job name.
 std::string checkpoint_folder(const EngineConfig& config, const Flags& flags);
 
 }  // namespace hemiola

@@ -30,6 +30,23 @@ std::string source_of_resume(const NodeSetup& setup, const std::string& requeste
                   from));
 }
 
+// A run has only one folder of checkpoints. With a second one, a later resume could miss the newest
+// checkpoint.
+void require_same_checkpoint_folder(const NodeSetup& setup) {
+  const std::string earlier = setup.flags.run_folder + "/checkpoints";
+  std::error_code error;
+  if (checkpoints_in(earlier).empty() ||
+      fs::equivalent(earlier, checkpoint_folder(setup.engine(), setup.flags), error)) {
+    return;
+  }
+  throw Error(
+      fmt::format(
+          "the run keeps its checkpoints in {}; resume with the same checkpoint.dir as before, or "
+          "continue in a new run by adding --out FOLDER",
+          fs::weakly_canonical(earlier, error).string()),
+      ErrorCode::incompatible);
+}
+
 RunFolder begin_run(NodeSetup& setup, const std::optional<std::string>& resume,
                     const std::string& runs) {
   Flags& flags = setup.flags;
@@ -55,6 +72,7 @@ RunFolder begin_run(NodeSetup& setup, const std::optional<std::string>& resume,
                                   : RunFolder::next(runs);
   flags.run_folder = folder.path();
   flags.run_id = folder.run_id();
+  if (continues) require_same_checkpoint_folder(setup);
   if (resume) flags.resume = checkpoint_to_resume(setup, continues ? "" : from, *setup.events);
   return folder;
 }
