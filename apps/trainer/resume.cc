@@ -53,6 +53,25 @@ void require_same_choices(const Manifest& manifest, const Job& job, const Loaded
               ErrorCode::incompatible);
 }
 
+// The folder for the model of the run that has written `checkpoint`, or an empty string if that run
+// is unknown. With checkpoint.dir the checkpoint is outside its run's folder, which may then be
+// `own_folder`.
+std::string model_of_same_run(const std::string& checkpoint, const std::string& own_folder) {
+  const std::string checkpoints = folder_of(checkpoint);
+  for (const std::string& run : {folder_of(checkpoints), own_folder}) {
+    std::error_code error;
+    const bool has_written = std::filesystem::equivalent(run + "/checkpoints", checkpoints, error);
+    if (has_written && !is_link(run + "/model")) return run + "/model";
+  }
+  return "";
+}
+
+// Whether the run that has written `checkpoint` had a fixed number of epochs.
+bool had_fixed_epochs(const Manifest& checkpoint) {
+  const auto epochs = checkpoint.settings.find("train.epochs");
+  return epochs != checkpoint.settings.end() && epochs->second != "0";
+}
+
 }  // namespace
 
 void require_compatible(const Manifest& manifest, const Job& job) {
@@ -82,8 +101,16 @@ void require_compatible(const Manifest& manifest, const Job& job) {
 ResumeChoice choose_how_to_resume(const Manifest& checkpoint, bool other_data, const Job& job,
                                   const LoadedTask& loaded, const TrainingPlan& plan) {
   require_same_choices(checkpoint, job, loaded);
-  const bool complete = checkpoint.epoch() >= plan.epochs ||
-                        (plan.stops_early && early_stopping_of(checkpoint.epochs).should_stop);
+  const bool has_stopped_improving =
+      plan.stops_early && early_stopping_of(checkpoint.epochs).should_stop;
+  // The model of the best epoch no longer exists, and further epochs would not improve on it.
+  if (has_stopped_improving && !other_data && had_fixed_epochs(checkpoint)) {
+    throw Error(fmt::format("the run had a fixed number of epochs, and has already stopped "
+                            "improving; set train.epochs to more than {} to continue it",
+                            checkpoint.epoch()),
+                ErrorCode::incompatible);
+  }
+  const bool complete = checkpoint.epoch() >= plan.epochs || has_stopped_improving;
   // Early stopping starts over on other data, because the best epoch may then be a different one.
   ResumeChoice choice{.start_over = other_data && (complete || plan.stops_early)};
   if (complete) {
@@ -93,7 +120,7 @@ ResumeChoice choose_how_to_resume(const Manifest& checkpoint, bool other_data, c
   return choice;
 }
 
-InheritedState read_inherited_state(const std::string& checkpoint) {
+InheritedState read_inherited_state(const std::string& checkpoint, const std::string& own_folder) {
   if (checkpoint.empty()) return {};
   std::string path = checkpoint;
   if (!is_there(path)) {  // use a later checkpoint instead, which has the same rows
@@ -103,13 +130,7 @@ InheritedState read_inherited_state(const std::string& checkpoint) {
   }
   const Manifest manifest = read_manifest(path);
   InheritedState inherited{.facts = manifest.facts, .settings = manifest.settings};
-  // Only a checkpoint in a run's folder has a model beside it.
-  const std::string checkpoints = folder_of(checkpoint);
-  const std::string model = folder_of(checkpoints) + "/model";
-  if (std::filesystem::path(checkpoints).filename() == "checkpoints" && !is_link(model)) {
-    inherited.model = model;
-  }
-  if (manifest.sequence == 0) inherited.model = path;
+  inherited.model = manifest.sequence == 0 ? path : model_of_same_run(checkpoint, own_folder);
   for (const StoredTable& table : manifest.tables) {
     const Dictionary names = read_names(path, table);
     Dictionary& row_names = inherited.names.emplace_back();

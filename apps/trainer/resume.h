@@ -26,13 +26,15 @@ void require_compatible(const Manifest& manifest, const Job& job);
 //
 // Throws Error if a setting whose value was chosen automatically from the data differs from the
 // checkpoint's. That can happen only when the nodes coordinate through etcd, where a node loads its
-// data before it knows the checkpoint.
+// data before it knows the checkpoint. Also throws if early stopping is to continue a run that had
+// a fixed number of epochs and has already stopped improving.
 ResumeChoice choose_how_to_resume(const Manifest& checkpoint, bool other_data, const Job& job,
                                   const LoadedTask& loaded, const TrainingPlan& plan);
 
-// Reads what a resumed training inherits from the checkpoint at this path: the names of the rows of
-// the model's parameter matrices (such as user ids), the statistics that the model has saved about
-// its data (such as the mean rating), and the settings. The result is empty if the path is empty.
-InheritedState read_inherited_state(const std::string& checkpoint);
+// Reads what a resumed training inherits from the checkpoint at this path: the names of the
+// rows of the model's parameter matrices (such as user ids), the statistics that the model has
+// saved about its data (such as the mean rating), and the settings. The result is empty if the path
+// is empty. `own_folder` is the output folder of the training that is about to start.
+InheritedState read_inherited_state(const std::string& checkpoint, const std::string& own_folder);
 
 }  // namespace hemiola

@@ -150,9 +150,10 @@ struct NodeData {
       loading.emplace(*node.events, ActivityStarted::Kind::loading, file_bytes());
     if (node.files) {
       remote = std::make_unique<RemoteCache>(
-          node.files, job.data, [this, initial_job = job, from = node.resumed_from] {
+          node.files, job.data,
+          [this, initial_job = job, from = node.resumed_from, folder = node.folder] {
             load_task(initial_job, run_sequentially, {.min_bytes = 0, .peers = remote.get()},
-                      read_inherited_state(from));
+                      read_inherited_state(from, folder));
           });
     }
     const auto print_line = [events = node.events](const std::string& line) {
@@ -162,7 +163,7 @@ struct NodeData {
       loaded = {};
       loaded = load_task(job, thread_runner(job.engine.workers()),
                          {.on_progress = print_line, .peers = remote.get()},
-                         read_inherited_state(node.resumed_from));
+                         read_inherited_state(node.resumed_from, node.folder));
     };
     load_job();
     // The model's size is known only after loading. A task is built for one scheme, so it must be

@@ -396,7 +396,8 @@ bool RealNode::prepare(const Program& program) {
         setup_.events,
         place_.self.value == 0 && !place_.joins_later,
         !is_alone() && place_.host.empty(),
-        memory_limit(setup_.engine())};
+        memory_limit(setup_.engine()),
+        located_run_->flags.run_folder};
     const auto work = [prepare = program.prepare, preparation] { prepare(preparation); };
     if (is_alone()) work();
     if (!is_alone() && !run_unless_stopped(work, ended_.get_token())) return false;

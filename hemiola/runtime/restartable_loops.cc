@@ -97,8 +97,9 @@ std::optional<int> RestartableLoops::first_epoch(int count) {
     if (!restored) return;
     report_records(generation);
     state.iteration = restored->iteration;
-    // If the number of epochs has changed, the model that save() has kept is no longer the result.
-    if (restored->count != wanted) position_.counters.saved_epoch = 0;
+    // If training continues with another number of epochs, the model that save() has kept is no
+    // longer the result.
+    if (restored->count != wanted && state.iteration < wanted) position_.counters.saved_epoch = 0;
     // A loop that has ended continues only if the program now asks for another number of epochs,
     // and that number is higher than the number of epochs that are done.
     state.left = restored->left && (restored->count == wanted || state.iteration >= wanted);

@@ -338,7 +338,8 @@ Result simulate(const Config& config, const Program& program) {
   if (program.prepare) {
     program.prepare({.resumed_from = setup.flags.resume.path,
                      .events = setup.events,
-                     .memory_bytes = runtime::memory_limit(setup.engine())});
+                     .memory_bytes = runtime::memory_limit(setup.engine()),
+                     .folder = setup.flags.run_folder});
     if (const auto revised = program.revise_settings ? program.revise_settings() : std::nullopt) {
       runtime::revise_settings(setup, *revised);
     }

@@ -330,6 +330,7 @@ struct Preparation {
   bool first_node = true;               // this is node 0, and not a process that joins later
   bool on_one_machine = false;  // the job has several nodes, and all of them run on this machine
   uint64_t memory_bytes = 0;    // the memory that this node may use
+  std::string folder;           // the run's output folder; it may be empty if `resumed_from` is
 };
 
 // A training program in two phases, for run() and simulate().

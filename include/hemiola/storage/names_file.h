@@ -26,6 +26,9 @@ using Drafts = std::vector<std::unique_ptr<Publisher>>;
 StoredFile write_names(const std::string& folder, const JobTable& table,
                        const FileStore& store = disk(), Drafts* drafts = nullptr);
 
+// The name that the file has for a row whose own name is empty, such as a row of biases.
+std::string name_of_unnamed_row(uint32_t row);
+
 // Returns what write_names() would return, without writing. Comparing this with the entry in a
 // checkpoint's manifest (the list of its files, manifest.h) shows whether the names have changed.
 StoredFile names_file_of(const JobTable& table);
