@@ -7,7 +7,7 @@ import lightning.pytorch as pl
 import torch
 import torchmetrics
 from framework_faults import interrupt_job, kill_first_at, note, wait_for_joins
-from lightning.pytorch.callbacks import EarlyStopping, ModelCheckpoint
+from lightning.pytorch.callbacks import EarlyStopping, EMAWeightAveraging, ModelCheckpoint
 from lightning.pytorch.loggers import CSVLogger
 from lightning.pytorch.plugins import TorchCheckpointIO
 from torch.utils.data import DataLoader, TensorDataset
@@ -80,6 +80,11 @@ def make(strategy=None, folder="output", callbacks=(), **options):
                       **defaults | options)
 
 
+def make_with_average(*callbacks):
+    """The final weights of this trainer are a moving average, which only a callback holds."""
+    return make(callbacks=[EMAWeightAveraging(decay=0.5), *callbacks])
+
+
 def result_of(trainer, module):
     trainer.fit(module)
     weights = b"".join(tensor.numpy().tobytes() for tensor in module.state_dict().values())
@@ -123,10 +128,10 @@ class Interrupt(pl.Callback):
 
 if __name__ == "__main__":
     if sys.argv[1:] == ["interrupt"]:
-        result = result_of(make(callbacks=[Interrupt()]), Classifier())
+        result = result_of(make_with_average(Interrupt()), Classifier())
     elif sys.argv[1:] == ["resume"]:
         # Interrupt has no state, so the job must resume without that callback.
-        result = result_of(make(), Classifier())
+        result = result_of(make_with_average(), Classifier())
     else:
         result = result_of(make(plugins=FailingIO(), callbacks=[WaitForReplacements()]),
                            FailingClassifier())

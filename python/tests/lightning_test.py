@@ -269,8 +269,31 @@ def test_the_objects_in_the_option_state_are_restored_when_the_job_resumes():
     assert fit(Counter(3)) == fit(Counter(), resume=True) == 3
 
 
+def test_resuming_with_another_accumulation_is_refused():
+    def fit(accumulation, **options):
+        strategy = hemiola.lightning.Strategy(folder="run", **options)
+        fit_alone(program.make(strategy, max_steps=1, accumulate_grad_batches=accumulation),
+                  program.Classifier())
+
+    fit(4)
+    with pytest.raises(hemiola.Error, match="has epochs of 22 batches in steps of 4"):
+        fit(8, resume=True)
+
+
+@pytest.mark.parametrize("resume", [False, True])
+def test_a_process_joins_the_job_although_its_checkpoint_has_finished_the_training(resume):
+    first = program.make(hemiola.lightning.Strategy(folder="run"), max_epochs=1)
+    trained = fit_alone(first, program.Classifier())
+    first.strategy.checkpoint_io.save_checkpoint(first._checkpoint_connector.dump_checkpoint(),
+                                                 "final.ckpt")
+    strategy = hemiola.lightning.Strategy(folder="run" if resume else "new", resume=resume)
+    late = fit_alone(program.make(strategy, max_epochs=1), program.Classifier(),
+                     ckpt_path="final.ckpt")
+    torch.testing.assert_close(late.state_dict(), trained.state_dict(), atol=0, rtol=0)
+
+
 def test_an_interrupted_job_that_is_resumed_on_fewer_nodes_ends_like_an_uninterrupted_one():
-    alone = program.result_of(program.make(), program.Classifier())
+    alone = program.result_of(program.make_with_average(), program.Classifier())
     shutil.move("output", "alone")
     assert faults.run_interrupted_and_resumed(program.__file__) == alone
     assert checkpoints("output").keys() == checkpoints("alone").keys()

@@ -232,6 +232,17 @@ def test_the_objects_in_the_join_option_state_are_restored_when_the_job_resumes(
     assert train(3.0) == train(0.0, resume=True) == 3
 
 
+def test_resuming_with_another_number_of_steps_in_an_epoch_is_refused():
+    def train(accumulation, **options):
+        kind = partial(program.Trainer, join_options={"folder": "run", **options})
+        train_alone(program.make(kind, max_steps=1, eval_on_start=False,
+                                 gradient_accumulation_steps=accumulation))
+
+    train(4)
+    with pytest.raises(hemiola.Error, match="has epochs of 6 steps"):
+        train(2, resume=True)
+
+
 def test_a_subclass_with_its_own_get_batch_samples_is_refused():
     class Custom(program.Trainer):
         def get_batch_samples(self, *arguments):

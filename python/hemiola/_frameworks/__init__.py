@@ -42,6 +42,18 @@ def reject_unsupported(reasons: dict[str, tuple[Any, str]]) -> None:
             raise Error(f"{option} cannot be used with Hemiola, because {reason}")
 
 
+def require_same_epoch_length(saved: str | None, current: str) -> None:
+    """Raises Error if a job resumes with epochs of another length, given as text for the user.
+
+    The framework's counters would then no longer fit together, and it could end its loop early.
+    `saved` is None for a job that an earlier version of Hemiola has begun.
+    """
+    if saved not in (None, current):
+        raise Error(f"the job has epochs of {saved}, but this process has {current}; resume with "
+                    "the same number of examples, batch size and accumulation, or start a new job "
+                    "from the framework's own checkpoint")
+
+
 @contextmanager
 def patch_attributes(target: object, **attributes: Any) -> Iterator[None]:
     """Temporarily sets attributes on an instance. They also override methods of a subclass."""

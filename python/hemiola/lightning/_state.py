@@ -5,9 +5,10 @@ from typing import Any
 
 import lightning.pytorch as pl
 import torch
-from lightning.pytorch.callbacks import Checkpoint, EarlyStopping
+from lightning.pytorch.callbacks import Checkpoint, EarlyStopping, WeightAveraging
 
-from .._frameworks import pair_with_saved, save_each
+from .._core import Error
+from .._frameworks import pair_with_saved, require_same_epoch_length, save_each
 from ._logged_values import describe, replay
 
 # ModelCheckpoint's decisions depend on these fields, which its load_state_dict() does not restore.
@@ -47,6 +48,10 @@ def cancel_resume(trainer: pl.Trainer) -> None:
         loop.on_iteration_done()
 
 
+def _epoch_length(trainer: pl.Trainer) -> str:
+    return f"{trainer.num_training_batches} batches in steps of {trainer.accumulate_grad_batches}"
+
+
 def progress(trainer: pl.Trainer) -> dict[str, Any]:
     """Returns the small state that determines when Lightning validates, logs, saves and stops."""
     connector = trainer._logger_connector
@@ -55,6 +60,7 @@ def progress(trainer: pl.Trainer) -> dict[str, Any]:
                 _fields(result, _RESULT_FIELDS))
                for result in trainer.fit_loop.epoch_loop._results.values() if result.is_tensor]
     return {"loops": trainer.fit_loop.state_dict(),
+            "epoch_length": _epoch_length(trainer),
             "should_stop": trainer.should_stop,
             "connector": _fields(connector, ("_callback_metrics", "_first_loop_iter")),
             "results": results,
@@ -65,6 +71,7 @@ def progress(trainer: pl.Trainer) -> dict[str, Any]:
 
 def restore_progress(trainer: pl.Trainer, saved: dict[str, Any]) -> None:
     """The inverse of progress()."""
+    require_same_epoch_length(saved.get("epoch_length"), _epoch_length(trainer))
     epoch_loop = trainer.fit_loop.epoch_loop
     for prefix, loop in _loops(trainer).items():
         # load_state_dict() would also make the loop adjust its counters, as it does when it resumes
@@ -83,13 +90,32 @@ def restore_progress(trainer: pl.Trainer, saved: dict[str, Any]) -> None:
         vars(callback).update(fields)
 
 
+def _state_of(callback: pl.Callback) -> dict[str, Any]:
+    state = callback.state_dict()
+    if not isinstance(callback, WeightAveraging):
+        return state
+    # Its state_dict() lacks the average, which it adds to Lightning's checkpoints in a hook.
+    return state | {"average": (callback._average_model.state_dict(),
+                                callback._latest_update_epoch)}
+
+
+def _restore_average(callback: WeightAveraging, state: dict[str, Any]) -> None:
+    if "average" not in state:
+        raise Error("the job was begun by an earlier version of Hemiola, which did not save the "
+                    "average of WeightAveraging; start a new job from Lightning's own checkpoint")
+    average, callback._latest_update_epoch = state["average"]
+    callback._average_model.load_state_dict(average)
+
+
 def other_callback_states(trainer: pl.Trainer) -> dict[str, Any]:
     """Returns the callback states that progress() omits. They may be as large as the model."""
-    return save_each(_callbacks(trainer, deciding=False), lambda callback: callback.state_dict())
+    return save_each(_callbacks(trainer, deciding=False), _state_of)
 
 
 def restore_other_callbacks(trainer: pl.Trainer, saved: dict[str, Any]) -> None:
     """The inverse of other_callback_states()."""
     for callback, state in pair_with_saved(_callbacks(trainer, deciding=False), saved):
+        if isinstance(callback, WeightAveraging):
+            _restore_average(callback, state)
         if state:
             callback.load_state_dict(state)

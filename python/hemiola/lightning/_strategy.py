@@ -15,6 +15,7 @@ from typing import Any
 import lightning.pytorch as pl
 import torch
 from lightning.pytorch.callbacks import ProgressBar
+from lightning.pytorch.loops import _FitLoop
 from lightning.pytorch.strategies import SingleDeviceStrategy
 from lightning.pytorch.trainer.states import TrainerFn
 
@@ -56,6 +57,18 @@ class _LastMicroBatches:
 
     def load_state_dict(self, state: dict[str, Any]) -> None:
         pass
+
+
+class _JoiningFitLoop(_FitLoop):
+    """Lightning's loop over epochs, which also begins if `ckpt_path` has finished the training.
+
+    A process that replaces a failed one may load the job's last checkpoint. It must still join the
+    job, because it would otherwise run the rest of the script as if it were alone.
+    """
+
+    @property
+    def skip(self) -> bool:
+        return super().skip and not (self.trainer.global_step > 0 and self.max_batches > 0)
 
 
 class _BeforeCallbacks(pl.Callback):
@@ -140,6 +153,7 @@ class Strategy(SingleDeviceStrategy):
             raise Error("fit() can be called only once in a process; start a new job for each "
                         "training run")
         check_trainer(trainer, devices=len(self.parallel_devices) * self.num_nodes)
+        trainer.fit_loop.__class__ = _JoiningFitLoop
         trainer.callbacks.insert(0, _BeforeCallbacks())
         _loggers.set_writer(trainer, False)
 

@@ -8,6 +8,7 @@ After a local step, Trainer goes on with this node's gradient and a loss of zero
 loss and the counts from the nodes' tallies (_tally.py) before it logs, evaluates or saves.
 """
 
+import math
 import os
 import time
 from collections.abc import Iterator, Mapping
@@ -19,7 +20,13 @@ from transformers.trainer_callback import ExportableState
 
 from .. import torch as hemiola_torch
 from .._core import Error
-from .._frameworks import pair_with_saved, patch_attributes, reject_unsupported, save_each
+from .._frameworks import (
+    pair_with_saved,
+    patch_attributes,
+    reject_unsupported,
+    require_same_epoch_length,
+    save_each,
+)
 from .._frameworks.collectives import Collectives
 from .._frameworks.packing import StateAtEachStep, StateWithModel
 from .._frameworks.step_loop import StepLoop, check_no_embeddings, check_train_loader
@@ -33,7 +40,7 @@ _STATE_FIELDS = ("global_step", "epoch", "num_input_tokens_seen", "total_flos", 
                  "best_global_step", "best_model_checkpoint")
 _TRAINER_FIELDS = ("current_flos", "_tr_loss", "_total_loss_scalar", "_globalstep_last_logged",
                    "_initial_global_step", "_initial_num_input_tokens_seen", "_position",
-                   "_planned_steps", "_steps_in_tally", "_last_mean_loss")
+                   "_planned_steps", "_steps_in_tally", "_last_mean_loss", "_epoch_length")
 # The suffixes of logged names that describe time and progress rather than the model.
 _NOT_METRICS = ("epoch", "_runtime", "_per_second", "_preparation_time", "total_flos", "train_loss",
                 "num_input_tokens_seen")
@@ -129,6 +136,8 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
         check_no_embeddings(self.model)
         prepared = super()._prepare_for_training(max_steps, loader, *arguments)
         self._start_time, self._planned_steps = time.time(), max_steps
+        steps_per_epoch = math.ceil(len(loader) / self.args.gradient_accumulation_steps)
+        self._epoch_length = f"{steps_per_epoch} steps"
         self._tr_loss = torch.zeros((), device=self.args.device)
         self._total_loss_scalar = self._globalstep_last_logged = 0
         self._initial_global_step = self._initial_num_input_tokens_seen = 0
@@ -276,6 +285,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
 
     def _restore_progress(self, progress: list[Any]) -> None:
         state_fields, trainer_fields, callbacks = progress
+        require_same_epoch_length(trainer_fields.get("_epoch_length"), self._epoch_length)
         self.state.__dict__.update(state_fields)
         self.__dict__.update(trainer_fields)
         for callback, attributes in pair_with_saved(self._stateful_callbacks(), callbacks):
