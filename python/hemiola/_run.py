@@ -348,11 +348,15 @@ class Run:
 
         If that setting is "none", this only prints a warning.
         """
+        self._refuse_after_exception("checkpoint()")
+        self._engine.call("checkpoint")
+
+    def _refuse_after_exception(self, call: str) -> None:
+        """The engine would take an exception for a `break`, and record the loop as finished."""
         if self._engine.is_open and self._engine.has_left_a_loop and sys.exception():
-            raise Error("checkpoint() cannot follow an exception that has left the training loop, "
+            raise Error(f"{call} cannot follow an exception that has left the training loop, "
                         "because the model may be half updated; remove it from `except` and "
                         "`finally`, and resume from the last regular checkpoint")
-        self._engine.call("checkpoint")
 
     def save(self, path: str | os.PathLike | None = None) -> None:
         """Saves the model, so that it appears completely or not at all.
@@ -386,8 +390,14 @@ class Run:
         """Waits for all workers, saves the tables and the summary, and ends the run.
 
         A script need not call it, because it happens at the normal end of the script or of a
-        `with` statement.
+        `with` statement. Do not call it in a `finally` block: it raises Error if an exception has
+        left the training loop.
         """
+        if not isinstance(sys.exception(), SystemExit):
+            self._refuse_after_exception("finish()")
+        return self._finish()
+
+    def _finish(self) -> Result:
         if self._result is None:
             try:
                 self._was_leader = self._engine.is_open and self._engine.call("leads_at_end")
@@ -405,8 +415,10 @@ class Run:
         """Registers a small object that must outlive an epoch, and returns it.
 
         It is a dict, or has state_dict() and load_state_dict(), and must be the same in all
-        workers. It is part of every checkpoint, and a process that catches up gets it as it was at
-        the start of the current epoch or step. Call this before the first loop.
+        workers. It is recorded at the start of each epoch or step. A process that resumes or
+        catches up gets it as it was then, and runs the script from there. In a script without such
+        a loop it is never recorded, so change it only outside blocks(). Call this before the first
+        loop.
 
         Restoring a dict replaces its entries by new objects, so always reach an array or a list
         through the dict. Another variable that refers to it is not restored.
@@ -488,7 +500,7 @@ class Run:
             return
         try:
             if error is None or (isinstance(error, SystemExit) and error.code in (None, 0)):
-                self.finish()
+                self._finish()
         except Exception as failure:
             error = failure
             raise

@@ -31,13 +31,14 @@ def test_a_run_iterates_over_epochs_and_blocks_and_writes_its_log_to_its_folder(
         run.checkpoint()
 
 
-def test_a_checkpoint_after_an_exception_does_not_record_the_loop_as_finished():
+@pytest.mark.parametrize("method", ["checkpoint", "finish"])
+def test_a_checkpoint_after_an_exception_does_not_record_the_loop_as_finished(method):
     with pytest.raises(hemiola.Error) as raised, hemiola.join(name="crash", quiet=True) as run:
         try:
             for _ in run.epochs(3):
                 raise ZeroDivisionError
         finally:
-            run.checkpoint()
+            getattr(run, method)()
     assert isinstance(raised.value.__context__, ZeroDivisionError)
     assert not list(Path("runs/crash").glob("*/checkpoints/*/manifest.json"))
 
