@@ -377,6 +377,11 @@ JobData Declarations::job_data() const {
     data.tables.push_back(
         {table.spec, table.details.kinds, table.details.names, table.exact, stamps});
   }
+  for (const DeclaredReplica& replica : replicas_) {
+    if (replica.table) {
+      data.tables[replica.table->value].replica_values = replica.memory.values.size();
+    }
+  }
   return data;
 }
 

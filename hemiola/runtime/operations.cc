@@ -13,6 +13,7 @@ namespace hemiola::runtime {
 namespace {
 
 constexpr std::string_view kDiscardedPass = "a discarded pass";
+constexpr std::string_view kEndOfCommitLoop = "the end of a loop with commit()";
 
 // The hash has only 32 bits, so that its sum over all workers is exact in a double.
 double hash_of_name(std::string_view name) { return static_cast<double>(hash_bytes(name) >> 32); }
@@ -50,6 +51,17 @@ PassTotals Operations::advance(PassTotals totals) {
   return totals;
 }
 
+bool Operations::skip_end_of_commit_loop(WorkerGeneration& generation) {
+  if (!generation.catching_up()) return false;
+  const PassTotals* totals = generation.log().totals(position_.pass);
+  if (!totals || !all_have_called(totals->reduced, kEndOfCommitLoop)) return false;
+  rows_.push_changes(generation);  // while catching up, this drops them
+  advance(*totals);
+  position_.after_replay();
+  rows_.refresh_replicas(generation);
+  return true;
+}
+
 std::optional<PassTotals> Operations::recorded(WorkerGeneration& generation,
                                                std::string_view name) {
   replicas_.resume_exchanges(generation);
@@ -59,6 +71,7 @@ std::optional<PassTotals> Operations::recorded(WorkerGeneration& generation,
       advance(*totals);
       continue;
     }
+    if (skip_end_of_commit_loop(generation)) continue;
     if (totals && all_have_called(totals->reduced, name)) {
       rows_.push_changes(generation);
       PassTotals replayed = advance(*totals);
@@ -163,7 +176,13 @@ void Operations::stop_if_requested(WorkerGeneration& generation) {
 void Operations::conclude(WorkerGeneration& generation, Concluded how) {
   generation.defer_rebalancing();
   if (!generation.was_concluded) {
-    synchronise(generation, how == Concluded::complete ? "finish()" : "the end of a stopped job");
+    const bool is_complete = how == Concluded::complete;
+    const bool changed =
+        synchronise(generation, is_complete ? "finish()" : "the end of a stopped job");
+    if (is_complete && changed && position_.in_commit_loop && !generation.node.steps) {
+      position_.changed = true;  // the next attempt must know this if close() is aborted
+      close(generation, kEndOfCommitLoop, {});
+    }
     files_.conclude(generation, how);
   }
   Finish finish;

@@ -81,6 +81,7 @@ struct ProgramPosition {
   std::optional<Epoch> epoch;        // if set, records.back() has its times and metrics
   std::vector<EpochRecord> records;  // the times and metrics of each epoch
   bool in_restartable_loop = false;  // inside a loop that makes restart points
+  bool in_commit_loop = false;       // the latest such loop is one that calls Run::commit()
   uint32_t ended_epoch_loops = 0;    // how many epochs() loops the worker has left or skipped
 
   // Since the last collective operation this worker has changed a row of a parameter table

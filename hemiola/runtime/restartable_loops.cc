@@ -122,7 +122,7 @@ std::optional<int> RestartableLoops::first_epoch(int count) {
   position_.after_replay();
   has_had_epochs_ = true;
   planned_epochs_ = static_cast<uint32_t>(position_.records.size()) - state.iteration + wanted;
-  in_commit_loop_ = false;
+  position_.in_commit_loop = false;
   state.left = state.left || state.iteration >= wanted;
   make_restart_point(state);
   position_.in_restartable_loop = !state.left;
@@ -176,10 +176,15 @@ void RestartableLoops::commit() {
   operations_.require_outside_blocks("commit()");
   if (position_.epoch)
     throw Error("commit() cannot be called inside epochs(), which commits automatically");
-  if (!std::exchange(in_commit_loop_, true)) {
+  if (!std::exchange(position_.in_commit_loop, true)) {
     const uint32_t loop = loops_entered_++;
     slot_.until_done([&](WorkerGeneration& generation) { restore(generation, loop); });
     position_.after_replay();
+  } else if (!has_caught_up_) {
+    slot_.until_done([&](WorkerGeneration& generation) {
+      operations_.skip_end_of_commit_loop(generation);
+      has_caught_up_ = !generation.catching_up();
+    });
   }
   position_.in_restartable_loop = true;
   position_.after_zero_copy = false;

@@ -85,7 +85,7 @@ class RestartableLoops {
   RunFiles& files_;
   std::map<std::string, Variable> variables_;
   uint32_t loops_entered_ = 0;
-  bool in_commit_loop_ = false;   // the current loop is one that calls commit()
+  bool has_caught_up_ = false;    // commit() has found that there is nothing left to replay
   bool has_had_epochs_ = false;   // the program has entered a loop over epochs
   uint32_t planned_epochs_ = 0;   // how many records there will be when the current loop ends
   size_t records_in_points_ = 0;  // how many records have been saved in restart points

@@ -235,9 +235,12 @@ std::vector<int64_t> Run::owned_keys(const Table& table) {
   std::vector<int64_t> keys;
   worker_.operations.run({.name = "owned_keys()",
                           .arguments = fmt::format(" of table {}", table.id().value + 1),
-                          .work = [&](runtime::WorkerGeneration& generation) {
-                            keys = worker_.rows.owned_keys(generation, table.id());
-                          }});
+                          .work =
+                              [&](runtime::WorkerGeneration& generation) {
+                                keys = worker_.rows.owned_keys(generation, table.id());
+                              },
+                          // A run that resumed after this operation would get no keys.
+                          .may_stop = false});
   return keys;
 }
 

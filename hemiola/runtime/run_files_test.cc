@@ -39,6 +39,70 @@ TEST(RunFiles, A_resumed_run_does_not_repeat_the_pushes_before_its_checkpoint) {
   }
 }
 
+TEST(RunFiles, A_finished_loop_with_commit_does_not_repeat_its_last_changes_when_it_is_resumed) {
+  for (const char* scheme : {"bsp", "allreduce"}) {
+    for (const bool has_collective : {false, true}) {
+      SCOPED_TRACE(testing::Message() << scheme << (has_collective ? " with a barrier" : ""));
+      const test::TempFolder folder;
+      const Config job = in_folder(folder, {.nodes = 2, .scheme = scheme});
+      for (const int iterations : {10, 20, 20, 21}) {
+        simulate(iterations == 10 ? job : resuming(job), [&](hemiola::Run& run) {
+          const Table table = run.table("table", {.rows = 1});
+          std::vector<float> replica(1);
+          run.replica("replica", replica);
+          int i = 0;
+          for (run.state("i", i); i < iterations; ++i) {
+            run.commit();
+            if (has_collective) run.barrier();
+            table.push({0}, {1});
+            replica[0] += 1;
+            run.step();
+          }
+          run.finish();
+        });
+        const auto count = static_cast<float>(iterations);
+        EXPECT_EQ(saved_values(folder, "table"), std::vector{2 * count});
+        EXPECT_EQ(saved_values(folder, "replica"), std::vector{count});
+      }
+    }
+  }
+}
+
+TEST(RunFiles, A_job_that_is_asked_to_stop_still_gets_the_keys_that_it_is_asking_for) {
+  const test::TempFolder folder;
+  std::stop_source stop;
+  size_t keys = 0;
+  const auto work = [&](hemiola::Run& run) {
+    const Table table = run.table("t", {.rows = 100});
+    run.barrier();
+    stop.request_stop();
+    for (int i = 0; i < 100; ++i) run.step(1);  // the request takes time to reach the workers
+    keys += run.owned_keys(table).size();
+    run.barrier();
+  };
+  Config job = in_folder(folder, {.nodes = 2, .simulation = {.ns_per_example = 1e7}});
+  job.stop = stop.get_token();
+  expect_error(ErrorCode::interrupted, [&] { simulate(job, work); });
+  simulate(resuming(in_folder(folder, {.nodes = 2})), work);
+  EXPECT_EQ(keys, 100U);
+}
+
+TEST(RunFiles, Resuming_with_a_replica_of_another_size_is_refused) {
+  const test::TempFolder folder;
+  const auto with_size = [](size_t size) {
+    return [size](hemiola::Run& run) {
+      std::vector<float> replica(size);
+      run.replica("replica", replica);
+      run.barrier();
+      run.finish();
+    };
+  };
+  const Config job = in_folder(folder, {.nodes = 2});
+  simulate(job, with_size(300));
+  // Both sizes take two rows of the replica's table.
+  expect_error(ErrorCode::incompatible, [&] { simulate(resuming(job), with_size(500)); });
+}
+
 TEST(RunFiles, A_loop_without_epochs_resumes_from_a_periodic_checkpoint_or_from_a_stop) {
   for (const bool stops : {false, true}) {
     const test::TempFolder folder;
@@ -368,6 +432,7 @@ TEST(RunFiles, Rows_of_an_exact_table_roll_back_to_a_checkpoint_of_another_numbe
   const test::TempFolder folder;
   simulate(in_folder(folder, {.nodes = 2}), Counting{.epochs = 1});
   Config config = resuming(in_folder(folder, {.nodes = 5}));
+  config.settings.emplace_back("cluster.allow_row_reset=true");  // or the job would end
   double training_time = 0;  // a time at which the resumed job trains
   const auto note_time = [&](hemiola::Run& run, int) {
     training_time = training_time > 0 ? training_time : run.now();

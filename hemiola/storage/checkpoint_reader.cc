@@ -127,6 +127,11 @@ void require_fits(const Manifest& manifest, const JobData& now) {
     if (!is_model && same_shape(saved, tables[t]) && saved.optimizer != tables[t].optimizer) {
       refuse_other_optimizer(saved, tables[t]);
     }
+    const uint64_t had = saved.replica_values, has = tables[t].replica_values;
+    if (had > 0 && has > 0 && had != has) {
+      refuse(fmt::format("replica `{}` has {} values", saved.name, had),
+             fmt::format("it has {}", has));
+    }
     const bool state_fits = is_model || same_state(saved, tables[t]);
     if (!same_shape(saved, tables[t]) || !state_fits)
       refuse(shape_text(saved), shape_text(tables[t]));

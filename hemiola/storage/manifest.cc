@@ -58,6 +58,7 @@ void fields(F& f, StoredTable& v) {
   f.maybe("optimizer", v.optimizer, !v.optimizer.empty());
   f.maybe("exact", v.exact, v.exact);
   f.maybe("stamp_columns", v.stamp_columns, v.stamp_columns > 0);
+  f.maybe("replica_values", v.replica_values, v.replica_values > 0);
   f.maybe("kinds", v.kinds, !v.kinds.empty());
   f.maybe("names", v.names, !v.names.name.empty());
   f("shards", v.shards);
@@ -343,7 +344,8 @@ std::vector<StoredTable> stored_tables(const JobData& data) {
                       {},
                       stored_name(s.optimizer.kind),
                       t.exact,
-                      t.stamp_columns});
+                      t.stamp_columns,
+                      t.replica_values});
   }
   return tables;
 }

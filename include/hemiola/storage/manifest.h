@@ -77,6 +77,9 @@ struct StoredTable {
   // (JobTable in row_names.h).
   bool exact = false;
   uint32_t stamp_columns = 0;
+  // If the table holds an array of Run::replica(), this is the array's length. The last row may be
+  // only partly used. It is 0 for other tables.
+  uint64_t replica_values = 0;
 
   bool sparse() const { return rows == 0; }
   uint64_t rows_in_shards() const;

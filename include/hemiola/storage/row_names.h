@@ -46,6 +46,7 @@ struct JobTable {
   // that float.
   bool exact = false;
   uint32_t stamp_columns = 0;
+  uint64_t replica_values = 0;  // the length of the array of Run::replica() that it holds, or 0
 };
 
 // What a checkpoint records about the job's data, in order to detect changes on resume.
