@@ -98,7 +98,10 @@ LossSum AlsTask::train(const Work& work, Parameters& params) const {
       const size_t n = clicks.of(r).size() + earlier.of(r).size();
       const auto solution =
           solver.solve(rows[i], {&clicked[used], n}, kConjugateSteps, clicks.weights_of(r));
-      used += n, loss.sum += solution.loss;
+      used += n;
+      // The sum is divided by the number of new clicks, so the earlier ones must not add to it.
+      const double share = static_cast<double>(clicks.of(r).size()) / static_cast<double>(n);
+      loss.sum += share * solution.loss;
       LatchGuard guard(params.latches(kFactors), rows[i]);
       vec().axpy(rows[i], options_.rate, solution.change.data(), options_.factors);
     }
