@@ -189,6 +189,15 @@ def test_fit_ends_near_the_minimum_with_balanced_weights_for_a_rare_class():
     assert objective(hm.LogisticRegression(random_state=1)) < minimum + 0.05
 
 
+def test_the_values_of_examples_with_the_weight_zero_do_not_matter():
+    X, y = datasets.load_wine(return_X_y=True)
+    is_used = np.arange(len(y)) % 5 > 0
+    masked = hm.LogisticRegression(random_state=1).fit(np.where(is_used[:, None], X, -999), y,
+                                                       is_used * 1.0)
+    exact = linear_model.LogisticRegression(solver="newton-cholesky").fit(X[is_used], y[is_used])
+    assert np.abs(masked.predict_proba(X) - exact.predict_proba(X)).sum(1).mean() / 2 < 0.01
+
+
 def test_fit_on_sparse_binary_features_warns_when_it_ends_far_from_the_minimum():
     model = hm.LogisticRegression(class_weight="balanced", epochs=10, learning_rate=2,
                                   random_state=1)

@@ -118,21 +118,25 @@ void SoftmaxTask::find_classes() {
 void SoftmaxTask::compute_feature_statistics() {
   const ExampleRows& set = train_;
   struct Sums {
-    double uses = 0, values = 0, squares = 0;
+    double uses = 0;
+    double count = 0, values = 0, squares = 0;  // of the examples whose weight is not 0
   };
   std::vector<Sums> by_feature(features_);
   for (size_t e = 0; e < set.rows(); ++e) {
+    const bool counts = set.weights().empty() || set.weights()[e] > 0;
     set.for_entries(e, [&](uint32_t f, double x) {
-      by_feature[f].uses += 1, by_feature[f].values += x, by_feature[f].squares += x * x;
+      Sums& sums = by_feature[f];
+      sums.uses += 1;
+      if (counts) sums.count += 1, sums.values += x, sums.squares += x * x;
     });
   }
   form_.centre.resize(features_), feature_statistics_.resize(features_ + size_t{1});
   feature_statistics_.back().uses = static_cast<float>(set.rows());
   for (uint32_t f = 0; f < features_; ++f) {
-    const auto [uses, values, squares] = by_feature[f];
-    if (uses == 0) continue;
-    const double centre = uses == static_cast<double>(set.rows()) ? values / uses : 0;
-    const double variance = squares / uses - centre * centre;
+    const auto [uses, count, values, squares] = by_feature[f];
+    if (count == 0) continue;
+    const double centre = uses == static_cast<double>(set.rows()) ? values / count : 0;
+    const double variance = squares / count - centre * centre;
     const double squared_scale = std::max({variance, 1e-12 * centre * centre, 1e-16});
     form_.centre[f] = static_cast<float>(centre);
     if (form_.centre[f] != 0) centred_.push_back(Key{f});
