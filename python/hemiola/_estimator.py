@@ -329,6 +329,24 @@ class Estimator:
             return [Ids(**ids) for ids in self._metadata["ids"]]
         return [Ids(all(map(is_number, names)), of_file=True) for names in self._names]
 
+    def _ids_for_fit(self, *new_ids):
+        """Returns `new_ids`, changed so that a warm start gives each id the name that it has now.
+
+        The names of a model that was fitted on a file are not escaped.
+        """
+        if self._starts_warm() and "ids" not in self._metadata:
+            for ids, names in zip(new_ids, self._names):
+                ids.of_file = any(ids.name(name) != name for name in names)
+        return list(new_ids)
+
+    def _require_names_as_in_a_file(self):
+        """Raises Error if the model has escaped names, which the ids in a file would not match."""
+        for ids, names in zip(self._ids, self._names):
+            escaped = None if ids.of_file else next((n for n in names if "\\" in n), None)
+            if escaped is not None:
+                raise Error(f"the model has ids such as {ids.value(escaped)!r}, which it cannot "
+                            "recognise in a file; read the file into a table, and pass that")
+
     def _predictor(self, given, only_new=False):
         reader, predictors = self.run_._reader, self._predictors
         if (given, only_new) not in predictors:
@@ -353,6 +371,7 @@ class Estimator:
     def _in_training_format(self, data, ids):
         """Yields the path of a file of these data, with the same columns as the training file."""
         if is_text_file(data):
+            self._require_names_as_in_a_file()
             yield os.path.expanduser(data)
             return
         training_columns = self._metadata.get("columns")

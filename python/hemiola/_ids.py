@@ -83,7 +83,8 @@ class Ids:
         if isinstance(value, int):
             return str(value)
         if self.of_file:
-            return re.sub("[\t\r\n]", "\x1f", str(value))  # so that it stays one cell of one line
+            # The name must stay one word, or one cell of one line.
+            return re.sub("[\t\r\n ]" if self.words else "[\t\r\n]", "\x1f", str(value))
         prefix, text = ("", value) if isinstance(value, str) and value else ("\\", to_tagged(value))
         to_escape = ESCAPED_IN_WORD if self.words else ESCAPED_IN_COLUMN
         return prefix + to_escape.sub(lambda found: f"\\x{ord(found[0]):02x}", text)

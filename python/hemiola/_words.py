@@ -66,8 +66,10 @@ class Word2Vec(Estimator):
         defaults = {"data.kind": "text", "model.kind": "word2vec", "data.words": "as_is",
                     "data.hold_out": 0}
         if is_text_file(sentences):
+            if self._starts_warm():
+                self._require_names_as_in_a_file()
             return self._train(sentences, defaults, {}, on_event)
-        ids = Ids(words=True)
+        ids, = self._ids_for_fit(Ids(words=True))
         if not self._needs_file():
             memory = _core.Memory()
             for line in lines_of(sentences, ids):
@@ -121,7 +123,7 @@ class Word2Vec(Estimator):
 
     def __getitem__(self, words: Any) -> np.ndarray:
         return self.vectors_[[self._row(w) for w in words] if is_collection(words)
-                             else self._row(words)]
+                             else self._row(words)].copy()
 
     def _row(self, word):
         if word not in self:

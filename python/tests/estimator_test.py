@@ -212,6 +212,30 @@ def test_a_warm_start_keeps_old_ids_and_learns_new_ones(events):
         set(events.item) - set(events.item[events.user == user]))
 
 
+def test_a_warm_start_on_a_few_clicks_is_not_taken_for_divergence():
+    is_new = CLICKS.user.isin(CLICKS.user.unique()[:5])
+    model = Recommender(epochs=10, warm_start=True, workers=1).fit(CLICKS[~is_new])
+    losses = list(model.fit(CLICKS[is_new]).run_.history["loss"])
+    assert max(losses) < 2 * losses[0]
+
+
+def test_ids_that_tables_and_files_store_differently_never_become_two_ids():
+    events = RATINGS.assign(item="#" + RATINGS.item.astype(str))
+    events.to_csv("events.csv", index=False)
+    from_file = Recommender(epochs=1, warm_start=True).fit("events.csv").fit(events[:50])
+    assert sorted(from_file.items_) == sorted(set(events.item))
+    from_table = Recommender(epochs=1, warm_start=True).fit(events)
+    for method in (from_table.predict, from_table.fold_in, from_table.fit):
+        with pytest.raises(hm.Error, match="read the file into a table"):
+            method("events.csv")
+
+
+def test_changing_a_returned_word_vector_does_not_change_the_model():
+    model = hm.Word2Vec(epochs=1).fit(SENTENCES)
+    model["a1"][:] = 7
+    assert (model["a1"] != 7).all()
+
+
 def test_a_warm_start_refuses_an_incompatible_model():
     with pytest.raises(hm.Error, match="kind ranking"):
         Recommender(epochs=1, warm_start=True).fit(CLICKS).fit(RATINGS)
