@@ -344,6 +344,13 @@ std::string job_file_text(const Job& job) {
   Job copy = job;
   const std::unique_ptr<Model> model = make_model(job.model_name);
   Settings settings = settings_of(copy, *model);
+  // The new model has its default settings. It needs those of the job, because they decide which of
+  // its other settings apply.
+  for (const NamedSetting& named : job.engine.named()) {
+    if (!named.key.starts_with("model.") && !named.key.starts_with("train.")) continue;
+    Setting& setting = *settings.find(named.key).setting;
+    setting.set(setting.typed(named.text));
+  }
   std::string text;
   for (const std::string_view section : kSections) {
     const std::string begin = std::string(section) + ".";
