@@ -20,6 +20,11 @@ struct Gaps {
   bool comments = true;
 
   void add(const Gaps& next);  // appends the gaps of the next piece of the same file
+  // Stops counting the first `count` records. REQUIRES: no gap comes before one of them.
+  void drop_first_records(uint64_t count) {
+    for (uint64_t& gap : at) gap -= count;
+    records -= count;
+  }
 };
 
 // Finds the gaps in `text`. `form` describes its format, such as the separator of columns. Leave

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "data/files/records.h"
 #include "hemiola/core/text/json.h"
 
 namespace hemiola {
@@ -101,7 +102,9 @@ class JsonLines final : public Source {
 }  // namespace
 
 std::unique_ptr<Source> json_lines(std::string& head, std::unique_ptr<Source>& rest) {
-  if (!head.starts_with('{') || !try_parse_object(head.substr(0, head.find('\n')))) return nullptr;
+  const std::string_view text = skip_byte_order_mark(head);
+  if (!text.starts_with('{') || !try_parse_object(text.substr(0, text.find('\n')))) return nullptr;
+  head.erase(0, head.size() - text.size());
   return std::make_unique<JsonLines>(std::exchange(head, {}), std::move(rest));
 }
 

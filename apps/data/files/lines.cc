@@ -87,7 +87,7 @@ void TextBuffer::reserve(size_t size) {
 Chunks::Chunks(std::string path, size_t chunk_bytes, Cut cut)
     : path_(std::move(path)), chunk_bytes_(chunk_bytes), cut_(cut), source_(open_source(path_)) {
   refuse_other_formats(path_, head(5));
-  if (cut == Cut::words || !head(1).starts_with('{')) return;
+  if (cut == Cut::words || !skip_byte_order_mark(head(4)).starts_with('{')) return;
   head();
   if (auto csv = json_lines(rest_, source_)) source_ = std::move(csv), added_lines_ = 1;
 }

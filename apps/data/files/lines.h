@@ -175,6 +175,7 @@ uint64_t parse_lines(Chunks& file, const Runner& run, Parse&& parse, Append&& ap
           // `comments` says whether the file's format has comments.
           PartLines& part = parts[task - 1];
           part.gaps = gaps_in(text, file.records(), skipped->gaps->comments, part.more_comments);
+          if (lines == 0 && task == 1) part.gaps.drop_first_records(file.added_lines());
         }
       }
     });

@@ -77,7 +77,7 @@ class TriplesReader {
     form_.columns =
         find_columns(file.head(), kTripleRoles, options_.columns, path, previous_columns);
     form_.skip_bad = options_.skip_bad;
-    all_.has_header = form_.columns.header_line > 0;
+    all_.has_header = form_.columns.header_line > file.added_lines();
     has_header_ = has_header_ || form_.columns.header_line > 0;
     form_.exact = !has_header_ && options_.columns.empty();
     file.cut_at_records(form_.columns.form);

@@ -28,7 +28,7 @@ class RatingsReader {
     Chunks file(path);
     if (options_.to_score) all_.skipped.gaps.emplace();
     detect_columns(file.head(), path, columns_.count > 0 ? &columns_ : nullptr);
-    all_.has_header = columns_.header_line > 0;
+    all_.has_header = columns_.header_line > file.added_lines();
     check_rating_column(path);
     check_fold_column();
     file.cut_at_records(columns_.form);

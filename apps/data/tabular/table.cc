@@ -31,7 +31,7 @@ class TableReader {
     const bool is_first_file = plan_.columns.empty();
     if (is_first_file) make_plan(file);
     const TableForm form = options_.to_score ? form_to_score(file) : form_of(file, is_first_file);
-    has_header_ = form.file.header_line > 0;
+    has_header_ = form.file.header_line > file.added_lines();
     file.cut_at_records(form.file.form);
     parse_lines<TablePart>(
         file, run_,
@@ -55,12 +55,7 @@ class TableReader {
     plan_ = plan_from_saved_model(before_, all_.names, options_.use);
     label_ = plan_.columns[plan_.label];
     read(path, true);
-    if (unknown_ > 0) {
-      all_.description_suffix =
-          human_count(static_cast<double>(unknown_)) +
-          (unknown_ == 1 ? " value is" : " values are") +
-          " not in the training data and had no effect; the first: " + first_unknown_;
-    }
+    all_.description_suffix = notes_on_scored_file();
     return has_header_;
   }
 
@@ -93,6 +88,31 @@ class TableReader {
  private:
   bool for_net() const { return options_.use == TableUse::net; }
 
+  // Tells the user what the model could not use, with one line for each kind of problem.
+  std::string notes_on_scored_file() const {
+    const auto values_are = [](uint64_t count) {
+      return human_count(static_cast<double>(count)) + (count == 1 ? " value is" : " values are");
+    };
+    std::string notes;
+    const auto add = [&](const std::string& note) { notes += (notes.empty() ? "" : "\n") + note; };
+    if (unknown_ > 0) {
+      add(values_are(unknown_) +
+          " not in the training data and had no effect; the first: " + first_unknown_);
+    }
+    if (unreadable_ > 0) {
+      add(values_are(unreadable_) +
+          " not written like the numbers or dates of the training data, and counted as missing; "
+          "the first: " +
+          first_unreadable_);
+    }
+    const auto is_missing_label = [](float label) { return std::isnan(label); };
+    if (first_class_ && std::ranges::all_of(all_.test.label, is_missing_label)) {
+      add("nothing was evaluated, because the model knows none of the labels; the first: " +
+          *first_class_);
+    }
+    return notes;
+  }
+
   void make_plan(Chunks& file) {
     plan_ = plan_table(file.head(kTableHeadBytes), options_.columns, file.path(), options_.use);
     label_ = plan_.columns[plan_.label];
@@ -100,7 +120,11 @@ class TableReader {
     for (const TableColumn& column : plan_.columns) {
       for (const NumericEncoding& encoding : column.encodings) {
         for (uint32_t f = 0; f < encoding.features(); ++f) {
-          all_.names.add(encoding.feature_name(encoding.first + f));
+          const std::string name = encoding.feature_name(encoding.first + f);
+          if (all_.names.add(name) == encoding.first + f) continue;
+          throw Error(fmt::format(
+              "two columns of {} both give a feature the name `{}`; rename the column `{}`",
+              file.path(), name, column.name));
         }
       }
     }
@@ -115,8 +139,8 @@ class TableReader {
     RecordReader reader(skip_byte_order_mark(file.head()), plan_.file.form);
     next_record(reader);
     std::vector<size_t> columns;
-    std::vector<std::string_view> unknown;
-    for (const std::string_view name : reader.columns()) {
+    std::vector<std::string> unknown;
+    for (const std::string& name : distinct_names(reader.columns())) {
       const auto found = std::ranges::find(plan_.columns, name, &TableColumn::name);
       if (found == plan_.columns.end()) {
         unknown.push_back(name);
@@ -126,7 +150,7 @@ class TableReader {
     }
     // A line that mostly consists of the columns' names is a header, and not data.
     if (!unknown.empty() && columns.size() > unknown.size()) {
-      throw Error("the header of " + file.path() + " has the column `" + std::string(unknown[0]) +
+      throw Error("the header of " + file.path() + " has the column `" + unknown[0] +
                   "`, which the first training file lacks; use the same names");
     }
     if (!unknown.empty() || columns.size() != plan_.columns.size()) return form;
@@ -148,7 +172,7 @@ class TableReader {
     const auto first = reader.columns();
     std::vector<size_t> places;
     size_t named = 0;
-    for (const std::string_view name : first) {
+    for (const std::string& name : distinct_names(first)) {
       size_t c = 0;
       while (c < count && known[c].name != name) ++c;
       places.push_back(c);
@@ -177,6 +201,7 @@ class TableReader {
     for (uint32_t c = 0; c < part.classes.size(); ++c) {
       const std::string_view name = part.classes.name(c);
       if (options_.to_score) {
+        if (!first_class_) first_class_ = name;
         const uint32_t known = classes_.find(name);
         class_of_.push_back(!for_net()                   ? before_.class_of(name)
                             : known == Dictionary::kNone ? kMissingValue
@@ -206,6 +231,8 @@ class TableReader {
   }
 
   void append(TablePart& part, bool test) {
+    if (unreadable_ == 0) first_unreadable_ = part.first_unreadable;
+    unreadable_ += part.unreadable;
     if (test) {
       for (const size_t place : part.new_word_positions) {
         const auto name = part.words.name(part.index[place]);
@@ -337,6 +364,9 @@ class TableReader {
   uint64_t rows_ = 0;
   uint64_t unknown_ = 0;  // values in test files that the training data do not have
   std::string first_unknown_;
+  uint64_t unreadable_ = 0;  // the sum of TablePart::unreadable
+  std::string first_unreadable_;
+  std::optional<std::string> first_class_;  // the first label of a file to score, if it is a class
   Dictionary classes_;
   std::vector<float> class_of_;       // the label for each class id of the current part
   std::vector<uint32_t> feature_of_;  // indexed by the word ids of the current part

@@ -47,8 +47,8 @@ std::vector<std::string> read_table(const std::string& train, const std::string&
 // Reads a file to be scored into `into.test`. On entry, `into` holds the model's feature names and
 // the description of its training table's columns (ExamplesForm). If the file has a header line
 // that names the columns, they may be in a different order. A missing label becomes NaN.
-// `into.description_suffix`, a text for the user, reports how many categories and words the model
-// does not know. Pass the class names (`classes`) for a neural network, and the kind of model
+// `into.description_suffix`, a text for the user, reports the values and labels that the model
+// cannot use. Pass the class names (`classes`) for a neural network, and the kind of model
 // (`use`) for other models. Returns whether the file has a header.
 bool read_table_to_score(const std::string& path, const Runner& run, NamedExamples& into,
                          const std::vector<std::string>& classes = {},

@@ -67,6 +67,9 @@ class TableParser {
     if (column.encodings.empty()) return;
     float values[TableColumn::kMaxEncodings];
     const bool is_present = column.read(text, values);
+    if (!is_present && !is_missing(text) && part_.unreadable++ == 0) {
+      part_.first_unreadable = column.name + "=" + std::string(text);
+    }
     for (size_t i = 0; i < column.encodings.size(); ++i) {
       const NumericEncoding& encoding = column.encodings[i];
       if (encoding.knots.empty()) {

@@ -44,10 +44,16 @@ struct TablePart : PartLines {
   // lines occur more than once (TablePlan::lines_repeat), the row's number decides instead. Empty
   // if no examples are held out.
   std::vector<uint64_t> content;
+  // The number of cells in columns of numbers or dates that could not be parsed, although they are
+  // not marked as missing, and the first of them in the form "column=text".
+  uint64_t unreadable = 0;
+  std::string first_unreadable;
 
   void clear() {
     index.clear(), value.clear(), end.clear(), label.clear(), words.clear(), classes.clear();
     new_word_positions.clear(), class_lines.clear(), content.clear();
+    unreadable = 0;
+    first_unreadable.clear();
     static_cast<PartLines&>(*this) = {};
   }
 };

@@ -317,6 +317,15 @@ std::string TablePlan::text() const {
          (left_out.empty() ? "" : " without " + left_out);
 }
 
+std::vector<std::string> distinct_names(std::span<const std::string_view> header) {
+  std::vector<std::string> names(header.begin(), header.end());
+  std::unordered_set<std::string> taken;
+  for (std::string& name : names) {
+    while (!taken.insert(name).second) name += "'";
+  }
+  return names;
+}
+
 TablePlan plan_table(std::string_view head, const ColumnNames& asked, const std::string& path,
                      TableUse use) {
   if (head.size() >= kTableHeadBytes) head = head.substr(0, head.rfind('\n') + 1);
@@ -353,11 +362,10 @@ TablePlan plan_table(std::string_view head, const ColumnNames& asked, const std:
   }
   plan.classes = labels.words.size() == 2 || !labels.is_number() ? labels.words.size() : 0;
   plan.lines_repeat = 2 * std::set(rows.begin(), rows.end()).size() < rows.size();
-  std::unordered_set<std::string> taken;
+  names = distinct_names(std::vector<std::string_view>(names.begin(), names.end()));
   for (size_t c = 0; c < names.size(); ++c) {
     TableColumn& column = plan.columns.emplace_back();
     column.name = names[c];
-    while (!taken.insert(column.name).second) column.name += "'";
     if (c == plan.label) {
       column.kind = TableColumn::Kind::label;
     } else if (ignored[c]) {

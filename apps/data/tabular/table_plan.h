@@ -100,6 +100,9 @@ TablePlan plan_table(std::string_view head, const ColumnNames& asked, const std:
                      TableUse use = TableUse::linear);
 TablePlan plan_table(const std::string& path, const ColumnNames& asked, TableUse use);
 
+// The names of the columns with this header. A repeated name gets apostrophes, as in x, x' and x''.
+std::vector<std::string> distinct_names(std::span<const std::string_view> header);
+
 // Reconstructs the plan of an earlier training run from the descriptions of the columns (`form`)
 // and the feature names that were saved with its model. Throws Error if they were saved by an
 // incompatible earlier version of this program.
