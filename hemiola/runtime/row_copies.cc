@@ -38,8 +38,9 @@ void prefetch_row_ahead(std::span<float* const> rows, size_t i, size_t length) {
 
 }  // namespace
 
-void RowCopies::add_replica(TableId table, std::span<float> values) {
-  Replica replica{table, values};
+void RowCopies::add_replica(TableId table, std::span<float> values, size_t statistics) {
+  // Changes to stale values are added up only if several workers share the table.
+  Replica replica{table, values, config_.sync.averages() || is_alone() ? 0 : statistics};
   for (uint32_t k = 0; k < declared_.table(table).spec.rows; ++k) replica.keys.push_back(Key{k});
   replica.base.assign(values.begin(), values.end());
   replicas_.push_back(std::move(replica));
@@ -511,7 +512,27 @@ void RowCopies::push_changes(WorkerGeneration& generation) {
 }
 
 void RowCopies::push_changes_for_step(WorkerGeneration& generation) {
-  is_alone() ? push_edits(generation) : push_changes(generation);
+  if (is_alone()) return push_edits(generation);
+  for (Replica& replica : replicas_) set_statistics_aside(replica);
+  push_changes(generation);
+}
+
+void RowCopies::start(WorkerGeneration& generation) {
+  // The program's first call may be the end of a step, which has changed the statistics already.
+  for (Replica& replica : replicas_) {
+    const bool has_changed = !std::ranges::equal(replica.values.last(replica.statistics),
+                                                 std::span(replica.base).last(replica.statistics));
+    if (has_changed) set_statistics_aside(replica);
+  }
+  push_changes(generation);
+  refresh_replicas(generation);
+}
+
+void RowCopies::set_statistics_aside(Replica& replica) {
+  if (replica.is_pushed || !replica.own_statistics.empty()) return;
+  const std::span<float> statistics = replica.values.last(replica.statistics);
+  replica.own_statistics.assign(statistics.begin(), statistics.end());
+  std::ranges::copy(std::span(replica.base).last(replica.statistics), statistics.begin());
 }
 
 void RowCopies::push_replica(WorkerGeneration& generation, Replica& replica) {
@@ -541,7 +562,12 @@ void RowCopies::refresh_replicas(WorkerGeneration& generation) {
     read(for_reading(generation), replica.table, replica.keys, replica.values);
     replica.refreshed_from =
         declared_.averages_tables() && position_.changed ? &generation.state->training() : nullptr;
-    if (!replica.refreshed_from) std::ranges::copy(replica.values, replica.base.begin());
+    const size_t refreshed = replica.values.size() - replica.own_statistics.size();
+    if (!replica.refreshed_from) {
+      std::ranges::copy(replica.values.first(refreshed), replica.base.begin());
+    }
+    std::ranges::copy(replica.own_statistics, replica.values.subspan(refreshed).begin());
+    replica.own_statistics.clear();
     replica.is_pushed = false;
     replica.was_ever_refreshed = true;
   }

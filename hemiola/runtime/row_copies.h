@@ -71,7 +71,7 @@ class RowCopies {
   // that it fetches. prefetch() announces rows that will be used `steps` steps from now, values()
   // copies a whole table, and draw() returns `count` random keys from the KeySampler whose index is
   // `sampler`. Pulled and Edited are views of the rows, read-only and writable respectively.
-  void add_replica(TableId table, std::span<float> values);
+  void add_replica(TableId table, std::span<float> values, size_t statistics);
   std::vector<Pulled> pull(std::span<const Part> parts, table::ReadKind kind);
   void pull_into(TableId table, std::span<const Key> keys, std::span<float> rows);
   Edited edit(TableId table, const Keys& keys);
@@ -104,10 +104,13 @@ class RowCopies {
   // These add what the program has changed to the engine's rows; a second call adds nothing.
   // push_edits() covers edited rows, and the other two cover replicas too. However,
   // push_changes_for_step(), which is for the end of a training step, skips the replicas if the job
-  // has a single worker.
+  // has a single worker, and leaves out their statistics (see Replica).
   void push_edits(WorkerGeneration& generation);
   void push_changes(WorkerGeneration& generation);
   void push_changes_for_step(WorkerGeneration& generation);
+  // Called in the program's first call to the engine. It gives the replicas the values of the
+  // checkpoint or of the running job.
+  void start(WorkerGeneration& generation);
   // Writes the engine's values into the replicas whose changes were pushed.
   void refresh_replicas(WorkerGeneration& generation);
   // Overwrites all replicas with the engine's values without pushing the program's changes first.
@@ -133,6 +136,11 @@ class RowCopies {
   struct Replica {
     TableId table;
     std::span<float> values;
+    // This many values at the end are statistics, such as the running variance of batch
+    // normalisation. Adding changes that were computed from stale values could make a variance
+    // negative. Statistics are therefore pushed only in collective operations, where all workers'
+    // changes have the same base, so that the result is the mean of their values.
+    size_t statistics = 0;
     std::vector<Key> keys = {};  // of all rows of `table`
     // A copy of the values of the last refresh, from which the program's changes are computed. It
     // is not kept up to date while `refreshed_from` is set.
@@ -142,6 +150,9 @@ class RowCopies {
     // those rows, this points to them, and pushing the changes simply overwrites them. Otherwise it
     // is null.
     Parameters* refreshed_from = nullptr;
+    // From the push of a step until its refresh, the program's statistics are kept here, and those
+    // of `base` take their place in `values`.
+    std::vector<float> own_statistics = {};
     bool is_pushed = false;  // its changes are in the engine, and it was not refreshed since
     bool was_ever_refreshed = false;
   };
@@ -194,6 +205,7 @@ class RowCopies {
   // instead, and then sets `base` to `values`.
   void add(WorkerGeneration& generation, TableId table, std::span<const Key> keys,
            std::span<const float> values, float* base, float factor = 1);
+  static void set_statistics_aside(Replica& replica);  // into Replica::own_statistics
   void push_replica(WorkerGeneration& generation, Replica& replica);
   std::vector<TableId> tables_with_adam() const;
   // Records the current push in a row's stamps. Returns false if the row contains it already.

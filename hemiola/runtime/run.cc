@@ -105,7 +105,7 @@ Table Run::table(TableSpec spec, TableDetails details) {
 }
 void Run::replica(const std::string& name, std::span<float> values, size_t statistics) {
   const auto table_to_train = worker_.declared.add_replica(name, values, statistics);
-  if (table_to_train) worker_.rows.add_replica(*table_to_train, values);
+  if (table_to_train) worker_.rows.add_replica(*table_to_train, values, statistics);
 }
 
 ExactSteps Run::exact_steps(ExactModel model) {

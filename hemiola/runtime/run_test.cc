@@ -5,6 +5,7 @@
 #include <cmath>
 #include <limits>
 #include <numeric>
+#include <set>
 
 #include "hemiola/core/random.h"
 #include "hemiola/runtime/programs_for_test.h"
@@ -172,6 +173,34 @@ TEST(UserProgram, An_evaluation_does_not_move_a_replica_or_count_as_training) {
     EXPECT_EQ(run.history().back().samples, 40u);
     run.finish();
   });
+}
+
+// The value decays like a running variance of tiny inputs. Steps are much faster than messages, so
+// if the workers' changes of their outdated copies were added up, the sum would be negative.
+TEST(UserProgram, Statistics_of_a_replica_in_a_table_stay_within_the_range_of_the_workers_values) {
+  for (const size_t statistics : {0, 1}) {
+    float lowest = 1;
+    std::set<float> results;
+    simulate(silent({.nodes = 3, .scheme = "async"}), [&](hemiola::Run& run) {
+      std::vector<float> values = {0, 1};
+      run.replica("model", values, statistics);
+      for (int step = 0; step < 50; ++step) {
+        values[0] += 1;
+        values[1] /= 2;
+        run.step(1);
+        lowest = std::min(lowest, values[1]);
+      }
+      run.barrier();
+      EXPECT_NEAR(values[0], 50, 1e-3);
+      results.insert(values[1]);
+      lowest = std::min(lowest, values[1]);
+      run.finish();
+    });
+    EXPECT_EQ(results.size(), 1U);
+    const float rounding = 1e-6F;  // of the differences from the initial value 1
+    EXPECT_EQ(lowest > -rounding, statistics > 0)
+        << "without statistics, it is the negative control";
+  }
 }
 
 TEST(UserProgram, Averaging_leaves_constant_statistics_of_a_replica_unchanged) {

@@ -45,8 +45,7 @@ Worker::Worker(const NodeSetup& node_setup, uint32_t worker_id, WorkerHost host,
             host_.on_declared();
             // The replicas start from the checkpoint, or from the state of the running job.
             slot.until_done([this](WorkerGeneration& generation) {
-              rows.push_changes(generation);
-              rows.refresh_replicas(generation);
+              rows.start(generation);
               replicas.start(generation);
               if (steps) steps->fetch_state(generation);
             });

@@ -107,7 +107,7 @@ class Run {
   // The tables of a program with replicas stay distributed over the nodes, as in a parameter
   // server, and use the scheme "async", in which workers do not wait for each other. The last
   // `statistics` values are not trained (an example is the running variance of batch
-  // normalisation), and these schemes average them only in collective operations.
+  // normalisation). They are averaged only in collective operations, also under other schemes.
   //
   // The averaging scheme "merge" is an exception to the previous paragraph. Under it, each node
   // trains one copy of all tables and replicas, and the nodes combine their changes.

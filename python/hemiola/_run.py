@@ -164,7 +164,7 @@ class Run:
 
         Under an averaging scheme such as "diloco" or "gossip", the engine works directly on this
         array, and the script's tables are on the parameter server under "async". The last
-        `statistics` values are not trained, and are then averaged only in collective operations.
+        `statistics` values are not trained, and are averaged only in collective operations.
         """
         declare_replica(self._engine, name, values, statistics)
         self._has_tables = True
