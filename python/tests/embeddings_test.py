@@ -467,6 +467,26 @@ def test_saved_weights_are_not_restored_into_another_layer_of_the_same_size(join
     assert raised.value.code == "incompatible"
 
 
+def test_written_weights_are_not_loaded_into_another_layer_of_the_same_size(join):
+    hemiola.torch.write_model("pretrained", TwoLayers(frozen=0), {})
+    train_two_layers(join, frozen=0, epochs=1, resume="pretrained")
+    with pytest.raises(hemiola.Error) as raised:
+        train_two_layers(join, frozen=1, epochs=1, resume="pretrained")
+    assert raised.value.code == "incompatible"
+
+
+def test_a_resumed_run_knows_what_an_earlier_epoch_has_frozen_and_unfrozen(join):
+    for epochs in (1, 2):
+        model = nn.Sequential(Embedding("rows", 1), nn.Linear(1, 1))
+        with join(model, torch.optim.SGD(model.parameters(), 0.1), resume=epochs > 1) as run:
+            model[1].weight.requires_grad_(False)
+            for epoch in run.epochs(epochs):
+                if epoch == 0:
+                    model[0].requires_grad_(False)
+                    model[1].weight.requires_grad_(True)
+            assert model[1].weight.requires_grad and not model[0](IDS).requires_grad
+
+
 def test_a_buffer_to_which_the_model_assigns_new_tensors_is_restored(join):
     train_two_layers(join, frozen=0, epochs=1)
     assert train_two_layers(join, frozen=0, epochs=2, resume=True).calls == 4

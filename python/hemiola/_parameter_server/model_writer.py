@@ -189,6 +189,12 @@ def write_model(folder: str | os.PathLike, tables: Mapping[str, Any]) -> None:
             a Parquet file or folder with the columns `id` and `vector`. A table with `rows` takes a
             matrix. Either takes a SavedTable of its kind. Arrays may be memory-mapped.
     """
+    write_with_facts(folder, tables, {})
+
+
+def write_with_facts(folder: str | os.PathLike, tables: Mapping[str, Any],
+                     facts: Mapping[str, float]) -> None:
+    """As write_model(). `facts` are named numbers for the manifest."""
     if not isinstance(tables, Mapping) or not tables:
         raise Error("write_model() takes a dict of tables, such as {'users': (ids, vectors)}")
     target, sources = Path(folder), [_source(name, given) for name, given in tables.items()]
@@ -198,7 +204,7 @@ def write_model(folder: str | os.PathLike, tables: Mapping[str, Any]) -> None:
     draft.mkdir(parents=True)
     try:
         write_manifest(draft, {"format": "hemiola model", "version": 3, "job": target.name,
-                               "model": "user program", "settings": {}, "facts": {},
+                               "model": "user program", "settings": {}, "facts": facts,
                                "tables": [_write_table(draft, source) for source in sources]})
         with open(draft / MANIFEST) as file:
             os.fsync(file.fileno())

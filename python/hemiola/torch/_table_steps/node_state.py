@@ -1,9 +1,10 @@
 """The part of the training state that is not averaged, so that every node has its own.
 
 That is the optimizers, the objects in `state=`, the buffers outside the replica, the frozen
-parameters that the program has changed, and what the modules return from get_extra_state(). The
-engine keeps the leader's state from the start of each epoch, and gives it to a process that joins
-or resumes. It is encoded like the state of exact steps (../_state.py).
+parameters that the program has changed, which parameters and embeddings are frozen, and what the
+modules return from get_extra_state(). The engine keeps the leader's state from the start of each
+epoch, and gives it to a process that joins or resumes. It is encoded like the state of exact steps
+(../_state.py).
 """
 
 import json
@@ -13,6 +14,7 @@ from typing import Any
 import torch
 
 from .. import _safetensors
+from .._embeddings.modules import embeddings_in
 from .._parameters import FrozenParameters
 from .._state import load_optimizer, modules_with_extra_state
 from .._structure import decode, encode
@@ -25,6 +27,9 @@ class NodeState:
                  objects: Sequence[Any], buffers: Callable[[], Mapping[str, torch.Tensor]]) -> None:
         self._modules_with_extra_state = modules_with_extra_state(model)
         self._frozen = FrozenParameters(dict(model.named_parameters()))
+        self._trainable = {name: parameter for name, parameter in model.named_parameters()
+                           if parameter.requires_grad}
+        self._embeddings = embeddings_in(model)
         self._optimizers = optimizers
         self._objects = objects
         self._buffers = buffers  # a function, because a module may assign new tensors to them
@@ -36,6 +41,9 @@ class NodeState:
                  "state": [thing.state_dict() for thing in self._objects],
                  "buffers": dict(self._buffers()),
                  "changed_frozen": self._frozen.changed(),
+                 "requires_grad": {name: parameter.requires_grad
+                                   for name, parameter in self._trainable.items()},
+                 "frozen_embeddings": [module._is_frozen for module in self._embeddings],
                  "extra_state": {name: module.get_extra_state()
                                  for name, module in self._modules_with_extra_state.items()}}
         structure = {name: encode(part, name, tensors) for name, part in parts.items()}
@@ -53,7 +61,11 @@ class NodeState:
             load_optimizer(optimizer, saved)
         for name, buffer in self._buffers().items():
             buffer.copy_(parts["buffers"][name])
-        # Older checkpoints have neither of the following parts.
+        # Older checkpoints have none of the following parts.
+        for name, requires_grad in parts.get("requires_grad", {}).items():
+            self._trainable[name].requires_grad_(requires_grad)
+        for embedding, is_frozen in zip(self._embeddings, parts.get("frozen_embeddings", [])):
+            embedding.requires_grad_(not is_frozen)
         for name, parameter in self._frozen.by_name.items():
             if name in parts.get("changed_frozen", {}):
                 parameter.copy_(parts["changed_frozen"][name])

@@ -68,4 +68,4 @@ def write_model(folder: str | os.PathLike, model: torch.nn.Module,
     if len(values := dense.values):
         length = min(len(values), _REPLICA_ROW)
         all_tables[replica.NAME] = np.pad(values, (0, -len(values) % length)).reshape(-1, length)
-    model_writer.write_model(folder, all_tables)
+    model_writer.write_with_facts(folder, all_tables, dense.facts())
