@@ -63,6 +63,7 @@ Description description_of(const Job& job, const LoadedTask& loaded, const Train
       .text = loaded.description + "\n" + scheme_and_scaling_text(job, task, notes),
       .load_seconds = notes.load_seconds,
       .stops_early = plan.stops_early,
+      .saves_only_at_end = !plan.stops_early,
       .final_evaluation = evaluation_of(task)};
   description.facts.insert(loaded.facts.begin(), loaded.facts.end());
   description.evaluated_on = [&job, &loaded, plan](std::span<const EpochRecord> records) {

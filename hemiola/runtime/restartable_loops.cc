@@ -97,12 +97,12 @@ std::optional<int> RestartableLoops::first_epoch(int count) {
     if (!restored) return;
     report_records(generation);
     state.iteration = restored->iteration;
-    // If training continues with another number of epochs, the model that save() has kept is no
-    // longer the result.
-    if (restored->count != wanted && state.iteration < wanted) position_.counters.saved_epoch = 0;
     // A loop that has ended continues only if the program now asks for another number of epochs,
     // and that number is higher than the number of epochs that are done.
     state.left = restored->left && (restored->count == wanted || state.iteration >= wanted);
+    if (!state.left && state.iteration < wanted && files_.saves_only_at_end()) {
+      position_.counters.saved_epoch = 0;
+    }
     // A resumed run may have a different number of epochs. If that changes whether the loop
     // continues, the passes that were logged after the restart point no longer apply, and are
     // skipped.

@@ -406,6 +406,11 @@ void RunFiles::conclude(WorkerGeneration& generation, Concluded how) {
   const auto records = position_.complete_records();
   const uint32_t saved_epoch = position_.counters.saved_epoch;
   const bool saves = !folder_has_model_of(generation, saved_epoch);
+  if (saves && saved_epoch > 0 && generation.node.saver) {
+    generation.warn(fmt::format(
+        "the model that was kept in epoch {} is not in the run's folder, so the last one is saved",
+        saved_epoch));
+  }
   // Rows may have been lost since the last evaluation.
   const bool stale =
       !generation.model_is_evaluated && generation.log().history().counts().rows.lost() > 0;

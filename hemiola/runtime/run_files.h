@@ -79,6 +79,9 @@ class RunFiles {
   // has stopped for lack of memory (memory_limit.h) writes only the checkpoint, and throws.
   void conclude(WorkerGeneration& generation, Concluded how);
 
+  // See Description::saves_only_at_end.
+  bool saves_only_at_end() const { return declared_.description().saves_only_at_end; }
+
   // Records the computing time per example of a block, for the summary.
   void record_block_cost(double ns_per_example);
 

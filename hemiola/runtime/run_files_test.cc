@@ -68,6 +68,34 @@ TEST(RunFiles, A_finished_loop_with_commit_does_not_repeat_its_last_changes_when
   }
 }
 
+TEST(RunFiles, A_loop_with_commit_is_finished_for_good_although_a_node_fails_at_its_end) {
+  double loop_ended = 0;
+  const auto work = [&](hemiola::Run& run) {
+    const Table table = run.table("t", {.rows = 1});
+    int i = 0;
+    for (run.state("i", i); i < 3; ++i) {
+      run.commit();
+      run.barrier();
+      table.push({0}, {1});
+      run.step(1);
+    }
+    loop_ended = run.now();
+  };
+  uint64_t jobs_with_a_failure = 0;
+  for_each_kill({"ssp(3)"}, seeds_each() / 2, 0, [&](Config job) {
+    const uint32_t victim = std::exchange(job.simulation.kills, {})[0].node;
+    const test::TempFolder rehearsal, folder;
+    simulate(in_folder(rehearsal, job), work);
+    Config failing = in_folder(folder, job);
+    failing.simulation.kills = {{victim, loop_ended + Random(job.seed).uniform(0, 0.003)}};
+    jobs_with_a_failure += simulate(failing, work).nodes_lost;
+    const std::vector<float> values = saved_values(folder, "t");
+    simulate(resuming(in_folder(folder, job)), work);
+    EXPECT_EQ(saved_values(folder, "t"), values);
+  });
+  EXPECT_GT(jobs_with_a_failure, 0U);
+}
+
 TEST(RunFiles, A_job_that_is_asked_to_stop_still_gets_the_keys_that_it_is_asking_for) {
   const test::TempFolder folder;
   std::stop_source stop;
@@ -545,6 +573,28 @@ size_t count_warnings(Config config, const std::function<void(hemiola::Run&)>& w
   return static_cast<size_t>(std::ranges::count(logged, Level::warning, &LogMessage::level));
 }
 
+TEST(RunFiles, More_epochs_keep_the_saved_model_and_a_run_without_that_model_warns) {
+  const auto with_epochs = [](int epochs) {
+    return [epochs](hemiola::Run& run) {
+      const Table table = run.table("t", {.rows = 1});
+      for (const int epoch : run.epochs(epochs)) {
+        table.push({0}, {1});
+        if (epoch == 0) run.save();
+      }
+    };
+  };
+  const test::TempFolder folder;
+  simulate(in_folder(folder), with_epochs(2));
+  EXPECT_EQ(count_warnings(resuming(in_folder(folder)), with_epochs(4)), 0U);
+  EXPECT_EQ(saved_values(folder, "t").at(0), 1);
+
+  const test::TempFolder other_folder;
+  Config elsewhere = in_folder(other_folder);
+  elsewhere.resume = in_folder(folder).folder;
+  EXPECT_EQ(count_warnings(elsewhere, with_epochs(5)), 1U);
+  EXPECT_EQ(saved_values(other_folder, "t").at(0), 5);
+}
+
 TEST(RunFiles, A_save_that_fails_causes_a_warning) {
   const test::TempFolder folder;
   const auto work = [&](hemiola::Run& run) {
@@ -553,7 +603,8 @@ TEST(RunFiles, A_save_that_fails_causes_a_warning) {
     run.save();
     std::filesystem::remove(folder.path("run/model"));
   };
-  EXPECT_EQ(count_warnings(in_folder(folder), work), 1U);
+  // The second warning says that finish() has saved the last model instead.
+  EXPECT_EQ(count_warnings(in_folder(folder), work), 2U);
 }
 
 TEST(RunFiles, Asking_for_checkpoints_while_they_are_turned_off_causes_one_warning) {

@@ -126,6 +126,11 @@ def test_a_resume_that_trains_nothing_keeps_the_model_of_the_best_epoch(hemiola)
     train(hemiola, "ratings.csv", "--resume", "run", "train.epochs=2")
     assert model_of(hemiola, "run") == best
     assert hemiola.summary("run")["final"] == summary["final"]
+    # A fixed number of epochs that is higher keeps the last of them.
+    epochs = len(summary["epochs"]) + 1
+    train(hemiola, "ratings.csv", "--resume", "run", f"train.epochs={epochs}")
+    assert hemiola.summary("run")["final"]["loss"] == hemiola.summary("run")["epochs"][-1]["loss"]
+    assert model_of(hemiola, "run") != best
 
 
 def test_early_stopping_does_not_continue_a_fixed_run_that_has_stopped_improving(hemiola):
