@@ -95,7 +95,9 @@ void declare(Settings& s, ClusterOptions& o) {
       .from(1, 4096)
       .only(if_fault_tolerant);
   s.add("cluster.allow_row_reset", o.allow_row_reset,
-        "continue even if all copies of some rows are lost, and reset them to their initial values")
+        "continue even if all copies of some rows are lost and no checkpoint has them, which "
+        "resets them to their initial values, or if the job has an exact table, whose counts are "
+        "then wrong")
       .only(if_fault_tolerant);
   s.add("cluster.max_nodes", o.max_nodes,
         "maximum number of nodes at a time, including those that join later; 0: cluster.nodes")

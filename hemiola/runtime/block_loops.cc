@@ -468,6 +468,7 @@ void BlockLoops::add(double value, size_t which) {
 
 void BlockLoops::step(size_t examples) {
   stepped_in_block_ = true;
+  position_.trained_since_commit = true;
   if (examples == 0)
     examples = current_block_ ? plan_.blocks[current_block_->work.block].examples : 1;
   // An aborted step is not repeated, because clocks and rounds restart in each generation.

@@ -99,6 +99,8 @@ struct NodeGeneration {
   std::optional<uint32_t> first_pass = {};
   // The number of epochs that were complete when this run started or resumed.
   uint32_t first_epoch = 0;
+  // The job begins in this generation, and not from a checkpoint or a saved model.
+  bool has_initial_values = false;
   Concluded concluded = Concluded::not_yet;  // written by the node's first worker
   // For each worker of this node, its times and counters in earlier generations.
   std::vector<WorkerTotals> earlier_totals = {};

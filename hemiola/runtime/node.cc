@@ -263,6 +263,7 @@ void Node::configure_generation(NodeGeneration& generation, const Membership& me
   generation.checkpoints = checkpoints_.get();
   generation.archive = checkpoints_ ? &archive_ : nullptr;
   if (!membership.begun) generation.first_pass = resumed_ ? resumed_->log().pass() : 0;
+  generation.has_initial_values = !membership.begun && !resumed_;
   generation.first_epoch = resumed_ ? resumed_->checkpoint.manifest().epoch() : 0;
   if (setup_.config.saves_model && setup_.config.writes_files && declared().has_model()) {
     const Description& description = declared().description();

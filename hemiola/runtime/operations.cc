@@ -180,8 +180,9 @@ void Operations::conclude(WorkerGeneration& generation, Concluded how) {
     const bool changed =
         synchronise(generation, is_complete ? "finish()" : "the end of a stopped job");
     if (is_complete && changed && position_.in_commit_loop && !generation.node.steps) {
-      position_.changed = true;  // the next attempt must know this if close() is aborted
-      close(generation, kEndOfCommitLoop, {});
+      position_.changed = true;  // the next attempt must know this if this one is aborted
+      // A resumed run repeats only what follows the last commit().
+      if (generation.any(position_.trained_since_commit)) close(generation, kEndOfCommitLoop, {});
     }
     files_.conclude(generation, how);
   }

@@ -95,10 +95,11 @@ class Operations {
   // REQUIRES: some of its blocks were already finished when the generation began.
   void discard_pass(WorkerGeneration& generation);
 
-  // A loop that calls Run::commit() may change the model after its last collective operation. The
-  // job's last checkpoint has these changes, so conclude() adds a pass for them to the log. A
-  // resumed run, which repeats the loop's last iteration, is then still catching up and does not
-  // apply them again. If that pass is the current one, this skips it and returns true.
+  // A loop that calls Run::commit() may change the model after both that call and its last
+  // collective operation. The job's last checkpoint has these changes, so conclude() adds a pass
+  // for them to the log. A resumed run, which repeats the loop's last iteration, is then still
+  // catching up and does not apply them again. If that pass is the current one, this skips it and
+  // returns true.
   bool skip_end_of_commit_loop(WorkerGeneration& generation);
 
   // Called when a program that is catching up has skipped ahead to a *restart point*, a snapshot of

@@ -187,6 +187,7 @@ void RestartableLoops::commit() {
     });
   }
   position_.in_restartable_loop = true;
+  position_.trained_since_commit = false;
   position_.after_zero_copy = false;
   make_restart_point({});
 }

@@ -246,6 +246,7 @@ void RowCopies::check_edit(TableId table) const {
 }
 
 Edited RowCopies::edit(TableId table, const Keys& keys) {
+  position_.trained_since_commit = true;
   check_edit(table);
   check_keys(declared_.table(table).spec, keys.all);
   const bool allows_races = config_.max_nodes() == 1 && !config_.sync.averages() &&
@@ -459,6 +460,7 @@ void RowCopies::check_push(const Part& part) const {
 void RowCopies::push(std::span<const Part> parts) {
   check_parts(parts);
   for (const Part& part : parts) check_push(part);
+  position_.trained_since_commit = true;
   steps_.clear();
   for (const Part& part : parts) steps_.push_back(next_step(part.table));
   size_t parts_done = 0;  // a repeated attempt must not add these parts again
@@ -517,14 +519,14 @@ void RowCopies::push_changes_for_step(WorkerGeneration& generation) {
   push_changes(generation);
 }
 
+// The program may have changed the statistics before its first call. The worker keeps these
+// changes only if the table still has the initial values from which they were computed.
 void RowCopies::start(WorkerGeneration& generation) {
-  // The program's first call may be the end of a step, which has changed the statistics already.
-  for (Replica& replica : replicas_) {
-    const bool has_changed = !std::ranges::equal(replica.values.last(replica.statistics),
-                                                 std::span(replica.base).last(replica.statistics));
-    if (has_changed) set_statistics_aside(replica);
-  }
+  for (Replica& replica : replicas_) set_statistics_aside(replica);
   push_changes(generation);
+  if (!generation.node.has_initial_values) {
+    for (Replica& replica : replicas_) replica.own_statistics.clear();
+  }
   refresh_replicas(generation);
 }
 

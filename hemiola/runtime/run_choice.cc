@@ -42,8 +42,8 @@ void require_same_checkpoint_folder(const NodeSetup& setup) {
   throw Error(
       fmt::format(
           "the run keeps its checkpoints in {}; resume with the same checkpoint.dir as before, or "
-          "continue in a new run by adding --out FOLDER",
-          fs::weakly_canonical(earlier, error).string()),
+          "continue in a new run with --resume {} --out FOLDER",
+          fs::weakly_canonical(earlier, error).string(), setup.flags.run_folder),
       ErrorCode::incompatible);
 }
 

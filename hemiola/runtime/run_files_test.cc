@@ -68,6 +68,44 @@ TEST(RunFiles, A_finished_loop_with_commit_does_not_repeat_its_last_changes_when
   }
 }
 
+TEST(RunFiles, A_loop_that_ends_right_after_commit_loses_no_changes_when_it_is_resumed) {
+  const test::TempFolder folder;
+  const Config job = in_folder(folder, {.nodes = 2});
+  for (const int iterations : {10, 20, 20}) {
+    simulate(iterations == 10 ? job : resuming(job), [&](hemiola::Run& run) {
+      const Table table = run.table("t", {.rows = 1});
+      int i = 0;
+      for (run.state("i", i);; ++i) {
+        run.commit();
+        if (i == iterations) break;
+        table.push({0}, {1});
+        run.step();
+      }
+    });
+    EXPECT_EQ(saved_values(folder, "t").at(0), 2 * iterations);
+  }
+}
+
+TEST(RunFiles, A_warm_start_takes_the_saved_statistics_although_its_first_step_has_changed_them) {
+  float result = 0;
+  const auto work = [&](hemiola::Run& run) {
+    std::vector<float> values = {0, 1};
+    run.replica("model", values, /*statistics=*/1);
+    values[1] /= 8;
+    run.step();
+    run.barrier();
+    result = values[1];
+    run.finish();
+  };
+  const test::TempFolder first, second;
+  simulate(in_folder(first, {.nodes = 2}), work);
+  EXPECT_EQ(result, 0.125);
+  Config warm = in_folder(second, {.nodes = 2});
+  warm.resume = in_folder(first).folder + "/model";
+  simulate(warm, work);
+  EXPECT_EQ(result, 0.125);
+}
+
 TEST(RunFiles, A_loop_with_commit_is_finished_for_good_although_a_node_fails_at_its_end) {
   double loop_ended = 0;
   const auto work = [&](hemiola::Run& run) {
