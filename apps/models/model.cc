@@ -11,7 +11,11 @@ void record_and_check_classes(std::span<const std::string> classes, const Inheri
   for (const std::string& name : classes) hash = mix(hash, hash_of(name));
   loaded.facts[kFact] = static_cast<double>(hash >> 24);  // a double holds 40 bits exactly
   const auto saved = inherited.facts.find(kFact);
-  if (saved == inherited.facts.end() || saved->second == loaded.facts[kFact]) return;
+  if (saved != inherited.facts.end() && saved->second != loaded.facts[kFact])
+    refuse_other_classes();
+}
+
+void refuse_other_classes() {
   throw Error(
       "these data have other classes than the run that is resumed; resume with the same classes, "
       "or start without --resume",

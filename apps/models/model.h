@@ -156,6 +156,9 @@ class Model {
                            const ScoreRequest& wanted) const;
 };
 
+// Throws the Error with which record_and_check_classes() refuses data.
+[[noreturn]] void refuse_other_classes();
+
 // A classifier's weights belong to the classes by position, so other classes would get the weights
 // of the earlier ones. This adds a hash of the `classes`, in their order, to the facts that are
 // saved with `loaded`. It throws Error if the run that is resumed has saved another hash.

@@ -4,6 +4,7 @@ import random
 import pytest
 
 from conftest import EVENTS
+from model_files import rewrite_manifest
 
 # One epoch that changes nothing, so that its metrics are those of the model that it starts from.
 NO_TRAINING = ["train.epochs=1", "train.learning_rate=1e-9"]
@@ -94,6 +95,15 @@ def test_other_classes_are_refused_even_if_the_run_saved_no_model(
     train(hemiola, name, *settings, "train.epochs=2", "train.save=false", "--resume")
     write_classes(hemiola, name, after)
     assert refusal(hemiola, name, *settings, "train.epochs=3", "--resume") == {"incompatible"}
+
+
+def test_a_network_of_an_earlier_version_also_refuses_other_classes(hemiola):
+    write_classes(hemiola, "data.csv", ["x", "y", "z"])
+    train(hemiola, "data.csv", "train.epochs=1", "--out", "old")
+    rewrite_manifest(hemiola.folder / "old/model", lambda m: m["facts"].pop("classes_hash"))
+    train(hemiola, "data.csv", "train.epochs=1", "--resume", "old/model")
+    write_classes(hemiola, "data.csv", ["w", "x", "y"])
+    assert refusal(hemiola, "data.csv", "--resume", "old/model") == {"incompatible"}
 
 
 def test_rated_items_stay_known_with_a_checkpoint_dir_and_another_file_name(hemiola):

@@ -6,6 +6,7 @@
 #include "data/images/images.h"
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/human.h"
+#include "hemiola/io/untrusted.h"
 #include "hemiola/storage/manifest.h"
 #include "models/dense/dense.h"
 #include "models/dense/scores.h"
@@ -169,6 +170,11 @@ class DenseModel final : public Model {
     for (uint32_t c = 0; c < table->classes.size(); ++c)
       classes.emplace_back(table->classes.name(c));
     record_and_check_classes(classes, shape.inherited, loaded);
+    // Earlier versions of Hemiola have recorded the classes only in the saved model.
+    if (const std::string& model = shape.inherited.model; !model.empty()) {
+      const std::string saved = read_regular_file(model + "/" + std::string(kKnownFile));
+      if (!saved.empty() && DenseColumns(saved).classes != classes) refuse_other_classes();
+    }
     return loaded;
   }
 

@@ -38,13 +38,10 @@ std::optional<double> earlier_mean_of(const InheritedState& inherited, TableUse 
 
 // A resumed run must encode numeric columns and labels as it did before, so it gets a cache entry
 // of its own.
-CacheSource examples_cache_source(const DataOptions& data, const InheritedState& inherited,
-                                  TableUse use) {
-  const Dictionary& before = inherited.rows(0);
+CacheSource examples_cache_source(const DataOptions& data, const Dictionary& before,
+                                  std::optional<double> mean, TableUse use) {
   CacheSource from = cache_source_of_job(data);
-  if (const auto mean = earlier_mean_of(inherited, use)) {
-    from.name += fmt::format("-{:x}", std::bit_cast<uint64_t>(*mean));
-  }
+  if (mean) from.name += fmt::format("-{:x}", std::bit_cast<uint64_t>(*mean));
   if (data.kind != DataOptions::Kind::table) return from;
   if (use == TableUse::plain) from.name += "-plain";
   if (use == TableUse::plain || before.size() == 0) return from;
@@ -104,13 +101,21 @@ void ExampleSource::declare(Settings& s, const DataOptions& data) {
 
 LoadedExamples ExampleSource::load(const DataOptions& data, LinearLoss loss, const RunShape& shape,
                                    const Runner& run) const {
-  const auto loaded = std::make_shared<NamedExamples>();
+  auto loaded = std::make_shared<NamedExamples>();
   uint64_t digest = 0;
   const bool from_file = data.kind != DataOptions::Kind::synthetic;
   if (from_file) {
-    digest = read_cached(
-        shape.cache, examples_cache_source(data, shape.inherited, use_), run, *loaded,
-        [&](NamedExamples& into, const Runner& r) { read(data, loss, shape.inherited, r, into); });
+    const Dictionary& before = shape.inherited.rows(0);
+    const auto read_with = [&](std::optional<double> mean) {
+      loaded = std::make_shared<NamedExamples>();
+      digest = read_cached(
+          shape.cache, examples_cache_source(data, before, mean, use_), run, *loaded,
+          [&](NamedExamples& into, const Runner& r) { read(data, loss, before, mean, r, into); });
+    };
+    // A run that resumes on the same data has the same mean, and can use the cache that it has.
+    read_with(std::nullopt);
+    const auto earlier_mean = earlier_mean_of(shape.inherited, use_);
+    if (earlier_mean && *earlier_mean != loaded->mean) read_with(earlier_mean);
   } else {
     GeneratedExamples generated = make(data.generator, shape.seed, run);
     loaded->description_suffix = data.generator == Generator::lasso
@@ -156,9 +161,8 @@ ScoredFile ExampleSource::score(const DataOptions& data, LinearLoss loss, const 
                                                : sparse_scores(loss, file_, model, wanted);
 }
 
-void ExampleSource::read(const DataOptions& data, LinearLoss loss, const InheritedState& inherited,
-                         const Runner& run, NamedExamples& into) const {
-  const Dictionary& before = inherited.rows(0);
+void ExampleSource::read(const DataOptions& data, LinearLoss loss, const Dictionary& before,
+                         std::optional<double> mean, const Runner& run, NamedExamples& into) const {
   const bool classify = loss == LinearLoss::logistic;
   if (data.kind == DataOptions::Kind::table) {
     read_table(
@@ -177,7 +181,7 @@ void ExampleSource::read(const DataOptions& data, LinearLoss loss, const Inherit
     if (classes) into.form = form_text_for_classes(*classes);
     name_sparse_features(into, options.first_index);
   }
-  if (!classify) centre_labels(into, earlier_mean_of(inherited, use_));
+  if (!classify) centre_labels(into, mean);
 }
 
 void ExampleSource::read_classes(const DataOptions& data, const Runner& run,

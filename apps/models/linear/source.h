@@ -4,6 +4,8 @@
 // model's predictions for their examples.
 #pragma once
 
+#include <optional>
+
 #include "data/generated/synthetic.h"
 #include "data/tabular/example_arrays.h"
 #include "data/tabular/examples.h"
@@ -69,9 +71,10 @@ class ExampleSource {
  private:
   using Generator = DataOptions::Generator;
 
-  // Encodes the examples in the same way as the run that `inherited` describes, if there is one.
-  void read(const DataOptions& data, LinearLoss loss, const InheritedState& inherited,
-            const Runner& run, NamedExamples& into) const;
+  // `before` has the feature names of the model that this run resumes, if any. `mean`, if set, is
+  // subtracted from numeric labels in place of their own mean.
+  void read(const DataOptions& data, LinearLoss loss, const Dictionary& before,
+            std::optional<double> mean, const Runner& run, NamedExamples& into) const;
   void read_classes(const DataOptions& data, const Runner& run, WeightedExamples& into) const;
   LibsvmOptions file_options(const DataOptions& data, bool two_classes) const;
   // Generates synthetic examples.
