@@ -107,7 +107,9 @@ class Engine:
         self._ending: BaseException | None = None
         # Whether the last loop was left early, by `break` or by an exception. A generator cannot
         # tell the two apart.
-        self.has_left_a_loop = False
+        self._has_left_a_loop = False
+        # The exception that was already being handled when that loop began, if there was one.
+        self._handled_before_loop: BaseException | None = None
 
     def _join(self, checkpoint_url: str | None, on_event: EventCallback | None,
               config: dict[str, Any]) -> _core.Worker:
@@ -158,17 +160,23 @@ class Engine:
 
     def loop(self, method: str, *arguments: Any) -> Generator[int, None, None]:
         """The values of one of the engine's loops. Closing the generator leaves the loop."""
-        number = self.call(method, *arguments)
+        number, handled_before = self.call(method, *arguments), sys.exception()
         try:
             while (value := self.call("next", number)) is not None:
-                self.has_left_a_loop = False
+                self._has_left_a_loop = False
                 yield value
         except GeneratorExit:
-            self.has_left_a_loop = True
+            self._has_left_a_loop, self._handled_before_loop = True, handled_before
             raise
         finally:
             if self._worker and self.is_open:
                 self._worker.leave(number)
+
+    def exception_that_left_a_loop(self) -> BaseException | None:
+        """The exception that is being handled, if it may have ended the last loop."""
+        error = sys.exception()
+        is_new = self.is_open and self._has_left_a_loop and error is not self._handled_before_loop
+        return error if is_new else None
 
     def history(self) -> list[dict[str, float]]:
         return self.call("history") if self.is_open else self._history

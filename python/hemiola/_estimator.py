@@ -334,9 +334,9 @@ class Estimator:
 
         The names of a model that was fitted on a file are not escaped.
         """
-        if self._starts_warm() and "ids" not in self._metadata:
-            for ids, names in zip(new_ids, self._names):
-                ids.of_file = any(ids.name(name) != name for name in names)
+        if self._starts_warm():
+            for ids, earlier, names in zip(new_ids, self._ids, self._names):
+                ids.of_file = earlier.of_file and any(ids.name(name) != name for name in names)
         return list(new_ids)
 
     def _require_names_as_in_a_file(self):
@@ -345,7 +345,7 @@ class Estimator:
             escaped = None if ids.of_file else next((n for n in names if "\\" in n), None)
             if escaped is not None:
                 raise Error(f"the model has ids such as {ids.value(escaped)!r}, which it cannot "
-                            "recognise in a file; read the file into a table, and pass that")
+                            "recognise in a file; read the file into a data frame, and pass that")
 
     def _predictor(self, given, only_new=False):
         reader, predictors = self.run_._reader, self._predictors

@@ -69,6 +69,11 @@ def setting_texts(settings: Mapping[str, Any] | Iterable[str] | None) -> list[st
             for key, value in settings.items()]
 
 
+def _is_normal_end(error: BaseException | None) -> bool:
+    """Whether a program that ends with this exception, or with none, has succeeded."""
+    return error is None or (isinstance(error, SystemExit) and error.code in (None, 0))
+
+
 class Run:
     """One worker's handle on a job. hemiola.join() makes it, and describes the arguments.
 
@@ -353,7 +358,7 @@ class Run:
 
     def _refuse_after_exception(self, call: str) -> None:
         """The engine would take an exception for a `break`, and record the loop as finished."""
-        if self._engine.is_open and self._engine.has_left_a_loop and sys.exception():
+        if self._engine.exception_that_left_a_loop():
             raise Error(f"{call} cannot follow an exception that has left the training loop, "
                         "because the model may be half updated; remove it from `except` and "
                         "`finally`, and resume from the last regular checkpoint")
@@ -393,7 +398,7 @@ class Run:
         `with` statement. Do not call it in a `finally` block: it raises Error if an exception has
         left the training loop.
         """
-        if not isinstance(sys.exception(), SystemExit):
+        if not _is_normal_end(sys.exception()):
             self._refuse_after_exception("finish()")
         return self._finish()
 
@@ -499,7 +504,7 @@ class Run:
         if not self._engine.is_open:
             return
         try:
-            if error is None or (isinstance(error, SystemExit) and error.code in (None, 0)):
+            if _is_normal_end(error):
                 self._finish()
         except Exception as failure:
             error = failure

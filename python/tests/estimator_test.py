@@ -222,11 +222,12 @@ def test_a_warm_start_on_a_few_clicks_is_not_taken_for_divergence():
 def test_ids_that_tables_and_files_store_differently_never_become_two_ids():
     events = RATINGS.assign(item="#" + RATINGS.item.astype(str))
     events.to_csv("events.csv", index=False)
-    from_file = Recommender(epochs=1, warm_start=True).fit("events.csv").fit(events[:50])
-    assert sorted(from_file.items_) == sorted(set(events.item))
+    from_file = Recommender(epochs=1, warm_start=True).fit("events.csv")
+    for _ in range(2):
+        assert sorted(from_file.fit(events[:50]).items_) == sorted(set(events.item))
     from_table = Recommender(epochs=1, warm_start=True).fit(events)
     for method in (from_table.predict, from_table.fold_in, from_table.fit):
-        with pytest.raises(hm.Error, match="read the file into a table"):
+        with pytest.raises(hm.Error, match="read the file into a data frame"):
             method("events.csv")
 
 

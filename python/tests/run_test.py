@@ -43,6 +43,16 @@ def test_a_checkpoint_after_an_exception_does_not_record_the_loop_as_finished(me
     assert not list(Path("runs/crash").glob("*/checkpoints/*/manifest.json"))
 
 
+def test_finish_may_follow_a_break_while_an_earlier_exception_is_being_handled():
+    try:
+        raise FileNotFoundError
+    except FileNotFoundError:
+        run = hemiola.join(quiet=True)
+        for _ in run.epochs(3):
+            break
+        run.finish()
+
+
 def test_mean_and_sum_accept_numbers_arrays_and_dicts():
     data = np.arange(25.0)
     with hemiola.join(quiet=True) as run:
