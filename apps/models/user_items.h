@@ -50,10 +50,12 @@ std::vector<bool> learnt_rows(const ModelReader& model, const Matrix& rows,
 // folder `model` has no saved model.
 std::vector<UserItem> known_pairs_of(const std::string& model, const RatingsSplit& ratings);
 
-// Whether known_pairs_of() has a pair for each learnt row that a run inherits. If so, the run must
-// not save the numbers "kept_users" and "kept_items" (LoadedRatings::facts), because learnt_rows()
-// would then count every row that the new data lack. The result is false if the earlier model has
-// these numbers itself, or if its run was interrupted before it saved a model with these rows.
+// Whether known_pairs_of() has a pair for each learnt row that a run inherits. A run can save with
+// its model how many users and items it has inherited that its new data lack ("kept_users" and
+// "kept_items" in LoadedRatings::facts). learnt_rows() then takes all of these for learnt, even if
+// they were never trained. So the run must not save these numbers if the pairs suffice. The result
+// is false if the earlier model has these numbers itself, or if its run was interrupted before it
+// saved a model with these rows.
 bool has_pairs_of_all_learnt_rows(const InheritedState& inherited);
 
 // Restricts the items that are recommended. Names that the model does not know are ignored.

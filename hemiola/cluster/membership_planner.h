@@ -83,8 +83,10 @@ class MembershipPlanner {
   bool request_leave(NodeId node, bool may_wait, Instant now);
   struct Departure {
     std::vector<NodeId> leaving;
-    size_t staying = 0;     // the number of members that remain
-    Instant first_request;  // the time of the oldest request, preferring those not postponed
+    size_t staying = 0;  // the number of members that remain
+    // The time of the oldest request. Requests that have already had to wait, because too few nodes
+    // would have stayed, count only if there is no other.
+    Instant first_request;
   };
   // The nodes that have asked to leave and need not wait any longer, if there are any. Requests are
   // collected for 200 ms, so that nodes leave together. They leave only after approve().

@@ -51,7 +51,9 @@ struct ClusterOptions {
   uint32_t nodes = 1;      // how many the job has at its start
   uint32_t max_nodes = 0;  // NodeIds are below this; 0: below `nodes`
   uint32_t workers = 1;    // on this node
-  double memory_mb = 0;    // what this node may use; 0: its share of the machine or cgroup
+  // The memory that this node may use. With 0 it is that of the machine or of its cgroup, divided
+  // by the number of nodes if they all run on this machine.
+  double memory_mb = 0;
   std::string address;     // where the peers of this node reach it
   std::string rendezvous;  // the address at which node 0 listens
 
@@ -89,8 +91,9 @@ struct ClusterOptions {
   uint32_t min_nodes = 1;  // the fewest nodes with which the job continues
   // The job continues even if a failure has reset some parameters to their initial values.
   bool allow_row_reset = false;
-  // The job promises to count each update once, so it cannot continue with rows that may have lost
-  // updates, even if they were restored from a checkpoint. `allow_row_reset` overrides this.
+  // The job promises to count each update once, so it cannot continue with parameters (rows of its
+  // tables) that may have lost updates, even if they were restored from a checkpoint.
+  // `allow_row_reset` overrides this.
   bool needs_every_update = false;
   MembershipStorage membership_storage = MembershipStorage::leader;
   // How long a job that cannot continue waits for the membership store, for a quorum (half of the

@@ -54,8 +54,9 @@ class WorkerMeter {
   // These mark the beginning and the end of a call. The answer to a call results from a chain of
   // messages. `cause` says when and on which node a call, possibly another worker's, began that
   // chain. The time before then counts as waiting for that node, and the rest as communicating.
-  // end_call() returns how long the worker was blocked. A call while the worker is saving or paused
-  // counts as that activity, and end_call() then returns 0.
+  // end_call() returns how long the worker was blocked. A call while the worker is saving, or
+  // paused because the set of nodes is changing, counts as that activity, and end_call() then
+  // returns 0.
   void begin_call(Instant now);
   Duration end_call(Instant now, const std::optional<Cause>& cause);
   // The call has ended without an answer, because the set of nodes changes.

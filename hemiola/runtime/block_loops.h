@@ -72,8 +72,8 @@ class BlockLoops {
   std::optional<Examples> next_examples();
 
   // The zero-copy level. If the plan divides `table` into groups of rows, of which each block uses
-  // one, partition() returns the group of `block`. evaluate() treats each of the `evaluation.parts`
-  // parts of the model's evaluation as a block.
+  // one, partition() returns the group of `block`. The program divides the data
+  // of an evaluation into `evaluation.parts` parts, and evaluate() treats each of them as a block.
   void for_each_block(const BlockPlan& plan, const std::function<void(Block&)>& body);
   PartitionRows partition(const Block& block, TableId table);
   std::vector<Metric> evaluate(const Evaluation& evaluation);
@@ -89,7 +89,9 @@ class BlockLoops {
   enum class Kind : uint8_t { copying, zero_copy, evaluation };
 
   struct CurrentBlock {
-    Work work;  // its number and epoch, and the worker's next block
+    // Its number and epoch. If the scheduler has already assigned this worker's next block, so that
+    // its data can be prefetched, `work` names that block too.
+    Work work;
     Instant began;
     // The worker's total time spent waiting for other workers or in stalls that fault injection has
     // added, up to the moment at which the block began.
@@ -125,8 +127,9 @@ class BlockLoops {
   void report_progress(WorkerGeneration& generation, size_t examples);  // to the progress display
   void evaluate_parts(WorkerGeneration& generation, const Evaluation& evaluation);
   const char* loop_name() const;  // such as "the end of blocks()"; error messages use it
-  // Whether the current loop must protect *stamps*, with which rows record the blocks that have
-  // updated them, so that the updates of a repeated block are not applied twice (row_copies.h).
+  // Whether the rows carry *stamps*, which record the blocks that have updated them, so that the
+  // updates of a repeated block are not applied twice (row_copies.h). The loop must then keep
+  // workers from overwriting the stamps of a block that may still be repeated.
   bool uses_stamps() const { return kind_ == Kind::copying && declared_.has_stamps(); }
 
   const EngineConfig& config_;

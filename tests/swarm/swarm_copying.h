@@ -34,9 +34,9 @@ struct ProgramContext {
 // Adds 1 to rows of a table instead of learning, and records each addition in `ledger`
 // (swarm_count.h). If trial.has_exact_table(), the program also pushes to a second table, which
 // must apply every push exactly once even if work is repeated after a failure. It checks that table
-// after each epoch, unless hooks.trusts_rows() returns false because the job has lost rows or this
-// process has been killed or has ended. `hooks` are the test's callbacks. `run` is the worker's
-// handle on Hemiola's API.
+// after each epoch, unless hooks.trusts_rows() returns false because failures have destroyed all
+// copies of some rows, or because this process has been killed or has ended. `hooks` are the test's
+// callbacks. `run` is the worker's handle on Hemiola's API.
 void count_by_copying(Run& run, const ProgramContext& context, Ledger& ledger,
                       const CountHooks& hooks);
 

@@ -154,8 +154,9 @@ class Replica {
 class ReplicaSet {
  public:
   // `place` holds this node's number and the numbers of nodes and workers. `options` has the
-  // averaging scheme and its settings. Throws Error if the model has no parameters or does not fit
-  // `options.merge`.
+  // averaging scheme and its settings. Throws Error if the model has no parameters, or if
+  // `options.merge`, which says for each table how the scheme "merge" combines the nodes' changes,
+  // does not match the tables.
   ReplicaSet(std::vector<TableSpec> tables, Place place, AverageOptions options);
   // `memory` has one entry for each worker of this node. These replicas are borrowed, and such a
   // set has no layout() and no mean().

@@ -43,7 +43,7 @@ enum class Sabotage : uint8_t {
   backup_skipped,        // pushes are reported safe without being sent to the backup
   resent_push_repeated,  // an owner applies resent pushes that it already has
   resend_skipped,        // pushes that were not safe are not sent again
-  stale_copy_wins,       // after a failure, a partition is restored from its oldest copy
+  stale_copy_wins,       // after a failure, the least recent version of a partition is restored
   handover_incomplete,   // a partition changes its owner without its last changes
   dropped_too_soon,      // an old backup is dropped before the new one is complete
 };
