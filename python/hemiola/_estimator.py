@@ -212,6 +212,12 @@ class Estimator:
             warnings.warn("interrupted: the model is only partly trained", stacklevel=3)
         return self
 
+    def _train_on_file(self, path, defaults, metadata, on_event):
+        """As _train(), for a user's text file, whose ids are not escaped."""
+        if self._starts_warm():
+            self._require_names_as_in_a_file()
+        return self._train(path, defaults, metadata, on_event)
+
     def _starts_warm(self):
         return self.warm_start and self.__sklearn_is_fitted__()
 

@@ -43,10 +43,8 @@ class KnowledgeGraph(Estimator):
         """
         defaults = {"data.kind": "triples"}
         if is_text_file(triples):
-            if self._starts_warm():
-                self._require_names_as_in_a_file()
             defaults |= self._columns_of_file(columns)
-            return self._train(triples, defaults, {"columns": columns}, on_event)
+            return self._train_on_file(triples, defaults, {"columns": columns}, on_event)
         run, ids = temporary_run(), self._ids_for_fit(Ids(), Ids())
         columns = write_table(triples, run.path / FACTS, self._ROLES, [*ids, ids[0]], columns)
         return self._train(run.path / FACTS, defaults,

@@ -119,10 +119,8 @@ class Recommender(Estimator):
         if weights is not None and columns is not None and len(columns) != 2:
             raise Error("`weights` are for clicks, so `columns` must name only user and item")
         if is_text_file(events):
-            if self._starts_warm():
-                self._require_names_as_in_a_file()
-            return self._train(events, self._settings_for_file(events, columns, weights),
-                               {"columns": columns}, on_event)
+            return self._train_on_file(events, self._settings_for_file(events, columns, weights),
+                                       {"columns": columns}, on_event)
         ids, third_column = self._ids_for_fit(Ids(), Ids()), ThirdColumn()
         if weights is None:
             names, parts = select_columns(events, self._ROLES, ids, columns)

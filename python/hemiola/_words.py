@@ -66,9 +66,7 @@ class Word2Vec(Estimator):
         defaults = {"data.kind": "text", "model.kind": "word2vec", "data.words": "as_is",
                     "data.hold_out": 0}
         if is_text_file(sentences):
-            if self._starts_warm():
-                self._require_names_as_in_a_file()
-            return self._train(sentences, defaults, {}, on_event)
+            return self._train_on_file(sentences, defaults, {}, on_event)
         ids, = self._ids_for_fit(Ids(words=True))
         if not self._needs_file():
             memory = _core.Memory()
@@ -122,8 +120,9 @@ class Word2Vec(Estimator):
         return self._ids[0].name(word) in self._rows
 
     def __getitem__(self, words: Any) -> np.ndarray:
-        return self.vectors_[[self._row(w) for w in words] if is_collection(words)
-                             else self._row(words)].copy()
+        if is_collection(words):
+            return self.vectors_[[self._row(word) for word in words]]
+        return self.vectors_[self._row(words)].copy()  # a view could change the model
 
     def _row(self, word):
         if word not in self:
