@@ -99,10 +99,14 @@ class Hemiola:
         return subprocess.Popen([self.program, *args], text=True, env=self.environment(env),
                                 **options)
 
-    def train(self, *args, **kwargs):
-        done = self.run("train", self.job, *args, **kwargs)
+    def succeed(self, *args, **kwargs):
+        """Runs the program, and checks that it exits with 0."""
+        done = self.run(*args, **kwargs)
         assert done.returncode == 0, done.stderr
         return done
+
+    def train(self, *args, **kwargs):
+        return self.succeed("train", self.job, *args, **kwargs)
 
     def run_folder(self, out="runs/job"):
         """The folder of the newest run in `out`, or `out` itself if --out put a run there."""

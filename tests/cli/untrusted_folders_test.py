@@ -20,9 +20,7 @@ HANG_TIMEOUT = 20  # seconds until a command that waits on a pipe counts as hang
 
 
 def succeed(hemiola, *args):
-    done = hemiola.run(*args, timeout=HANG_TIMEOUT)
-    assert done.returncode == 0, done.stderr
-    return done
+    return hemiola.succeed(*args, timeout=HANG_TIMEOUT)
 
 
 def contents(folder):

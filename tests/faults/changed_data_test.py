@@ -4,16 +4,14 @@ import random
 import pytest
 
 from conftest import EVENTS
-from model_files import rewrite_manifest
+from model_files import model_of, rewrite_manifest
 
 # One epoch that changes nothing, so that its metrics are those of the model that it starts from.
 NO_TRAINING = ["train.epochs=1", "train.learning_rate=1e-9"]
 
 
 def train(hemiola, *args):
-    done = hemiola.run("train", *args)
-    assert done.returncode == 0, done.stderr
-    return done
+    return hemiola.succeed("train", *args)
 
 
 def refusal(hemiola, *args):
@@ -24,10 +22,6 @@ def refusal(hemiola, *args):
 
 def final(hemiola, out, metric):
     return hemiola.summary(out)["final"]["metrics"][metric]
-
-
-def model_of(hemiola, out):
-    return {p.name: p.read_bytes() for p in (hemiola.folder / out / "model").glob("*.safetensors")}
 
 
 def write_line(hemiola, name, *ranges):

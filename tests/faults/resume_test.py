@@ -10,7 +10,7 @@ import time
 import pytest
 
 from conftest import EVENTS, STALL_1MS, children, kill_and_wait, nodes_of, wait_until
-from model_files import damage_values, flip_bit, largest_shard
+from model_files import damage_values, flip_bit, largest_shard, model_of
 
 pytestmark = pytest.mark.slow
 
@@ -29,12 +29,6 @@ EXACT = {
     "outer": ["--nodes", "2", *STRICT, "sync.scheme=outer(16)", "sync.outer_momentum=0.9"],
     "one worker": ["train.optimizer=adagrad"],
 }
-
-
-def model_of(hemiola, out):
-    """The bytes of each tensor file of a run's model."""
-    folder = hemiola.run_folder(out) / "model"
-    return {p.name: p.read_bytes() for p in folder.glob("*.safetensors")}
 
 
 def metrics_of(hemiola, out):

@@ -5,12 +5,6 @@ import random
 import pytest
 
 
-def succeed(hemiola, *args):
-    done = hemiola.run(*args)
-    assert done.returncode == 0, done.stderr
-    return done
-
-
 def write_table(hemiola, name, header, line, count=600):
     """`line` makes the fields of a line from its number and two random numbers."""
     rng = random.Random(1)
@@ -30,20 +24,20 @@ JSON_OBJECTS = {
 def test_json_lines_get_one_line_of_output_each(hemiola, kind):
     lines = [json.dumps(JSON_OBJECTS[kind](n)) + "\n" for n in range(600)]
     hemiola.write("train.jsonl", "".join(lines))
-    succeed(hemiola, "train", "train.jsonl", "train.epochs=1", "--out", "run")
+    hemiola.succeed("train", "train.jsonl", "train.epochs=1", "--out", "run")
     text = lines[0] + "\n" + lines[1] + lines[2]
     hemiola.write("plain.jsonl", text)
     hemiola.write("marked.jsonl", b"\xef\xbb\xbf" + text.encode())  # with a byte order mark
-    output = succeed(hemiola, "predict", "run", "--input", "plain.jsonl").stdout
+    output = hemiola.succeed("predict", "run", "--input", "plain.jsonl").stdout
     assert [bool(line) for line in output.splitlines()] == [True, False, True, True]
-    assert succeed(hemiola, "predict", "run", "--input", "marked.jsonl").stdout == output
+    assert hemiola.succeed("predict", "run", "--input", "marked.jsonl").stdout == output
 
 
 def test_two_columns_of_the_same_name_stay_apart_in_every_file(hemiola):
     write_table(hemiola, "data.csv", ["x", "x", "label"], lambda n, a, b: (a, b, 10 * (a - b)))
-    succeed(hemiola, "train", "data.csv", "data.test=data.csv", "--out", "run")
+    hemiola.succeed("train", "data.csv", "data.test=data.csv", "--out", "run")
     assert hemiola.summary("run")["final"]["metrics"]["rmse"] < 1  # a constant gives 4
-    output = succeed(hemiola, "predict", "run", "--input", "data.csv").stdout
+    output = hemiola.succeed("predict", "run", "--input", "data.csv").stdout
     assert len(output.splitlines()) == 601
 
 
@@ -56,11 +50,11 @@ def test_a_column_with_the_name_of_a_part_of_a_date_is_refused(hemiola):
 def test_values_and_labels_that_the_model_cannot_read_are_reported(hemiola):
     write_table(hemiola, "data.csv", ["day", "x", "label"],
                 lambda n, a, b: (f"{1 + n % 28}.{1 + n % 12}.2020", a, n % 2))
-    succeed(hemiola, "train", "data.csv", "train.epochs=1", "--out", "run")
+    hemiola.succeed("train", "data.csv", "train.epochs=1", "--out", "run")
 
     def notes_for(line):
         hemiola.write("new.csv", f"day,x,label\n{line}\n")
-        return succeed(hemiola, "predict", "run", "--input", "new.csv").stderr
+        return hemiola.succeed("predict", "run", "--input", "new.csv").stderr
 
     assert notes_for("NA,0.5,") == ""
     assert "2020-12-15" in notes_for("2020-12-15,0.5,1")
@@ -74,6 +68,6 @@ def test_values_and_labels_that_the_model_cannot_read_are_reported(hemiola):
 ], ids=["softmax", "kge"])
 def test_the_job_file_of_a_run_has_settings_that_depend_on_others(hemiola, name, line, settings):
     hemiola.write(name, "".join(line.format(n % 3, 1 + n % 31, n % 23) + "\n" for n in range(600)))
-    succeed(hemiola, "train", name, *settings, "train.epochs=2", "--workers", "1", "--out", "first")
-    succeed(hemiola, "train", "first/job.toml", "--out", "second")
+    hemiola.succeed("train", name, *settings, "train.epochs=2", "--workers", "1", "--out", "first")
+    hemiola.succeed("train", "first/job.toml", "--out", "second")
     assert hemiola.summary("second")["final"]["loss"] == hemiola.summary("first")["final"]["loss"]

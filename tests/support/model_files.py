@@ -113,3 +113,9 @@ def run_predict(hemiola, *words, run="runs/job", lines=None):
     return subprocess.run([hemiola.program, "predict", run, *words], cwd=hemiola.folder, text=True,
                           input=lines, capture_output=True, timeout=60, check=False,
                           env=hemiola.environment())
+
+
+def model_of(hemiola, out):
+    """The bytes of each tensor file of a run's model."""
+    folder = hemiola.run_folder(out) / "model"
+    return {p.name: p.read_bytes() for p in folder.glob("*.safetensors")}
