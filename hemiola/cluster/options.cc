@@ -95,9 +95,8 @@ void declare(Settings& s, ClusterOptions& o) {
       .from(1, 4096)
       .only(if_fault_tolerant);
   s.add("cluster.allow_row_reset", o.allow_row_reset,
-        "continue even if all copies of some rows are lost and no checkpoint has them, which "
-        "resets them to their initial values, or if the job has an exact table, whose counts are "
-        "then wrong")
+        "continue after all copies of some rows are lost, even if these rows must be reset to "
+        "their initial values, or if an exact table then has wrong counts")
       .only(if_fault_tolerant);
   s.add("cluster.max_nodes", o.max_nodes,
         "maximum number of nodes at a time, including those that join later; 0: cluster.nodes")

@@ -100,6 +100,8 @@ std::optional<int> RestartableLoops::first_epoch(int count) {
     // A loop that has ended continues only if the program now asks for another number of epochs,
     // and that number is higher than the number of epochs that are done.
     state.left = restored->left && (restored->count == wanted || state.iteration >= wanted);
+    // If a program that never calls save() trains further, its result is the last epoch, and not
+    // the model that the earlier run has kept.
     if (!state.left && state.iteration < wanted && files_.saves_only_at_end()) {
       position_.counters.saved_epoch = 0;
     }

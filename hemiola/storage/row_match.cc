@@ -23,6 +23,12 @@ uint32_t row_of_number(uint32_t number, const std::string& kind, const Dictionar
   return row == Dictionary::kNone ? names.find(text) : row;
 }
 
+// A row whose name is empty, such as a row of biases, can only be the saved row that has the same
+// position within its kind. `same_position` is the number of that saved row.
+uint32_t row_of_name(std::string_view name, uint32_t same_position, const Dictionary& names) {
+  return name.empty() ? names.find(name_of_unnamed_row(same_position)) : names.find(name);
+}
+
 std::string change_text(const std::string& kind, uint32_t added, uint32_t gone) {
   if (added + gone == 0) return {};
   const bool ends_in_y = kind.ends_with('y');
@@ -49,10 +55,8 @@ RowMatch::RowMatch(std::span<const RowKind> saved, const Dictionary& names, cons
         return row == kNew ? kNew : row - saved_previous;
       }
       if (names.size() == 0) return now.names ? number_in(now.names(begin + i), kind.name) : i;
-      const uint32_t row = !now.names ? row_of_number(i, kind.name, names)
-                           : now.names(begin + i).empty()
-                               ? names.find(name_of_unnamed_row(saved_begin + i))
-                               : names.find(now.names(begin + i));
+      const uint32_t row = now.names ? row_of_name(now.names(begin + i), saved_begin + i, names)
+                                     : row_of_number(i, kind.name, names);
       return row == Dictionary::kNone ? kNew : row - saved_begin;
     };
     uint32_t found = 0;

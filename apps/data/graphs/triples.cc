@@ -77,6 +77,7 @@ class TriplesReader {
     form_.columns =
         find_columns(file.head(), kTripleRoles, options_.columns, path, previous_columns);
     form_.skip_bad = options_.skip_bad;
+    // The header that is added to JSON Lines is not a line of the file.
     all_.has_header = form_.columns.header_line > file.added_lines();
     has_header_ = has_header_ || form_.columns.header_line > 0;
     form_.exact = !has_header_ && options_.columns.empty();

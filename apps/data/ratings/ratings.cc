@@ -28,6 +28,7 @@ class RatingsReader {
     Chunks file(path);
     if (options_.to_score) all_.skipped.gaps.emplace();
     detect_columns(file.head(), path, columns_.count > 0 ? &columns_ : nullptr);
+    // The header that is added to JSON Lines is not a line of the file.
     all_.has_header = columns_.header_line > file.added_lines();
     check_rating_column(path);
     check_fold_column();

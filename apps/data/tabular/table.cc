@@ -31,6 +31,7 @@ class TableReader {
     const bool is_first_file = plan_.columns.empty();
     if (is_first_file) make_plan(file);
     const TableForm form = options_.to_score ? form_to_score(file) : form_of(file, is_first_file);
+    // The header that is added to JSON Lines is not a line of the file.
     has_header_ = form.file.header_line > file.added_lines();
     file.cut_at_records(form.file.form);
     parse_lines<TablePart>(
