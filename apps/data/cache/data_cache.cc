@@ -31,7 +31,11 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr uint64_t kCacheFormatVersion = 4;
+// Raise this when the format of the cache changes, or when a reader parses some file differently.
+constexpr uint64_t kCacheFormatVersion = 5;
+// This must not change, because checkpoints record the digest of their data, and because a new
+// cache finds the one that it replaces by a hash in its name.
+constexpr uint64_t kHashSeed = 4;
 constexpr size_t kBytesPerTask = size_t{16} << 20;  // a multiple of the page size
 constexpr uint64_t kVerifyLazilyFrom = uint64_t{256} << 20;
 
@@ -40,7 +44,7 @@ std::string hex(uint64_t value) { return fmt::format("{:016x}", value); }
 // Computes the digest of a data set from its scalar fields and the checksums of its pages.
 class Digest : public DataFields {
  public:
-  uint64_t value = kCacheFormatVersion;
+  uint64_t value = kHashSeed;
 
  protected:
   void add(const std::string& text) { value = mix(value, hash_bytes(text)); }
@@ -345,9 +349,9 @@ uint64_t read_cached(const CacheOptions& options, const CacheSource& from, const
   if (options.folder.empty() || from.version.empty() || from.bytes < options.min_bytes) {
     return in_memory();
   }
-  const std::string prefix = options.folder + "/" + from.name + "-" +
-                             hex(mix(kCacheFormatVersion, hash_bytes(options.settings)));
-  const std::string folder = prefix + "-" + from.version;
+  const std::string prefix =
+      options.folder + "/" + from.name + "-" + hex(mix(kHashSeed, hash_bytes(options.settings)));
+  const std::string folder = fmt::format("{}-{}.{}", prefix, from.version, kCacheFormatVersion);
   std::error_code error;
   fs::create_directories(options.folder, error);
   const auto offer_to_peers = [&](uint64_t digest) {
