@@ -103,8 +103,8 @@ struct LeadingRecords {
 class ColumnFinder {
  public:
   ColumnFinder(const LeadingRecords& leading, std::span<const ColumnRole> roles,
-               const ColumnNames& asked, const std::string& path)
-      : leading_(leading), roles_(roles), asked_(asked), path_(path) {}
+               const ColumnNames& asked, const std::string& path, const Columns* earlier)
+      : leading_(leading), roles_(roles), asked_(asked), path_(path), earlier_(earlier) {}
 
   void find(Columns& columns) const {
     const bool header = has_header();
@@ -118,10 +118,14 @@ class ColumnFinder {
             leading_.first.size(), path_);
       }
     }
+    const auto offer = [&](size_t role, size_t position) {
+      if (positions[role] == Columns::kNone && !is_assigned(positions, position)) {
+        positions[role] = position;
+      }
+    };
+    for (size_t r = 0; r < roles_.size() && header; ++r) offer(r, position_by_earlier_name(r));
     for (size_t r = 0; r < roles_.size() && header; ++r) {
-      if (positions[r] != Columns::kNone) continue;
-      const size_t position = position_by_usual_name(leading_.first, roles_[r].usual_names);
-      if (!is_assigned(positions, position)) positions[r] = position;
+      offer(r, position_by_usual_name(leading_.first, roles_[r].usual_names));
     }
     columns.by_name = true;
     for (size_t r = 0; r < roles_.size(); ++r) {
@@ -135,6 +139,7 @@ class ColumnFinder {
       columns.names.emplace_back(named ? leading_.first[positions[r]] : roles_[r].name);
     }
     columns.header_line = header ? leading_.line : 0;
+    columns.from_header = header;
     columns.count = leading_.first.size();
   }
 
@@ -144,6 +149,7 @@ class ColumnFinder {
     for (const auto& [role, column] : asked_) {
       if (std::find(first.begin(), first.end(), column.text) != first.end()) return true;
     }
+    if (repeats_earlier_names()) return true;
     const bool usual = std::all_of(roles_.begin(), roles_.end(), [&](const ColumnRole& role) {
       return !role.needed || position_by_usual_name(first, role.usual_names) != Columns::kNone;
     });
@@ -163,6 +169,24 @@ class ColumnFinder {
  private:
   static bool is_assigned(const std::vector<size_t>& positions, size_t position) {
     return std::find(positions.begin(), positions.end(), position) != positions.end();
+  }
+
+  // Returns the column of the first record that has the name which this role has in the earlier
+  // header, or Columns::kNone.
+  size_t position_by_earlier_name(size_t role) const {
+    if (!earlier_ || earlier_->positions[role] >= earlier_->count) return Columns::kNone;
+    const std::string& name = earlier_->names[role];
+    const auto found = std::ranges::find(leading_.first, name);
+    // An unnamed column, such as the index of a data frame, is not identified by its name.
+    if (name.empty() || found == leading_.first.end()) return Columns::kNone;
+    return static_cast<size_t>(found - leading_.first.begin());
+  }
+
+  bool repeats_earlier_names() const {
+    for (size_t r = 0; r < roles_.size(); ++r) {
+      if (roles_[r].needed && position_by_earlier_name(r) == Columns::kNone) return false;
+    }
+    return earlier_ != nullptr;
   }
 
   // Returns the first unassigned column that suits the role. A required role gets a column even if
@@ -185,6 +209,7 @@ class ColumnFinder {
   const std::span<const ColumnRole> roles_;
   const ColumnNames& asked_;
   const std::string& path_;
+  const Columns* const earlier_;  // null unless an earlier file had a header
 };
 
 }  // namespace
@@ -299,7 +324,7 @@ std::string Columns::expected() const {
 }
 
 Columns find_columns(std::string_view head, std::span<const ColumnRole> roles,
-                     const ColumnNames& asked, const std::string& path, const Columns* like) {
+                     const ColumnNames& asked, const std::string& path, const Columns* earlier) {
   head = skip_byte_order_mark(head);
   const auto needed = static_cast<size_t>(
       std::count_if(roles.begin(), roles.end(), [](const ColumnRole& r) { return r.needed; }));
@@ -314,12 +339,13 @@ Columns find_columns(std::string_view head, std::span<const ColumnRole> roles,
   Columns columns;
   columns.form = find_form(head, roles.size(), needed);
   const LeadingRecords leading(head, columns.form);
-  const ColumnFinder finder(leading, roles, asked, path);
-  if (like && like->header_line > 0 && like->count == leading.first.size() &&
-      !finder.has_header()) {
-    columns.count = like->count;
-    columns.positions = like->positions;
-    columns.names = like->names;
+  if (earlier && !earlier->from_header) earlier = nullptr;
+  const ColumnFinder finder(leading, roles, asked, path, earlier);
+  if (earlier && earlier->count == leading.first.size() && !finder.has_header()) {
+    columns.count = earlier->count;
+    columns.positions = earlier->positions;
+    columns.names = earlier->names;
+    columns.from_header = true;
   } else {
     finder.find(columns);
   }

@@ -47,6 +47,8 @@ struct Columns {
   // omit the role, as for "rating" when the data are only clicks (pairs of user and item).
   std::vector<std::string> names;
   bool by_name = false;  // data.columns or header names identified all required columns
+  // Whether `positions` and `names` come from a header: that of this file, or of an earlier one.
+  bool from_header = false;
 
   // What the user would write in data.columns to select the column of this role: its name, or its
   // number from 1 if the file has no header.
@@ -57,12 +59,15 @@ struct Columns {
 };
 
 // Finds the column of each role. `head` is the beginning of the file, `asked` is the setting
-// data.columns, and `path` is used in errors. `like` gives the columns of a related file, such as
-// the training file; they are used if that file has a header, this one has none, and both have
-// equally many columns. Throws Error if data.columns names a column that the file does not have.
+// data.columns, and `path` is used in errors. Throws Error if data.columns names a column that the
+// file does not have.
+//
+// `earlier` gives the columns of the previous file of the same data set, if there is one. If they
+// come from a header, a column of the same name keeps its role, and a file without a header that
+// has equally many columns is taken to have them in the same order.
 Columns find_columns(std::string_view head, std::span<const ColumnRole> roles,
                      const ColumnNames& asked, const std::string& path,
-                     const Columns* like = nullptr);
+                     const Columns* earlier = nullptr);
 
 // Returns the text after the byte order mark and the header, if there are any. `lines` is set to
 // the number of lines that were skipped.

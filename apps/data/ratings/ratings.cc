@@ -56,9 +56,9 @@ class RatingsReader {
 
  private:
   // A file to score may lack the column of ratings, even if the options name one.
-  void detect_columns(std::string_view head, const std::string& path, const Columns* like) {
+  void detect_columns(std::string_view head, const std::string& path, const Columns* earlier) {
     try {
-      columns_ = find_columns(head, kRatingRoles, options_.columns, path, like);
+      columns_ = find_columns(head, kRatingRoles, options_.columns, path, earlier);
     } catch (const Error&) {
       ColumnNames others = options_.columns;
       if (!options_.to_score || others.erase("rating") == 0) throw;

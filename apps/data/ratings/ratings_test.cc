@@ -219,6 +219,21 @@ TEST_F(RatingsTest, A_test_file_without_a_header_uses_the_columns_of_the_trainin
   EXPECT_EQ(names(split.user_names), (Names{"ann", "7"}));
 }
 
+TEST_F(RatingsTest, The_header_of_the_first_file_applies_to_all_files_without_one) {
+  const std::string parts = folder_.write("1", "item,user,stars\na,ann,5\n") + "," +
+                            folder_.write("2", "b,bob,4\n") + "," + folder_.write("3", "c,cy,3\n");
+  const RatingsSplit split = read_both(parts, folder_.write("test", "a,bob,1\n"));
+  EXPECT_EQ(names(split.user_names), (Names{"ann", "bob", "cy"}));
+  EXPECT_EQ(names(split.item_names), (Names{"a", "b", "c"}));
+}
+
+TEST_F(RatingsTest, A_column_with_an_unusual_name_has_the_same_role_in_every_file) {
+  const RatingsSplit split = read_both(folder_.write("train", "who,what,how\nann,a,5\n"),
+                                       folder_.write("test", "what,who,how\nb,bob,1\n"));
+  EXPECT_EQ(names(split.user_names), (Names{"ann", "bob"}));
+  EXPECT_EQ(names(split.item_names), (Names{"a", "b"}));
+}
+
 TEST_F(RatingsTest, The_files_of_a_folder_or_pattern_are_read_as_one_file) {
   std::filesystem::create_directory(folder_.path("parts"));
   folder_.write("parts/1.csv", "user,item,rating\nann,x,5\n");
