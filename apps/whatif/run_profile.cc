@@ -54,6 +54,33 @@ Usage usage_in(const RunRecord& run, TimeSpan span) {
   return usage;
 }
 
+double first_began(const RunRecord& run) {
+  return std::ranges::min_element(run.processes, {}, &ProcessRecord::began)->began;
+}
+
+// Returns the part of the record since the run was last resumed, because the record's settings
+// describe only that part. A resumed run begins at exactly the time at which the record ended.
+RunRecord last_attempt_of(RunRecord run) {
+  constexpr double kRounding = 2e-6;  // the record has whole microseconds
+  double resumed_at = 0;
+  for (const ProcessRecord& later : run.processes) {
+    const auto ends_at_its_start = [&](const ProcessRecord& earlier) {
+      return earlier.began < later.began - kRounding &&
+             std::abs(earlier.ended - later.began) < kRounding;
+    };
+    if (later.node == 0 && std::ranges::any_of(run.processes, ends_at_its_start)) {
+      resumed_at = std::max(resumed_at, later.began);
+    }
+  }
+  const double all_examples = usage_in(run, kWholeRun).workers.examples;
+  if (resumed_at == 0 || !(all_examples > 0)) return run;
+  std::erase_if(run.processes,
+                [&](const auto& process) { return process.ended < resumed_at + kRounding; });
+  const double share = usage_in(run, kWholeRun).workers.examples / all_examples;
+  run.facts.epochs = static_cast<uint32_t>(std::lround(share * run.facts.epochs));
+  return run;
+}
+
 // Returns the time at which the job had computed this number of steps.
 double time_of_step(const RunRecord& run, double steps) {
   TimeSpan bounds{0, run.seconds()};
@@ -77,7 +104,7 @@ TimeSpan steady_part(const RunRecord& run, double steps_in_cycle, bool had_fixed
   const double cycles = steps / steps_in_cycle;
   const double first = std::floor(kSteadyFrom * cycles) + 0.5;
   const double count = std::floor(kSteadyTo * cycles - first);
-  if (count < 1) return {0, time_of_step(run, 0.999 * steps)};
+  if (count < 1) return {first_began(run), time_of_step(run, 0.999 * steps)};
   return {time_of_step(run, first * steps_in_cycle),
           time_of_step(run, (first + count) * steps_in_cycle)};
 }
@@ -256,7 +283,8 @@ const NodeSpeed& RunProfile::typical_node() const {
   return *sorted[(sorted.size() - 1) / 2];
 }
 
-RunProfile profile_of(const RunRecord& run) {
+RunProfile profile_of(const RunRecord& record) {
+  const RunRecord run = last_attempt_of(record);
   const Usage whole = usage_in(run, kWholeRun);
   const double steps = whole.workers.steps;
   if (!(steps >= kMinRecordedSteps && whole.workers.examples > 0)) {

@@ -122,6 +122,6 @@ struct RunProfile {
 
 // Throws Error if the record has fewer than four steps, no step times, or more than
 // kMaxMicroBatches micro-batches in a batch.
-RunProfile profile_of(const record::RunRecord& run);
+RunProfile profile_of(const record::RunRecord& record);
 
 }  // namespace hemiola::whatif

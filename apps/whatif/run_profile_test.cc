@@ -47,6 +47,24 @@ TEST(RunProfile, The_profile_has_the_length_of_an_epoch_if_one_was_completed) {
   EXPECT_EQ(steps_per_epoch("", 0), 0);
 }
 
+TEST(RunProfile, The_profile_of_a_resumed_run_describes_its_last_attempt) {
+  const test::TempFolder folder;
+  const auto train = [&](int nodes, int epochs, const std::string& name) {
+    simulate({.nodes = nodes,
+              .scheme = "local(4)",
+              .folder = folder.path(name),
+              .resume = "auto",
+              .output = {.quiet = true, .log = nullptr},
+              .simulation = {.ns_per_example = 1e6, .checkpoints = true}},
+             replica_program(120, epochs));
+    return profile_of(record::read_record(folder.path(name)));
+  };
+  train(1, 4, "resumed");
+  const RunProfile resumed = train(3, 12, "resumed"), fresh = train(3, 8, "fresh");
+  EXPECT_EQ(resumed.epochs, 8U);
+  EXPECT_NEAR(resumed.measured.examples_per_second / fresh.measured.examples_per_second, 1, 0.02);
+}
+
 TEST(RunProfile, The_precision_of_the_sums_is_inferred_from_the_traffic) {
   const auto run = simulate_and_record(
       {.nodes = 2}, micro_batch_program({.batches = 20, .precision = SumPrecision::float32}));
