@@ -77,7 +77,8 @@ bool Coordinator::on_member_message(const Envelope& message, Instant now, Outbox
   }
 }
 
-void Coordinator::lead(const Membership& membership, Duration elapsed, Instant now, Outbox& out) {
+void Coordinator::lead(const Membership& membership, Duration elapsed, Instant changed_at,
+                       Instant now, Outbox& out) {
   membership_ = membership;
   // The job may have ended while the membership was being stored.
   if (is_ending()) return;
@@ -89,7 +90,7 @@ void Coordinator::lead(const Membership& membership, Duration elapsed, Instant n
   disconnected_.clear();
   const bool is_first = membership.generation <= Generation{1};
   work_.set_clock(elapsed, is_first ? std::nullopt : std::optional(now));
-  work_.on_membership_changed(now);
+  work_.on_membership_changed(changed_at);
   planner_.on_membership_changed(out);
   propose_membership(now, out);
 }

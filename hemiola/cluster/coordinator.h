@@ -52,8 +52,9 @@ class Coordinator {
   // Begins to gather the nodes of a job that has no membership yet.
   void begin(Instant now) { phase_since_ = now; }
   // Call this when a membership whose first member is this node takes effect. The job has run for
-  // `elapsed`.
-  void lead(const Membership& membership, Duration elapsed, Instant now, Outbox& out);
+  // `elapsed`. `changed_at` is when this node learnt of the change, before it stopped its workers.
+  void lead(const Membership& membership, Duration elapsed, Instant changed_at, Instant now,
+            Outbox& out);
   // All members before this node have failed, so it takes their place. exclude() must follow.
   void take_over(const Membership& membership, Duration elapsed, Instant now);
   // When links between nodes fail, a *roll call* asks all members which of their links work

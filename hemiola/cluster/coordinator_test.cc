@@ -29,7 +29,7 @@ class CoordinatorTest : public testing::Test {
       all.push_back(std::to_string(s.to.value) + ": " + describe(s.kind, s.body));
     }
     out_.clear();
-    if (membership) coordinator_.lead(*membership, {}, now_, out_);
+    if (membership) coordinator_.lead(*membership, {}, now_, now_, out_);
     return all;
   }
 
@@ -147,7 +147,7 @@ TEST_F(CoordinatorTest, A_coordinator_that_has_ended_the_job_does_not_lead_it_ag
   deliver(0, Kind::failed, Failed{Failed::What::worker, 0, "x"}.encode());
   const Membership membership{
       Generation{1}, {{NodeId{0}, "a", 1, WorkerId{0}, 1}, {NodeId{1}, "b", 1, WorkerId{1}, 2}}};
-  coordinator_.lead(membership, {}, now_, out_);
+  coordinator_.lead(membership, {}, now_, now_, out_);
   EXPECT_EQ(take_sent(), Lines{});
   EXPECT_EQ(deliver(1, Kind::finished, Finished{kNoWorker}.encode()),
             Lines{"0: end failed: node 0, worker 0: x"});
@@ -194,7 +194,7 @@ class ElasticJobTest : public CoordinatorTest {
     if (!out_.proposals.empty()) membership = out_.proposals.back().membership;
     if (membership.members.empty()) return "";
     out_.clear();
-    coordinator_.lead(membership, {}, now_, out_);
+    coordinator_.lead(membership, {}, now_, now_, out_);
     std::string text;
     for (const Member& m : membership.members) {
       text += (text.empty() ? "" : " ") + std::to_string(m.node.value) + "." +

@@ -272,7 +272,8 @@ class ClusterStateMachine : public StateMachine {
   Phase phase_ = Phase::idle;
   Membership membership_;
   std::optional<Membership> next_membership_;  // while the workers stop for it
-  bool workers_run_ = false;                   // from JobStarted to WorkersStopped
+  Instant changed_at_;        // when this node learnt of the change that made it stop its workers
+  bool workers_run_ = false;  // from JobStarted to WorkersStopped
 
   PeerConnections connections_;
   FailureDetector detector_;

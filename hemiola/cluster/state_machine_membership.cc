@@ -106,6 +106,7 @@ void ClusterStateMachine::on_membership(Membership membership, Instant now, Outb
          .fenced = true},
         out);
   }
+  if (phase_ != Phase::stopping_workers) changed_at_ = now;
   if (!workers_run_) return adopt(std::move(membership), now, out);
   next_membership_ = std::move(membership);
   if (phase_ == Phase::stopping_workers) return;
@@ -142,7 +143,7 @@ void ClusterStateMachine::adopt(Membership membership, Instant now, Outbox& out)
   connect_to_members(now, out);
   if (leader() == options_.self) {
     if (!coordinator_) coordinator_.emplace(options_);
-    coordinator_->lead(membership_, elapsed, now, out);
+    coordinator_->lead(membership_, elapsed, changed_at_, now, out);
   } else {
     coordinator_.reset();
   }

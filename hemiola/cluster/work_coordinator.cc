@@ -27,9 +27,9 @@ void WorkCoordinator::set_clock(Duration elapsed, std::optional<Instant> running
   running_since_ = running_since;
 }
 
-void WorkCoordinator::on_membership_changed(Instant now) {
+void WorkCoordinator::on_membership_changed(Instant changed_at) {
   log_ = log_at_start_ = {};
-  if (!interrupted_since_) interrupted_since_ = now;
+  if (!interrupted_since_) interrupted_since_ = changed_at;
   unfinished_reported_ = 0;
   unfinished_assigned_ = std::max<uint64_t>(unfinished_assigned_, assigned_.size());
   rows_recovered_ = {};

@@ -44,7 +44,7 @@ class WorkCoordinator {
 
   // Work under a new membership (set of nodes) begins with these three calls, in this order.
   // on_ready() is called once for each member.
-  void on_membership_changed(Instant now);
+  void on_membership_changed(Instant changed_at);
   void on_ready(const Ready& ready);
   void start(Instant now);
   // Notes that the node has left at its own request before training first began, so that the job's

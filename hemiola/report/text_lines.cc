@@ -68,7 +68,7 @@ std::string survived_line(const Summary& s) {
   add(h.lost, "lost");
   add(h.left, "left");
   add(h.joined, "joined");
-  text += " paused for " + human_seconds(h.paused) + ", " + human_seconds(h.longest_pause) +
+  text += " reconfigured in " + human_seconds(h.paused) + ", " + human_seconds(h.longest_pause) +
           " at most; " + counted(h.blocks_reassigned, "block") + " redone";
   if (s.replicas_lost() > 0) {
     text += "; updates that the lost nodes had not averaged are lost (" +
