@@ -13,7 +13,9 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/failure_text.h"
+#include "hemiola/core/text/json.h"
 #include "hemiola/io/publish.h"
+#include "hemiola/io/untrusted.h"
 #include "hemiola/report/json_text.h"
 
 namespace hemiola {
@@ -65,10 +67,12 @@ bool Summary::has_replicas() const {
   return sync == "merge" || has_borrowed_replicas || (!epochs.empty() && epochs.back().spread);
 }
 
-uint32_t Summary::replicas_lost() const {
-  const uint32_t per_node = sync == "merge" ? 1 : workers / nodes;
-  return has_replicas() ? totals.history.lost * per_node : 0;
+uint32_t Summary::replicas_per_node() const {
+  if (!has_replicas()) return 0;
+  return sync == "merge" ? 1 : workers / nodes;
 }
+
+uint32_t Summary::replicas_lost() const { return totals.history.lost * replicas_per_node(); }
 
 RunFinished run_finished(Summary summary, std::string folder) {
   RunFinished event{.folder = std::move(folder),
@@ -93,6 +97,21 @@ std::function<void()> draft_summary(const std::string& folder, const Summary& su
   file->write(text.data(), text.size());
   file->sync();
   return [file] { file->commit(); };
+}
+
+EarlierSummary::EarlierSummary(const std::string& folder)
+    : path_(folder + "/summary.json"), text_(read_regular_file(path_)) {}
+
+bool EarlierSummary::is_of_finished_run() const {
+  try {
+    return !text_.empty() && !parse_json(text_, path_).find("ended_early");
+  } catch (const Error&) {
+    return false;
+  }
+}
+
+void EarlierSummary::remove() const {
+  if (!text_.empty() && read_regular_file(path_) == text_) ::unlink(path_.c_str());
 }
 
 MetricsFile::MetricsFile(const std::string& folder, bool keep_lines)

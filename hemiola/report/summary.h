@@ -153,6 +153,7 @@ struct Summary {
   // Whether the workers trained replicas of the model that were averaged, rather than shared tables
   // on a parameter server.
   bool has_replicas() const;
+  uint32_t replicas_per_node() const;  // 0 unless has_replicas()
   // Replicas that failed with their nodes. What they had learnt since their last exchange is lost.
   uint32_t replicas_lost() const;
 };
@@ -169,6 +170,22 @@ std::string to_json_line(const EpochRecord& epoch);  // one line with its line b
 // cannot publish its own.
 [[nodiscard]] std::function<void()> draft_summary(const std::string& folder,
                                                   const Summary& summary);
+
+// The summary.json that a run's folder has when the run is resumed. It describes the folder only
+// until the run does new work.
+class EarlierSummary {
+ public:
+  explicit EarlierSummary(const std::string& folder);
+
+  // Whether there is such a file, and it is that of a run that has done all its work.
+  bool is_of_finished_run() const;
+  // Deletes the file, unless another leader has replaced it meanwhile.
+  void remove() const;
+
+ private:
+  const std::string path_;
+  const std::string text_;  // empty if there is no file
+};
 
 // Writes metrics.jsonl in the run's folder, with a line for each epoch as soon as it has finished.
 //

@@ -24,10 +24,25 @@ void require_equal_replicas(WorkerGeneration& generation, uint32_t epoch) {
   all[generation.port.worker().value] = static_cast<double>(*own >> 11);
   const auto other = first_unequal_worker(generation.sum(std::move(all)));
   if (!other) return;
+  throw Error(fmt::format(
+      "after epoch {} the replicas of workers 0 and {} differ, although this scheme "
+      "keeps them equal; the program must call step() after its last change of a row in each block",
+      epoch + 1, other->value));
+}
+
+void require_distinct_pairs_of_groups(const BlockPlan& plan) {
+  std::vector<std::pair<uint32_t, uint32_t>> pairs;
+  for (const BlockSpec& block : plan.blocks) {
+    if (block.row_group == BlockSpec::kNoGroup || block.column_group == BlockSpec::kNoGroup) return;
+    pairs.emplace_back(block.row_group, block.column_group);
+  }
+  std::ranges::sort(pairs);
+  const auto twice = std::ranges::adjacent_find(pairs);
+  if (twice == pairs.end()) return;
   throw Error(
-      fmt::format("after epoch {} the replicas of workers 0 and {} differ, although this scheme "
-                  "keeps them equal; this indicates a bug in the program or faulty hardware",
-                  epoch + 1, other->value));
+      fmt::format("for_each_block(): two blocks of the plan have row group {} and column group {}; "
+                  "join them into one block",
+                  twice->first, twice->second));
 }
 
 }  // namespace
@@ -157,6 +172,7 @@ uint32_t BlockLoops::urgent_blocks(WorkerGeneration& generation, uint64_t seed) 
 }
 
 void BlockLoops::open_pass(WorkerGeneration& generation) {
+  generation.begin_new_work();
   const bool evaluates = kind_ == Kind::evaluation;
   const bool rotates = generation.node.tables.rotated() && generation.place().nodes > 1;
   // An evaluation belongs to the loop before it. The order of blocks does not depend on the number
@@ -309,7 +325,7 @@ std::optional<PassTotals> BlockLoops::try_to_close(WorkerGeneration& generation)
 void BlockLoops::end_loop(WorkerGeneration& generation, const PassTotals& totals) {
   generation.meter.switch_to(record::Activity::computing);
   operations_.inside_blocks = false;
-  position_.after_zero_copy = kind_ != Kind::copying;
+  position_.after_zero_copy = kind_ != Kind::copying && can_omit_barriers();
   files_.loop_examples = 0;
   finished_.clear();
   std::vector<double> blocks = totals.blocks;
@@ -363,9 +379,14 @@ std::optional<Examples> BlockLoops::next_examples() {
 void BlockLoops::for_each_block(const BlockPlan& plan, const std::function<void(Block&)>& body) {
   operations_.require_outside_blocks("for_each_block()");
   // Check that all workers have come here with the same plan, because they would otherwise wait for
-  // each other in different places. In a loop over epochs, only the first epoch checks this.
-  if (!position_.epoch || position_.epoch->index == 0) {
+  // each other in different places. To save time, later epochs omit this operation. The program
+  // must then not have pushed, because a checkpoint during the loop would have pushes that no
+  // operation in its log accounts for, and a resumed run would repeat them.
+  if (!position_.epoch || position_.epoch->index == 0 || !can_omit_barriers()) {
+    require_distinct_pairs_of_groups(plan);
     operations_.run({"for_each_block()", fmt::format(" with plan {:08x}", hash_of(plan) >> 32)});
+  } else {
+    operations_.require_no_updates("the last collective operation", "for_each_block()");
   }
   open(Kind::zero_copy, plan, Purpose::training);
   slot_.until_done([&](WorkerGeneration& generation) {
@@ -389,7 +410,11 @@ PartitionRows BlockLoops::partition(const Block& block, TableId table) {
     const BlockSpec& spec = plan_.blocks[index];
     return Key{table.value == 0 ? spec.row_group : spec.column_group - first_ranges[0].count};
   };
-  if (ranges.size() != 1 || first_ranges.size() != 1 ||
+  if (declared.exact) {
+    throw Error(
+        fmt::format("`{}` is exact: use push() in blocks(), not partition()", declared.spec.name));
+  }
+  if (table.value > 1 || ranges.size() != 1 || first_ranges.size() != 1 ||
       partition_of(block.index()).value >= ranges[0].count) {
     throw Error(fmt::format("partition() of `{}` needs a plan that grid() created for that table",
                             declared.spec.name));

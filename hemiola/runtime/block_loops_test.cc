@@ -286,5 +286,60 @@ TEST(BlockLoops, Changes_to_a_replica_after_a_replayed_evaluation_are_kept) {
   });
 }
 
+TEST(BlockLoops, A_push_that_a_resumed_run_would_repeat_is_refused) {
+  const auto work = [](bool has_barrier) {
+    return [=](hemiola::Run& run) {
+      const Table table = run.table("t", {.rows = 1});
+      for ([[maybe_unused]] const int epoch : run.epochs(2)) {
+        table.push({0}, {1});
+        if (has_barrier) run.barrier();
+        run.for_each_block({.blocks = {{1}}}, [](Block&) {});
+      }
+    };
+  };
+  expect_error("call barrier()", [&] { simulate(silent({.nodes = 2}), work(false)); });
+  simulate(silent({.nodes = 2}), work(true));
+}
+
+TEST(BlockLoops, A_replica_is_synchronised_before_and_after_the_loop_in_every_epoch) {
+  for (const char* scheme : {"ssp(3)", "local(3)"}) {
+    simulate(silent({.nodes = 2, .scheme = scheme}), [&](hemiola::Run& run) {
+      std::vector<float> weights(1);
+      run.replica("weights", weights);
+      const float change = run.id() == 0 ? 2 : 0;  // its mean is 1
+      for (const int epoch : run.epochs(3)) {
+        // The other worker may see the next change already.
+        EXPECT_TRUE(run.id() != 0 || weights[0] == static_cast<float>(2 * epoch)) << scheme;
+        weights[0] += change;
+        run.for_each_block({.blocks = {{1}, {1}, {1}}},
+                           [&](Block&) { EXPECT_EQ(weights[0], 2 * epoch + 1) << scheme; });
+        weights[0] += change;
+      }
+      run.finish();
+    });
+  }
+}
+
+TEST(BlockLoops, Only_the_two_tables_of_a_grid_have_partitions_and_only_if_they_are_not_exact) {
+  const auto partition_of = [](uint32_t table, bool exact) {
+    simulate(silent({.nodes = 2}), [=](hemiola::Run& run) {
+      const Table tables[] = {run.table("rows", {.rows = 3, .partitions = 3, .exact = exact}),
+                              run.table("columns", {.rows = 2, .partitions = 2}),
+                              run.table("biases", {.rows = 3, .partitions = 3})};
+      run.for_each_block(run.grid(tables[0], tables[1], std::vector<uint32_t>(6, 1)),
+                         [&](Block& block) { block.partition(tables[table]); });
+    });
+  };
+  expect_error("needs a plan", [&] { partition_of(2, false); });
+  expect_error("is exact", [&] { partition_of(0, true); });
+}
+
+TEST(BlockLoops, A_plan_with_two_blocks_in_one_cell_is_refused) {
+  const auto work = [](hemiola::Run& run) {
+    run.for_each_block({.blocks = {{1, 0, 1}, {1, 0, 1}}}, [](Block&) {});
+  };
+  expect_error("two blocks", [&] { simulate(silent({.nodes = 2}), work); });
+}
+
 }  // namespace
 }  // namespace hemiola::runtime

@@ -224,6 +224,10 @@ RunTotals totals_of_all_workers(WorkerGeneration& generation) {
   return totals;
 }
 
+void WorkerGeneration::begin_new_work() const {
+  if (RunReport* leaders_report = report()) leaders_report->begin_new_work();
+}
+
 void WorkerGeneration::warn(std::string_view line) const {
   if (RunReport* to = report()) to->events().log(Level::warning, line);
 }

@@ -128,6 +128,9 @@ class WorkerGeneration {
   RunReport* report() const { return is_leader() ? node.report : nullptr; }
   // Shows a warning to the user. Only the leader's call has an effect, so all workers may call it.
   void warn(std::string_view line) const;
+  // Tells the report that the job does something that the checkpoint from which it has resumed does
+  // not contain (RunReport::begin_new_work()). As for warn(), all workers may call it.
+  void begin_new_work() const;
   // The job has already completed the collective operation that this worker will call next.
   bool catching_up() const { return position_.pass < log().pass(); }
   // The progress log as it was when the generation began.

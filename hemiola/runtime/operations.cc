@@ -147,6 +147,7 @@ std::vector<double> Operations::run(const Call& call) {
     }
     if (!totals) totals = recorded(generation, call.name);
     if (!totals) {
+      generation.begin_new_work();
       synchronise(generation, call.name + call.arguments + epochs_text(position_), call.averages);
       if (call.work) call.work(generation);
       const double previous_end = position_.counters.last_pass_ended;
@@ -179,6 +180,7 @@ void Operations::conclude(WorkerGeneration& generation, Concluded how) {
     const bool is_complete = how == Concluded::complete;
     const bool changed =
         synchronise(generation, is_complete ? "finish()" : "the end of a stopped job");
+    if (changed) generation.begin_new_work();
     if (is_complete && changed && position_.in_commit_loop && !generation.node.steps) {
       position_.changed = true;  // the next attempt must know this if this one is aborted
       // A resumed run repeats only what follows the last commit().
@@ -201,14 +203,17 @@ void Operations::require_outside_blocks(std::string_view name) const {
 
 void Operations::ensure_updates_applied(const std::string& name) {
   require_outside_blocks(name);
-  if (!position_.after_zero_copy) {
-    run({.name = name, .may_stop = false});
-  } else if (position_.changed || position_.stepped) {
-    throw Error(fmt::format(
-        "worker {} has pushed or stepped between for_each_block() or evaluate() and {}; call "
-        "barrier() after the last push or step",
-        worker_, name));
-  }
+  if (position_.after_zero_copy) return require_no_updates("for_each_block() or evaluate()", name);
+  run({.name = name, .may_stop = false});
+}
+
+void Operations::require_no_updates(std::string_view since, std::string_view before) {
+  slot_.until_done([&](WorkerGeneration& generation) { rows_.push_edits(generation); });
+  if (!position_.changed && !position_.stepped) return;
+  throw Error(
+      fmt::format("worker {} has pushed or stepped between {} and {}; call barrier() after the "
+                  "last push or step",
+                  worker_, since, before));
 }
 
 }  // namespace hemiola::runtime

@@ -124,6 +124,9 @@ class Operations {
   // skips the barrier, because the tables are up to date already. In that case it throws Error if
   // this worker has pushed an update or ended a training step since that loop.
   void ensure_updates_applied(const std::string& name);
+  // Throws Error if this worker has changed a row or ended a step since the last collective
+  // operation. `since` and `before` name that operation and the next one for the message.
+  void require_no_updates(std::string_view since, std::string_view before);
 
   // Called by recorded() when it finds that the job has not completed the operation yet.
   WorkerSlot::Attempt before_new_operation = [](WorkerGeneration&) {};

@@ -76,6 +76,8 @@ RecordFiles::RecordFiles(const NodeSetup& setup, const Flags& flags, const Decla
   std::optional<record::RunRecord> earlier = record_in(folder_);
   if (!earlier || earlier->facts.id != facts_.id) return;
   facts_.started_at = earlier->facts.started_at;
+  has_finished_record_ = earlier->facts.state == record::RunFacts::State::finished &&
+                         is_there(fmt::format("{}/{}", folder_, record::kReportFile));
   for (record::ProcessRecord& process : earlier->processes) recorder.merge(std::move(process));
 }
 
@@ -89,6 +91,7 @@ uint64_t RecordFiles::fingerprint_of_file() const {
 }
 
 std::optional<record::RunRecord> RecordFiles::write_record() {
+  if (keeps_record_) return std::nullopt;
   facts_.generation = generation_;
   if (fingerprint_of_file() != known_fingerprint_) {
     const auto other = record_in(folder_);
@@ -162,7 +165,11 @@ void RecordFiles::write_result(const Summary& summary) {
     facts.state = summary.totals.ended_early ? State::stopped : State::finished;
     facts.epochs = static_cast<uint32_t>(summary.epochs.size());
     facts.rows_lost = summary.totals.history.rows.lost();
-    facts.replicas_lost = summary.replicas_lost();
+    // The summary counts only the failures since the run was last resumed.
+    const record::RunRecord run{.processes = recorder_.processes()};
+    const auto failures = static_cast<uint32_t>(std::ranges::count(
+        run.incidents(), record::Incident::Kind::failed, &record::Incident::kind));
+    facts.replicas_lost = std::max(summary.replicas_lost(), failures * summary.replicas_per_node());
     std::vector<Metric> metrics = summary.final_metrics();
     if (summary.final_loss() != 0) metrics.insert(metrics.begin(), {"loss", summary.final_loss()});
     metrics.resize(std::min(metrics.size(), record::kMaxMetrics));

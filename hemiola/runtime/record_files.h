@@ -41,6 +41,9 @@ class RecordFiles {
               record::NodeRecorder& recorder, double unix_time);
 
   void set_generation(Generation generation) { generation_ = generation.value; }
+  // While `keeps` is true, nothing is written if the folder has the record and the report of an
+  // attempt in which this run has finished.
+  void keep_finished_record(bool keeps) { keeps_record_ = keeps && has_finished_record_; }
   // Starts to write the record if the next periodic write is due. It does not block.
   void write_soon();
   // Call one of these when the run has ended, with its final results or with the reason for its
@@ -53,7 +56,8 @@ class RecordFiles {
   void close();
 
  private:
-  // Writes the record and returns it, or returns nullopt if the file has a higher generation.
+  // Writes the record and returns it. Returns nullopt if the file is kept or has a higher
+  // generation.
   // Throws Error. REQUIRES: mutex_ is held.
   std::optional<record::RunRecord> write_record();
   // Implements write_result() and write_failure(). `describe_end` stores how the run has ended.
@@ -65,6 +69,8 @@ class RecordFiles {
   record::NodeRecorder& recorder_;
   const std::string folder_;
   std::atomic<uint32_t> generation_ = 0;
+  bool has_finished_record_ = false;  // set only by the constructor
+  std::atomic<bool> keeps_record_ = false;
   const Instant created_at_;            // of this object, by the clock of `recorder_`
   std::atomic<int64_t> next_write_ns_;  // write_soon() does nothing before this time on that clock
 

@@ -401,6 +401,7 @@ void RunFiles::conclude(WorkerGeneration& generation, Concluded how) {
   // The checkpoint of the last epoch may be missing because of a node failure. A resumed run that
   // had nothing left to do needs no new checkpoint.
   const bool did_nothing = generation.node.first_pass == position_.pass && position_.pass > 0;
+  if (!did_nothing) generation.begin_new_work();
   if (early || !(generation.has_final_checkpoint || did_nothing)) write_last_checkpoint(generation);
 
   const auto records = position_.complete_records();

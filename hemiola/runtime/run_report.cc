@@ -33,6 +33,8 @@ RunReport::RunReport(const NodeSetup& setup, const Flags& flags, const Declarati
     summary_.table_names.push_back(table.spec.name);
   if (!setup.config.writes_files) return;
   metrics_.emplace(flags.run_folder, continues);
+  if (continues)
+    keeps_earlier_result_ = earlier_summary_.emplace(flags.run_folder).is_of_finished_run();
   reserve_disk_space();
 }
 
@@ -60,6 +62,12 @@ bool RunReport::release_reserved_space() {
   return reserve_ >= 0 && ::close(std::exchange(reserve_, -1)) == 0;
 }
 
+void RunReport::record_in(record::NodeRecorder& recorder, RecordFiles& files) {
+  recorder_ = &recorder;
+  record_files_ = &files;
+  files.keep_finished_record(keeps_earlier_result_);
+}
+
 void RunReport::emit_and_record(const RunEvent& event) {
   if (recorder_) recorder_->observe(event);
   events().emit(event);
@@ -75,6 +83,7 @@ void RunReport::progress(const LiveState& state) {
 void RunReport::begin_generation(const WorkerGeneration& generation) {
   saving(0);
   if (!generation.node.first_pass) {
+    stop_keeping_earlier_result();  // it may lack this change of the nodes
     const History::Counts counts = generation.log().history().counts();
     emit_and_record(NodesChanged{generation.node.number, generation.place().nodes, counts.lost,
                                  counts.joined, counts.left});
@@ -82,6 +91,18 @@ void RunReport::begin_generation(const WorkerGeneration& generation) {
     events().emit(RunStarted{flags_.run_folder, flags_.resume.path, summary_.nodes,
                              summary_.workers, summary_.sync});
   }
+}
+
+void RunReport::begin_new_work() {
+  if (!earlier_summary_) return;
+  earlier_summary_->remove();
+  earlier_summary_.reset();
+  stop_keeping_earlier_result();
+}
+
+void RunReport::stop_keeping_earlier_result() {
+  keeps_earlier_result_ = false;
+  if (record_files_) record_files_->keep_finished_record(false);
 }
 
 void RunReport::add_records(std::span<const EpochRecord> records, bool announce_last,
@@ -128,7 +149,8 @@ void RunReport::finished(std::span<const EpochRecord> records, RunTotals totals,
 std::function<void()> RunReport::draft() {
   saving(0);
   complete_(summary_);
-  return metrics_ ? draft_summary(flags_.run_folder, summary_) : [] {};
+  if (!metrics_ || keeps_earlier_result_) return [] {};
+  return draft_summary(flags_.run_folder, summary_);
 }
 
 void RunReport::publish() {

@@ -3,6 +3,10 @@
 // It also writes a line to metrics.jsonl for each epoch, and at the end the *summary*, the run's
 // results in summary.json. Both files are in the run's output folder. A node makes its RunReport
 // when it first becomes the leader.
+//
+// A resumed run finds the summary of its earlier attempt. That file is deleted as soon as the run
+// does new work, because it would claim a result even if the run then failed. If the run had
+// finished and has nothing to do, the file stays as it is, because it describes the training.
 #pragma once
 
 #include <functional>
@@ -41,14 +45,13 @@ class RunReport {
   // From now on the metrics and the summary also go into the run's *record*, the measurements
   // over time from which report.html is made. `recorder` collects the record, and `files` writes
   // it. Both must outlive this object.
-  void record_in(record::NodeRecorder& recorder, RecordFiles& files) {
-    recorder_ = &recorder;
-    record_files_ = &files;
-  }
+  void record_in(record::NodeRecorder& recorder, RecordFiles& files);
 
   // Called at the start of the job and after each change of the set of nodes. The time between two
   // such changes is a *generation* (generation.h).
   void begin_generation(const WorkerGeneration& generation);
+  // Deletes the summary of the earlier attempt. Only the first call has an effect.
+  void begin_new_work();
   // These emit the current progress of the training, and points for the learning curves in
   // report.html.
   void progress(const LiveState& state);
@@ -84,6 +87,8 @@ class RunReport {
 
  private:
   void reserve_disk_space();
+  // From now on the summary and the record of a finished earlier attempt may be replaced.
+  void stop_keeping_earlier_result();
   void emit_and_record(const RunEvent& event);
 
   const NodeSetup& setup_;
@@ -94,6 +99,8 @@ class RunReport {
   record::NodeRecorder* recorder_ = nullptr;
   RecordFiles* record_files_ = nullptr;
   Summary summary_;
+  std::optional<EarlierSummary> earlier_summary_;  // empty once the run has done new work
+  bool keeps_earlier_result_ = false;
   bool has_started_ = false, has_result_ = false, warned_of_metrics_ = false;
   std::optional<ModelSaved> model_;       // set by saved(), and emitted by announce_result()
   std::optional<ScopedActivity> saving_;  // emits events when writing the model begins and ends

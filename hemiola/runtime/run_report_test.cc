@@ -4,6 +4,8 @@
 
 #include <deque>
 
+#include "hemiola/io/untrusted.h"
+#include "hemiola/record/record.h"
 #include "hemiola/runtime/programs_for_test.h"
 #include "hemiola/runtime/simulated_node.h"
 #include "hemiola/sim/world.h"
@@ -143,6 +145,48 @@ TEST(RunReport, Without_epochs_each_call_of_log_makes_one_record_whichever_node_
     ASSERT_FALSE(changes.empty());
     EXPECT_EQ(changes.back().nodes_lost, 1u);
   });
+}
+
+// Trains a replica for some epochs, and fails at the start of `failing_epoch`.
+std::function<void(hemiola::Run&)> replica_training(int epochs, int failing_epoch = -1) {
+  return [=](hemiola::Run& run) {
+    std::vector<float> weights(4);
+    run.replica("weights", weights);
+    for (const int epoch : run.epochs(epochs)) {
+      if (epoch == failing_epoch) throw Error("enough");
+      for ([[maybe_unused]] const Examples block : run.blocks(60, 1)) weights[0] += 1;
+    }
+    run.finish();
+  };
+}
+
+TEST(RunReport, A_finished_run_that_is_resumed_keeps_its_results_until_it_does_new_work) {
+  const test::TempFolder folder;
+  const auto results = [&] {
+    return std::vector{read_regular_file(folder.path("run/summary.json")),
+                       read_regular_file(folder.path("run/record.json")),
+                       read_regular_file(folder.path("run/report.html"))};
+  };
+  simulate(in_folder(folder, {.nodes = 3}), replica_training(2));
+  const auto finished = results();
+  ASSERT_NE(finished[0], "");
+  simulate(resuming(in_folder(folder, {.nodes = 1})), replica_training(2));
+  EXPECT_TRUE(results() == finished);
+  expect_error("enough", [&] {
+    simulate(resuming(in_folder(folder, {.nodes = 2})), replica_training(5, 3));
+  });
+  EXPECT_EQ(results()[0], "");
+}
+
+TEST(RunReport, The_record_counts_the_replicas_that_were_lost_before_a_resume) {
+  const test::TempFolder folder;
+  Config config = in_folder(folder, {.nodes = 3,
+                                     .scheme = "local(4)",
+                                     .simulation = {.ns_per_example = 1e7, .kills = {{2, 0.1}}}});
+  simulate(config, replica_training(2));
+  config.simulation.kills.clear();
+  simulate(resuming(config), replica_training(3));
+  EXPECT_EQ(record::read_record(folder.path("run")).facts.replicas_lost, 1U);
 }
 
 }  // namespace

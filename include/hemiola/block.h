@@ -70,7 +70,9 @@ class Block {
   const Work& work() const { return work_; }
 
   // Gives pointers to the rows of any table, prefetches rows, and draws random keys such as
-  // negative samples.
+  // negative samples. Do not write to an exact table (TableShape::exact) through them, because a
+  // repeated block would count twice. Under the scheme "rotate" on several nodes, a key stands for
+  // a whole partition, so use partition() or Table::pull().
   Parameters& parameters() const { return parameters_; }
   // Returns this block's partition of `table`, for writing. The plan must come from Run::grid(),
   // which makes blocks that each use one partition of each of two tables.

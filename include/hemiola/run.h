@@ -193,10 +193,10 @@ class Run {
   // propagate. Every block that is not done is then repeated, possibly by another worker. If the
   // rows have backups on a second node, a block is done only when its updates are on both nodes.
   //
-  // To save time, an evaluate() or an end of the epoch that directly follows this call does not
-  // synchronise the tables again. A program that pushes or steps in between must therefore call
-  // barrier() after its last push or step. Otherwise evaluate() or the end of the epoch throws
-  // Error.
+  // To save time, the tables are not synchronised at the start of this call from the second epoch
+  // on, nor by an evaluate() or an end of the epoch that directly follows it. A program that pushes
+  // or steps in one of these places must call barrier() after its last push or step, and otherwise
+  // gets an Error. A program that has declared a replica() is always synchronised.
   Totals for_each_block(const BlockPlan& plan, const std::function<void(Block&)>& body);
   // A plan for data in which every example touches one row of each of two partitioned tables, as a
   // rating touches a user and an item. `rows` and `columns` must be the first and the second table
