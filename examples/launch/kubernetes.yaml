@@ -28,6 +28,11 @@ spec:
   completions: 4
   parallelism: 4
   backoffLimit: 100
+  # A node exits with 0 only if the run has finished. A pod that failed shortly before the end has
+  # no job left to join, so its index would never succeed. This needs Kubernetes 1.31 or later.
+  successPolicy:
+    rules:
+      - succeededCount: 1
   podFailurePolicy:
     rules:
       - action: FailJob  # another attempt cannot help

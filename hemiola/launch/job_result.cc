@@ -1,5 +1,6 @@
 #include "hemiola/launch/job_result.h"
 
+#include <signal.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -66,11 +67,11 @@ void print_exit_table(const JobResult& result, const NodeProcesses& processes) {
 }
 
 // The job ends with a user program's own exit code if the program has failed outside Hemiola, or if
-// it does not use Hemiola at all.
+// it does not use Hemiola at all. A member of the job that is killed counts as a lost node.
 std::optional<int> exit_code_of_program(const JobResult& result, const NodeProcesses& processes) {
   const auto failed_by_itself = [](const NodeProcess& p) {
     return affects_result(p) && p.exit_status_decides() && !p.ended_gracefully() &&
-           !(p.remote() && p.killed());
+           !(p.killed() && (p.remote() || p.joined()));
   };
   if (const NodeProcess* cause = result.first_failed) {
     // The first exit that we saw may only be a consequence of another node's failure.
@@ -94,7 +95,8 @@ int exit_code_of_job(const JobResult& result, const NodeProcesses& processes) {
   if (result.done) return result.stopped_early ? kStoppedEarlyStatus : kDoneStatus;
   // kStoppedEarlyStatus promises that the work done so far is saved.
   const bool unsaved =
-      first && (first->ended_as(kRetryStatus) || first->reported(ErrorCode::disk_full));
+      first && (first->ended_as(kRetryStatus) || first->reported(ErrorCode::disk_full) ||
+                (first->exit_code() == 128 + SIGKILL && !first->killed_by_supervisor()));
   if (result.interrupt_signal != 0 && !unsaved) return kStoppedEarlyStatus;
   // The first exit that we saw may only be a consequence of another node's failure.
   const auto failed = [](const auto& p) {

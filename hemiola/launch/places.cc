@@ -100,9 +100,10 @@ StartupMessage LaunchPlaces::startup_message_for(uint32_t node, bool later, uint
   NodePlace& place = startup.place;
   place.self = NodeId{node};
   place.joins_later = later;
+  place.precedes_job = !later || !job_has_begun();
   place.instance = random_value<uint64_t>() | 1;  // never 0, which means "not assigned"
   // Until there is a membership, the other nodes know only the rendezvous address.
-  const bool at_rendezvous = node == 0 && (!later || !job_has_begun());
+  const bool at_rendezvous = node == 0 && place.precedes_job;
   if (!options_.hosts.empty()) {
     const uint16_t port = at_rendezvous ? net::Address::parse(place.rendezvous).port : uint16_t{0};
     place.listen = fmt::format("tcp:{}:{}", hosts_are_local_ ? host(node) : "0.0.0.0", port);

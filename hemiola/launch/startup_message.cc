@@ -38,7 +38,7 @@ Bytes encode(const StartupMessage& startup) {
   w.put(f.faults);
   const NodePlace& p = startup.place;
   w.put(p.self).put_text(p.listen).put_text(p.host).put_text(p.rendezvous).put_text(p.secret);
-  w.put_text(p.store_socket).put(p.joins_later).put(p.instance);
+  w.put_text(p.store_socket).put(p.joins_later).put(p.precedes_job).put(p.instance);
   w.put_text(startup.name).put(startup.nodes).put(startup.user_program);
   w.put(static_cast<uint32_t>(startup.environment.size()));
   for (const auto& [name, value] : startup.environment) w.put_text(name).put_text(value);
@@ -70,6 +70,7 @@ StartupMessage decode_startup_message(const Bytes& bytes) {
   startup.place.secret = r.get_text();
   startup.place.store_socket = r.get_text();
   startup.place.joins_later = r.get<bool>();
+  startup.place.precedes_job = r.get<bool>();
   startup.place.instance = r.get<uint64_t>();
   startup.name = r.get_text();
   startup.nodes = r.get<uint32_t>();

@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "hemiola/core/text/human.h"
 #include "hemiola/launch/control_socket.h"
 #include "hemiola/launch/job_result.h"
 #include "hemiola/launch/node_process.h"
@@ -30,7 +31,8 @@
 namespace hemiola {
 namespace {
 
-// After the first failure, the other nodes get this long to report their reasons.
+// After the first failure, the other nodes get this long to report their reasons, and the leader
+// to write the run's report.
 constexpr auto kFailureGrace = std::chrono::milliseconds(1500);
 // After one node has seen the end of the job, the others must see it within this time.
 constexpr auto kShutdownGrace = std::chrono::seconds(2);
@@ -208,6 +210,31 @@ class Supervisor {
       p->send_signal(SIGKILL);  // not kill(): it is to be replaced like any lost node
     }
     if (store_unanswered_ && !is_ending() && no_member_runs()) abandon_attempt();
+    if (!is_ending() && has_only_stopped_survivors()) {
+      print_notice(fmt::format(
+          "all nodes that have not failed have been stopped for {} (cluster.patience_s)",
+          human_seconds(config_.cluster.patience.seconds())));
+      abandon_attempt();
+    }
+  }
+
+  // Whether a member has failed and all others have been stopped for longer than the job waits.
+  // Nobody can then admit a replacement. If no member has failed, the user may have paused the job.
+  bool has_only_stopped_survivors() {
+    const auto is_overdue = [this](const auto& p) {
+      const double stopped_for = stopped_checks_[p.get()] * kCheckIntervalMs / 1000.0;
+      return stopped_for > config_.cluster.patience.seconds();
+    };
+    if (std::ranges::none_of(processes_, is_overdue)) return false;
+    const auto membership = places_.stored_membership();
+    if (!membership || membership->over()) return false;
+    bool has_failure = false;
+    for (const auto& p : processes_) {
+      if (!membership->has(NodeId{p->node()}, p->instance())) continue;
+      if (p->running() && !is_overdue(p)) return false;
+      has_failure = has_failure || !p->running();
+    }
+    return has_failure;
   }
 
   void on_signals() {
@@ -322,8 +349,7 @@ class Supervisor {
       return print_notice(p.end_message() + "; it is not restarted");
     }
     if (!result_.first_failed) result_.first_failed = &p;
-    // If the process was killed, the cause is known and we need not wait for the others' reports.
-    if (!deadline_) deadline_ = Clock::now() + (p.killed() ? Clock::duration{} : kFailureGrace);
+    if (!deadline_) deadline_ = Clock::now() + kFailureGrace;
   }
 
   // Handles the endings that are specific to user programs. Returns false if the general rules in

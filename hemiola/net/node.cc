@@ -221,7 +221,10 @@ void Node::handle(Event event) {
     core_->on(std::move(event), now_, out_);
     apply_effects();
   } catch (const std::exception& error) {
-    job_over({false, fmt::format("node {}: {}", options_.self.value, exception_text(error))});
+    // invalid_input is the default code of an Error, but here the input is not the user's.
+    const ErrorCode code = code_of(error);
+    job_over({.reason = fmt::format("node {}: {}", options_.self.value, exception_text(error)),
+              .code = code == ErrorCode::invalid_input ? ErrorCode::job_failed : code});
   }
   out_.clear();
 }

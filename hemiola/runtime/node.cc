@@ -220,6 +220,7 @@ void Node::renew(NodeCore& core, ClusterStateMachine& cluster, const Membership&
       enter_folder();
       open_run(membership.begun);
     }
+    if (attachment_.after_joining_run) attachment_.after_joining_run();
     if (resumed_) cluster.resume_from(resumed_->log());
   }
   if (const auto& store = attachment_.sending_store) store->set_leader(membership.participant(0));

@@ -69,6 +69,8 @@ class Node {
     // coordinating node). It is null if all nodes run on this machine.
     std::shared_ptr<SendingStore> sending_store = nullptr;
     bool sees_run_folder = true;  // this node can access the run's folder on node 0's machine
+    // Called when the node has its first membership, and has entered the folder of that run.
+    std::function<void()> after_joining_run = {};
     // Called before the run's results are written to summary.json.
     std::function<void()> before_summary = {};
     // After a change of the membership, workers wait until the rows of small tables have been

@@ -132,7 +132,7 @@ void RealNode::read_startup_message(const Config& config) {
   setup_ = setup_of(merged, settings);
   setup_.flags = startup.flags;
   place_ = startup.place;
-  if (!place_.joins_later) fetch_checkpoint(setup_, place_.self.value == 0);
+  if (place_.precedes_job) fetch_checkpoint(setup_, place_.self.value == 0);
 }
 
 void RealNode::find_place(const Config& config) {
@@ -169,11 +169,14 @@ void RealNode::find_place(const Config& config) {
       if (auto folder = choose_run(setup_); folder && !may_be_running) {
         chosen_folder_.emplace(std::move(*folder));
         announce_folder(setup_);
+      } else if (folder && has_run(folder->path())) {
+        reserved_folder_.emplace(std::move(*folder));
       }
       fetch_checkpoint(setup_, true);
     } catch (const Error& error) {
       if (!may_be_running) throw;
       setup_.flags.refusal = error.what();
+      setup_.flags.refusal_code = error.code();
     }
   } else if (!launched->later) {
     fetch_checkpoint(setup_, false);
@@ -347,6 +350,7 @@ void RealNode::on_ready(const std::exception* failure) {
                    .joins_later = place_.joins_later,
                    .sending_store = place_.host.empty() ? nullptr : sending_store_,
                    .sees_run_folder = located_run_->sees_folder,
+                   .after_joining_run = [this] { reserved_folder_.reset(); },
                    .before_summary = [this] { cluster_->reports_stragglers = false; }});
     const Scheme& scheme = *setup_.engine().sync.scheme;
     cluster_->sync_method = {node_->declared().exact_steps().has_value(), scheme.average,

@@ -54,8 +54,11 @@ RunFolder begin_run(NodeSetup& setup, const std::optional<std::string>& resume,
   if (resume == kResumeIfAny) {
     const std::string run = has_folder ? flags.run_folder : resolve_run(runs, has_checkpoint);
     // If the run is still in progress, this node will join it, so it need not wait for the folder.
-    if (setup.settings.has_external_store() && is_alive(run))
-      throw Error("the run in " + run + " is still running");
+    // The error matters only if the run's nodes fail before they admit this one, and a retry helps.
+    if (setup.settings.has_external_store() && is_alive(run)) {
+      throw Error("the run in " + run + " was still running when node 0 started",
+                  ErrorCode::unavailable);
+    }
     if (has_checkpoint(run)) return begin_run(setup, "", runs);
     const bool has_failed = has_folder && has_run(run) && !is_there(run + "/summary.json");
     if (!has_failed) return begin_run(setup, std::nullopt, runs);
@@ -177,7 +180,7 @@ bool join_run(const EngineConfig& config, const std::string& text, Flags& flags)
   Flags received = flags;
   if (!decode_run_identity(text, received))
     throw Error("cannot decode the description of the run that the first node sent");
-  if (!received.refusal.empty()) throw Error(received.refusal);
+  if (!received.refusal.empty()) throw Error(received.refusal, received.refusal_code);
   // A launcher gives all nodes the same run id, but it does not know about a checkpoint that node 0
   // has fetched.
   if (received.run_id == flags.run_id && (flags.resume || !received.resume)) return false;

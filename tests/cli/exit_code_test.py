@@ -65,6 +65,23 @@ def test_an_interrupted_run_that_could_save_nothing_exits_with_the_retry_code(he
         kill_and_wait(run)
 
 
+def test_an_interrupted_run_whose_nodes_are_all_killed_exits_with_the_retry_code(hemiola):
+    run = hemiola.start("train", hemiola.job, EVENTS, "--nodes=2", "train.epochs=50000", *STALL_1MS)
+    try:
+        hemiola.wait_for_event(run, "epoch_finished")
+        nodes = nodes_of(run.pid)
+        for node in nodes:
+            os.kill(node, signal.SIGSTOP)
+        run.send_signal(signal.SIGTERM)
+        hemiola.wait_for_event(run, "stop_requested")
+        for node in nodes:
+            os.kill(node, signal.SIGKILL)
+        stderr = run.communicate(timeout=60)[1]
+        assert run.returncode == 75, stderr
+    finally:
+        kill_and_wait(run)
+
+
 def test_rows_that_fell_back_to_a_checkpoint_count_as_lost_also_after_a_resume(hemiola):
     hemiola.write("count.toml", "")
     words = ["train", "count.toml", *COUNT, "--nodes=4", "checkpoint.every=2 epochs", "--out=out"]

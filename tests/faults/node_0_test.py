@@ -1,11 +1,14 @@
 """A job without etcd survives the loss of node 0, because its launcher or a shared folder holds the
 membership."""
 
+import fcntl
 import os
+import pathlib
 import signal
 
 import pytest
-from conftest import EVENTS, STALL_1MS, alive, children, free_port, kill_and_wait, wait_until
+from conftest import (EVENTS, STALL_1MS, alive, children, free_port, kill_and_wait, nodes_of,
+                      wait_until)
 from namespaces import host_options, processes_on, three_machines
 
 pytestmark = pytest.mark.slow
@@ -171,6 +174,44 @@ def test_the_files_of_a_job_that_failed_long_ago_do_not_block_the_next(hemiola, 
     finish([start_rank(rank, store, "train.epochs=3", "cluster.join_timeout_s=30")
             for rank in range(2)])
     assert len(hemiola.summary()["epochs"]) == 3
+
+
+def test_node_0_locks_the_run_that_it_resumes_while_it_waits_for_the_others(hemiola, start_rank):
+    options = ["cluster.membership_dir=members", "--out=out", "--resume=auto"]
+    finish([start_rank(rank, *options, "train.epochs=2") for rank in range(2)])
+    first = start_rank(0, *options, "train.epochs=4", "cluster.join_timeout_s=120")
+    # The node opens its sockets only after it has chosen its run.
+    descriptors = pathlib.Path(f"/proc/{first.pid}/fd")
+    wait_until(lambda: any("socket" in os.path.realpath(fd) for fd in descriptors.iterdir()),
+               while_running=[first])
+    assert "still running" in hemiola.refused("train", hemiola.job, "--out=out", "--resume")
+    finish([first, start_rank(1, *options, "train.epochs=4", "cluster.join_timeout_s=120")])
+    assert len(hemiola.summary("out")["epochs"]) == 4
+
+
+def test_a_run_that_was_still_locked_when_node_0_started_can_be_retried(hemiola, start_rank):
+    options = ["cluster.membership_dir=members", "--out=out", "--resume=auto"]
+    finish([start_rank(rank, *options, "train.epochs=2") for rank in range(2)])
+    with open(hemiola.folder / "out/lock") as lock:
+        fcntl.lockf(lock, fcntl.LOCK_SH)  # as a node of the last attempt does until it fails
+        finish([start_rank(rank, *options, "train.epochs=4") for rank in range(2)], status=75)
+    finish([start_rank(rank, *options, "train.epochs=4") for rank in range(2)])
+
+
+def test_the_launcher_restarts_a_job_whose_last_member_stays_suspended(hemiola):
+    hemiola.write("job.toml", JOB)
+    run = hemiola.start("train", hemiola.job, EVENTS, "--nodes=2", "cluster.patience_s=3",
+                        *STALL_1MS)
+    try:
+        hemiola.wait_for_event(run, "epoch_finished")
+        nodes = nodes_of(run.pid)
+        for node in nodes:
+            os.kill(node, signal.SIGSTOP)
+        os.kill(nodes[1], signal.SIGKILL)
+        wait_until(lambda: len(hemiola.events("run_started")) == 2, while_running=[run])
+        assert not alive(nodes[0])
+    finally:
+        kill_and_wait(run)
 
 
 def test_a_job_that_depends_on_node_0_warns_once_and_names_the_settings_to_fix_it(start_rank):
