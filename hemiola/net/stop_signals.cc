@@ -117,9 +117,4 @@ sigset_t stop_signal_set() {
   return set;
 }
 
-void reclaim_stop_signals() {
-  const std::lock_guard lock(signal_handling.mutex);
-  if (signal_handling.users > 0) install_stop_handlers();
-}
-
 }  // namespace hemiola::net

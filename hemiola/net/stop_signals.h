@@ -38,8 +38,4 @@ class StopSignals {
 // The signals that are caught, as listed at the top.
 sigset_t stop_signal_set();
 
-// Installs the handlers again after a library has replaced them. Does nothing unless a StopSignals
-// exists.
-void reclaim_stop_signals();
-
 }  // namespace hemiola::net

@@ -12,17 +12,6 @@ class StopSignalsTest : public testing::Test {
   StopSignalsTest() { GTEST_FLAG_SET(death_test_style, "threadsafe"); }
 };
 
-TEST_F(StopSignalsTest, The_signals_can_be_reclaimed_from_a_library) {
-  const auto reclaim = [] {
-    const StopSignals signals;
-    ::signal(SIGTERM, SIG_DFL);
-    reclaim_stop_signals();
-    ::raise(SIGTERM);
-    ::_exit(signals.take() == SIGTERM && !signals.take() ? 0 : 1);
-  };
-  EXPECT_EXIT(reclaim(), testing::ExitedWithCode(0), "^$");
-}
-
 TEST_F(StopSignalsTest, The_programs_own_signal_handler_is_restored_afterwards) {
   const auto after_job = [] {
     ::signal(SIGTERM, [](int) { ::_exit(7); });

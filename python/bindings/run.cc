@@ -6,7 +6,6 @@
 #include <cstdio>
 
 #include "hemiola/core/hash.h"
-#include "hemiola/net/stop_signals.h"
 #include "hemiola/storage/manifest.h"
 #include "python/bindings/worker.h"
 
@@ -253,7 +252,6 @@ void bind_run(nb::module_& m) {
   m.def("exit_code", [](const std::string& code) { return exit_code(error_code_named(code)); });
   m.def("override_exit_code", override_exit_code);
   m.def("has_supervisor", has_supervisor);
-  m.def("reclaim_signals", net::reclaim_stop_signals);
 }
 
 }  // namespace hemiola

@@ -206,8 +206,6 @@ def exit_code(code: str, /) -> int: ...
 def override_exit_code(code: int, /) -> None:
     """The process exits with this code when the interpreter has shut down."""
 def has_supervisor() -> bool: ...
-def reclaim_signals() -> None:
-    """Catches SIGINT and SIGTERM for the open run again, after a library has taken them."""
 
 class StartupMessage:
     node: int

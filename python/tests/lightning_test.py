@@ -2,6 +2,7 @@
 
 import csv
 import shutil
+import signal
 import warnings
 from collections import OrderedDict, UserDict, namedtuple
 from pathlib import Path
@@ -364,3 +365,18 @@ def test_options_that_cannot_work_are_refused(options, cause):
     with pytest.raises(hemiola.Error, match=cause):
         program.make(**options).fit(program.Classifier())
     assert rank_zero_only.rank == 0
+
+
+def test_lightning_does_not_handle_sigterm_before_the_join_or_after_the_training():
+    handlers = []
+
+    class NoteHandler(pl.Callback):
+        def on_validation_start(self, trainer, module):
+            handlers.append(signal.getsignal(signal.SIGTERM))
+
+    own_handler = signal.getsignal(signal.SIGTERM)
+    trainer, module = program.make(callbacks=[NoteHandler()], max_epochs=1), program.Classifier()
+    trainer.fit(module)  # it begins with a validation as a sanity check
+    trainer.validate(module, verbose=False)
+    trainer.strategy.run.finish()
+    assert len(handlers) >= 3 and set(handlers) == {own_handler}

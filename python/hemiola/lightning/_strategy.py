@@ -20,7 +20,7 @@ from lightning.pytorch.strategies import SingleDeviceStrategy
 from lightning.pytorch.trainer.states import TrainerFn
 
 from .. import torch as hemiola_torch
-from .._core import Error, reclaim_signals
+from .._core import Error
 from .._frameworks.collectives import Collectives
 from .._frameworks.packing import StateAtEachStep, StateWithModel, pack, unpack
 from .._frameworks.step_loop import StepLoop, check_no_embeddings, check_train_loader
@@ -93,9 +93,9 @@ class _BeforeCallbacks(pl.Callback):
         trainer.strategy._leave_loop()
         trainer.strategy._collectives.average_models()
 
-    def teardown(self, trainer: pl.Trainer, module: pl.LightningModule, stage: str) -> None:
-        if trainer.strategy.run:
-            reclaim_signals()  # test() and predict() have installed Lightning's handlers again
+
+def _leave_signals_to_hemiola() -> None:
+    """Takes the place of the method with which Lightning installs its signal handlers."""
 
 
 class Strategy(SingleDeviceStrategy):
@@ -147,6 +147,8 @@ class Strategy(SingleDeviceStrategy):
     def setup_environment(self) -> None:
         super().setup_environment()
         trainer = self.lightning_module.trainer
+        # On SIGTERM, Lightning's handler would exit with 0, as if the script had done its work.
+        trainer._signal_connector.register_signal_handlers = _leave_signals_to_hemiola
         if trainer.state.fn != TrainerFn.FITTING:
             return
         if self.run:
@@ -166,8 +168,6 @@ class Strategy(SingleDeviceStrategy):
     def _join(self, trainer: pl.Trainer) -> None:
         check_loops(trainer)
         check_no_embeddings(self.lightning_module)
-        # Remove Lightning's signal handlers, because SIGTERM must make only this node leave.
-        trainer._signal_connector.teardown()
         state = [config.scheduler for config in self.lr_scheduler_configs]
         state.append(StateWithModel(lambda: _state.other_callback_states(trainer),
                                     lambda saved: _state.restore_other_callbacks(trainer, saved)))
