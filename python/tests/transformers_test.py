@@ -17,6 +17,7 @@ from records import curves_of, seconds_spent
 
 import hemiola
 from hemiola._frameworks import collectives
+from hemiola.transformers._output import _staging_folder
 
 EXAMPLE = Path(__file__).parents[2] / "examples/pytorch/lora_trainer.py"
 
@@ -140,6 +141,19 @@ def test_the_trainer_resumes_from_its_own_checkpoint_in_the_middle_of_an_epoch()
 
 def checkpoints(folder):
     return {int(path.name.split("-")[1]) for path in Path(folder).glob("checkpoint-*")}
+
+
+def test_a_writer_removes_the_files_of_a_failed_writer_but_not_those_of_a_departing_one():
+    os.makedirs("output/.incomplete-failed/files")
+    with _staging_folder("output") as departing:
+        (departing / "checkpoint-4").mkdir()
+        (departing / "checkpoint-4/weights").touch()
+        with _staging_folder("output") as successor:
+            (successor / "checkpoint-4").mkdir()
+        (departing / "checkpoint-4").mkdir(parents=True, exist_ok=True)  # as the tokenizer does
+        (departing / "checkpoint-4/tokenizer").touch()
+    assert os.listdir("output") == ["checkpoint-4"]
+    assert sorted(os.listdir("output/checkpoint-4")) == ["tokenizer", "weights"]
 
 
 def test_rotation_keeps_new_checkpoints_rather_than_later_steps_of_an_earlier_training():

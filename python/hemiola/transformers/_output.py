@@ -4,11 +4,12 @@ Trainer and its callbacks write if they are "process zero". Here that is the nod
 recent action of Run.once(), and everything that must not be lost is written within such an action.
 """
 
+import fcntl
 import os
 import shutil
 import tempfile
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -23,22 +24,44 @@ from .._frameworks.collectives import Collectives
 
 _WRITING_EVENTS = ("on_train_begin", "on_log", "on_save", "on_train_end")
 _STAGING_PREFIX = ".incomplete-"
+_LOCK = "lock"
 
 
 @contextmanager
 def _staging_folder(parent: str) -> Iterator[Path]:
-    """Makes a folder for files that are not complete yet, and removes those of failed writers."""
+    """Yields a folder whose entries are moved to `parent` when they are all complete.
+
+    A leader that leaves the job may still be writing when its successor begins. So each writer
+    holds a lock, and removes only the folders of writers that have failed.
+    """
     os.makedirs(parent, exist_ok=True)
-    for abandoned in Path(parent).glob(f"{_STAGING_PREFIX}*"):
-        shutil.rmtree(abandoned, ignore_errors=True)
-    with tempfile.TemporaryDirectory(prefix=_STAGING_PREFIX, dir=parent) as folder:
-        yield Path(folder)
+    for other in Path(parent).glob(f"{_STAGING_PREFIX}*"):
+        if not _is_in_use(other):
+            shutil.rmtree(other, ignore_errors=True)
+    with (tempfile.TemporaryDirectory(prefix=_STAGING_PREFIX, dir=parent) as folder,
+          Path(folder, _LOCK).open("w") as lock):
+        with suppress(OSError):  # some file systems have no locks
+            fcntl.flock(lock, fcntl.LOCK_EX)
+        staging = Path(folder, "files")
+        staging.mkdir()
+        yield staging
+        if not Path(folder, _LOCK).exists():
+            raise Error(f"another process has removed {folder} while this one was writing to it; "
+                        "use a file system with locks, and another output_dir for each job")
+        for path in list(staging.iterdir()):
+            target = Path(parent, path.name)
+            if target.is_dir():
+                target.rename(Path(folder, f"{path.name}.old"))
+            path.replace(target)
 
 
-def _move(source: Path, target: Path) -> None:
-    if target.is_dir():
-        target.rename(source.with_name(f"{source.name}.old"))
-    source.replace(target)
+def _is_in_use(folder: Path) -> bool:
+    try:
+        with Path(folder, _LOCK).open("r+") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except OSError as error:
+        return isinstance(error, BlockingIOError)
+    return False
 
 
 class SingleWriter:
@@ -64,8 +87,6 @@ class SingleWriter:
         def write() -> None:
             with _staging_folder(target) as staging:
                 save(str(staging), _internal_call=True)
-                for path in list(staging.iterdir()):
-                    _move(path, Path(target, path.name))
 
         self._collectives.once(write)
 
@@ -146,7 +167,6 @@ class SingleWriter:
                       patch_attributes(self.state, best_model_checkpoint=None)):
                     save(model, trial)
                 self.state.save_to_json(str(staging / name / TRAINER_STATE_NAME))
-                _move(staging / name, Path(output_dir, name))
             rotate_checkpoints(output_dir, self.args.save_total_limit,
                                self.state.best_model_checkpoint, use_mtime=True)
 
