@@ -8,6 +8,8 @@ all files with their sizes and checksums, is written last and removed first.
     URL/ckpt-000007/manifest.json
 
 The numbers count the uploads to this URL, because each run numbers its local checkpoints from 1.
+A leader that leaves the job may still be uploading when its successor begins to. It must not give a
+higher number to an older checkpoint, so it first looks at what has arrived meanwhile.
 """
 
 from __future__ import annotations
@@ -63,13 +65,27 @@ def files_of(manifest: bytes) -> dict[str, tuple[int, int]]:
     return files
 
 
+def checkpoints_to_keep(manifest: bytes) -> int:
+    """Returns the setting checkpoint.keep of the job that has written a manifest."""
+    return int(json.loads(manifest)["settings"].get("checkpoint.keep", 2))
+
+
+def _progress_of(manifest: bytes) -> tuple[int, int]:
+    """Returns a key that orders the checkpoints of one run, and is lowest for a damaged one."""
+    try:
+        run = json.loads(manifest)["run"]
+        return int(run["progress"]["pass"]), int(run["sequence"])
+    except (ValueError, KeyError, TypeError, RecursionError):
+        return 0, 0
+
+
 class LocalCheckpoint:
     """The open files of a checkpoint, which stay readable even if the engine removes it."""
 
     def __init__(self, folder: str) -> None:
         self.folder = folder
         self.manifest = Path(folder, MANIFEST).read_bytes()
-        self.keep = int(json.loads(self.manifest)["settings"].get("checkpoint.keep", 2))
+        self.keep = checkpoints_to_keep(self.manifest)
         with contextlib.ExitStack() as opened:
             self.files = {
                 name: opened.enter_context(Path(folder, name).open("rb"))
@@ -85,6 +101,8 @@ class CheckpointStore:
         fsspec = import_optional("fsspec", "checkpoint_url")
         self._files, root = fsspec.core.url_to_fs(url)
         self._root = root.rstrip("/")
+        # The highest number in the first listing. Higher ones were uploaded while this process ran.
+        self._first_seen: int | None = None
 
     def numbers(self) -> list[int]:
         """Returns the numbers of all checkpoints, complete or not, newest first."""
@@ -92,25 +110,31 @@ class CheckpointStore:
         try:
             paths = self._files.ls(self._root, detail=False)
         except FileNotFoundError:
-            return []
+            paths = []
         names = (path.rstrip("/").rpartition("/")[2] for path in paths)
         found = (re.fullmatch(r"ckpt-([0-9]{6,9})", name) for name in names)
-        return sorted({int(match[1]) for match in found if match}, reverse=True)
+        numbers = sorted({int(match[1]) for match in found if match}, reverse=True)
+        if self._first_seen is None:
+            self._first_seen = max(numbers, default=0)
+        return numbers
 
     def manifest(self, number: int) -> bytes | None:
         """Returns a checkpoint's manifest, or None if the checkpoint is incomplete."""
-        try:
-            return self._files.cat_file(self._path(number, MANIFEST))
-        except FileNotFoundError:
-            return None
+        return self._read(number, MANIFEST)
 
-    def upload(self, checkpoint: LocalCheckpoint) -> int:
-        """Stores the checkpoint as the newest one, and returns its number."""
-        number = max(self.numbers(), default=0) + 1
+    def upload(self, checkpoint: LocalCheckpoint) -> int | None:
+        """Stores the checkpoint as the newest one, and returns its number.
+
+        Returns None instead if a later leader has uploaded a later checkpoint, or is doing so.
+        """
+        numbers = self.numbers()
+        if any(self._supersedes(number, checkpoint) for number in numbers):
+            return None
+        number = max(numbers, default=0) + 1
         self._files.makedirs(self._path(number), exist_ok=True)
         # A large object is invisible until it is complete. The marker takes the number at once, so
-        # that a new leader does not choose it while a departing one is still uploading.
-        self._files.pipe_file(self._path(number, _UPLOAD_MARKER), b"")
+        # that another leader does not choose it too, and says which checkpoint is on its way.
+        self._files.pipe_file(self._path(number, _UPLOAD_MARKER), checkpoint.manifest)
         for name, source in checkpoint.files.items():
             source.seek(0)
             with self._files.open(self._path(number, name), "wb") as target:
@@ -154,6 +178,18 @@ class CheckpointStore:
                     raise DamagedCheckpoint(f"{name} differs from the manifest")
         with _atomic_write(folder / MANIFEST) as target:
             target.write(manifest)
+
+    def _supersedes(self, number: int, checkpoint: LocalCheckpoint) -> bool:
+        if number <= (self._first_seen or 0):
+            return False  # it may be of another run
+        manifest = self._read(number, _UPLOAD_MARKER) or self.manifest(number)
+        return manifest is not None and _progress_of(manifest) > _progress_of(checkpoint.manifest)
+
+    def _read(self, number: int, name: str) -> bytes | None:
+        try:
+            return self._files.cat_file(self._path(number, name))
+        except FileNotFoundError:
+            return None
 
     def _path(self, number: int, *name: str) -> str:
         return "/".join([self._root, checkpoint_name(number), *name])

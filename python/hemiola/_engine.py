@@ -19,6 +19,7 @@ from . import _core
 from ._core import Error
 from ._events import EventCallback, EventDelivery
 from ._remote_checkpoints import RemoteCheckpoints
+from ._saved import MANIFEST, json_object, read_inside
 
 # These are raised as Error, with a traceback. All other codes become JobEnded.
 USER_ERROR_CODES = ("invalid_input", "incompatible", "diverged")
@@ -87,6 +88,16 @@ def _wait_for_uploads(remote: RemoteCheckpoints) -> None:
         raise JobEnded(error.code, str(error)) from None
 
 
+def _is_saved_model(folder: str) -> bool:
+    """Whether the folder has a model, and neither a checkpoint nor a whole run."""
+    manifest = read_inside(folder, MANIFEST)
+    return bool(manifest) and "run" not in json_object(manifest, os.path.join(folder, MANIFEST))
+
+
+def _fetch_or(model: str, remote: RemoteCheckpoints) -> str:
+    return remote.fetch() or model
+
+
 class Engine:
     """Owns a _core.Worker. `release` is called before its memory is freed."""
 
@@ -124,10 +135,15 @@ class Engine:
             uploads = EventDelivery(remote.on_event, waits_forever=True)
             queues.append(self._listeners.enter_context(uploads).queue)
             fetch = remote.fetch
-        # Under `hemiola run` the engine ignores `resume`, but it calls `fetch` if the job has no
-        # other checkpoint.
-        if config["resume"] not in (None, "", "auto") and _core.has_supervisor():
-            fetch = functools.partial(os.path.abspath, config["resume"])
+        # The engine calls `fetch` if the job has no other checkpoint.
+        names_folder = config["resume"] not in (None, "", "auto")
+        start = os.path.abspath(config["resume"]) if names_folder else None
+        if start and checkpoint_url and _is_saved_model(start):
+            # The model is only where the job begins, so the job's own checkpoints come first.
+            config = config | {"resume": "auto" if config["folder"] else None}
+            fetch = functools.partial(_fetch_or, start, remote)
+        elif start and _core.has_supervisor():  # under `hemiola run` the engine ignores `resume`
+            fetch = functools.partial(str, start)
         return _core.Worker(**config, fetch_checkpoint=fetch, event_queues=queues)
 
     @property

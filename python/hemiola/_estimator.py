@@ -25,6 +25,7 @@ import numpy as np
 
 from . import _program, _runs
 from ._core import Error, Memory, has_record
+from ._errors import error_with_code
 from ._events import delivery_to
 from ._ids import Ids, is_number
 from ._report import notebook_html
@@ -274,7 +275,7 @@ class Estimator:
             text = self._with_parameter_names(str(error))
             if start and error.code == "incompatible":
                 text = f"warm_start cannot continue the earlier model: {text}"
-            raise _program.error_with_code(text, error.code) from None
+            raise error_with_code(text, error.code) from None
 
     def _refit(self, source, settings, run, start, delivery):
         """Replaces the run's model by one trained on all data for the best number of epochs.

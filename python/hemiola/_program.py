@@ -20,6 +20,7 @@ from pathlib import Path
 
 from . import _core
 from ._core import Error
+from ._errors import error_with_code
 from ._temp import temporary_path
 
 PROGRAM = str(Path(_core.__file__).parent / "bin" / "hemiola")
@@ -39,12 +40,6 @@ def killed_with_parent(command):
     If `setpriv` is not installed, the command is returned unchanged.
     """
     return ["setpriv", "--pdeathsig", "KILL", *command] if shutil.which("setpriv") else command
-
-
-def error_with_code(text, code):
-    error = Error(text)
-    error.code = code
-    return error
 
 
 class ProgressBar:

@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Any
 
 from ._checkpoint_store import CheckpointStore, DamagedCheckpoint, LocalCheckpoint, checkpoint_name
-from ._core import Error
+from ._errors import error_with_code
 from ._events import Event
 
 # The path is relative, so that it is the same on all nodes.
@@ -36,7 +36,7 @@ class RemoteCheckpoints:
             self._store = CheckpointStore(url)
         except ValueError as error:
             text = f"checkpoint_url {self._shown_url} cannot be used: {error}"
-            raise _error(text, "invalid_input") from None
+            raise error_with_code(text, "invalid_input") from None
         self._downloads = _DOWNLOADS / hashlib.sha256(url.encode()).hexdigest()[:16]
         self._damaged: set[int] = set()
         self._changed = threading.Condition()  # guards the next two fields
@@ -59,10 +59,10 @@ class RemoteCheckpoints:
             folder = self._download_first_intact(numbers) if numbers else ""
         except Exception as error:
             text = f"cannot fetch a checkpoint from {self._shown_url}: {_reason(error)}"
-            raise _error(text, "unavailable") from error
+            raise error_with_code(text, "unavailable") from error
         if not folder and self._damaged:
             text = f"all checkpoints at {self._shown_url} are damaged; remove them to start over"
-            raise _error(text, "invalid_input")
+            raise error_with_code(text, "invalid_input")
         return folder
 
     def on_event(self, event: Event) -> None:
@@ -95,7 +95,7 @@ class RemoteCheckpoints:
         failure = self._unreadable or self._failure
         self._unreadable = self._failure = None
         if failure:
-            raise _error(failure, "unavailable")
+            raise error_with_code(failure, "unavailable")
 
     def _download_first_intact(self, numbers: list[int]) -> str:
         self._downloads.mkdir(parents=True, exist_ok=True)
@@ -144,12 +144,14 @@ class RemoteCheckpoints:
             failed.close()
 
     def _try_upload(self, checkpoint: LocalCheckpoint) -> str | None:
-        """Returns the reason if the checkpoint has not been stored."""
+        """Returns the reason if the checkpoint should have been stored, but has not been."""
         try:
             _keep_fsspec_working_at_exit()
             number = self._store.upload(checkpoint)
         except Exception as error:
             return self._not_uploaded(checkpoint.folder, error)
+        if number is None:
+            return None
         self._remove_downloads()  # the job has moved beyond the checkpoint that it resumed from
         try:
             self._store.remove_old(number, checkpoint.keep, self._damaged)
@@ -181,12 +183,6 @@ def _keep_fsspec_working_at_exit() -> None:
     """
     if not threading.main_thread().is_alive() and "fsspec.asyn" in sys.modules:
         sys.modules["fsspec.asyn"].get_loop().set_default_executor(_InlineExecutor())
-
-
-def _error(text: str, code: str) -> Error:
-    error = Error(text)
-    error.code = code
-    return error
 
 
 def _reason(error: Exception) -> str:

@@ -18,10 +18,11 @@ import threading
 from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
 
+from ._errors import error_with_code
 from ._events import EventCallback, delivery_to
 from ._optional import import_optional
 from ._program import (POLL_SECONDS, PROGRAM, STOPPED_EARLY, EventReader, ProgressBar,
-                       environment_without_ranks, error_with_code, killed_with_parent, wait_or_stop)
+                       environment_without_ranks, killed_with_parent, wait_or_stop)
 from ._run import job_name_from, setting_texts
 from ._temp import temporary_path
 

@@ -9,8 +9,10 @@ import sys
 import uuid
 from pathlib import Path
 
+import hemiola
 import pytest
 from conftest import COMMAND
+from hemiola._checkpoint_store import CheckpointStore, LocalCheckpoint
 from hemiola._publish import open_atomically
 
 fsspec = pytest.importorskip("fsspec")
@@ -147,6 +149,58 @@ def test_bad_checkpoints_are_skipped_and_the_job_fails_if_all_are_damaged(s3, ur
     assert train(url, 2).returncode != 0
     assert not Path("result.json").exists()
     assert stored_checkpoints(s3, url) == before
+
+
+def test_a_node_0_that_is_killed_before_the_job_begins_still_resumes_from_the_url(url):
+    result_of(train(url, 2))
+    reset_local_files()
+    kill = ("import os\n"
+            "if os.environ['RANK'] == os.environ['HEMIOLA_RESTARTS'] == '0':\n"
+            "    os.kill(os.getpid(), 9)\n")
+    Path("job.py").write_text(kill + PROGRAM)
+    done = subprocess.run([*COMMAND, "run", "-n", "2", sys.executable, "job.py", url, "5"],
+                          capture_output=True, text=True, timeout=120)
+    assert result_of(done)["epochs"] == 3
+
+
+def test_a_departing_leader_does_not_upload_after_a_later_checkpoint_of_its_successor(url):
+    result_of(train("", 2))
+    earlier, later = map(LocalCheckpoint, sorted(Path("runs").glob("job/1/checkpoints/ckpt-*")))
+    departing, successor = CheckpointStore(url), CheckpointStore(url)
+    assert departing.numbers() == []
+    assert successor.upload(later) == 1
+    assert departing.upload(earlier) is None
+    assert CheckpointStore(url).upload(earlier) == 2, "a new run may begin again"
+    earlier.close()
+    later.close()
+
+
+@pytest.mark.parametrize("launcher", [[], [*COMMAND, "run", "-n", "2"]])
+def test_a_job_starts_from_a_saved_model_only_until_the_url_has_a_checkpoint(url, launcher):
+    Path("count.py").write_text("""
+import json, sys
+import hemiola
+
+run = hemiola.join(resume="pretrained", checkpoint_url=sys.argv[1])
+table, trained = run.table("counts", rows=1, dim=1), 0
+for _ in run.epochs(int(sys.argv[2])):
+    for _ in run.blocks(1, size=1):
+        table.push([0], [[1]])
+    trained += 1
+count = table.pull([0]).item()
+run.once(lambda: open("result.json", "w").write(json.dumps([count, trained])))
+run.finish()
+""")
+    with hemiola.join(folder="first", quiet=True) as run:
+        run.table("counts", rows=1, dim=1).push([0], [[100]])
+    shutil.move("first/model", "pretrained")
+    for epochs in (4, 6):
+        shutil.rmtree("runs", ignore_errors=True)
+        done = subprocess.run([*launcher, sys.executable, "count.py", url, str(epochs)],
+                              capture_output=True, text=True, timeout=120)
+        count, trained = result_of(done)
+        assert count == 100 + epochs
+    assert trained == 2
 
 
 def test_a_new_connection_can_be_made_while_the_interpreter_exits(s3, url):

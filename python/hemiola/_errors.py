@@ -1,0 +1,10 @@
+"""Errors with the codes that the engine's own errors have (docs/reference/events.md)."""
+
+from ._core import Error
+
+
+def error_with_code(text: str, code: str) -> Error:
+    """Returns an Error whose attribute `code` is set, for example to "incompatible"."""
+    error = Error(text)
+    error.code = code
+    return error
