@@ -515,3 +515,24 @@ def test_a_frozen_parameter_that_the_script_changes_is_restored(join):
                         model(ids).sum().backward()
                     model[1].bias.data.add_(1)
         assert model[1].bias == epochs
+
+
+@pytest.mark.parametrize("edit", [{"optimizer": torch.optim.AdamW}, {"shape": (3, 2)},
+                                  {"has_scheduler": True}])
+def test_resuming_with_another_optimizer_shape_or_state_is_refused(join, edit):
+    def train(epochs, optimizer=torch.optim.Adam, shape=(2, 3), has_scheduler=False):
+        model = nn.Module()
+        model.rows, model.weights = Embedding("rows", 1), nn.Parameter(torch.zeros(shape))
+        optimizer = optimizer(model.parameters())
+        state = [torch.optim.lr_scheduler.StepLR(optimizer, 1)] if has_scheduler else []
+        with join(model, optimizer, state=state, resume="auto") as run:
+            for _ in run.epochs(epochs):
+                for step in run.loader(torch.arange(2), 2, 2):
+                    for ids in step:
+                        (model.rows(ids).sum() + model.weights.sum()).backward()
+                    optimizer.step()
+
+    train(1)
+    with pytest.raises(hemiola.Error) as refusal:
+        train(2, **edit)
+    assert refusal.value.code == "incompatible"

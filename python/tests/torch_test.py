@@ -321,6 +321,40 @@ def test_a_frozen_parameter_that_the_script_changes_is_restored(join, scheme):
         assert model[1].bias == epochs
 
 
+def train_two_parameters(join, epochs, groups=("ab",), **settings):
+    """Resumes or begins to train parameters with the gradients 1 and -1. Returns their momentum."""
+    model = nn.ParameterDict({name: torch.zeros(1) for name in "ab"})
+    optimizer = torch.optim.SGD([{"params": [model[name] for name in group]} for group in groups],
+                                **{"lr": 0.1, "momentum": 0.5} | settings)
+    with join(model, optimizer, resume="auto") as run:
+        for _ in run.epochs(epochs):
+            for step in run.loader(torch.ones(1), 1, 1):
+                for _ in step:
+                    (model["a"] - model["b"]).backward()
+                optimizer.step()
+                optimizer.zero_grad()
+    return [optimizer.state[model[name]]["momentum_buffer"].item() for name in "ab"]
+
+
+def test_parameters_keep_their_optimizer_state_when_they_are_resumed_in_another_order(join):
+    train_two_parameters(join, 1)
+    assert train_two_parameters(join, 2, groups=["ba"]) == [1.5, -1.5]
+
+
+def test_resuming_with_a_parameter_in_another_group_is_refused(join):
+    train_two_parameters(join, 1, groups=["a", "b"])
+    with pytest.raises(hemiola.Error, match="group 0") as refusal:
+        train_two_parameters(join, 2, groups=["b", "a"])
+    assert refusal.value.code == "incompatible"
+
+
+def test_each_resume_warns_of_a_learning_rate_that_the_checkpoint_overrides(join):
+    train_two_parameters(join, 1)
+    for epochs in (2, 3):
+        with pytest.warns(UserWarning, match="lr=0.01 has no effect"):
+            train_two_parameters(join, epochs, lr=0.01)
+
+
 def test_a_changed_frozen_parameter_is_sent_and_the_hashes_still_agree():
     models = [nn.Linear(1, 1) for _ in range(2)]
     for model in models:

@@ -6,7 +6,6 @@ The tensors of the model are named "model.NAME". Those of the optimizers and of 
 """
 
 import json
-import warnings
 from collections.abc import Sequence
 from typing import Any
 
@@ -16,6 +15,7 @@ import torch
 from .._core import hash_bytes
 from . import _safetensors
 from ._buffers import Buffers
+from ._optimizers import Optimizers, laid_out_as
 from ._parameters import Parameters
 from ._structure import decode, encode
 
@@ -32,6 +32,7 @@ class TrainingState:
         # Between the commit of a step and its end, the optimizer may still need the gradients.
         self.has_gradients = False
         self._optimizers = optimizers
+        self._optimizer_states = Optimizers(model, optimizers)
         self._objects = objects
         self._modules_with_extra_state = list(modules_with_extra_state(model).values())
         for thing in objects:
@@ -72,8 +73,8 @@ class TrainingState:
         """Returns the file in parts, which share the memory of the tensors."""
         changed = self.parameters.changed_without_training()
         tensors = self._model_tensors() | {f"model.{name}": changed[name] for name in changed}
-        structure = json.dumps(self._encode_structure(tensors) | {"changed_frozen": list(changed)},
-                               separators=(",", ":"))
+        plain = {"changed_frozen": list(changed), "optimizer_layout": self._optimizer_states.layout}
+        structure = json.dumps(self._encode_structure(tensors) | plain, separators=(",", ":"))
         return _safetensors.file_parts(tensors, {"format": "pt", "structure": structure})
 
     @torch.no_grad()
@@ -85,6 +86,9 @@ class TrainingState:
         def read(encoded: Any) -> Any:
             return decode(encoded, reader.tensor)
 
+        # Older checkpoints have no layout.
+        layout = structure.get("optimizer_layout", self._optimizer_states.layout)
+        self._optimizer_states.adopt_layout(layout)
         gradients, frozen = read(structure["gradients"]), set(structure["frozen"])
         changed_frozen = set(structure.get("changed_frozen", []))  # older checkpoints have none
         for name in changed_frozen:
@@ -94,7 +98,7 @@ class TrainingState:
             if f"model.{name}" in reader and name not in changed_frozen:
                 self.parameters.never_trained.discard(name)
             parameter.requires_grad_(name not in frozen)
-            parameter.grad = _laid_out_as(parameter, gradients[name]) if name in gradients else None
+            parameter.grad = laid_out_as(parameter, gradients[name]) if name in gradients else None
         for name, tensor in self._model_tensors().items():
             if name in reader and not tensor.is_sparse:
                 tensor.copy_(reader.tensor(name))
@@ -103,9 +107,7 @@ class TrainingState:
             module.set_extra_state(read(saved))
         for thing, saved in zip(self._objects, structure["state"], strict=True):
             thing.load_state_dict(read(saved))
-        for optimizer, saved in zip(self._optimizers, structure["optimizers"], strict=True):
-            optimizer.state.clear()  # so that the old and the new state are not both in memory
-            load_optimizer(optimizer, read(saved))
+        self._optimizer_states.load(map(read, structure["optimizers"]), layout)
 
     def _model_tensors(self) -> dict[str, torch.Tensor]:
         tensors = self.parameters.trained() | self.buffers.by_name()
@@ -114,7 +116,7 @@ class TrainingState:
     def _encode_structure(self, tensors: dict[str, torch.Tensor]) -> dict[str, Any]:
         trainable = self.parameters.trainable.items()
         parts = {
-            "optimizers": [optimizer.state_dict() for optimizer in self._optimizers],
+            "optimizers": self._optimizer_states.state_dicts(),
             "state": [thing.state_dict() for thing in self._objects],
             "extra": [module.get_extra_state() for module in self._modules_with_extra_state],
             "frozen": [name for name, parameter in trainable if not parameter.requires_grad],
@@ -127,29 +129,6 @@ def modules_with_extra_state(model: torch.nn.Module) -> dict[str, torch.nn.Modul
     """Returns the modules that define get_extra_state(), by name."""
     return {name: module for name, module in model.named_modules()
             if type(module).get_extra_state is not torch.nn.Module.get_extra_state}
-
-
-def _laid_out_as(parameter: torch.Tensor, tensor: torch.Tensor) -> torch.Tensor:
-    """Gives a tensor the parameter's device and order in memory, which fused kernels rely on."""
-    if tensor.is_sparse or parameter.is_contiguous():
-        return tensor.to(parameter.device)
-    return torch.empty_like(parameter, dtype=tensor.dtype).copy_(tensor)
-
-
-def load_optimizer(optimizer: torch.optim.Optimizer, saved: dict[str, Any]) -> None:
-    """Replaces the optimizer's state by a state_dict()."""
-    # load_state_dict() converts the tensors to the type of their parameter, which is undone here.
-    # Otherwise an optimizer with float32 moments for bfloat16 parameters would lose precision.
-    with warnings.catch_warnings():
-        warnings.filterwarnings("ignore", ".* casts non-step state tensors")
-        optimizer.load_state_dict(saved)
-    for group, saved_group in zip(optimizer.param_groups, saved["param_groups"]):
-        for parameter, number in zip(group["params"], saved_group["params"]):
-            for key, tensor in saved["state"].get(number, {}).items():
-                if isinstance(tensor, torch.Tensor) and key != "step":
-                    optimizer.state[parameter][key] = (
-                        _laid_out_as(parameter, tensor) if tensor.shape == parameter.shape
-                        else tensor.to(parameter.device))
 
 
 class SmallState:

@@ -15,8 +15,9 @@ import torch
 
 from .. import _safetensors
 from .._embeddings.modules import embeddings_in
+from .._optimizers import Optimizers, require_equal
 from .._parameters import FrozenParameters
-from .._state import load_optimizer, modules_with_extra_state
+from .._state import modules_with_extra_state
 from .._structure import decode, encode
 
 
@@ -30,14 +31,17 @@ class NodeState:
         self._trainable = {name: parameter for name, parameter in model.named_parameters()
                            if parameter.requires_grad}
         self._embeddings = embeddings_in(model)
-        self._optimizers = optimizers
+        self._optimizers = Optimizers(model, optimizers)
         self._objects = objects
+        self._classes_of_objects = [type(thing).__name__ for thing in objects]
         self._buffers = buffers  # a function, because a module may assign new tensors to them
         self.save()  # fail early if the state cannot be encoded
 
     def save(self) -> bytes:
         tensors: dict[str, torch.Tensor] = {}
-        parts = {"optimizers": [optimizer.state_dict() for optimizer in self._optimizers],
+        parts = {"optimizers": self._optimizers.state_dicts(),
+                 "optimizer_layout": self._optimizers.layout,
+                 "state_classes": self._classes_of_objects,
                  "state": [thing.state_dict() for thing in self._objects],
                  "buffers": dict(self._buffers()),
                  "changed_frozen": self._frozen.changed(),
@@ -55,10 +59,14 @@ class NodeState:
         reader = _safetensors.Reader(memoryview(file))
         parts = {name: decode(part, reader.tensor)
                  for name, part in json.loads(reader.metadata["structure"]).items()}
+        # Older checkpoints have neither a layout nor the classes.
+        layout = parts.get("optimizer_layout", self._optimizers.layout)
+        self._optimizers.adopt_layout(layout)
+        require_equal("the objects of state=", parts.get("state_classes", self._classes_of_objects),
+                      self._classes_of_objects)
         for thing, saved in zip(self._objects, parts["state"], strict=True):
             thing.load_state_dict(saved)
-        for optimizer, saved in zip(self._optimizers, parts["optimizers"], strict=True):
-            load_optimizer(optimizer, saved)
+        self._optimizers.load(parts["optimizers"], layout)
         for name, buffer in self._buffers().items():
             buffer.copy_(parts["buffers"][name])
         # Older checkpoints have none of the following parts.

@@ -1,0 +1,118 @@
+"""Saves and restores the state of a program's optimizers.
+
+PyTorch matches an optimizer's saved state to its parameters by position. If the script has been
+edited before a resume, or collects its parameters in a set, a parameter would silently get the
+moments of another one. So a *layout* is saved too, which names the parameters of each group.
+"""
+
+import warnings
+from collections.abc import Iterable, Sequence
+from typing import Any
+
+import torch
+
+from .._errors import error_with_code
+
+_ADVICE = "resume with the script that wrote it, or start a new run from its saved model"
+
+
+class Optimizers:
+    """The optimizers that were given to join(), with the names of their parameters."""
+
+    def __init__(self, model: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer]) -> None:
+        self._optimizers = optimizers
+        names = {parameter: name for name, parameter in model.named_parameters()}
+
+        def describe(parameter: torch.nn.Parameter) -> str:
+            name = names.setdefault(parameter, f"unnamed_{len(names)}")
+            return f"{name} {list(parameter.shape)}"
+
+        # For each optimizer, its class and its groups. The settings of a group are those with which
+        # the run began, before any scheduler has changed them.
+        self.layout: list[dict[str, Any]] = [
+            {"class": type(optimizer).__name__,
+             "groups": [{"parameters": [describe(parameter) for parameter in group["params"]],
+                         "settings": _numeric_settings(group)}
+                        for group in optimizer.param_groups]}
+            for optimizer in optimizers]
+
+    def state_dicts(self) -> list[dict[str, Any]]:
+        return [optimizer.state_dict() for optimizer in self._optimizers]
+
+    def adopt_layout(self, saved_layout: list[dict[str, Any]]) -> None:
+        """Raises Error unless a state with this layout fits. Warns of settings that it undoes."""
+        require_equal("the optimizers", _classes(saved_layout), _classes(self.layout))
+        ignored: dict[str, str] = {}
+        for number, (group, saved) in enumerate(zip(_groups(self.layout), _groups(saved_layout))):
+            if differing := set(group["parameters"]) ^ set(saved["parameters"]):
+                name = min(differing)
+                where = "the script" if name in group["parameters"] else "the checkpoint"
+                raise error_with_code(f"the parameter {name} is in group {number} of the optimizer "
+                                      f"only in {where}; {_ADVICE}", "incompatible")
+            ignored |= {key: value for key, value in group["settings"].items()
+                        if saved["settings"].get(key, value) != value}
+            group["settings"] = saved["settings"]
+        if ignored:
+            changes = ", ".join(f"{key}={value}" for key, value in ignored.items())
+            warnings.warn(f"the optimizer's {changes} has no effect, because a resumed run takes "
+                          "the optimizer's settings from its checkpoint; to change them, set them "
+                          "in optimizer.param_groups inside the loop over epochs", stacklevel=1)
+
+    def load(self, states: Iterable[dict[str, Any]], layout: list[dict[str, Any]]) -> None:
+        """Loads state_dicts() that were saved with `layout`, which adopt_layout() has accepted.
+
+        `states` is advanced only after an optimizer has dropped its old state, so a generator that
+        decodes them avoids having both in memory.
+        """
+        unread = iter(states)
+        for optimizer, own, saved in zip(self._optimizers, self.layout, layout, strict=True):
+            optimizer.state.clear()
+            state = next(unread)
+            for group, own_group, saved_group in zip(state["param_groups"], own["groups"],
+                                                     saved["groups"]):
+                number_of = dict(zip(saved_group["parameters"], group["params"]))
+                group["params"] = [number_of[name] for name in own_group["parameters"]]
+            _load_optimizer(optimizer, state)
+
+
+def require_equal(what: str, saved: list[str], own: list[str]) -> None:
+    """Raises Error if the checkpoint has other things than the script."""
+    if saved != own:
+        raise error_with_code(f"the checkpoint has {what} [{', '.join(saved)}], but the script "
+                              f"has [{', '.join(own)}]; {_ADVICE}", "incompatible")
+
+
+def _numeric_settings(group: dict[str, Any]) -> dict[str, str]:
+    return {key: repr(value) for key, value in group.items()
+            if isinstance(value, (int, float, tuple)) and not isinstance(value, bool)}
+
+
+def _classes(layout: list[dict[str, Any]]) -> list[str]:
+    return [f"{entry['class']} with {len(entry['groups'])} group(s)" for entry in layout]
+
+
+def _groups(layout: list[dict[str, Any]]) -> list[dict[str, Any]]:
+    return [group for entry in layout for group in entry["groups"]]
+
+
+def laid_out_as(parameter: torch.Tensor, tensor: torch.Tensor) -> torch.Tensor:
+    """Gives a tensor the parameter's device and order in memory, which fused kernels rely on."""
+    if tensor.is_sparse or parameter.is_contiguous():
+        return tensor.to(parameter.device)
+    return torch.empty_like(parameter, dtype=tensor.dtype).copy_(tensor)
+
+
+def _load_optimizer(optimizer: torch.optim.Optimizer, saved: dict[str, Any]) -> None:
+    """Replaces the optimizer's state by a state_dict()."""
+    # load_state_dict() converts the tensors to the type of their parameter, which is undone here.
+    # Otherwise an optimizer with float32 moments for bfloat16 parameters would lose precision.
+    with warnings.catch_warnings():
+        warnings.filterwarnings("ignore", ".* casts non-step state tensors")
+        optimizer.load_state_dict(saved)
+    for group, saved_group in zip(optimizer.param_groups, saved["param_groups"]):
+        for parameter, number in zip(group["params"], saved_group["params"]):
+            for key, tensor in saved["state"].get(number, {}).items():
+                if isinstance(tensor, torch.Tensor) and key != "step":
+                    optimizer.state[parameter][key] = (
+                        laid_out_as(parameter, tensor) if tensor.shape == parameter.shape
+                        else tensor.to(parameter.device))
