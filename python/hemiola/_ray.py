@@ -38,6 +38,7 @@ from ._ray_node import HemiolaNode, in_thread, read_until_eof
 from ._temp import process_temp_folder
 
 PLACEMENT_TIMEOUT_S = 600  # for the first nodes; an autoscaler needs minutes
+NO_OUTCOME = -1  # the node still runs, was killed, or is a program that does not use Hemiola
 
 
 class Cancelled(Exception):
@@ -65,6 +66,7 @@ class Node:
         self.running = self.preempted = False
         self.folder = ""  # the prefix by which the node's process reaches the actor's folder
         self.has_left = False  # whether the node has left the job gracefully
+        self.outcome = NO_OUTCOME  # the exit status that the node's engine has reported
 
     def serve(self):
         try:
@@ -128,7 +130,8 @@ class Node:
         in_thread(self.forward, control)
         status = self.relay()
         self.broker.collect()
-        if program and status == 0:
+        # A program may catch the exception by which it leaves the job, and return a partial result.
+        if program and status == 0 and self.outcome in (0, NO_OUTCOME):
             program.fetch_result(self.actor, startup)
         return status
 
@@ -164,6 +167,7 @@ class Node:
                     return data if self.broker.program else status
                 if channel == "control":
                     reports += data
+                    self.outcome = _core.reported_status(reports, NO_OUTCOME)
                     self.write(channel, data)
                 elif channel == "events":
                     *lines, partial_line = (partial_line + data).split(b"\n")
@@ -259,9 +263,20 @@ class Broker:
             delete_memberships(self.name)
             self.listener.close()
             self.folder.cleanup()
-        if not failure and self.collector and self.collector.is_model_incomplete:
-            raise Error("a machine was lost before its part of the final model was fetched; train "
-                        "again, or use --resume")
+        if not failure and self.lacks_results():
+            raise Error("a machine was lost before its part of the job's results was fetched; "
+                        "train again, or use --resume")
+
+    def lacks_results(self):
+        """Whether the model is incomplete, or the job has finished without a fetched summary.
+
+        The leader writes the summary after the model, so the model was seen if the summary was.
+        """
+        if not self.collector:
+            return False
+        if self.collector.is_model_incomplete:
+            return True
+        return not self.collector.has_summary and any(node.outcome == 0 for node in self.nodes)
 
     def accept(self):
         with contextlib.suppress(OSError):

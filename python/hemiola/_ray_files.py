@@ -19,11 +19,13 @@ import ray
 from ray.exceptions import RayActorError
 
 from . import _core
+from ._checkpoint_store import checkpoints_to_keep
 from ._core import Error
 from ._ray_node import CHUNK, chunks_of, file_version
 from ._saved import files_in, model_files
 
-RECORD, REPORT = "record.json", "report.html"
+RECORD, REPORT, SUMMARY = "record.json", "report.html", "summary.json"
+ANSWER_TIMEOUT_S = 20  # for the list of an actor's changed files; after that it may be frozen
 
 
 def send(actor, path, name):
@@ -92,8 +94,8 @@ class Collector:
     """Fetches results. A model or a checkpoint appears completely or not at all. Thread-safe."""
 
     def __init__(self, startup):
-        self.out, self.keep = Path(startup.out), int(startup.setting("checkpoint.keep"))
-        self.patterns = ["metrics.jsonl", "model/manifest.json", "summary.json", RECORD]
+        self.out = Path(startup.out)
+        self.patterns = ["metrics.jsonl", "model/manifest.json", SUMMARY, RECORD]
         if not startup.setting("checkpoint.dir"):
             if (self.out / "checkpoints").is_symlink():
                 raise Error(f"{self.out}/checkpoints is a symbolic link; if the checkpoints are "
@@ -101,7 +103,8 @@ class Collector:
             self.patterns.insert(1, "checkpoints/*/manifest.json")
         self.lock = threading.Lock()
         self.known = {}  # by actor: the file_version() of each fetched file, by name
-        self.is_model_incomplete = False
+        self.unanswered = {}  # by actor: its call of changed_files() that has timed out
+        self.is_model_incomplete = self.has_summary = False
         self.record = RecordCopy(self.out)
 
     def checkpoints(self):
@@ -109,38 +112,59 @@ class Collector:
 
     def collect(self, actors):
         with self.lock:
-            calls = {a: a.changed_files.remote(self.patterns, self.known.setdefault(a, {}))
-                     for a in actors}
-            changed = dict(results_of_live_actors(calls))
+            changed = self.changed_files(actors)
+            has_silent_actor = any(actor in self.unanswered for actor in actors)
             for actor, texts in changed.items():
                 for name, (new_stamp, text) in texts.items():
                     if name == RECORD:
                         self.record.take(text, actor, live_actors=changed)
-                    else:
-                        self.store(Path(name), text, actors)
+                    elif not self.store(Path(name), text, list(changed)) and has_silent_actor:
+                        continue  # that actor may have the missing files, so try again later
                     self.known[actor][name] = new_stamp
 
+    def changed_files(self, actors):
+        """Returns the changed files by actor. It waits only once for an actor that is frozen."""
+        self.unanswered = {actor: call for actor, call in self.unanswered.items()
+                           if not ray.wait([call], timeout=0)[0]}
+        calls = {actor: actor.changed_files.remote(self.patterns, self.known.setdefault(actor, {}))
+                 for actor in actors if actor not in self.unanswered}
+        if not calls:
+            return {}
+        late = ray.wait(list(calls.values()), num_returns=len(calls), timeout=ANSWER_TIMEOUT_S)[1]
+        self.unanswered |= {actor: call for actor, call in calls.items() if call in late}
+        return dict(results_of_live_actors({actor: call for actor, call in calls.items()
+                                            if call not in late}))
+
     def store(self, name, text, actors):
-        """Stores a changed file. For a manifest, it also fetches the files listed in it."""
+        """Stores a changed file. For a manifest, it also fetches the files listed in it.
+
+        Returns False if some of those are unavailable.
+        """
+        self.has_summary = self.has_summary or name.name == SUMMARY
+        if not self.has_summary:  # one from before a resume would claim a result
+            (self.out / SUMMARY).unlink(missing_ok=True)
         with tempfile.TemporaryDirectory(dir=self.out, prefix=".fetched") as drafts:
             draft = Path(drafts, "new")
             draft.mkdir()
             (draft / name.name).write_bytes(text)
             if name.name != "manifest.json":
                 (draft / name).replace(self.out / name)
-                return
+                return True
             is_complete = self.fetch(name.parent, files_in(text), draft, actors)
             if name.parent.name == "model":
                 self.is_model_incomplete = not is_complete
             if not is_complete:
-                return
+                return False
             target = self.out / name.parent
             target.parent.mkdir(exist_ok=True)
             if target.exists():
                 target.rename(Path(drafts, "old"))
             draft.rename(target)
-        for old in self.checkpoints()[:-self.keep] if name.parent.name != "model" else []:
-            shutil.rmtree(old)
+        if name.parent.name != "model":
+            # Only the manifest has the settings that a user's program has given to join().
+            for old in self.checkpoints()[:-checkpoints_to_keep(text)]:
+                shutil.rmtree(old)
+        return True
 
     @staticmethod
     def fetch(folder, files, into, actors):

@@ -17,6 +17,7 @@ import socket
 import subprocess
 import sys
 import threading
+import time
 import zlib
 from pathlib import Path
 from typing import NamedTuple
@@ -29,6 +30,7 @@ from ._ray_membership import generation_of, first_result, frame_of, read_proposa
 from ._temp import process_temp_folder
 
 CHUNK = 1 << 24  # bytes of a file that are transferred in one call
+DRAIN_TIMEOUT_S = 5  # for reading what a process that has ended has left in its pipes
 BUILT_IN_NODE: tuple[list[str], str, dict[str, str]] = [PROGRAM, "node"], ".", {}
 
 
@@ -155,8 +157,10 @@ class HemiolaNode:
         with contextlib.suppress(OSError):  # its children would keep the files open
             os.killpg(process.pid, signal.SIGKILL)
         events_writer.close()
+        # A child that has left the process group may keep the pipes open for as long as it likes.
+        deadline = time.monotonic() + DRAIN_TIMEOUT_S
         for thread in relays:
-            thread.join()
+            thread.join(max(0.0, deadline - time.monotonic()))
         self.messages.put(("ended", status))
 
     def _relay_channel(self, channel, file):

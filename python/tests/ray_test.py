@@ -9,6 +9,7 @@ import subprocess
 import sys
 import time
 from pathlib import Path
+from types import SimpleNamespace
 
 import hemiola as hm
 import hemiola.ray
@@ -110,6 +111,59 @@ def test_a_function_runs_on_the_cluster_and_its_failure_is_raised():
     assert hm.load("train/1").summary["survived"]["nodes_lost"] == 1
     with pytest.raises(hm.Error, match="planted"):
         hemiola.ray.run(train, ["0:1:raise"], nodes=1)
+
+
+def test_a_function_has_its_own_settings_and_a_node_that_leaves_returns_no_result():
+    here = Path.cwd()
+
+    def train():
+        run = hm.join(settings={"checkpoint.keep": 9, "checkpoint.every": "1 epoch"})
+        try:
+            for epoch in run.epochs(4):
+                if epoch == 1 and run.id == 1:
+                    os.kill(os.getpid(), signal.SIGTERM)
+                while epoch == 1 and run.sum(1) > 1:
+                    pass
+            run.finish()
+        except hm.JobEnded:
+            while not (here / "runs/train/1/summary.json").exists():  # so that it returns last
+                time.sleep(0.05)
+            return "partial"
+        helper = subprocess.Popen(["sleep", "600"], start_new_session=True)
+        (here / "helper").write_text(str(helper.pid))
+        return "complete"
+
+    result = hemiola.ray.run(train, nodes=2)
+    os.kill(int(Path("helper").read_text()), signal.SIGKILL)  # the job has not waited for it
+    assert result == "complete"
+    assert len(list(Path("runs/train/1/checkpoints").glob("ckpt-*"))) > 2
+
+
+def test_a_job_fails_if_its_results_are_lost_before_they_are_fetched(monkeypatch):
+    monkeypatch.setattr(_ray_files.Collector, "changed_files", lambda self, actors: {})
+    with pytest.raises(hm.Error, match="before its part of the job's results was fetched"):
+        hemiola.ray.run(lambda: hm.join().finish(), nodes=1)
+
+
+def test_results_are_fetched_from_the_other_actors_while_one_is_frozen(monkeypatch):
+    @ray.remote(num_cpus=0)
+    class Actor:
+        def __init__(self, is_frozen):
+            self.is_frozen = is_frozen
+
+        def changed_files(self, patterns, known):
+            if self.is_frozen:
+                time.sleep(600)
+            return {"summary.json": ((1, 1), b"{}")}
+
+    ray.init(ignore_reinit_error=True)
+    monkeypatch.setattr(_ray_files, "ANSWER_TIMEOUT_S", 0.5)
+    collector = _ray_files.Collector(SimpleNamespace(out=".", setting=lambda key: ""))
+    actors = [Actor.remote(True), Actor.remote(False)]
+    wait_until(lambda: collector.collect(actors) or collector.has_summary)
+    assert Path("summary.json").read_text() == "{}"
+    for actor in actors:
+        ray.kill(actor)
 
 
 def test_a_script_loses_the_raylet_of_node_0_and_gets_the_weights_of_a_solo_run(cluster):
