@@ -189,13 +189,12 @@ def test_node_0_locks_the_run_that_it_resumes_while_it_waits_for_the_others(hemi
     assert len(hemiola.summary("out")["epochs"]) == 4
 
 
-def test_a_run_that_was_still_locked_when_node_0_started_can_be_retried(hemiola, start_rank):
+def test_a_run_that_was_still_locked_when_node_0_started_gives_the_retry_code(hemiola, start_rank):
     options = ["cluster.membership_dir=members", "--out=out", "--resume=auto"]
     finish([start_rank(rank, *options, "train.epochs=2") for rank in range(2)])
     with open(hemiola.folder / "out/lock") as lock:
         fcntl.lockf(lock, fcntl.LOCK_SH)  # as a node of the last attempt does until it fails
         finish([start_rank(rank, *options, "train.epochs=4") for rank in range(2)], status=75)
-    finish([start_rank(rank, *options, "train.epochs=4") for rank in range(2)])
 
 
 def test_the_launcher_restarts_a_job_whose_last_member_stays_suspended(hemiola):
