@@ -94,7 +94,7 @@ def _is_saved_model(folder: str) -> bool:
     return bool(manifest) and "run" not in json_object(manifest, os.path.join(folder, MANIFEST))
 
 
-def _fetch_or(model: str, remote: RemoteCheckpoints) -> str:
+def _newest_checkpoint_or(model: str, remote: RemoteCheckpoints) -> str:
     return remote.fetch() or model
 
 
@@ -136,14 +136,14 @@ class Engine:
             queues.append(self._listeners.enter_context(uploads).queue)
             fetch = remote.fetch
         # The engine calls `fetch` if the job has no other checkpoint.
-        names_folder = config["resume"] not in (None, "", "auto")
-        start = os.path.abspath(config["resume"]) if names_folder else None
-        if start and checkpoint_url and _is_saved_model(start):
-            # The model is only where the job begins, so the job's own checkpoints come first.
-            config = config | {"resume": "auto" if config["folder"] else None}
-            fetch = functools.partial(_fetch_or, start, remote)
-        elif start and _core.has_supervisor():  # under `hemiola run` the engine ignores `resume`
-            fetch = functools.partial(str, start)
+        if config["resume"] not in (None, "", "auto"):
+            start = os.path.abspath(config["resume"])
+            if checkpoint_url and _is_saved_model(start):
+                # The model is only where the job begins, so the job's own checkpoints come first.
+                config = config | {"resume": "auto" if config["folder"] else None}
+                fetch = functools.partial(_newest_checkpoint_or, start, remote)
+            elif _core.has_supervisor():  # under `hemiola run` the engine ignores `resume`
+                fetch = functools.partial(os.path.abspath, start)
         return _core.Worker(**config, fetch_checkpoint=fetch, event_queues=queues)
 
     @property

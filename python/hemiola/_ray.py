@@ -161,7 +161,7 @@ class Node:
         while True:
             for channel, data in ray.get(self.actor.next_messages.remote()):
                 if channel == "ended":
-                    status = data if data < 0 else _core.reported_status(reports, data)
+                    status = data if data < 0 or self.outcome == NO_OUTCOME else self.outcome
                     self.has_left = status == _core.left_status
                     # A user program's own exit code is passed on.
                     return data if self.broker.program else status

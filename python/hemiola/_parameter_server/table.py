@@ -12,6 +12,7 @@ import numpy as np
 from .. import _core
 from .._core import Error
 from .._engine import Engine, whole_number
+from .._errors import error_with_code
 from .arrays import as_floats, as_ids
 from .declarations import Init, RowOptimizer, finite_number, optimizer_fields
 
@@ -124,10 +125,9 @@ class Table:
             raise Error(f"{what} have the shape {updates.shape}, but ids of the shape {ids.shape} "
                         f"need {(*ids.shape, self._dim)}")
         if self._adds and not np.isfinite(updates).all():
-            error = Error(f"training diverged: an update for `{self._name}` is NaN or infinite; "
-                          "lower the learning rate, or look for extreme values in the data")
-            error.code = "diverged"
-            raise error
+            raise error_with_code(
+                f"training diverged: an update for `{self._name}` is NaN or infinite; "
+                "lower the learning rate, or look for extreme values in the data", "diverged")
         return ids, updates
 
 
