@@ -180,10 +180,13 @@ def test_node_0_locks_the_run_that_it_resumes_while_it_waits_for_the_others(hemi
     options = ["cluster.membership_dir=members", "--out=out", "--resume=auto"]
     finish([start_rank(rank, *options, "train.epochs=2") for rank in range(2)])
     first = start_rank(0, *options, "train.epochs=4", "cluster.join_timeout_s=120")
-    # The node opens its sockets only after it has chosen its run.
-    descriptors = pathlib.Path(f"/proc/{first.pid}/fd")
-    wait_until(lambda: any("socket" in os.path.realpath(fd) for fd in descriptors.iterdir()),
-               while_running=[first])
+
+    def has_chosen_its_run():
+        """The node opens its sockets only afterwards. Its standard input may be a socket too."""
+        descriptors = pathlib.Path(f"/proc/{first.pid}/fd").iterdir()
+        return any(int(fd.name) > 2 and "socket" in os.path.realpath(fd) for fd in descriptors)
+
+    wait_until(has_chosen_its_run, while_running=[first])
     assert "still running" in hemiola.refused("train", hemiola.job, "--out=out", "--resume")
     finish([first, start_rank(1, *options, "train.epochs=4", "cluster.join_timeout_s=120")])
     assert len(hemiola.summary("out")["epochs"]) == 4
