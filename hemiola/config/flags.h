@@ -40,7 +40,7 @@ struct Flags {
   // Why the run cannot begin, for example because there is no checkpoint to resume from; otherwise
   // empty. The nodes fail with this message, unless they join a job that is already running.
   std::string refusal;
-  ErrorCode refusal_code = ErrorCode::invalid_input;
+  ErrorCode refusal_code = ErrorCode::invalid_input;  // the code of that failure
   ResumeFlags resume;
 
   // What to print, as in the struct Output (hemiola/events.h).

@@ -129,7 +129,7 @@ class Supervisor {
     const auto membership = places_.stored_membership();
     store_unanswered_ = !membership && config_.has_external_store();
     if (!membership || membership->over()) return false;
-    // Before the first membership, replacements alone would begin the job without its checkpoint.
+    // Before the first membership, the processes with which this attempt began count as members.
     return std::ranges::none_of(processes_, [&](const auto& p) {
       return p->running() && (membership->generation > Generation{0}
                                   ? membership->has(NodeId{p->node()}, p->instance())

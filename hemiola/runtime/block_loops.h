@@ -128,7 +128,8 @@ class BlockLoops {
   void evaluate_parts(WorkerGeneration& generation, const Evaluation& evaluation);
   const char* loop_name() const;  // such as "the end of blocks()"; error messages use it
   // Whether for_each_block() may omit the barriers before and after it. The program must then not
-  // train in these places, which cannot be checked for replicas, because they are its own memory.
+  // change the model there. The engine cannot see changes to a replica, which is an array in the
+  // program's memory, so a program with a replica gets the barriers.
   bool can_omit_barriers() const { return declared_.replicas().empty(); }
   // Whether the rows carry *stamps*, which record the blocks that have updated them, so that the
   // updates of a repeated block are not applied twice (row_copies.h). The loop must then keep

@@ -99,8 +99,9 @@ class RealNode {
   NodeSetup setup_;                         // the settings
   NodePlace place_;                         // this node's rank and addresses
   std::optional<RunFolder> chosen_folder_;  // the run's folder, if this process has chosen it
-  // With an external store, the run that this process would resume. It stays locked until the first
-  // membership says which run the job is, so that no other job resumes it meanwhile.
+  // The folder of the run that this process would resume, if a service such as etcd stores the
+  // membership. The job may then be running already, and the node learns its run only when it
+  // joins. Until then the folder stays locked, so that no other job resumes that run.
   std::optional<RunFolder> reserved_folder_;
   // Receives the signals and requests of install_signal_handlers().
   std::unique_ptr<net::LeaveRequests> leave_requests_;

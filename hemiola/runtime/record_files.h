@@ -57,8 +57,8 @@ class RecordFiles {
 
  private:
   // Writes the record and returns it. Returns nullopt if the file is kept or has a higher
-  // generation.
-  // Throws Error. REQUIRES: mutex_ is held.
+  // generation. Throws Error.
+  // REQUIRES: mutex_ is held.
   std::optional<record::RunRecord> write_record();
   // Implements write_result() and write_failure(). `describe_end` stores how the run has ended.
   void write_last(const std::function<void(record::RunFacts&)>& describe_end);

@@ -54,7 +54,8 @@ RunFolder begin_run(NodeSetup& setup, const std::optional<std::string>& resume,
   if (resume == kResumeIfAny) {
     const std::string run = has_folder ? flags.run_folder : resolve_run(runs, has_checkpoint);
     // If the run is still in progress, this node will join it, so it need not wait for the folder.
-    // The error matters only if the run's nodes fail before they admit this one, and a retry helps.
+    // The user sees this error only if the run's nodes fail before they admit this node. The folder
+    // is then free, so the error's code asks for a retry.
     if (setup.settings.has_external_store() && is_alive(run)) {
       throw Error("the run in " + run + " was still running when node 0 started",
                   ErrorCode::unavailable);

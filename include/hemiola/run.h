@@ -196,7 +196,7 @@ class Run {
   // To save time, the tables are not synchronised at the start of this call from the second epoch
   // on, nor by an evaluate() or an end of the epoch that directly follows it. A program that pushes
   // or steps in one of these places must call barrier() after its last push or step, and otherwise
-  // gets an Error. A program that has declared a replica() is always synchronised.
+  // gets an Error. In a program with a replica(), all these places have a barrier anyway.
   Totals for_each_block(const BlockPlan& plan, const std::function<void(Block&)>& body);
   // A plan for data in which every example touches one row of each of two partitioned tables, as a
   // rating touches a user and an item. `rows` and `columns` must be the first and the second table

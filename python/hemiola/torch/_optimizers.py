@@ -40,7 +40,11 @@ class Optimizers:
         return [optimizer.state_dict() for optimizer in self._optimizers]
 
     def adopt_layout(self, saved_layout: list[dict[str, Any]]) -> None:
-        """Raises Error unless a state with this layout fits. Warns of settings that it undoes."""
+        """Raises Error unless a state with this layout fits the optimizers.
+
+        Loading that state overrides the script's settings, so this warns of any that differ. It
+        keeps the saved ones in `layout`, so that the next resume warns too.
+        """
         require_equal("the optimizers", _classes(saved_layout), _classes(self.layout))
         ignored: dict[str, str] = {}
         for number, (group, saved) in enumerate(zip(_groups(self.layout), _groups(saved_layout))):
@@ -76,7 +80,7 @@ class Optimizers:
 
 
 def require_equal(what: str, saved: list[str], own: list[str]) -> None:
-    """Raises Error if the checkpoint has other things than the script."""
+    """Raises Error unless the checkpoint and the script have the same list of `what`."""
     if saved != own:
         raise error_with_code(f"the checkpoint has {what} [{', '.join(saved)}], but the script "
                               f"has [{', '.join(own)}]; {_ADVICE}", "incompatible")
