@@ -271,11 +271,8 @@ std::optional<LaunchPlace> find_place(const Environment& environment, const Laun
     in.fail(fmt::format("it started {} processes while cluster.nodes is {}; the two must be equal",
                         place.size, *hints.size));
   }
-  const bool is_batch_script =
-      chosen->present == started_by_slurm && batch_script_without_srun(environment);
-  // A single node needs an address only if others may join it.
-  if (place.size == 1 && !place.later && (hints.max_nodes <= 1 || is_batch_script)) return place;
-  if (is_batch_script) {
+  if (place.size == 1 && !place.later) return place;
+  if (chosen->present == started_by_slurm && batch_script_without_srun(environment)) {
     in.fail("the program runs in the batch script itself: write \"srun hemiola train ...\" there");
   }
   if (!hints.rendezvous.empty()) {

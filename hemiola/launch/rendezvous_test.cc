@@ -205,13 +205,6 @@ TEST(Rendezvous, The_first_host_is_extracted_from_a_Slurm_node_list) {
   EXPECT_THROW(first_host("n[1-"), Error);
 }
 
-TEST(Rendezvous, A_single_node_has_an_address_only_if_others_may_join_it) {
-  const Environment alone = {
-      {"RANK", "0"}, {"WORLD_SIZE", "1"}, {"MASTER_ADDR", "10.0.0.7"}, {"MASTER_PORT", "29500"}};
-  EXPECT_EQ(find_place(alone, {})->rendezvous, "");
-  EXPECT_EQ(find_place(alone, {.max_nodes = 2})->rendezvous, "tcp:10.0.0.7:29501");
-}
-
 TEST(Rendezvous, A_multi_node_environment_is_not_mistaken_for_a_single_node) {
   const Environment sky = {{"SKYPILOT_NUM_NODES", "2"},
                            {"SKYPILOT_NODE_RANK", "1"},
