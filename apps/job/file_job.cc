@@ -6,6 +6,7 @@
 #include <cmath>
 #include <filesystem>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "data/detection/format_detection.h"
@@ -220,6 +221,29 @@ DetectedFormat detect_format_with_hints(const std::string& path, const JobText& 
                                command_line.last("data.kind") == kClicks);
 }
 
+// Refuses a folder or pattern that includes the file to evaluate on, because the model would be
+// trained on it.
+void require_separate_evaluation_files(const std::string& path, const JobText& command_line) {
+  std::set<fs::path> training;
+  std::error_code ignored;
+  for (const std::string& file : listed_files(path))
+    training.insert(fs::weakly_canonical(file, ignored));
+  for (const std::string key : {"data.test", "data.valid"}) {
+    const std::string list = command_line.last(key);
+    if (list.empty()) continue;
+    const std::vector<std::string> files = listed_files(list);
+    // Evaluating on all of the training data is deliberate.
+    if (files.size() >= training.size()) continue;
+    for (const std::string& file : files) {
+      if (!training.contains(fs::weakly_canonical(file, ignored))) continue;
+      throw Error(
+          fmt::format("{} in {} is also one of the training files in {}; move it elsewhere, or "
+                      "list only the training files",
+                      file, key, path));
+    }
+  }
+}
+
 // Whether the line is a section header such as `[data]`, and not a line of JSON or of prose.
 bool is_section_header(std::string_view line) {
   line = line.substr(0, line.find('#'));
@@ -253,11 +277,15 @@ bool is_job_file(const std::string& path) {
 FileJob job_for_file(std::string path, std::vector<std::string> overrides) {
   // The shell expands `parts/*.csv` to several words.
   const auto is_file = [](const std::string& word) {
-    return word.find('=') == word.npos && fs::exists(word);
+    // A path may contain `=` too, as in `year=2024/1.csv`.
+    const bool may_be_path = word.find('=') == word.npos || word.find('/') != word.npos;
+    std::error_code ignored;
+    return may_be_path && fs::exists(word, ignored);
   };
   for (const std::string& word : overrides) path += is_file(word) ? "," + word : "";
   std::erase_if(overrides, is_file);
   const JobText command_line(overrides);
+  require_separate_evaluation_files(path, command_line);
   const DetectedFormat format = detect_format_with_hints(path, command_line);
   Recipe recipe = recipe_for(path, command_line, format);
   FileJob job;

@@ -171,3 +171,18 @@ def test_an_old_name_of_a_setting_works_with_a_notice(hemiola):
     assert done.returncode == 0 and done.stderr.count("is now called `model.dim`") == 1
     manifest = json.loads((hemiola.run_folder() / "model/manifest.json").read_text())
     assert manifest["settings"]["model.dim"] == "3"
+
+
+def test_a_folder_with_subfolders_or_a_test_file_is_not_silently_trained_on(hemiola):
+    for year in (1, 2):
+        (hemiola.folder / f"parts/year={year}").mkdir(parents=True)
+    for part, name in enumerate(["year=1/a.csv", "year=2/a.csv", "test.csv", "train.csv"]):
+        lines = [f"u{part}_{user},i{item},{1 + (user + item) % 5}\n"
+                 for user in range(10) for item in range(10)]
+        hemiola.write(f"parts/{name}", "user,item,rating\n" + "".join(lines))
+    done = hemiola.run("train", "parts", "train.epochs=1")
+    assert "ignoring parts/year=1/, parts/year=2/\n" in done.stdout
+    done = hemiola.run("train", "parts/year=1/a.csv", "parts/year=2/a.csv", "train.epochs=1")
+    assert "; 20 users, 10 items" in done.stdout
+    assert "also one of the training files" in hemiola.refused(
+        "train", "parts", "data.test=./parts/test.csv")

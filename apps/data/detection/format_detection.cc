@@ -303,6 +303,11 @@ class FirstLines {
   const bool has_label_;  // a column is named like a label
 };
 
+std::string head_of(std::span<const std::string> files) {
+  Chunks first(files[0]);
+  return head_of_files(first, files.subspan(1));
+}
+
 // Whether all ratings in a large prefix of the files are equal.
 bool all_ratings_equal(const std::vector<std::string>& files, const Columns& columns) {
   constexpr size_t kMaxBytes = 256 << 20;
@@ -366,8 +371,8 @@ DetectedFormat detect_text_format(std::string_view head) {
 
 DetectedFormat detect_file_format(const std::string& path) {
   const std::vector<std::string> files = listed_files(path);
-  Chunks file(files[0]);
-  const std::string_view head = file.head();
+  const std::string text = head_of(files);
+  const std::string_view head = text;
   if (head.empty()) throw Error(path + " is empty");
   if (head.find('\0') != head.npos) {
     throw Error(path + " is not a text file; image data need a job file (see examples/)");
@@ -395,8 +400,7 @@ DetectedFormat detect_ratings_format(const std::string& path, const DetectedForm
   const bool known = seen.content == Content::ratings || seen.content == Content::clicks;
   DetectedFormat format = seen;
   if (!known || !asked.empty()) {
-    Chunks file(listed_files(path)[0]);
-    const std::string_view head = file.head();
+    const std::string head = head_of(listed_files(path));
     const Columns columns = find_columns(head, rating_roles(), asked, path);
     if (asked.empty() && columns.header_line > 0 && columns.count > 3 && !seen.ambiguous) {
       throw Error(

@@ -119,7 +119,8 @@ class ColumnFinder {
       }
     }
     const auto offer = [&](size_t role, size_t position) {
-      if (positions[role] == Columns::kNone && !is_assigned(positions, position)) {
+      if (positions[role] == Columns::kNone && position != Columns::kNone &&
+          !is_assigned(positions, position) && !had_other_use(position, role)) {
         positions[role] = position;
       }
     };
@@ -133,13 +134,13 @@ class ColumnFinder {
       // If the user names some columns, optional columns that are not named are ignored.
       const bool wanted = roles_[r].needed || asked_.empty();
       if (positions[r] == Columns::kNone && wanted) {
-        positions[r] = next_free(positions, roles_[r], header);
+        positions[r] = next_free(positions, r, header);
       }
       const bool named = header && positions[r] < leading_.first.size();
       columns.names.emplace_back(named ? leading_.first[positions[r]] : roles_[r].name);
     }
     columns.header_line = header ? leading_.line : 0;
-    columns.from_header = header;
+    if (header) columns.header = leading_.first;
     columns.count = leading_.first.size();
   }
 
@@ -153,7 +154,7 @@ class ColumnFinder {
     const bool usual = std::all_of(roles_.begin(), roles_.end(), [&](const ColumnRole& role) {
       return !role.needed || position_by_usual_name(first, role.usual_names) != Columns::kNone;
     });
-    if (usual || leading_.first_is_distinct) return true;
+    if (usual || (leading_.first_is_distinct && !earlier_)) return true;
     // Column names are not dates, and are not repeated in the next line.
     if (std::any_of(first.begin(), first.end(), is_date)) return false;
     for (size_t c = 0; c < std::min(first.size(), second.size()); ++c) {
@@ -162,7 +163,9 @@ class ColumnFinder {
     // Text above a number indicates a header.
     const bool has_number =
         std::any_of(roles_.begin(), roles_.end(), [](const ColumnRole& r) { return r.number; });
-    return has_number && first.size() > 1 && first.size() == second.size() &&
+    // Two columns of a further file may both be ids, of which some are numbers.
+    const size_t min_columns = earlier_ ? 3 : 2;
+    return has_number && first.size() >= min_columns && first.size() == second.size() &&
            std::any_of(second.begin(), second.end(), is_number);
   }
 
@@ -174,12 +177,26 @@ class ColumnFinder {
   // Returns the column of the first record that has the name which this role has in the earlier
   // header, or Columns::kNone.
   size_t position_by_earlier_name(size_t role) const {
-    if (!earlier_ || earlier_->positions[role] >= earlier_->count) return Columns::kNone;
-    const std::string& name = earlier_->names[role];
-    const auto found = std::ranges::find(leading_.first, name);
+    if (!earlier_ || earlier_->positions[role] >= earlier_->header.size()) return Columns::kNone;
+    const std::string& name = earlier_->header[earlier_->positions[role]];
+    auto found = std::ranges::find(leading_.first, name);
+    if (found == leading_.first.end()) {
+      found = std::ranges::find(leading_.first, in_lower_case(name), in_lower_case);
+    }
     // An unnamed column, such as the index of a data frame, is not identified by its name.
     if (name.empty() || found == leading_.first.end()) return Columns::kNone;
     return static_cast<size_t>(found - leading_.first.begin());
+  }
+
+  // Whether the earlier header has the name of this column too, but for a column that did not have
+  // this role.
+  bool had_other_use(size_t position, size_t role) const {
+    if (!earlier_) return false;
+    const std::vector<std::string>& names = earlier_->header;
+    const std::string& name = leading_.first[position];
+    const size_t own = earlier_->positions[role];
+    return std::ranges::find(names, name) != names.end() &&
+           (own >= names.size() || names[own] != name);
   }
 
   bool repeats_earlier_names() const {
@@ -191,10 +208,10 @@ class ColumnFinder {
 
   // Returns the first unassigned column that suits the role. A required role gets a column even if
   // the first line is too short.
-  size_t next_free(const std::vector<size_t>& positions, const ColumnRole& role,
-                   bool header) const {
+  size_t next_free(const std::vector<size_t>& positions, size_t role_index, bool header) const {
+    const ColumnRole& role = roles_[role_index];
     for (size_t c = 0; c < leading_.first.size(); ++c) {
-      if (is_assigned(positions, c)) continue;
+      if (is_assigned(positions, c) || (header && had_other_use(c, role_index))) continue;
       const bool is_not_number = c < leading_.second.size() && !is_number(leading_.second[c]);
       if (header && role.number && (is_time_name(leading_.first[c]) || is_not_number)) continue;
       return c;
@@ -209,7 +226,7 @@ class ColumnFinder {
   const std::span<const ColumnRole> roles_;
   const ColumnNames& asked_;
   const std::string& path_;
-  const Columns* const earlier_;  // null unless an earlier file had a header
+  const Columns* const earlier_;  // null for the first file of a data set
 };
 
 }  // namespace
@@ -339,13 +356,13 @@ Columns find_columns(std::string_view head, std::span<const ColumnRole> roles,
   Columns columns;
   columns.form = find_form(head, roles.size(), needed);
   const LeadingRecords leading(head, columns.form);
-  if (earlier && !earlier->from_header) earlier = nullptr;
   const ColumnFinder finder(leading, roles, asked, path, earlier);
-  if (earlier && earlier->count == leading.first.size() && !finder.has_header()) {
+  if (earlier && !earlier->header.empty() && earlier->header.size() == leading.first.size() &&
+      !finder.has_header()) {
     columns.count = earlier->count;
     columns.positions = earlier->positions;
     columns.names = earlier->names;
-    columns.from_header = true;
+    columns.header = earlier->header;
   } else {
     finder.find(columns);
   }

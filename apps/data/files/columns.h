@@ -47,8 +47,9 @@ struct Columns {
   // omit the role, as for "rating" when the data are only clicks (pairs of user and item).
   std::vector<std::string> names;
   bool by_name = false;  // data.columns or header names identified all required columns
-  // Whether `positions` and `names` come from a header: that of this file, or of an earlier one.
-  bool from_header = false;
+  // The names in the header from which `positions` and `names` come, which is that of this file or
+  // of an earlier one. It is empty if there is no such header.
+  std::vector<std::string> header;
 
   // What the user would write in data.columns to select the column of this role: its name, or its
   // number from 1 if the file has no header.
@@ -63,8 +64,10 @@ struct Columns {
 // file does not have.
 //
 // `earlier` gives the columns of the previous file of the same data set, if there is one. If they
-// come from a header, a column of the same name keeps its role, and a file without a header that
-// has equally many columns is taken to have them in the same order.
+// come from a header, a column of the same name keeps its role and takes no other, and a file
+// without a header that has equally many columns is taken to have them in the same order. Such a
+// further file may be the continuation of the previous one, so an unusual first line alone does not
+// count as a header.
 Columns find_columns(std::string_view head, std::span<const ColumnRole> roles,
                      const ColumnNames& asked, const std::string& path,
                      const Columns* earlier = nullptr);

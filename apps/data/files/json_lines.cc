@@ -27,7 +27,9 @@ class JsonLines final : public Source {
  public:
   JsonLines(std::string head, std::unique_ptr<Source> rest)
       : rest_(std::move(rest)), text_(std::move(head)) {
-    for (size_t at = 0, end; (end = text_.find('\n', at)) != text_.npos; at = end + 1) {
+    // The last line may be cut off, in which case it is not an object.
+    for (size_t at = 0, end = 0; at < text_.size(); at = end + 1) {
+      end = std::min(text_.find('\n', at), text_.size());
       const auto json = try_parse_object(std::string_view(text_).substr(at, end - at));
       if (!json) continue;
       for (const auto& [key, value] : *json->object()) {

@@ -21,7 +21,7 @@ std::string as_csv(const std::string& text) {
 TEST(JsonLines, Objects_become_csv_records_with_their_keys_as_the_header) {
   EXPECT_EQ(as_csv("{\"user\": \"ann\", \"n\": 4.5}\n{\"n\": null, \"user\": \"b, \\\"c\\\"\\n\"}\n"
                    "{\"user\": 17, \"tags\": [1, 2]}"),
-            "user,n\nann,4.5\n\"b, \"\"c\"\" \",\n17,\n");
+            "user,n,tags\nann,4.5,\n\"b, \"\"c\"\" \",,\n17,,\"[1, 2]\"\n");
   EXPECT_EQ(as_csv("{\"a\": 1}\n\n{\"a\" 2}\n{\"a\": true, \"b\": -3}\n"),
             "a,b\n1,\n\n\"{\"\"a\"\" 2}\"\ntrue,-3\n");
 }

@@ -159,6 +159,26 @@ bool Chunks::next(TextBuffer& chunk) {
   }
 }
 
+std::string head_of_files(Chunks& first, std::span<const std::string> further, size_t bytes) {
+  std::string head(first.head(bytes));
+  const auto first_line_of = [](std::string_view text) {
+    return text.substr(0, text.find_first_of("\r\n"));
+  };
+  const auto after_first_line = [](std::string_view text) {
+    const size_t end = text.find('\n');
+    return end == text.npos ? std::string_view() : text.substr(end + 1);
+  };
+  for (size_t i = 0; i < further.size() && head.size() < Chunks::kHeadBytes; ++i) {
+    Chunks file(further[i]);
+    const std::string_view next = skip_byte_order_mark(file.head(bytes));
+    const bool repeats = first_line_of(next) == first_line_of(skip_byte_order_mark(head));
+    if (!repeats && !after_first_line(head).empty()) break;
+    if (!head.ends_with('\n')) head += '\n';
+    head += repeats ? after_first_line(next) : next;
+  }
+  return head;
+}
+
 void ChunkBatch::read_from(Chunks& from) noexcept {
   filled = 0;
   failure = nullptr;

@@ -10,6 +10,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -102,6 +103,7 @@ class TextBuffer {
 class Chunks {
  public:
   static constexpr size_t kChunkBytes = 512 << 10;
+  static constexpr size_t kHeadBytes = 64 << 10;  // enough to detect a file's format
   static constexpr size_t kLongestLine = 64 << 20;
   enum class Cut : uint8_t { lines, words };
 
@@ -109,7 +111,7 @@ class Chunks {
 
   // Returns the beginning of the file: at least `bytes` bytes, or all of a shorter file. The view
   // is valid until the next call. REQUIRES: next() has not been called.
-  std::string_view head(size_t bytes = 64 << 10);
+  std::string_view head(size_t bytes = kHeadBytes);
   // Splits only at the ends of CSV records with this separator and quoting, because a quoted field
   // may contain newlines. REQUIRES: Cut::lines, and next() has not been called.
   void cut_at_records(const RecordForm& form) { records_ = form; }
@@ -141,6 +143,14 @@ class Chunks {
   size_t at_ = 0;
   uint64_t added_lines_ = 0;
 };
+
+// Returns the beginning of the data in `first` and in the files with the paths `further`, so that
+// its format can be detected. This is first.head(bytes), unless that file is shorter than
+// Chunks::kHeadBytes. It is then continued with the next files for as long as they repeat its first
+// line, which is included only once. A file that has only one line, such as a header, is continued
+// with the next file in any case.
+std::string head_of_files(Chunks& first, std::span<const std::string> further,
+                          size_t bytes = Chunks::kHeadBytes);
 
 // A batch of chunks, which is read while the previous batch is parsed. A read error is
 // stored instead of thrown, so that errors in earlier lines are reported first.

@@ -12,6 +12,7 @@
 #include <cctype>
 #include <cerrno>
 #include <filesystem>
+#include <functional>
 #include <sstream>
 #include <system_error>
 #include <vector>
@@ -20,6 +21,8 @@
 
 namespace hemiola {
 namespace {
+
+namespace fs = std::filesystem;
 
 constexpr size_t kCompressedBufferBytes = 256 << 10;
 
@@ -236,9 +239,77 @@ void reject_unsupported_compression(const std::string& path, std::string_view he
 
 // Whether the file is documentation that accompanies the data, such as a README.
 bool is_documentation(const std::string& path) {
-  std::string name = std::filesystem::path(path).filename().string();
+  std::string name = fs::path(path).filename().string();
   for (char& c : name) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
-  return name.starts_with("README") || name.starts_with("LICENSE") || name.starts_with("COPYING");
+  const std::string first_word = name.substr(0, name.find_first_of(".-"));
+  return name.starts_with("README") || first_word == "LICENSE" || first_word == "COPYING";
+}
+
+// Whether the file holds no bytes once it is decompressed. A file that cannot be read does not
+// count as empty, so that its reader reports it.
+bool is_empty_file(const std::string& path) {
+  constexpr uintmax_t kMaxEmptyStreamBytes = 1024;  // a gzip header may include a file name
+  std::error_code error;
+  if (fs::file_size(path, error) > kMaxEmptyStreamBytes || error) return false;
+  try {
+    char byte = 0;
+    return open_source(path)->read(&byte, 1) == 0;
+  } catch (const Error&) {
+    return false;
+  }
+}
+
+// Returns the entries of a folder that are not hidden, sorted by name.
+std::vector<std::string> entries_of(const std::string& folder) {
+  std::vector<std::string> paths;
+  std::error_code error;
+  for (fs::directory_iterator entry(folder, error), end; !error && entry != end;
+       entry.increment(error)) {
+    if (!entry->path().filename().string().starts_with('.')) paths.push_back(entry->path());
+  }
+  if (error) throw Error("cannot read " + folder + ": " + reason_of(error.value()));
+  std::ranges::sort(paths);
+  return paths;
+}
+
+std::vector<std::string> matches_of(const std::string& pattern) {
+  glob_t found{};
+  ::glob(pattern.c_str(), 0, nullptr, &found);
+  std::vector<std::string> paths(found.gl_pathv, found.gl_pathv + found.gl_pathc);
+  ::globfree(&found);
+  return paths;
+}
+
+// Appends to `files` the files that one item of a list stands for, and to `subfolders` the folders
+// that are among its matches.
+void expand_item(const std::string& item, std::vector<std::string>& files,
+                 std::vector<std::string>& subfolders) {
+  std::error_code ignored;
+  const bool is_folder = fs::is_directory(item, ignored);
+  const bool is_pattern = item.find_first_of("*?[") != item.npos && !fs::exists(item, ignored);
+  if (!is_folder && !is_pattern) return files.push_back(item);
+  const size_t before = files.size();
+  for (const std::string& path : is_folder ? entries_of(item) : matches_of(item)) {
+    const fs::file_status status = fs::status(path, ignored);
+    if (fs::is_directory(status)) {
+      subfolders.push_back((fs::path(path) / "").lexically_normal());
+    } else if (!fs::is_other(status) && !is_empty_file(path)) {
+      // This includes a link whose target is missing, which the reader will report.
+      files.push_back(fs::path(path).lexically_normal());
+    }
+  }
+  if (files.size() > before) return;
+  throw MissingFile(is_folder ? "there are no data files in " + item : "no file matches " + item);
+}
+
+// Removes the files that pass the test and returns them, unless all files pass it.
+std::vector<std::string> remove_unless_all(std::vector<std::string>& files,
+                                           bool (*test)(const std::string&)) {
+  const auto removed = std::stable_partition(files.begin(), files.end(), std::not_fn(test));
+  if (removed == files.begin()) return {};
+  std::vector<std::string> result(removed, files.end());
+  files.erase(removed, files.end());
+  return result;
 }
 
 }  // namespace
@@ -270,39 +341,25 @@ std::unique_ptr<Source> open_source(const std::string& path) {
 }
 
 std::vector<std::string> listed_files(const std::string& list, std::vector<std::string>* left_out) {
-  namespace fs = std::filesystem;
   std::error_code ignored;
   if (fs::is_regular_file(list, ignored)) return {list};
-  std::vector<std::string> files;
-  std::istringstream patterns(list);
-  for (std::string pattern; std::getline(patterns, pattern, ',');) {
-    pattern.erase(0, pattern.find_first_not_of(' '));
-    pattern.erase(pattern.find_last_not_of(' ') + 1);
-    const bool folder = fs::is_directory(pattern, ignored);
-    if (!folder && pattern.find_first_of("*?[") == std::string::npos) {
-      if (!pattern.empty()) files.push_back(pattern);
-      continue;
+  std::vector<std::string> files, subfolders;
+  if (fs::is_directory(list, ignored)) {
+    expand_item(list, files, subfolders);  // its name may contain a comma
+  } else {
+    std::istringstream items(list);
+    for (std::string item; std::getline(items, item, ',');) {
+      item.erase(0, item.find_first_not_of(' '));
+      item.erase(item.find_last_not_of(' ') + 1);
+      if (!item.empty()) expand_item(item, files, subfolders);
     }
-    glob_t found{};
-    ::glob((folder ? pattern + "/*" : pattern).c_str(), 0, nullptr, &found);
-    const size_t before = files.size();
-    for (size_t i = 0; i < found.gl_pathc; ++i) {
-      const std::string path = found.gl_pathv[i];
-      if (fs::is_regular_file(path, ignored) && fs::file_size(path, ignored) > 0) {
-        files.push_back(fs::path(path).lexically_normal());
-      }
-    }
-    ::globfree(&found);
-    if (files.size() > before) continue;
-    throw MissingFile(folder ? "there are no data files in " + pattern
-                             : "no file matches " + pattern);
   }
   if (files.empty()) throw Error("`" + list + "` names no file");
-  const auto data = std::stable_partition(
-      files.begin(), files.end(), [](const std::string& file) { return !is_documentation(file); });
-  if (data != files.begin()) {
-    if (left_out) left_out->assign(data, files.end());
-    files.erase(data, files.end());
+  const std::vector<std::string> documentation = remove_unless_all(files, is_documentation);
+  remove_unless_all(files, is_empty_file);
+  if (left_out) {
+    *left_out = std::move(subfolders);
+    left_out->insert(left_out->end(), documentation.begin(), documentation.end());
   }
   return files;
 }

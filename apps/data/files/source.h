@@ -37,11 +37,13 @@ class Source {
 // an unsupported compression. Concatenated compressed streams are read as one file.
 std::unique_ptr<Source> open_source(const std::string& path);
 
-// Expands a comma-separated list of paths. `*`, `?` and `[...]` work as in a shell, and a folder is
-// treated as the pattern `*` inside it. Only non-empty files match, and they are sorted by name.
-// Files whose names begin with README, LICENSE or COPYING, in upper or lower case, are omitted and
-// listed in `left_out`, unless there are no other files. Throws MissingFile if a pattern has no
-// match.
+// Expands a comma-separated list of paths. A folder stands for its files that are not hidden. In a
+// path that does not exist, `*`, `?` and `[...]` work as in a shell. The files of a folder or
+// pattern are sorted by name. Throws MissingFile if it has none.
+//
+// Empty files and documentation (README, LICENSE and COPYING, in upper or lower case) are omitted
+// unless there are no other files. Subfolders are not searched. They and the documentation are
+// listed in `left_out`.
 std::vector<std::string> listed_files(const std::string& list,
                                       std::vector<std::string>* left_out = nullptr);
 

@@ -71,29 +71,45 @@ class TriplesReader {
   TriplesReader(TripleData& all, const TripleOptions& options, const Runner& run)
       : all_(all), options_(options), run_(run) {}
 
-  void read(const std::string& path, Triples& into) {
-    Chunks file(path);
-    const Columns* previous_columns = form_.columns.count > 0 ? &form_.columns : nullptr;
-    form_.columns =
-        find_columns(file.head(), kTripleRoles, options_.columns, path, previous_columns);
+  // Reads the files that `list` names, if there are any.
+  void read(const std::string& list, Triples& into) {
+    if (list.empty()) return;
+    const std::vector<std::string> paths = listed_files(list);
+    Columns& columns = form_.columns;
+    for (const std::string& path : paths) {
+      Chunks file(path);
+      if (columns.count == 0) {
+        const std::string head = head_of_files(file, std::span(paths).subspan(1));
+        columns = find_columns(head, kTripleRoles, options_.columns, path);
+      } else {
+        columns = find_columns(file.head(), kTripleRoles, options_.columns, path, &columns);
+      }
+      read_file(file, into);
+    }
+    if (into.size() == 0) throw Error(list + " holds no triples");
+  }
+
+ private:
+  void read_file(Chunks& file, Triples& into) {
     form_.skip_bad = options_.skip_bad;
     // The header that is added to JSON Lines is not a line of the file.
     all_.has_header = form_.columns.header_line > file.added_lines();
     has_header_ = has_header_ || form_.columns.header_line > 0;
     form_.exact = !has_header_ && options_.columns.empty();
     file.cut_at_records(form_.columns.form);
-    const size_t size_before = into.size();
+    const uint64_t size_before = into.size(), skipped_before = all_.skipped.count;
     const uint64_t lines = parse_lines<TriplesPart>(
         file, run_,
         [&](std::string_view text, bool first, TriplesPart& part) {
           parse_triples(text, first, form_, part);
         },
         [&](const TriplesPart& part) { append(part, into); }, &all_.skipped);
-    if (lines == 0) throw Error(path + " is empty");
-    if (into.size() == size_before) throw Error(path + " holds no triples");
+    if (lines == 0) throw Error(file.path() + " is empty");
+    if (into.size() == size_before && all_.skipped.count > skipped_before) {
+      throw Error(file.path() + " holds no triples: " + all_.skipped.first);
+    }
   }
 
- private:
   void append(const TriplesPart& part, Triples& into) {
     all_.entities.add_all(part.entities, entity_of_);
     all_.relations.add_all(part.relations, relation_of_);
@@ -118,13 +134,9 @@ std::span<const ColumnRole> triple_roles() { return kTripleRoles; }
 void read_triples(const std::string& train, const std::string& valid, const std::string& test,
                   const Runner& run, const TripleOptions& options, TripleData& all) {
   TriplesReader reader(all, options, run);
-  const auto read = [&](const std::string& list, Triples& into) {
-    if (list.empty()) return;
-    for (const std::string& file : listed_files(list)) reader.read(file, into);
-  };
-  read(train, all.train);
-  read(valid, all.valid);
-  read(test, all.test);
+  reader.read(train, all.train);
+  reader.read(valid, all.valid);
+  reader.read(test, all.test);
   all.trained_entities =
       renumber_by_frequency(all.entities, {&all.train.head, &all.train.tail},
                             {&all.valid.head, &all.valid.tail, &all.test.head, &all.test.tail});

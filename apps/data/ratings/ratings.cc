@@ -24,28 +24,20 @@ class RatingsReader {
   RatingsReader(const RatingsOptions& options, const Runner& run, RatingsSplit& into)
       : options_(options), run_(run), all_(into) {}
 
-  void read(const std::string& path, bool test) {
-    Chunks file(path);
-    if (options_.to_score) all_.skipped.gaps.emplace();
-    detect_columns(file.head(), path, columns_.count > 0 ? &columns_ : nullptr);
-    // The header that is added to JSON Lines is not a line of the file.
-    all_.has_header = columns_.header_line > file.added_lines();
-    check_rating_column(path);
-    check_fold_column();
-    file.cut_at_records(columns_.form);
-    const RatingsForm form{columns_, options_, test};
-    const size_t before = all_.train.size() + all_.test.size();
-    const uint64_t lines = parse_lines<RatingsPart>(
-        file, run_,
-        [&](std::string_view text, bool first, RatingsPart& part) {
-          parse_ratings(text, first, form, part);
-        },
-        [&](RatingsPart& part) { append(part); }, &all_.skipped);
-    if (lines == 0) throw Error(path + " is empty");
-    if (all_.train.size() + all_.test.size() == before) {
-      throw Error(path + " holds no ratings" +
-                  (all_.skipped.count > 0 ? ": " + all_.skipped.first : ""));
+  // Reads the files that `list` names.
+  void read(const std::string& list, bool test) {
+    const std::vector<std::string> paths = listed_files(list);
+    const size_t before = ratings_read();
+    for (const std::string& path : paths) {
+      Chunks file(path);
+      if (columns_.count == 0) {
+        detect_columns(head_of_files(file, std::span(paths).subspan(1)), path, nullptr);
+      } else {
+        detect_columns(file.head(), path, &columns_);
+      }
+      read_file(file, test);
     }
+    if (ratings_read() == before) throw Error(list + " holds no ratings");
   }
 
   void finish(const std::string& path) {
@@ -55,6 +47,29 @@ class RatingsReader {
   }
 
  private:
+  size_t ratings_read() const { return all_.train.size() + all_.test.size(); }
+
+  void read_file(Chunks& file, bool test) {
+    if (options_.to_score) all_.skipped.gaps.emplace();
+    // The header that is added to JSON Lines is not a line of the file.
+    all_.has_header = columns_.header_line > file.added_lines();
+    check_rating_column(file.path());
+    check_fold_column();
+    file.cut_at_records(columns_.form);
+    const RatingsForm form{columns_, options_, test};
+    const uint64_t before = ratings_read(), skipped_before = all_.skipped.count;
+    const uint64_t lines = parse_lines<RatingsPart>(
+        file, run_,
+        [&](std::string_view text, bool first, RatingsPart& part) {
+          parse_ratings(text, first, form, part);
+        },
+        [&](RatingsPart& part) { append(part); }, &all_.skipped);
+    if (lines == 0) throw Error(file.path() + " is empty");
+    if (ratings_read() == before && all_.skipped.count > skipped_before) {
+      throw Error(file.path() + " holds no ratings: " + all_.skipped.first);
+    }
+  }
+
   // A file to score may lack the column of ratings, even if the options name one.
   void detect_columns(std::string_view head, const std::string& path, const Columns* earlier) {
     try {
@@ -130,10 +145,8 @@ void read_ratings(const std::string& train, const std::string& test, const Ratin
                     options.fold_column));
   }
   RatingsReader reader(options, run, into);
-  for (const std::string& file : listed_files(train)) reader.read(file, false);
-  if (!test.empty()) {
-    for (const std::string& file : listed_files(test)) reader.read(file, true);
-  }
+  reader.read(train, false);
+  if (!test.empty()) reader.read(test, true);
   reader.finish(train);
 }
 

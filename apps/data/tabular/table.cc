@@ -26,28 +26,19 @@ class TableReader {
   TableReader(const TableFileOptions& options, const Runner& run, NamedExamples& into)
       : options_(options), run_(run), all_(into) {}
 
-  void read(const std::string& path, bool test) {
-    Chunks file(path);
-    const bool is_first_file = plan_.columns.empty();
-    if (is_first_file) make_plan(file);
-    const TableForm form = options_.to_score ? form_to_score(file) : form_of(file, is_first_file);
-    // The header that is added to JSON Lines is not a line of the file.
-    has_header_ = form.file.header_line > file.added_lines();
-    file.cut_at_records(form.file.form);
-    parse_lines<TablePart>(
-        file, run_,
-        [&](std::string_view text, bool first, TablePart& part) {
-          parse_table(text, first, form, part);
-        },
-        [&](TablePart& part) {
-          if (options_.classify) add_classes(part, path);
-          append(part, test);
-        },
-        &all_.skipped);
-    if ((test ? all_.test : all_.train).rows() == 0) {
-      throw Error(path + " holds no examples" +
-                  (all_.skipped.count > 0 ? ": " + all_.skipped.first : ""));
+  // Reads the files that `list` names as training data, or as test data after the training data.
+  void read(const std::string& list, bool test) {
+    const std::vector<std::string> paths = listed_files(list);
+    for (size_t i = 0; i < paths.size(); ++i) {
+      Chunks file(paths[i]);
+      if (layouts_) {
+        layouts_->advance(file);
+      } else {
+        make_plan(sample_table(file, std::span(paths).subspan(1)), list);
+      }
+      read_file(file, layouts_->current(), test);
     }
+    require_examples(list, test);
   }
 
   // Reads a file to score, and returns whether it has a header.
@@ -55,9 +46,13 @@ class TableReader {
     for (const std::string& name : classes) classes_.add(name);
     plan_ = plan_from_saved_model(before_, all_.names, options_.use);
     label_ = plan_.columns[plan_.label];
-    read(path, true);
+    Chunks file(path);
+    const TableLayout layout = layout_to_score(file);
+    read_file(file, layout, true);
+    require_examples(path, true);
     all_.description_suffix = notes_on_scored_file();
-    return has_header_;
+    // The header that is added to JSON Lines is not a line of the file.
+    return layout.file.header_line > file.added_lines();
   }
 
   // Completes the examples. For a neural network, returns the names of the classes.
@@ -89,6 +84,29 @@ class TableReader {
  private:
   bool for_net() const { return options_.use == TableUse::net; }
 
+  void read_file(Chunks& file, const TableLayout& layout, bool test) {
+    const TableForm form{plan_, options_, layout, all_.names};
+    file.cut_at_records(layout.file.form);
+    const uint64_t rows_before = rows_, skipped_before = all_.skipped.count;
+    parse_lines<TablePart>(
+        file, run_,
+        [&](std::string_view text, bool first, TablePart& part) {
+          parse_table(text, first, form, part);
+        },
+        [&](TablePart& part) {
+          if (options_.classify) add_classes(part, file.path());
+          append(part, test);
+        },
+        &all_.skipped);
+    if (rows_ == rows_before && all_.skipped.count > skipped_before) {
+      throw Error(file.path() + " holds no examples: " + all_.skipped.first);
+    }
+  }
+
+  void require_examples(const std::string& list, bool test) const {
+    if ((test ? all_.test : all_.train).rows() == 0) throw Error(list + " holds no examples");
+  }
+
   // Tells the user what the model could not use, with one line for each kind of problem.
   std::string notes_on_scored_file() const {
     const auto values_are = [](uint64_t count) {
@@ -114,8 +132,11 @@ class TableReader {
     return notes;
   }
 
-  void make_plan(Chunks& file) {
-    plan_ = plan_table(file.head(kTableHeadBytes), options_.columns, file.path(), options_.use);
+  void make_plan(const TableSample& sample, const std::string& path) {
+    plan_ = plan_table(sample, options_.columns, path, options_.use);
+    std::vector<std::string> names;
+    for (const TableColumn& column : plan_.columns) names.push_back(column.name);
+    layouts_.emplace(plan_.file, std::move(names));
     label_ = plan_.columns[plan_.label];
     if (options_.previous_features) reuse_encoding(*options_.previous_features, plan_);
     for (const TableColumn& column : plan_.columns) {
@@ -124,51 +145,22 @@ class TableReader {
           const std::string name = encoding.feature_name(encoding.first + f);
           if (all_.names.add(name) == encoding.first + f) continue;
           throw Error(fmt::format(
-              "two columns of {} both give a feature the name `{}`; rename the column `{}`",
-              file.path(), name, column.name));
+              "two columns of {} both give a feature the name `{}`; rename the column `{}`", path,
+              name, column.name));
         }
       }
     }
   }
 
-  // A file after the first may have its columns in a different order if its header names them.
-  TableForm form_of(Chunks& file, bool first) const {
-    TableForm form{plan_, options_, plan_.file, {}, all_.names};
-    for (size_t c = 0; c < plan_.columns.size(); ++c) form.columns.push_back(c);
-    if (first || plan_.file.header_line == 0) return form;
-    form.file.header_line = 0;
-    RecordReader reader(skip_byte_order_mark(file.head()), plan_.file.form);
-    next_record(reader);
-    std::vector<size_t> columns;
-    std::vector<std::string> unknown;
-    for (const std::string& name : distinct_names(reader.columns())) {
-      const auto found = std::ranges::find(plan_.columns, name, &TableColumn::name);
-      if (found == plan_.columns.end()) {
-        unknown.push_back(name);
-      } else {
-        columns.push_back(static_cast<size_t>(found - plan_.columns.begin()));
-      }
-    }
-    // A line that mostly consists of the columns' names is a header, and not data.
-    if (!unknown.empty() && columns.size() > unknown.size()) {
-      throw Error("the header of " + file.path() + " has the column `" + unknown[0] +
-                  "`, which the first training file lacks; use the same names");
-    }
-    if (!unknown.empty() || columns.size() != plan_.columns.size()) return form;
-    form.file.header_line = reader.line();
-    form.columns = columns;
-    return form;
-  }
-
   // Matches the columns of a file to score with those of the model, by name if the file has a
   // header and otherwise by position. Named columns that the model does not know are left out.
-  TableForm form_to_score(Chunks& file) {
+  TableLayout layout_to_score(Chunks& file) {
     std::vector<TableColumn>& known = plan_.columns;
     const size_t count = known.size();
     const std::string_view head = skip_byte_order_mark(file.head());
-    TableForm form{plan_, options_, {}, {}, all_.names};
-    form.file.form = find_form(head, 3, 2);
-    RecordReader reader(head, form.file.form);
+    TableLayout layout;
+    layout.file.form = find_form(head, 3, 2);
+    RecordReader reader(head, layout.file.form);
     next_record(reader);
     const auto first = reader.columns();
     std::vector<size_t> places;
@@ -186,15 +178,17 @@ class TableReader {
         throw Error(file.path() + " has no column `" + known[c].name +
                     "`, which the model was trained on");
       }
-      form.file.header_line = reader.line();
-      form.columns = places;
+      layout.file.header_line = reader.line();
+      layout.file.count = places.size();
+      layout.columns = places;
       known.emplace_back().kind = Kind::left_out;
-      return form;
+      return layout;
     }
     for (size_t c = 0; c < count; ++c) {
-      if (first.size() >= count || c != plan_.label) form.columns.push_back(c);
+      if (first.size() >= count || c != plan_.label) layout.columns.push_back(c);
     }
-    return form;
+    layout.file.count = layout.columns.size();
+    return layout;
   }
 
   void add_classes(const TablePart& part, const std::string& path) {
@@ -361,7 +355,7 @@ class TableReader {
   TableColumn label_;
   NamedExamples& all_;
   const ExamplesForm before_{all_.form};  // for a file to score
-  bool has_header_ = false;               // of the last file
+  std::optional<TableLayouts> layouts_;   // of the training and test files; set with plan_
   uint64_t rows_ = 0;
   uint64_t unknown_ = 0;  // values in test files that the training data do not have
   std::string first_unknown_;
@@ -382,10 +376,8 @@ std::vector<std::string> read_table(const std::string& train, const std::string&
   TableFileOptions file_options = options;
   if (!test.empty()) file_options.hold_out = 0;
   TableReader reader(file_options, run, into);
-  for (const std::string& file : listed_files(train)) reader.read(file, false);
-  if (!test.empty()) {
-    for (const std::string& file : listed_files(test)) reader.read(file, true);
-  }
+  reader.read(train, false);
+  if (!test.empty()) reader.read(test, true);
   return reader.finish();
 }
 

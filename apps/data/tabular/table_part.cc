@@ -15,7 +15,7 @@ using Kind = TableColumn::Kind;
 class TableParser {
  public:
   TableParser(std::string_view text, const TableForm& form, TablePart& part)
-      : form_(form), part_(part), reader_(text, form.file.form, part.lines) {}
+      : form_(form), part_(part), reader_(text, form.layout.file.form, part.lines) {}
 
   void parse() {
     while (next_record(reader_)) {
@@ -30,25 +30,27 @@ class TableParser {
   // Returns an error message, or an empty string on success.
   std::string add(std::span<const std::string_view> record) {
     const TablePlan& plan = form_.plan;
-    if (record.size() != form_.columns.size()) {
-      return fmt::format("expected {} columns, found {}: {}", form_.columns.size(), record.size(),
+    const TableLayout& layout = form_.layout;
+    if (record.size() != layout.file.count) {
+      return fmt::format("expected {} columns, found {}: {}", layout.file.count, record.size(),
                          shown(reader_.text()));
     }
     const size_t begin = part_.index.size();
     float label = kMissingValue;
     words_.clear(), word_positions_.clear();
-    for (size_t place = 0; place < record.size(); ++place) {
-      const TableColumn& column = plan.columns[form_.columns[place]];
-      add_numbers(record[place], column);
+    for (size_t place = 0; place < layout.columns.size(); ++place) {
+      const TableColumn& column = plan.columns[layout.columns[place]];
+      const std::string_view cell = place < record.size() ? record[place] : std::string_view();
+      add_numbers(cell, column);
       if (column.kind == Kind::category || column.kind == Kind::code) {
-        add_word(column.name, '=', is_missing(record[place]) ? "" : record[place]);
+        add_word(column.name, '=', is_missing(cell) ? "" : cell);
       } else if (column.kind == Kind::text) {
-        add_words(column.name, record[place]);
-      } else if (column.kind == Kind::label && !read_label(record[place], label)) {
+        add_words(column.name, cell);
+      } else if (column.kind == Kind::label && !read_label(cell, label)) {
         label = kMissingValue;
         if (form_.options.to_score) continue;
         part_.index.resize(begin), part_.value.resize(begin);
-        return label_problem(column.name, record[place]);
+        return label_problem(column.name, cell);
       }
     }
     look_up_words();
@@ -177,7 +179,7 @@ class TableParser {
 
 void parse_table(std::string_view text, bool file_begin, const TableForm& form, TablePart& part) {
   part.clear();
-  if (file_begin) text = skip_header(text, form.file, part.lines);
+  if (file_begin) text = skip_header(text, form.layout.file, part.lines);
   TableParser(text, form, part).parse();
 }
 

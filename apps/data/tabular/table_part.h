@@ -18,9 +18,8 @@ constexpr float kMissingValue = std::numeric_limits<float>::quiet_NaN();
 struct TableForm {
   const TablePlan& plan;  // how each column becomes features
   const TableFileOptions& options;
-  Columns file;                 // how the file is delimited
-  std::vector<size_t> columns;  // for each column of the file, its index in the TablePlan
-  const Dictionary& names;      // of the features that exist before this chunk is parsed
+  TableLayout layout;       // where the file has the columns of the plan
+  const Dictionary& names;  // of the features that exist before this chunk is parsed
 };
 
 // The examples of one chunk, one for each row, in compressed sparse row form. The base class counts

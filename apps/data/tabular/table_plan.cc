@@ -23,11 +23,6 @@ constexpr ColumnRole kTableRoles[] = {
      "*fraud *spam *churn *churned *clicked *survived iscanceled iscancelled isdefault isduplicate "
      "isdefective"}};
 
-// The type of a column is inferred from this many lines, sampled evenly from the head of the file.
-constexpr size_t kSampledLines = 20'000;
-
-using TableRows = std::vector<std::vector<std::string>>;
-
 constexpr DateOrder kOrders[] = {DateOrder::year_first, DateOrder::month_first,
                                  DateOrder::day_first};
 
@@ -85,7 +80,8 @@ struct ColumnSample {
 };
 
 // Chooses the knots of a column: its distinct values if they are few and frequent, and otherwise
-// quantiles. `sorted` holds the sampled values, and `lines` counts all lines of the head.
+// quantiles. `sorted` holds the sampled values, and `lines` counts the lines from which they were
+// drawn.
 std::vector<float> knots_for(const std::vector<float>& sorted, size_t lines) {
   constexpr size_t kMaxIntervals = 64, kMinLinesPerInterval = 700, kMinLinesPerValue = 20;
   std::vector<float> values;
@@ -101,34 +97,6 @@ std::vector<float> knots_for(const std::vector<float>& sorted, size_t lines) {
     if (knots.empty() || knot > knots.back()) knots.push_back(knot);
   }
   return knots;
-}
-
-TableRows sample_table_rows(std::string_view head, const RecordForm& form) {
-  const auto lines = static_cast<size_t>(std::count(head.begin(), head.end(), '\n'));
-  const size_t every = lines / kSampledLines + 1;
-  TableRows rows;
-  RecordReader reader(head, form);
-  for (size_t i = 0; next_record(reader); ++i) {
-    // The first two records are always kept, because they show whether there is a header.
-    if (i % every != 0 && i > 1) continue;
-    rows.emplace_back(reader.columns().begin(), reader.columns().end());
-  }
-  return rows;
-}
-
-// A header is typically a first line without numbers that is followed by a line with a number.
-bool table_has_header(const TableRows& rows) {
-  const auto number = [](const std::string& text) { return is_number(text); };
-  if (rows.size() < 2 || std::any_of(rows[0].begin(), rows[0].end(), number)) return false;
-  if (std::any_of(rows[1].begin(), rows[1].end(), number)) return true;
-  // If neither line has a number, the first is a header unless one of its values recurs in the
-  // same column.
-  for (size_t c = 0; c < rows[0].size(); ++c) {
-    for (size_t r = 1; r < rows.size(); ++r) {
-      if (c < rows[r].size() && rows[r][c] == rows[0][c]) return false;
-    }
-  }
-  return true;
 }
 
 std::string label_text(TableUse use) {
@@ -216,7 +184,7 @@ void add_date_encodings(TableColumn& column, const std::vector<Date>& dates, siz
   }
 }
 
-// Infers the column's kind and encodings. `lines` counts all lines of the head, sampled or not.
+// Infers the column's kind and encodings. `lines` is TableSample::lines.
 void set_kind(TableColumn& column, const ColumnSample& sample, size_t lines, TableUse use) {
   if (sample.is_number()) {
     // An id column that merely numbers the lines carries no information.
@@ -317,35 +285,14 @@ std::string TablePlan::text() const {
          (left_out.empty() ? "" : " without " + left_out);
 }
 
-std::vector<std::string> distinct_names(std::span<const std::string_view> header) {
-  std::vector<std::string> names(header.begin(), header.end());
-  std::unordered_set<std::string> taken;
-  for (std::string& name : names) {
-    while (!taken.insert(name).second) name += "'";
-  }
-  return names;
-}
-
-TablePlan plan_table(std::string_view head, const ColumnNames& asked, const std::string& path,
+TablePlan plan_table(const TableSample& sample, const ColumnNames& asked, const std::string& path,
                      TableUse use) {
-  if (head.size() >= kTableHeadBytes) head = head.substr(0, head.rfind('\n') + 1);
-  head = skip_byte_order_mark(head);
   TablePlan plan;
-  plan.file.form = find_form(head, 3, 2);
-  TableRows rows = sample_table_rows(head, plan.file.form);
-  if (rows.empty()) throw Error(path + " is empty");
-  const bool has_header = table_has_header(rows);
-  std::vector<std::string> names = rows[0];
-  plan.file.count = names.size();
-  plan.lines = static_cast<size_t>(std::count(head.begin(), head.end(), '\n'));
-  if (!has_header) {
-    for (size_t c = 0; c < names.size(); ++c) names[c] = std::to_string(c + 1);
-  } else {
-    RecordReader reader(head, plan.file.form);
-    next_record(reader);
-    plan.file.header_line = reader.line();
-    rows.erase(rows.begin());
-  }
+  plan.file = sample.file;
+  plan.lines = sample.lines;
+  const bool has_header = sample.file.header_line > 0;
+  const TableRows& rows = sample.rows;
+  std::vector<std::string> names = sample.names;
   std::vector<ColumnSample> samples;
   for (size_t c = 0; c < names.size(); ++c) samples.emplace_back(rows, c);
   const auto named = asked.find("label");
@@ -450,8 +397,9 @@ void reuse_encoding(const Dictionary& features, TablePlan& plan) {
 }
 
 TablePlan plan_table(const std::string& path, const ColumnNames& asked, TableUse use) {
-  Chunks file(listed_files(path)[0]);
-  return plan_table(file.head(kTableHeadBytes), asked, path, use);
+  const std::vector<std::string> files = listed_files(path);
+  Chunks first(files[0]);
+  return plan_table(sample_table(first, std::span(files).subspan(1)), asked, path, use);
 }
 
 }  // namespace hemiola

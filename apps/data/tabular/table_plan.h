@@ -1,4 +1,4 @@
-// Infers from the beginning of a table of input data, such as a CSV file, which column is the label
+// Infers from a sample of a table of input data, such as a CSV file, which column is the label
 // and how each other column is encoded as features. The result is called a *plan*.
 //
 // For a linear model, a numeric column is encoded by interpolating between a few fixed values,
@@ -21,6 +21,7 @@
 #include "data/files/cells.h"
 #include "data/files/columns.h"
 #include "data/tabular/examples.h"
+#include "data/tabular/table_files.h"
 #include "hemiola/io/dictionary.h"
 
 namespace hemiola {
@@ -67,11 +68,12 @@ struct TableColumn {
 };
 
 struct TablePlan {
-  // The file's separator and quoting, the line number of its header, and its number of columns.
+  // The first file's separator and quoting, the line number of its header, and its number of
+  // columns.
   Columns file;
   std::vector<TableColumn> columns;
   size_t label = 0;  // the index of the label in `columns`
-  size_t lines = 0;  // the lines in the first kTableHeadBytes of the file
+  size_t lines = 0;  // the number of lines from which the sample was drawn
   // The number of distinct labels. For numeric labels it is 0, unless there are exactly two.
   size_t classes = 0;
   bool lines_repeat = false;  // over half of the sampled lines duplicate an earlier one
@@ -91,17 +93,12 @@ struct TablePlan {
 std::span<const ColumnRole> table_roles();
 constexpr const char* kIgnored = "ignore";
 
-// This many bytes at the beginning of a file are examined.
-constexpr size_t kTableHeadBytes = 8 << 20;
-
-// `head` holds the first lines of the file `path`, and `asked` is the setting data.columns. Throws
-// Error if no column can be the label.
-TablePlan plan_table(std::string_view head, const ColumnNames& asked, const std::string& path,
+// `asked` is the setting data.columns, and `path` names the table in errors. Throws Error if no
+// column can be the label.
+TablePlan plan_table(const TableSample& sample, const ColumnNames& asked, const std::string& path,
                      TableUse use = TableUse::linear);
+// The same for the table in the files that `path` lists (see listed_files() in files/source.h).
 TablePlan plan_table(const std::string& path, const ColumnNames& asked, TableUse use);
-
-// The names of the columns with this header. A repeated name gets apostrophes, as in x, x' and x''.
-std::vector<std::string> distinct_names(std::span<const std::string_view> header);
 
 // Reconstructs the plan of an earlier training run from the descriptions of the columns (`form`)
 // and the feature names that were saved with its model. Throws Error if they were saved by an

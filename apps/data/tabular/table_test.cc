@@ -19,7 +19,7 @@ std::string kinds(std::string_view head, const ColumnNames& asked = {},
                   TableUse use = TableUse::linear) {
   constexpr const char* kNames[] = {"label", "left_out", "number", "code", "date", "word", "text"};
   std::string text;
-  for (const TableColumn& c : plan_table(head, asked, "FILE", use).columns) {
+  for (const TableColumn& c : plan_table(sample_table(head, "FILE"), asked, "FILE", use).columns) {
     text += (text.empty() ? "" : " ") + std::string(kNames[static_cast<size_t>(c.kind)]);
   }
   return text;
@@ -84,7 +84,8 @@ TEST(TablePlanTest, Name_and_id_columns_are_left_out_and_repeating_integers_are_
             "," + std::to_string(i * i) + "," + std::to_string(i % 2) + "\n";
   }
   EXPECT_EQ(kinds(text), "left_out left_out code number label");
-  EXPECT_EQ(plan_table(text, {}, "").text(), "y from the other 4 columns without id, name");
+  EXPECT_EQ(plan_table(sample_table(text, ""), {}, "").text(),
+            "y from the other 4 columns without id, name");
   const std::string rest = text.substr(2);
   EXPECT_EQ(kinds("customer_id" + rest), "left_out left_out code number label");
   EXPECT_EQ(kinds("PassengerId" + rest), "left_out left_out code number label");
@@ -285,7 +286,7 @@ TEST_F(TableTest, The_files_of_a_folder_are_read_as_one_table) {
   std::filesystem::create_directory(folder_.path("parts"));
   folder_.write("parts/1.csv", "a,b,y\n1.5,x,no\n2.5,y,yes\n");
   folder_.write("parts/2.csv", "b,y,a\nz,no,2.5\n");
-  folder_.write("parts/3.csv", "1.5,x,yes\n");
+  folder_.write("parts/3.csv", "x,yes,1.5\n");
   NamedExamples all, one;
   read_table(folder_.path("parts"), "", {}, run_sequentially, all);
   read_table(folder_.write("one", "a,b,y\n1.5,x,no\n2.5,y,yes\n2.5,z,no\n1.5,x,yes\n"), "", {},

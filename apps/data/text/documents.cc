@@ -205,7 +205,8 @@ class BagFiles {
   }
 
   void read_words(Chunks& file, const Runner& run) {
-    const auto parse = [](std::string_view text, bool, TextPart& part) {
+    const auto parse = [](std::string_view text, bool first, TextPart& part) {
+      if (first) text = skip_byte_order_mark(text);
       parse_text(text, part, Spelling::plain);
       if (text.empty() || text.ends_with('\n')) return;
       part.sentence_ends.push_back(static_cast<uint32_t>(part.tokens.size()));

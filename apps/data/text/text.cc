@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <numeric>
 
+#include "data/files/cells.h"
 #include "data/hold_out.h"
 #include "hemiola/core/check.h"
 
@@ -26,12 +27,6 @@ void for_words(std::string_view text, Word&& word, EndLine&& end_line) {
     while (at != end && !is_space(*at)) ++at;
     word(std::string_view(begin, static_cast<size_t>(at - begin)));
   }
-}
-
-std::string in_lower_case(std::string_view text) {
-  std::string lower(text);
-  for (char& c : lower) c = static_cast<char>(c + (c >= 'A' && c <= 'Z' ? 'a' - 'A' : 0));
-  return lower;
 }
 
 // REQUIRES: `c` is not an upper-case letter.
@@ -205,8 +200,8 @@ void read_text(std::span<const std::string> paths, const TextOptions& options, c
     Chunks file(path, Chunks::kChunkBytes, Chunks::Cut::words);
     parse_lines<TextPart>(
         file, run,
-        [&](std::string_view text, bool, TextPart& part) {
-          parse_text(text, part, options.spelling);
+        [&](std::string_view text, bool first, TextPart& part) {
+          parse_text(first ? skip_byte_order_mark(text) : text, part, options.spelling);
         },
         [&](const TextPart& part) { builder.add(part); });
     builder.end_file();
