@@ -84,11 +84,11 @@ NodePlace external_place(const LaunchPlace& launched, const EngineConfig& config
   const uint16_t port = listens_at_rendezvous ? rendezvous.port : uint16_t{0};
   place.listen = "tcp:" + listen_host + ":" + std::to_string(port);
   // A machine's own name may stand for another loopback address, such as 127.0.1.1 on Debian, and
-  // the other nodes connect to that one. For "localhost", node 0 keeps listening at 127.0.0.1,
-  // which works without IPv6.
-  if (listens_at_rendezvous && local && rendezvous.host != "localhost") {
+  // the other nodes connect to that one.
+  if (listens_at_rendezvous && local) {
     place.listen = at.text();
-    if (!config.connections.secret_file.empty() && at.text() != rendezvous.text()) {
+    const bool is_meant_as_local = rendezvous.host == "localhost" || at.text() == rendezvous.text();
+    if (!config.connections.secret_file.empty() && !is_meant_as_local) {
       events.log(Level::warning,
                  rendezvous.host +
                      " is a loopback address on this machine, so nodes on other machines will not "

@@ -6,6 +6,7 @@
 #include <netinet/in.h>
 #include <sys/un.h>
 
+#include <algorithm>
 #include <cstddef>
 #include <cstring>
 
@@ -126,7 +127,19 @@ std::vector<SocketAddress> resolve(const Address& address) {
   }
   freeaddrinfo(found);
   if (all.empty()) throw Error("the host of " + address.text() + " has no address");
-  return all;
+  return with_one_loopback_address(std::move(all));
+}
+
+std::vector<SocketAddress> with_one_loopback_address(std::vector<SocketAddress> addresses) {
+  auto chosen = std::ranges::find_if(addresses, [](const SocketAddress& address) {
+    return address.is_local() && address.storage.ss_family == AF_INET;
+  });
+  if (chosen == addresses.end()) chosen = std::ranges::find_if(addresses, &SocketAddress::is_local);
+  std::vector<SocketAddress> kept;
+  for (auto address = addresses.begin(); address != addresses.end(); ++address) {
+    if (address == chosen || !address->is_local()) kept.push_back(*address);
+  }
+  return kept;
 }
 
 }  // namespace hemiola::net

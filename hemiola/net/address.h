@@ -39,7 +39,14 @@ struct SocketAddress {
 SocketAddress unix_address(const std::string& path);
 
 // Returns the one or more socket addresses that `address` stands for. Resolving a host name may
-// need DNS and can block; numeric addresses and Unix paths never block. Throws Error.
+// need DNS and can block; numeric addresses and Unix paths never block. At most one of the results
+// is a loopback address. Throws Error.
 std::vector<SocketAddress> resolve(const Address& address);
+
+// Drops all loopback addresses but one, which is an IPv4 address if possible. A name such as
+// localhost stands for several, and a node listens at only one of them. Another user of the machine
+// could listen at a second one, relay the handshake, and take over the connection, which is not
+// encrypted.
+std::vector<SocketAddress> with_one_loopback_address(std::vector<SocketAddress> addresses);
 
 }  // namespace hemiola::net

@@ -59,5 +59,21 @@ TEST(Address, A_resolved_numeric_or_Unix_address_prints_as_the_original_text) {
   EXPECT_EQ(resolve(Address::parse("unix:/tmp/y"))[0].text(), "unix:/tmp/y");
 }
 
+TEST(Address, A_name_stands_for_only_one_loopback_address) {
+  const auto kept = [](const std::vector<std::string>& hosts) {
+    std::vector<SocketAddress> all;
+    all.reserve(hosts.size());
+    for (const std::string& host : hosts)
+      all.push_back(resolve(Address::parse("tcp:" + host + ":1"))[0]);
+    std::string text;
+    for (const SocketAddress& address : with_one_loopback_address(all))
+      text += address.text() + " ";
+    return text;
+  };
+  EXPECT_EQ(kept({"[::1]", "127.0.0.1", "127.0.1.1"}), "tcp:127.0.0.1:1 ");
+  EXPECT_EQ(kept({"10.0.0.1", "[::1]", "10.0.0.2"}), "tcp:10.0.0.1:1 tcp:[::1]:1 tcp:10.0.0.2:1 ");
+  EXPECT_EQ(resolve(Address::parse("tcp:localhost:1")).size(), 1U);
+}
+
 }  // namespace
 }  // namespace hemiola::net

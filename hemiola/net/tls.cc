@@ -1,7 +1,9 @@
 #include "hemiola/net/tls.h"
 
 #include <openssl/bio.h>
+#include <openssl/crypto.h>
 #include <openssl/err.h>
+#include <openssl/hmac.h>
 #include <openssl/ssl.h>
 
 #include <algorithm>
@@ -127,11 +129,15 @@ TlsContext::TlsContext(const TlsSettings& settings)
     SSL_CTX_set_ciphersuites(context, "TLS_AES_128_GCM_SHA256");
   } else {
     load_certificates(context, settings);
+    uses_certificates_ = true;
   }
 }
 
 TlsSession::TlsSession(const TlsContext& context, bool client, const SessionKey& key)
-    : ssl_(SSL_new(context.context_.get())), key_(key), in_(kBufferBytes) {
+    : ssl_(SSL_new(context.context_.get())),
+      key_(key),
+      needs_key_proofs_(context.uses_certificates_),
+      in_(kBufferBytes) {
   require_openssl_memory(ssl_ != nullptr);
   BIO* bio = BIO_new(TlsPipe::method());
   if (bio == nullptr) SSL_free(ssl_);  // the destructor does not run if the constructor throws
@@ -174,8 +180,49 @@ TlsSession::Status TlsSession::continue_handshake() {
   ERR_clear_error();
   const int result = SSL_do_handshake(ssl_);
   if (result != 1) return to_status(result, "agreeing on keys");
-  ready_ = true;
-  return Status::done;
+  const Status status = needs_key_proofs_ ? exchange_key_proofs() : Status::done;
+  ready_ = status == Status::done;
+  return status;
+}
+
+TlsSession::KeyProof TlsSession::key_proof_of(bool client) const {
+  // The last byte names the sender, so that a proof cannot be reflected back to it.
+  std::array<uint8_t, 33> text{};
+  text.back() = client;
+  constexpr std::string_view kLabel = "EXPORTER-Channel-Binding";
+  require_openssl_memory(SSL_export_keying_material(ssl_, text.data(), text.size() - 1,
+                                                    kLabel.data(), kLabel.size(), nullptr, 0,
+                                                    0) == 1);
+  KeyProof proof{};
+  unsigned int size = proof.size();
+  require_openssl_memory(HMAC(EVP_sha256(), key_.data(), static_cast<int>(key_.size()), text.data(),
+                              text.size(), proof.data(), &size) != nullptr);
+  return proof;
+}
+
+TlsSession::Status TlsSession::exchange_key_proofs() {
+  const bool client = SSL_is_server(ssl_) == 0;
+  if (!has_sent_key_proof_) {
+    const KeyProof proof = key_proof_of(client);
+    size_t taken = 0;
+    // The proof fits into one record, so it is taken completely or not at all.
+    if (const Status status = write(std::as_bytes(std::span(proof)), taken); status != Status::done)
+      return status;
+    has_sent_key_proof_ = true;
+  }
+  size_t given = 0;
+  const Status status =
+      read(std::as_writable_bytes(std::span(peer_proof_)).subspan(peer_proof_bytes_), given);
+  peer_proof_bytes_ += given;
+  if (status == Status::broken && error_.empty())
+    error_ = "it closed the connection while agreeing on keys";
+  if (status != Status::done) return status;
+  const KeyProof expected = key_proof_of(!client);
+  if (CRYPTO_memcmp(expected.data(), peer_proof_.data(), expected.size()) == 0) return Status::done;
+  error_ =
+      "the holder of the certificate does not know the job's secret; another program may be "
+      "intercepting the connection";
+  return Status::broken;
 }
 
 TlsSession::Status TlsSession::write(std::span<const std::byte> plain, size_t& taken) {

@@ -3,6 +3,10 @@
 // TLS starts after Hemiola's own handshake (handshake.h), in which both nodes have proved that they
 // know the job's secret, a password that all its nodes share. By default TLS uses a pre-shared key
 // that this handshake derives from the secret. Alternatively, both sides present certificates.
+// A certificate does not show that its holder knows the secret, because the holder may have relayed
+// the handshake between two nodes. With certificates, each side therefore begins by sending a *key
+// proof*: an HMAC, under the derived key, of a value that is unique to this TLS connection (channel
+// binding, RFC 9266).
 #pragma once
 
 #include <array>
@@ -46,6 +50,7 @@ class TlsContext {
  private:
   friend class TlsSession;
   std::shared_ptr<ssl_ctx_st> context_;
+  bool uses_certificates_ = false;
 };
 
 // The encryption of one connection. It does not touch the socket: encrypted bytes pass through two
@@ -53,7 +58,7 @@ class TlsContext {
 class TlsSession {
  public:
   // The context must outlive the session. `client` says whether this side is the TLS client, and
-  // `key` is the pre-shared key.
+  // `key` is the key that only the two nodes know.
   TlsSession(const TlsContext& context, bool client, const SessionKey& key);
   ~TlsSession();
   TlsSession(const TlsSession&) = delete;
@@ -87,10 +92,19 @@ class TlsSession {
   // Converts the result of an OpenSSL call. `doing` describes the call for the error message.
   Status to_status(int result, const char* doing);
 
+  using KeyProof = std::array<uint8_t, 32>;
+  KeyProof key_proof_of(bool client) const;
+  // Sends this side's key proof, and receives and checks the peer's.
+  Status exchange_key_proofs();
+
   static constexpr size_t kBufferBytes = 64 << 10;
 
   ssl_st* ssl_ = nullptr;  // freed by the destructor
   SessionKey key_;
+  bool needs_key_proofs_;
+  bool has_sent_key_proof_ = false;
+  KeyProof peer_proof_{};
+  size_t peer_proof_bytes_ = 0;  // how much of peer_proof_ has arrived
   bool ready_ = false;
   std::string error_;
   std::vector<std::byte> in_;  // in_[in_begin_, in_end_) is received and not yet decrypted

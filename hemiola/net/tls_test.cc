@@ -80,7 +80,7 @@ TEST(Tls, With_different_keys_the_handshake_fails) {
   EXPECT_NE((a.error() + b.error()).find("encryption failed"), std::string::npos);
 }
 
-TEST(Tls, Certificates_work_only_with_the_same_authority) {
+TEST(Tls, Certificates_work_only_with_the_same_authority_and_the_same_key) {
   if (std::system("openssl version >/dev/null 2>&1") != 0) GTEST_SKIP() << "needs openssl";
   const std::string dir = "/tmp/hemiola-tls-" + std::to_string(::getpid());
   std::filesystem::create_directory(dir);
@@ -101,6 +101,10 @@ TEST(Tls, Certificates_work_only_with_the_same_authority) {
     EXPECT_EQ(send_plaintext(a, b, "hello", nullptr), "hello");
     TlsSession c(untrusted, true, key(1)), d(context, false, key(1));
     EXPECT_FALSE(complete_handshake(c, d));
+    // Somebody who has relayed the nodes' own handshake has a valid certificate, but not the key.
+    TlsSession relay(context, true, key(2)), node(context, false, key(1));
+    EXPECT_FALSE(complete_handshake(relay, node));
+    EXPECT_FALSE(relay.ready() || node.ready());
   }
   std::filesystem::remove_all(dir);
 }
