@@ -83,6 +83,32 @@ bool serves_only_training(const ModelReader& model, const StoredTable& table) {
   return model.manifest().model == "lda" && table.name != "words" && table.name != "priors";
 }
 
+// Whether the file begins like the ones that `export` writes with the same extension.
+bool resembles_export(const std::string& path) {
+  constexpr size_t kBytes = 256;
+  std::string head(kBytes, '\0');
+  std::ifstream file(path, std::ios::binary);
+  head.resize(static_cast<size_t>(file.read(head.data(), kBytes).gcount()));
+  const fs::path extension = fs::path(path).extension();
+  if (extension == ".npy") return head.starts_with("\x93NUMPY");
+  if (extension == ".csv") return head.starts_with("name,v0") || head.starts_with("row,v0");
+  if (extension == ".safetensors") {
+    try {
+      const SafetensorsFile tensors(path);
+      const TextPairs& metadata = tensors.metadata();
+      const auto has = [&](std::string_view key) {
+        return std::ranges::any_of(metadata, [&](const auto& entry) { return entry.first == key; });
+      };
+      return has("job") && has("model");
+    } catch (const Error&) {
+      return false;
+    }
+  }
+  // The formats of word2vec begin with the numbers of rows and columns.
+  const std::string line = head.substr(0, head.find('\n'));
+  return std::ranges::count(line, ' ') == 1 && line.find_first_not_of("0123456789 ") == line.npos;
+}
+
 struct TableContents {
   Matrix values;
   RowLabels labels;
@@ -170,6 +196,10 @@ class Exporter {
       path = model_.run_folder() + "/export/" + stem + extension();
     } else if (is_folder) {
       path += (path.ends_with('/') ? "" : "/") + stem + extension();
+      // The user has not chosen this name, and may have data under it.
+      if (fs::is_regular_file(path) && !resembles_export(path)) {
+        refuse_to_overwrite(path, "export to another folder with --out");
+      }
     } else {
       path = follow_links(path);
     }

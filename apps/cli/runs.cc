@@ -134,7 +134,7 @@ void write_listing(const std::vector<ListedRun>& rows, std::ostream& out) {
 // Finds the run to delete. Unlike in other commands, a job's name alone does not stand for its
 // newest run. It only matches a run stored in the job's folder itself, as earlier versions did.
 std::string find_single_run(const std::string& name) {
-  for (const std::string& place : {kRuns + ("/" + name), name}) {
+  for (const std::string& place : places_named(name)) {
     const std::vector<std::string> runs = runs_in(place);
     std::error_code error;
     if (runs.empty()) continue;
@@ -169,6 +169,10 @@ void runs(const RunsOptions& options, std::ostream& out) {
     const uint64_t bytes = size_of_run(run);
     RunFolder::remove(run);
     out << "deleted " << run << ": " << human_bytes(bytes) << "\n";
+    std::error_code ignored;
+    if (fs::exists(run, ignored) && !fs::is_empty(run, ignored) && runs_in(run).empty()) {
+      out << "kept the other files in " << run << "\n";
+    }
   }
 }
 

@@ -43,17 +43,17 @@ TEST_F(Runs, Each_run_is_listed_with_its_size_and_its_result) {
   create_run("runs/a/sim", R"({"epoch": 1, "loss": 1, "metrics": {}})");
   const RunFolder alive = create_run("runs/a", "");
   EXPECT_EQ(output_of(),
-            "a/2       9 B  running, no epoch yet\n"
-            "a/1      63 B  epoch 3: loss 0.25, rmse 0.5\n"
-            "a/sim/1  47 B  stopped, epoch 1: loss 1\n");
+            "a/2       0 B  running, no epoch yet\n"
+            "a/1      54 B  epoch 3: loss 0.25, rmse 0.5\n"
+            "a/sim/1  38 B  stopped, epoch 1: loss 1\n");
 }
 
 TEST_F(Runs, A_damaged_metrics_line_is_noted_and_the_run_is_still_listed) {
   create_run("runs/a", "{\"epoch\": 1, \"loss\": 1}\n{\"epoch\": 2, \"lo");
   create_run("runs/a", "{\"epo");
   EXPECT_EQ(output_of(),
-            "a/2  14 B  stopped, no epoch yet; a line of metrics.jsonl is damaged\n"
-            "a/1  49 B  stopped, epoch 1: loss 1; a line of metrics.jsonl is damaged\n");
+            "a/2   5 B  stopped, no epoch yet; a line of metrics.jsonl is damaged\n"
+            "a/1  40 B  stopped, epoch 1: loss 1; a line of metrics.jsonl is damaged\n");
 }
 
 TEST_F(Runs, A_run_is_deleted_only_when_it_is_named_in_full) {
@@ -61,10 +61,10 @@ TEST_F(Runs, A_run_is_deleted_only_when_it_is_named_in_full) {
   create_run("runs/a", "{}");
   EXPECT_THROW(output_of({{"a"}}), Error);
   EXPECT_THROW(output_of({{"b"}}), Error);
-  EXPECT_EQ(output_of({{"a/1"}}), "deleted runs/a/1: 11 B\n");
+  EXPECT_EQ(output_of({{"a/1"}}), "deleted runs/a/1: 2 B\n");
   EXPECT_FALSE(folder_.has("runs/a/1"));
   EXPECT_TRUE(folder_.has("runs/a/2"));
-  EXPECT_EQ(output_of({{"a/latest"}}), "deleted runs/a/2: 11 B\n");
+  EXPECT_EQ(output_of({{"a/latest"}}), "deleted runs/a/2: 2 B\n");
 }
 
 TEST_F(Runs, Cached_data_are_listed_and_can_be_deleted) {
@@ -78,9 +78,9 @@ TEST_F(Runs, Cached_data_are_listed_and_can_be_deleted) {
 TEST_F(Runs, A_run_in_the_old_folder_layout_is_listed_and_deleted_by_its_job_name) {
   create_run("runs/a", R"({"epoch": 1, "loss": 1, "metrics": {}})");
   folder_.write("runs/a/summary.json", R"({"ns_per_example": 7})");
-  EXPECT_EQ(output_of(), "a/1  47 B  stopped, epoch 1: loss 1\na    21 B  no epoch yet\n");
+  EXPECT_EQ(output_of(), "a/1  38 B  stopped, epoch 1: loss 1\na    21 B  no epoch yet\n");
   EXPECT_EQ(output_of({{"a"}}), "deleted runs/a: 21 B\n");
-  EXPECT_EQ(output_of(), "a/1  47 B  stopped, epoch 1: loss 1\n");
+  EXPECT_EQ(output_of(), "a/1  38 B  stopped, epoch 1: loss 1\n");
 }
 
 }  // namespace

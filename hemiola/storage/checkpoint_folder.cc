@@ -68,7 +68,9 @@ std::vector<CheckpointPlace> checkpoints_in(const std::string& folder) {
   for (const std::string& name : names_in(folder)) {
     const std::string path = folder + "/" + name;
     const auto sequence = sequence_of(name);
-    if (sequence && !is_link(path)) places.push_back({path, *sequence});
+    // Other programs use names such as ckpt-500, and their folders must not be deleted.
+    const bool is_own = sequence && name == checkpoint_name(*sequence);
+    if (is_own && !is_link(path)) places.push_back({path, *sequence});
   }
   std::sort(places.begin(), places.end(),
             [](const auto& a, const auto& b) { return a.sequence < b.sequence; });

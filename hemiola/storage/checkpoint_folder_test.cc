@@ -13,7 +13,8 @@ using test::TempFolder;
 
 TEST(CheckpointFolder, Checkpoints_are_listed_by_number_and_other_folders_are_ignored) {
   const TempFolder folder;
-  for (const char* name : {"ckpt-000002", "ckpt-000010", "ckpt-x", "ckpt-", "ckpt-0", "model"}) {
+  for (const char* name :
+       {"ckpt-000002", "ckpt-000010", "ckpt-x", "ckpt-", "ckpt-0", "ckpt-500", "model"}) {
     std::filesystem::create_directory(folder.path(name));
   }
   const auto places = checkpoints_in(folder.path(""));
@@ -55,23 +56,23 @@ TEST(CheckpointFolder, Removing_a_checkpoint_keeps_files_that_do_not_belong_to_i
 TEST(CheckpointFolder, Checkpoints_without_a_manifest_are_removed_and_do_not_count_as_kept) {
   const TempFolder folder;
   for (const char* name : {"1", "2", "3", "4"}) {
-    std::filesystem::create_directory(folder.path("ckpt-" + std::string(name)));
+    std::filesystem::create_directory(folder.path("ckpt-00000" + std::string(name)));
   }
   for (const char* complete : {"1", "2", "4"}) {
-    folder.write("ckpt-" + std::string(complete) + "/manifest.json", "{}");
+    folder.write("ckpt-00000" + std::string(complete) + "/manifest.json", "{}");
   }
   remove_old(folder.path(""), 4, 2, disk());
-  EXPECT_EQ(names_in(folder.path("")), (std::vector<std::string>{"ckpt-2", "ckpt-4"}));
+  EXPECT_EQ(names_in(folder.path("")), (std::vector<std::string>{"ckpt-000002", "ckpt-000004"}));
 }
 
 TEST(CheckpointFolder, A_checkpoint_known_to_be_damaged_is_not_kept_in_place_of_a_good_one) {
   const TempFolder folder;
   for (const std::string name : {"1", "2", "3", "4"}) {
-    std::filesystem::create_directory(folder.path("ckpt-" + name));
-    folder.write("ckpt-" + name + "/manifest.json", "{}");
+    std::filesystem::create_directory(folder.path("ckpt-00000" + name));
+    folder.write("ckpt-00000" + name + "/manifest.json", "{}");
   }
   remove_old(folder.path(""), 4, 2, disk(), {3, 4});
-  EXPECT_EQ(names_in(folder.path("")), (std::vector<std::string>{"ckpt-2", "ckpt-4"}));
+  EXPECT_EQ(names_in(folder.path("")), (std::vector<std::string>{"ckpt-000002", "ckpt-000004"}));
 }
 
 TEST(CheckpointFolder, Folders_are_created_together_with_their_parents) {

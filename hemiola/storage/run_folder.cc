@@ -10,6 +10,7 @@
 #include <cerrno>
 #include <chrono>
 #include <filesystem>
+#include <sstream>
 #include <thread>
 #include <utility>
 
@@ -113,6 +114,18 @@ bool lock(int file, int command, short type) {
 }
 bool lock_exclusively(int file) { return lock(file, F_OFD_SETLK, F_WRLCK); }
 
+// If `folder` is a copy of a run whose checkpoints are in a checkpoint.dir, the link to them has
+// been copied too. Returns the folder of the original run in that case, and otherwise an empty
+// string.
+std::string original_with_same_checkpoints(const std::string& folder) {
+  std::istringstream lines(read_regular_file(lock_in(folder)));
+  std::string run_id, original;
+  if (!std::getline(lines, run_id) || !std::getline(lines, original) || original.empty()) return "";
+  std::error_code error;
+  const bool shares = fs::equivalent(original + "/checkpoints", folder + "/checkpoints", error);
+  return shares && !fs::equivalent(original, folder, error) ? original : "";
+}
+
 // A run may have been killed before it wrote any result.
 bool is_run(const std::string& folder) { return was_run_in(folder) || has_run(folder); }
 
@@ -190,12 +203,14 @@ bool RunFolder::open(bool wait) {
   }
 }
 
-// Writes the run id and downgrades the lock to shared. REQUIRES: the lock is held exclusively.
+// Writes the run id and the folder's path into the lock file, each on a line of its own, and
+// downgrades the lock to shared. REQUIRES: the lock is held exclusively.
 void RunFolder::write_id_and_share(const std::string& run_id) {
-  const std::string text = run_id + "\n";
-  if (run_id != run_id_ &&
-      (::ftruncate(lock_, 0) != 0 || ::pwrite(lock_, text.data(), text.size(), 0) < 0 ||
-       ::fsync(lock_) != 0)) {
+  std::error_code ignored;
+  const std::string text = run_id + "\n" + fs::canonical(path_, ignored).string() + "\n";
+  if (text != read_regular_file(lock_in(path_)) &&
+      (::pwrite(lock_, text.data(), text.size(), 0) < 0 ||
+       ::ftruncate(lock_, static_cast<off_t>(text.size())) != 0 || ::fsync(lock_) != 0)) {
     throw Error("cannot write " + lock_in(path_) + ": " + error_text(errno));
   }
   run_id_ = run_id;
@@ -220,6 +235,12 @@ RunFolder RunFolder::begin(const std::string& folder) {
 }
 
 RunFolder RunFolder::resume(const std::string& folder) {
+  if (const std::string original = original_with_same_checkpoints(folder); !original.empty()) {
+    throw Error(fmt::format("{0} is a copy of {1} and has no checkpoints of its own; continue in a "
+                            "new run with --resume {0} --out FOLDER",
+                            folder, original),
+                ErrorCode::incompatible);
+  }
   RunFolder run(folder);
   for (int attempts = 0; !run.open(false); ++attempts) {
     if (attempts == kLockAttempts) throw Error(still_running_text(folder));
@@ -252,8 +273,15 @@ void RunFolder::remove(const std::string& folder) {
   run.created_ = true;
   run.preexisting_.clear();
   const std::string checkpoints = folder + "/checkpoints";
-  for (const CheckpointPlace& c : checkpoints_in(checkpoints)) remove_checkpoint(c.path, disk());
   std::error_code error;
+  if (!original_with_same_checkpoints(folder).empty()) fs::remove(checkpoints, error);  // the link
+  if (error) throw Error("cannot delete " + checkpoints + ": " + error.message());
+  for (const CheckpointPlace& checkpoint : checkpoints_in(checkpoints)) {
+    remove_checkpoint(checkpoint.path, disk());
+    if (has_manifest(checkpoint.path)) {
+      throw Error("cannot delete " + checkpoint.path + "; check that the folder is writable");
+    }
+  }
   if (is_link(checkpoints)) ::rmdir(fs::canonical(checkpoints, error).c_str());  // if empty
   for (const std::string& file : files_of_run(folder)) {
     fs::remove(file, error);
@@ -293,7 +321,8 @@ uint64_t size_of(const std::string& path) {
 
 uint64_t size_of_run(const std::string& folder) {
   check_run_folder(folder);
-  uint64_t bytes = size_of(folder + "/checkpoints/") + size_of(lock_in(folder));
+  const bool has_own_checkpoints = original_with_same_checkpoints(folder).empty();
+  uint64_t bytes = has_own_checkpoints ? size_of(folder + "/checkpoints/") : 0;
   for (const std::string& file : files_of_run(folder)) bytes += size_of(file);
   return bytes;
 }
@@ -321,14 +350,17 @@ std::vector<std::string> runs_in(const std::string& folder) {
   return runs;
 }
 
-std::string resolve_run(const std::string& name,
-                        const std::function<bool(const std::string&)>& fits) {
-  std::vector<std::string> places{name};
+std::vector<std::string> places_named(const std::string& name) {
   const std::string first_component = name.substr(0, name.find('/'));
   const bool is_path = first_component == "." || first_component == ".." || name.starts_with('/');
-  if (!is_path) places.insert(places.begin(), std::string(kRuns) + "/" + name);
+  if (is_path) return {name};
+  return {std::string(kRuns) + "/" + name, name};
+}
+
+std::string resolve_run(const std::string& name,
+                        const std::function<bool(const std::string&)>& fits) {
   std::string newest;
-  for (const std::string& place : places) {
+  for (const std::string& place : places_named(name)) {
     for (const std::string& run : runs_in(place)) {
       if (fits(run)) return run;
       if (newest.empty()) newest = run;

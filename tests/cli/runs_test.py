@@ -247,3 +247,34 @@ def test_resuming_with_another_shape_of_the_model_fails_as_incompatible(hemiola)
     hemiola.train("--quiet", "model.dim=4")
     done, _ = hemiola.run_with_events("train", hemiola.job, "model.dim=5", "--resume")
     assert (done.returncode, hemiola.failure_codes()) == (1, {"incompatible"})
+
+
+def test_deleting_by_a_relative_path_does_not_look_in_the_folder_of_runs(hemiola):
+    hemiola.train("--quiet")
+    hemiola.train("--quiet", "--out", "job/1")
+    assert hemiola.run("runs", "--delete", "./job/1").returncode == 0
+    assert (hemiola.folder / "runs/job/1").exists() and not (hemiola.folder / "job/1").exists()
+
+
+def test_a_copy_of_a_run_does_not_touch_the_checkpoints_of_the_original(hemiola):
+    args = ["checkpoint.dir=elsewhere", "--quiet"]
+    hemiola.train(*args)
+    before = content(hemiola.folder / "elsewhere")
+    shutil.copytree(hemiola.folder / "runs/job/1", hemiola.folder / "copy", symlinks=True)
+    assert "is a copy of" in hemiola.refused("train", hemiola.job, *args, "--resume", "copy")
+    assert hemiola.run("runs", "--delete", "copy").returncode == 0
+    assert content(hemiola.folder / "elsewhere") == before
+    assert not (hemiola.folder / "copy").exists()
+    # A run that was moved is no copy.
+    (hemiola.folder / "runs/job/1").rename(hemiola.folder / "moved")
+    hemiola.train(*args, "--resume", "moved", "train.epochs=5")
+    assert hemiola.run("runs", "--delete", "moved").returncode == 0
+    assert not os.listdir(hemiola.folder / "elsewhere")
+
+
+def test_the_checkpoints_of_another_program_in_a_run_folder_are_kept(hemiola):
+    (hemiola.folder / "out/checkpoints/ckpt-500").mkdir(parents=True)
+    hemiola.write("out/checkpoints/ckpt-500/model.safetensors", "mine")
+    hemiola.train("--quiet", "--out", "out")
+    assert "kept the other files in out" in hemiola.run("runs", "--delete", "out").stdout
+    assert list(content(hemiola.folder / "out")) == ["checkpoints/ckpt-500/model.safetensors"]

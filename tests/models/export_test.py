@@ -245,3 +245,18 @@ def test_exporting_a_network_does_not_overwrite_data_that_are_named_inputs_csv(h
     assert (hemiola.folder / "inputs.csv").read_text() == data
     for _ in range(2):  # the file of an earlier export is replaced
         assert hemiola.run(*arguments, "other/net.safetensors").returncode == 0
+
+
+@pytest.mark.parametrize("form, name", [("word2vec", "factors.txt"), ("csv", "factors.csv"),
+                                        ("npy", "factors.npy"),
+                                        ("safetensors", "factors.safetensors")])
+def test_exporting_into_a_folder_replaces_only_an_earlier_export(hemiola, form, name):
+    hemiola.write("ratings.csv", "".join(f"u{n % 50},i{n % 31},{n % 5 + 1}\n" for n in range(500)))
+    assert hemiola.run("train", "ratings.csv", "train.epochs=1").returncode == 0
+    export = ["export", "ratings", "--to", form, "--out", "."]
+    hemiola.write(name, "my own data\n")
+    assert "will not be overwritten" in hemiola.refused(*export)
+    assert (hemiola.folder / name).read_text() == "my own data\n"
+    (hemiola.folder / name).unlink()
+    assert hemiola.run(*export).returncode == 0
+    assert hemiola.run(*export).returncode == 0

@@ -8,7 +8,9 @@
 //   runs/NAME/sim/3/    the third run of the job on a simulated cluster
 //
 // Every process of a run holds a shared lock on the file `lock` in the folder for as long as it
-// lives. The file contains the run's id, which consists of eight random hexadecimal digits.
+// lives. The file contains the run's id, which consists of eight random hexadecimal digits, and the
+// path of the folder, by which a copy is recognised.
+//
 // Machines without a common file system may have different runs under the same number, and the run
 // id tells these apart.
 #pragma once
@@ -81,10 +83,14 @@ uint64_t size_of_run(const std::string& folder);
 // run (as when the user has named the folder with the command-line option --out).
 std::vector<std::string> runs_in(const std::string& folder);
 
+// Returns the folders that a user may mean by `name`, in order of preference: runs/NAME and the
+// path NAME, or only the path if it begins with "./", "../" or "/".
+std::vector<std::string> places_named(const std::string& name);
+
 // Resolves a job's name (NAME), a name with the number of a run (NAME/7) or a path, as typed by a
 // user, to the folder of a run. If there are several runs, it returns the newest for which `fits`
-// is true, or else the newest of all. The runs of the job with this name are tried before those at
-// the path, unless it begins with "./", "../" or "/". If there is no run, it returns `name`.
+// is true, or else the newest of all. It looks in places_named(). If there is no run, it returns
+// `name`.
 std::string resolve_run(const std::string& name,
                         const std::function<bool(const std::string&)>& fits);
 bool has_model(const std::string& folder);
