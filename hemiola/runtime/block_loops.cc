@@ -24,10 +24,12 @@ void require_equal_replicas(WorkerGeneration& generation, uint32_t epoch) {
   all[generation.port.worker().value] = static_cast<double>(*own >> 11);
   const auto other = first_unequal_worker(generation.sum(std::move(all)));
   if (!other) return;
-  throw Error(fmt::format(
-      "after epoch {} the replicas of workers 0 and {} differ, although this scheme "
-      "keeps them equal; the program must call step() after its last change of a row in each block",
-      epoch + 1, other->value));
+  throw Error(
+      fmt::format("after epoch {} the replicas of workers 0 and {} differ, although this scheme "
+                  "keeps them equal; the program must call step() after its last change of a row "
+                  "in each block, "
+                  "and if it does, the hardware may be faulty",
+                  epoch + 1, other->value));
 }
 
 void require_distinct_pairs_of_groups(const BlockPlan& plan) {

@@ -109,7 +109,8 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
 ResumePlan resume_plan(const Manifest& manifest, const EngineConfig& config,
                        bool borrows_replicas) {
   const uint32_t nodes = config.cluster.nodes, workers = config.cluster.workers;
-  std::string note = manifest.nodes == nodes
+  const bool is_saved_model = manifest.sequence == 0;  // it does not record the number of nodes
+  std::string note = is_saved_model || manifest.nodes == nodes
                          ? ""
                          : counted(manifest.nodes, "node") + " wrote it, " +
                                counted(nodes, "node") + (nodes == 1 ? " reads it" : " read it");

@@ -205,11 +205,15 @@ TEST(CheckpointRestore, The_resume_plan_says_how_much_is_restored_and_why) {
     const EngineSettings writer = settings_of({.settings = then});
     Manifest manifest{
         .nodes = writer.nodes(), .workers = writer.workers(), .averages = writer.averages()};
+    manifest.sequence = 1;
     for (const auto& [key, value] : writer.values()) manifest.settings[key] = value;
     return resume_plan(manifest, settings_of({.settings = now}).config());
   };
   const std::string allreduce = "sync.scheme=allreduce";
   EXPECT_EQ(plan({}, {}).text, "");
+  const Manifest saved_model{.nodes = 1};
+  EXPECT_EQ(resume_plan(saved_model, settings_of({.settings = {"cluster.nodes=3"}}).config()).text,
+            "");
   EXPECT_EQ(plan({"cluster.nodes=4"}, {"cluster.nodes=3"}).text,
             "4 nodes wrote it, 3 nodes read it");
   EXPECT_EQ(plan({allreduce, "cluster.nodes=2"}, {allreduce, "cluster.nodes=2"}).scope,
