@@ -10,6 +10,7 @@ from pathlib import Path
 import hemiola
 import numpy as np
 import pandas as pd
+import pyarrow as pa
 import pytest
 
 EXTREME_IDS = np.array([0, 1, -1, 2**63 - 1, -2**63])
@@ -175,7 +176,9 @@ def test_a_wrong_call_raises_an_error_and_changes_nothing(run):
     for table in (adding, learning, dense):
         for ids in ([1.0, 2.0], np.ones(2), np.ones(2, bool), [True, False], [1, "a"], ["a", None],
                     [1, 2**64], [1, -2**63 - 1], [[1], [2, 3]], {1, 2}, None, slice(2),
-                    ["a", "\ud800"], pd.Series([1, None], dtype="Int64")):
+                    ["a", "\ud800"], pd.Series([1, None], dtype="Int64"),
+                    np.ma.array([1, 2], mask=[False, True]),
+                    pa.chunked_array([pa.array([1, None]).dictionary_encode()])):
             refusal(table.pull, ids), refusal(table.prefetch, ids), refusal(table.push, ids, good)
         for updates in (good.ravel(), good[:1], np.ones((1, 4), np.float32),
                         good[None], np.ones((2, 3)), 1, None, good * 1j,

@@ -481,6 +481,13 @@ def test_a_value_that_is_not_finite_does_not_spread_through_its_buffer(join):
     torch.testing.assert_close(model.values, expected, equal_nan=True)
 
 
+def test_a_table_takes_updates_in_bfloat16():
+    with hemiola.join(name="test", quiet=True) as run:
+        table = run.table("table", dim=2)
+        table.push([7], torch.tensor([[0.5, 2]], dtype=torch.bfloat16))
+        assert table.pull([7]).tolist() == [[0.5, 2]]
+
+
 def test_a_buffer_that_starts_at_infinity_cannot_change(join):
     model = nn.Linear(1, 1)
     model.register_buffer("largest", torch.tensor(-torch.inf))

@@ -21,8 +21,22 @@ def _contiguous(array: np.ndarray, dtype: np.dtype) -> np.ndarray:
     return np.require(array, dtype, ("C", "A")).view(dtype)
 
 
+def _has_missing_entries(value: Any) -> bool:
+    """Whether a masked array or an Arrow array has gaps, which NumPy may fill with any value."""
+    if isinstance(value, np.ma.MaskedArray):
+        return bool(np.ma.is_masked(value))
+    null_count = getattr(value, "null_count", 0)
+    return isinstance(null_count, int) and null_count > 0
+
+
 def as_array(value: Any, what: str) -> np.ndarray:
     """Returns a view if possible. __array__ is preferred to DLPack, as it supports more types."""
+    if type(value) is np.ndarray:
+        return value
+    if _has_missing_entries(value):
+        raise Error(f"{what} have null or masked entries; drop or fill them first")
+    if str(getattr(value, "dtype", "")) == "torch.bfloat16":  # NumPy has no such type
+        value = value.float()
     try:
         if hasattr(value, "__dlpack__") and not hasattr(value, "__array__"):
             return np.from_dlpack(value)

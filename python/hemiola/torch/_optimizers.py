@@ -76,6 +76,9 @@ class Optimizers:
                                                      saved["groups"]):
                 number_of = dict(zip(saved_group["parameters"], group["params"]))
                 group["params"] = [number_of[name] for name in own_group["parameters"]]
+                if "param_names" in group:  # if the optimizer was given named_parameters()
+                    name_of = dict(zip(saved_group["parameters"], group["param_names"]))
+                    group["param_names"] = [name_of[name] for name in own_group["parameters"]]
             _load_optimizer(optimizer, state)
 
 
