@@ -285,6 +285,12 @@ std::optional<uint64_t> StepLoops::next_step(Cursor& loop) {
         "two loops of steps are interleaved, as with zip(); use one loop, over a data set that "
         "combines both");
   }
+  // A new process begins at the start of the epoch, so it would begin this loop anew.
+  if (position_.epoch && position_.records.size() != loop.epoch_records) {
+    throw Error(
+        "a loop of steps continues from one epoch into the next, so a new process could not find "
+        "its place in the data; begin a new loop in each epoch, or do not use epochs()");
+  }
   operations_.require_outside_blocks("the next step");
   require_outside_step("the next step");
   if (const auto examples = local_.take_trained_examples()) {

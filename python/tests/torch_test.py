@@ -201,8 +201,9 @@ def test_running_statistics_and_counters_match_plain_pytorch(join):
             return x
 
     twice = nn.BatchNorm1d(3, momentum=0.3)
-    model = nn.Sequential(nn.BatchNorm1d(3), twice, twice, nn.BatchNorm1d(3, momentum=None),
-                          nn.InstanceNorm1d(3, track_running_stats=True), Counting())
+    instance_norm = nn.InstanceNorm1d(3, track_running_stats=True)
+    model = nn.Sequential(instance_norm, nn.BatchNorm1d(3), twice, twice,
+                          nn.BatchNorm1d(3, momentum=None), instance_norm, Counting())
     plain = copy.deepcopy(model)
     run = join(model)
     for data in 3 * torch.randn(2, 14, 3, 5) + 1:
@@ -419,19 +420,26 @@ def test_unsupported_arguments_are_rejected_with_an_error_that_names_the_cause(j
             run.loader(*arguments)
 
 
-@pytest.mark.parametrize("mistake", ["'bias'", "optimizer.step", "break", "second time"])
+@pytest.mark.parametrize("mistake", ["'bias'", "optimizer.step", "parameters are changed", "break",
+                                     "second time", "'weight_mask'", "state.0."])
 def test_a_mistake_in_the_loop_is_an_error_and_not_a_wrong_model(join, mistake):
     model = nn.Linear(1, 1)
     model.bias.requires_grad_(False)
-    optimizer = torch.optim.SGD([model.weight])
-    run = join(model, optimizer)
+    # A fused optimizer does not raise the version counters of its parameters.
+    optimizer = torch.optim.Adam([model.weight], fused=True)
+    outside = nn.BatchNorm1d(1, affine=False).train(mistake == "state.0.")
+    run = join(model, optimizer, state=[outside])
     model.bias.requires_grad_(mistake == "'bias'")
+    model.register_buffer("weight_mask", torch.ones(1), persistent=mistake == "'weight_mask'")
     with pytest.raises(hemiola.Error, match=mistake):
         for step in run.loader(torch.ones(4, 1), 2, 1):
             for batch in step:
                 model(batch).sum().backward()
                 if mistake == "optimizer.step":
                     optimizer.step()
+                if mistake == "parameters are changed":
+                    model.weight.detach().add_(1)
+                outside(torch.rand(2, 1))
                 if mistake == "break":
                     break
             if mistake == "second time":
@@ -486,6 +494,17 @@ def test_a_table_takes_updates_in_bfloat16():
         table = run.table("table", dim=2)
         table.push([7], torch.tensor([[0.5, 2]], dtype=torch.bfloat16))
         assert table.pull([7]).tolist() == [[0.5, 2]]
+
+
+def test_unfreezing_under_local_steps_is_refused_in_the_next_step(join):
+    model = nn.Linear(1, 1)
+    model.bias.requires_grad_(False)
+    run = join(model, scheme="gossip")
+    with pytest.raises(hemiola.Error, match="'bias' was frozen"):
+        for step in run.loader(torch.ones(4, 1), 2):
+            for batch in step:
+                model(batch).sum().backward()
+            model.bias.requires_grad_(True)
 
 
 def test_a_buffer_that_starts_at_infinity_cannot_change(join):

@@ -280,6 +280,21 @@ TEST(ExactSteps, Two_interleaved_loops_of_steps_are_rejected) {
   EXPECT_EQ(job.error, ErrorCode::invalid_input);
 }
 
+TEST(ExactSteps, A_loop_of_steps_that_continues_in_the_next_epoch_is_rejected) {
+  const Job job = run_job(quiet_job(1), [](hemiola::Run& run, Observations&) {
+    float value = 0;
+    ExactSteps exact = declare_value(run, value);
+    auto steps = exact.steps(5);
+    std::optional<decltype(steps.begin())> step;
+    for ([[maybe_unused]] const auto epoch : run.epochs(2)) {
+      if (!step) step = steps.begin();
+      ++*step;
+    }
+    run.finish();
+  });
+  EXPECT_EQ(job.error, ErrorCode::invalid_input);
+}
+
 double seconds_of_steps(const Config& config, uint64_t steps, uint32_t micro_batches) {
   return simulate(
              config,

@@ -6,7 +6,7 @@ node adds that sum. Each change is first multiplied by a factor:
 
 - The running statistics of BatchNorm and InstanceNorm get the factor by which the later
   micro-batches would have decayed the change. The result is that of one process which computes the
-  micro-batches in order.
+  micro-batches in order, provided that each of them calls the layer equally often.
 - An int32 or int64 with a single element is a counter, whose changes add up.
 - For any other buffer the mean of the changes is taken.
 
@@ -14,12 +14,15 @@ Buffers that are not in the model's state_dict() are caches, and are left alone.
 """
 
 import math
-from collections.abc import Callable
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 
 import numpy as np
 import torch
 from torch.nn.modules.batchnorm import _NormBase
+from torch.nn.modules.instancenorm import _InstanceNorm
+from torch.utils.hooks import RemovableHandle
 
 from .._core import Error
 from ._gradients import as_float32_array
@@ -56,30 +59,62 @@ class _Buffer:
         return change.masked_fill_(was_not_finite, 0)
 
 
+def _persistent_buffers(model: torch.nn.Module) -> Iterator[tuple[str, torch.nn.Module, str]]:
+    """Yields the name, the module and the attribute of each. A tied buffer occurs once."""
+    seen = set()
+    for prefix, module in model.named_modules():
+        for name, tensor in module.named_buffers(prefix, recurse=False):
+            attribute = name.rpartition(".")[2]
+            if tensor not in seen and attribute not in module._non_persistent_buffers_set:
+                seen.add(tensor)
+                yield name, module, attribute
+
+
 class Buffers:
     """The persistent buffers of a model, whose changes the engine sums like gradients."""
 
     def __init__(self, model: torch.nn.Module) -> None:
-        self._buffers: list[_Buffer] = []
-        seen = set()
-        for prefix, module in model.named_modules():
-            for name, tensor in module.named_buffers(prefix, recurse=False):
-                attribute = name.rpartition(".")[2]
-                if tensor in seen or attribute in module._non_persistent_buffers_set:
-                    continue
-                seen.add(tensor)
-                self._buffers.append(_Buffer(name, module, attribute, tensor.detach().clone()))
+        self._model = model
+        self._modules = list(model.modules())
+        self._registered = self._count_registered()
+        self._buffers = [_Buffer(name, module, attribute,
+                                 getattr(module, attribute).detach().clone())
+                         for name, module, attribute in _persistent_buffers(model)]
         # Sparse, empty and complex buffers cannot be summed, so they must stay constant.
         self._summed = [buffer for buffer in self._buffers if buffer.before.layout is torch.strided
                         and buffer.before.numel() and not buffer.before.is_complex()]
         self._counter_of = {buffer.module: buffer for buffer in self._summed
                             if buffer.attribute == "num_batches_tracked"}
+        # Unlike BatchNorm, InstanceNorm does not count its calls. These are of one micro-batch.
+        self._instance_norm_calls: Counter[torch.nn.Module] = Counter()
         # As (name, size, averaged): the changes are added up, not averaged.
         self.declarations = [(buffer.name, buffer.before.numel(), False) for buffer in self._summed]
 
     def by_name(self) -> dict[str, torch.Tensor]:
         """Returns the buffers as they are now."""
         return {buffer.name: buffer.tensor for buffer in self._buffers}
+
+    def require_no_new_buffers(self) -> None:
+        """Raises Error if the program has registered a persistent buffer since join()."""
+        registered = self._count_registered()
+        if registered == self._registered:
+            return
+        known = {(buffer.module, buffer.attribute) for buffer in self._buffers}
+        for name, module, attribute in _persistent_buffers(self._model):
+            if (module, attribute) not in known:
+                raise Error(f"the buffer '{name}' was added after join(), so it would be missing "
+                            "in a node that joins or resumes; register it before join(), and "
+                            "change it in place (for pruning, begin with prune.identity())")
+        self._registered = registered
+
+    def count_calls(self) -> list[RemovableHandle]:
+        """Adds the hooks that take() needs, which the caller removes after the micro-batches."""
+        def count(module: torch.nn.Module, _: object) -> None:
+            self._instance_norm_calls[module] += module.training
+
+        self._instance_norm_calls.clear()
+        return [module.register_forward_pre_hook(count) for module in self._counter_of
+                if isinstance(module, _InstanceNorm)]
 
     def remember(self) -> None:
         """Saves the current values, from which each micro-batch of the step starts."""
@@ -103,6 +138,7 @@ class Buffers:
             changes.append(as_float32_array(buffer.change()).reshape(-1) * factor)
         for buffer in changed:
             buffer.tensor.detach().copy_(buffer.before)
+        self._instance_norm_calls.clear()
         return changes
 
     def apply(self, result: Callable[[int], np.ndarray | None]) -> None:
@@ -117,6 +153,9 @@ class Buffers:
             else:
                 tensor.copy_(tensor.long() + change.round().long())
 
+    def _count_registered(self) -> int:
+        return sum(len(module._buffers) for module in self._modules)
+
     def _factor(self, buffer: _Buffer, micro_batch: int, micro_batches: int) -> float:
         if buffer.is_counter():
             return 1
@@ -124,7 +163,8 @@ class Buffers:
             return 1 / micro_batches
         counter = self._counter_of[buffer.module]
         earlier_calls = int(counter.before)
-        calls = max(int(counter.tensor) - earlier_calls, 1)  # InstanceNorm counts no calls
+        calls = max(int(counter.tensor) - earlier_calls,
+                    self._instance_norm_calls[buffer.module], 1)
         if buffer.module.momentum is None:  # the plain mean of all calls
             return (earlier_calls + calls) / (earlier_calls + calls * micro_batches)
         return (1 - buffer.module.momentum) ** (calls * (micro_batches - 1 - micro_batch))
@@ -134,3 +174,30 @@ class Buffers:
         if buffer.tensor is None or buffer.tensor.shape != buffer.before.shape:
             raise Error(f"the buffer '{buffer.name}' has changed its shape since join(); if it is "
                         "a cache, register it with persistent=False")
+
+
+class OutsideBuffers:
+    """The buffers of the modules in `state=`, which are not summed and so must not be changed by
+    a micro-batch."""
+
+    def __init__(self, model: torch.nn.Module, objects: Sequence[object]) -> None:
+        own = set(model.modules())
+        self._places = [(f"'{name}' of state[{number}]", module, attribute)
+                        for number, thing in enumerate(objects)
+                        if isinstance(thing, torch.nn.Module)
+                        for name, module, attribute in _persistent_buffers(thing)
+                        if module not in own]
+        self._remembered: list[tuple[torch.Tensor, int]] = []
+
+    def remember(self) -> None:
+        """Notes the tensors and their version counters."""
+        tensors = (getattr(module, attribute) for _, module, attribute in self._places)
+        self._remembered = [(tensor, tensor._version) for tensor in tensors]
+
+    def require_unchanged(self) -> None:
+        """Raises Error if a buffer was changed or replaced since remember()."""
+        for (name, module, attribute), (tensor, version) in zip(self._places, self._remembered):
+            if getattr(module, attribute) is not tensor or tensor._version != version:
+                raise Error(f"a micro-batch has changed the buffer {name}, so the nodes would "
+                            "differ; make that module a part of the model, for example with "
+                            "nn.ModuleDict, or call eval() on it")

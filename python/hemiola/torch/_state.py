@@ -14,7 +14,7 @@ import torch
 
 from .._core import hash_bytes
 from . import _safetensors
-from ._buffers import Buffers
+from ._buffers import Buffers, OutsideBuffers
 from ._optimizers import Optimizers, laid_out_as
 from ._parameters import Parameters
 from ._structure import decode, encode
@@ -29,9 +29,10 @@ class TrainingState:
                  objects: Sequence[Any]) -> None:
         self.parameters = Parameters(model, optimizers)
         self.buffers = Buffers(model)
+        self.outside_buffers = OutsideBuffers(model, objects)
         # Between the commit of a step and its end, the optimizer may still need the gradients.
         self.has_gradients = False
-        self._optimizers = optimizers
+        self.optimizers = optimizers
         self._optimizer_states = Optimizers(model, optimizers)
         self._objects = objects
         self._modules_with_extra_state = list(modules_with_extra_state(model).values())
@@ -49,7 +50,7 @@ class TrainingState:
             lines[f"buffer {name}"] = f"{buffer.dtype} {list(buffer.shape)}"
         lines["optimizer"] = ", ".join(
             f"{type(optimizer).__name__} of {len(group['params'])} parameters"
-            for optimizer in self._optimizers for group in optimizer.param_groups)
+            for optimizer in self.optimizers for group in optimizer.param_groups)
         lines["state"] = f"[{', '.join(type(thing).__name__ for thing in self._objects)}]"
         return "".join(f"{key} = {value}\n" for key, value in lines.items())
 
@@ -61,7 +62,7 @@ class TrainingState:
         Frozen parameters are left out too, because only save() looks for changes in them.
         """
         scalars = [[{key: value for key, value in sorted(group.items()) if key != "params"}
-                    for optimizer in self._optimizers for group in optimizer.param_groups],
+                    for optimizer in self.optimizers for group in optimizer.param_groups],
                    [thing.last_epoch for thing in self._objects if hasattr(thing, "last_epoch")],
                    [thing.state_dict() for thing in self._objects
                     if isinstance(thing, torch.amp.GradScaler)]]

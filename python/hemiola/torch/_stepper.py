@@ -11,6 +11,7 @@ node's micro-batches are averaged here, and buffers change as they do in a singl
 from collections.abc import Sequence
 
 import torch
+from torch.utils.hooks import RemovableHandle
 
 from .._core import Error
 from .._exact_steps import ExactSteps
@@ -19,6 +20,11 @@ from ._replica import Replica
 from ._state import TrainingState
 
 _CHECK_REPLICA_EVERY = 32  # local steps
+
+
+def _refuse_update_in_micro_batch(*_: object) -> None:
+    raise Error("the parameters are changed inside the loop over a step's micro-batches, so the "
+                "nodes would differ; call optimizer.step() after that loop")
 
 
 class Stepper:
@@ -32,13 +38,20 @@ class Stepper:
         self._replica = replica  # under an averaging scheme
         self._local_gradients: MeanGradients | None = None  # during a local step
         self._local_steps = 0
-        # A parameter whose version counter reveals an optimizer step inside a micro-batch.
+        self._hooks: list[RemovableHandle] = []  # that exist only during the micro-batches
+        # A parameter whose version counter reveals a hand-written update inside a micro-batch.
         self._watched: torch.Tensor | None = None
         self._watched_version = 0
 
     def begin_micro_batches(self) -> None:
         """Prepares the model for the first micro-batch of a step."""
-        self._state.parameters.notice_changes()
+        if self._state.parameters.notice_changes() and self._replica:
+            self._replica.check_tensors()
+        self._state.buffers.require_no_new_buffers()
+        self._remove_hooks()
+        self._hooks += [optimizer.register_step_pre_hook(_refuse_update_in_micro_batch)
+                        for optimizer in self._state.optimizers
+                        if hasattr(optimizer, "_optimizer_step_pre_hooks")]  # wrappers lack it
         self._gradients.clear()
         if self._replica and self.engine.is_local:
             if self._local_steps % _CHECK_REPLICA_EVERY == 0:
@@ -47,12 +60,14 @@ class Stepper:
             self._local_gradients = MeanGradients(list(self._state.parameters.trainable.values()))
         else:
             self._state.buffers.remember()
+            self._hooks += self._state.buffers.count_calls()
         self._watched = next((parameter
                               for parameter in reversed(self._state.parameters.trainable.values())
                               if parameter.requires_grad), None)
 
     def begin_micro_batch(self) -> None:
         """Must be called right before the program computes a micro-batch."""
+        self._state.outside_buffers.remember()
         if self._watched is not None:
             self._watched_version = self._watched._version
 
@@ -60,8 +75,7 @@ class Stepper:
                    values: Sequence[float]) -> None:
         """Passes what the program has computed for a micro-batch to the engine."""
         if self._watched is not None and self._watched._version != self._watched_version:
-            raise Error("the parameters have changed inside the loop over a step's micro-batches, "
-                        "so the nodes would differ; call optimizer.step() after that loop")
+            _refuse_update_in_micro_batch()
         if weight == 0:  # a mean over no tokens is NaN, and so is its gradient
             self._gradients.clear()
             values = [0.0] * len(values)
@@ -69,11 +83,13 @@ class Stepper:
             self._local_gradients.take(examples if weight < 0 else weight)
             self.engine.contribute([], examples, weight, values)
             return
+        self._state.outside_buffers.require_unchanged()
         tensors = self._gradients.take() + self._state.buffers.take(micro_batch, micro_batches)
         self.engine.contribute(tensors, examples, weight, values)
 
     def commit(self) -> None:
         """Gives the model the step's gradients. An exact step also updates the buffers."""
+        self._remove_hooks()
         self._state.has_gradients = True
         if self._local_gradients:
             self._local_gradients.assign()
@@ -85,4 +101,9 @@ class Stepper:
 
     def end_step(self) -> None:
         """Must be called after the program has applied the update."""
+        self._remove_hooks()
         self._state.has_gradients = False
+
+    def _remove_hooks(self) -> None:
+        while self._hooks:
+            self._hooks.pop().remove()
