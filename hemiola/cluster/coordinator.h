@@ -55,7 +55,8 @@ class Coordinator {
   // `elapsed`. `changed_at` is when this node learnt of the change, before it stopped its workers.
   void lead(const Membership& membership, Duration elapsed, Instant changed_at, Instant now,
             Outbox& out);
-  // All members before this node have failed, so it takes their place. exclude() must follow.
+  // All nodes that precede this one in the membership have failed, so it becomes the leader.
+  // exclude() must follow.
   void take_over(const Membership& membership, Duration elapsed, Instant now);
   // When links between nodes fail, a *roll call* asks all members which of their links work
   // (roll_call.h). Call this when a roll call begins. Also call it if the nodes that the roll call
@@ -90,7 +91,8 @@ class Coordinator {
   // an invalid message.
   void on_failed(const Failed& failed, NodeId from, Instant now, Outbox& out);
   // Called about once per heartbeat period. `loading`: the nodes that are still loading their data.
-  // `all_heard` is a time since which every member has sent a heartbeat; the default is `now`.
+  // `all_heard` is the oldest of the members' latest heartbeats, so every member is known to have
+  // been alive then; the default is `now`.
   void on_tick(Instant now, Outbox& out, const std::set<NodeId>& loading = {},
                std::optional<Instant> all_heard = {});
   // Learns from a worker of this node how the data of a *pass* are divided into blocks. A pass is

@@ -7,8 +7,9 @@
 // (node_process.h), sends each a start-up message with the job's settings and how to join it
 // (startup_message.h), and then waits in a single-threaded loop for the nodes' status reports,
 // their exits, signals and the user's requests to add or remove nodes (control_socket.h). By
-// default it or a helper process also stores the *membership*, which is the list of the job's
-// nodes, so that the job survives the loss of any node (places.h).
+// default it also runs the service that stores the *membership*, which is the list of the job's
+// nodes, so that the job survives the loss of any node. On one machine that service is a further
+// child process, and with several hosts it is part of this process (places.h).
 //
 // When a process ends, the supervisor acts on how it has ended:
 //
@@ -18,8 +19,8 @@
 //   - The process was killed, or the other nodes have removed it from the membership: the
 //     supervisor starts a replacement, unless three successive processes of the node have each
 //     ended within 2 seconds of starting. But if no other process in the membership is still
-//     running, it restarts all nodes from the newest checkpoint instead, and gives up when the
-//     model has been lost three times without a new checkpoint.
+//     running, it restarts all nodes from the newest checkpoint instead, and gives up when that
+//     has been necessary three times without a new checkpoint in between.
 //   - The process was started to join the running job and has failed, or one of its workers has
 //     thrown an exception that concerns only this node: the job continues without the node. As a
 //     rule, that is any exception that is not of Hemiola's class Error.

@@ -1,8 +1,8 @@
 // Holds one node's part of the *record* of a training run, and the parts that it has collected from
 // other nodes. The record consists of measurements over time, from which the run's performance
-// report is made. Each process contributes a ProcessRecord, which has measurements for each
-// *interval* of time, and a list of *incidents*. An incident is a checkpoint, or a node that fails,
-// leaves or joins.
+// report is made. A node is one process at a time, but gets a new process after a failure. Each
+// process contributes a ProcessRecord, which has measurements for each *interval* of time, and a
+// list of *incidents*. An incident is a checkpoint, or a node that fails, leaves or joins.
 //
 // Measurements come from three places. Each worker has a *meter*, which measures how it spends its
 // time (worker_meter.h). The *tracer* in the node's event loop measures the connections to other
@@ -38,8 +38,9 @@ struct ProcessResources {
 class NodeRecorder {
  public:
   struct Options {
-    ProcessRecord process;         // this process; only descriptive fields, such as `node`, are set
-    std::function<Instant()> now;  // the clock of the node's event loop
+    // Says which process this is, for example by its field `node`. It has no measurements yet.
+    ProcessRecord process;
+    std::function<Instant()> now;                      // the clock of the node's event loop
     std::function<ProcessResources()> resources = {};  // empty in simulations
   };
 

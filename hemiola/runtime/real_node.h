@@ -9,8 +9,8 @@
 // The node connects to the other nodes at once, so that they get its heartbeats while the *program*
 // (the user's training code) still reads its data. The node's event loop runs in a thread of its
 // own. A process is *alone* if no launcher has started it, so that it is the job's only node. It
-// then opens no socket, and starts that thread only when its program has declared its model and its
-// *tables* (matrices of parameters).
+// then opens no socket, and starts that thread only when its program has declared its model, which
+// consists of *tables* (matrices of parameters) or of tensors that the program keeps itself.
 //
 // The code that real and simulated nodes have in common is in Node (runtime/node.h). The *driver*,
 // net::Node, provides the event loop, the sockets and the threads of the *workers*, each of which
@@ -80,7 +80,7 @@ class RealNode {
   void locate_run();
   // Lets the program load its data. Returns false if that fails or the job ends meanwhile.
   bool prepare(const Program& program);
-  // Called when all workers have declared their tables and model, or one has failed to. Unless
+  // Called when all workers have declared their model, or one has failed to. Unless
   // `failure` is set, it calls Node::attach(), after which the node can take part in training.
   void on_ready(const std::exception* failure);
   // Ends this node with `error` before it has begun to train, and tells the other nodes why.
@@ -114,7 +114,8 @@ class RealNode {
   WatchedCluster* cluster_ = nullptr;
   // The connection to the service that stores the membership; null if the nodes store it.
   std::unique_ptr<net::MembershipStore> membership_store_;
-  // Uploads this node's files of models and checkpoints to the job's current leader node.
+  // Uploads this node's files of models and checkpoints to the leader, the node that currently
+  // coordinates the job.
   std::shared_ptr<SendingStore> sending_store_;
   // Shares data files with other nodes.
   std::shared_ptr<NodeFileExchange> exchange_;

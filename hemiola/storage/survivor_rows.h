@@ -35,12 +35,12 @@ struct SurvivorTable {
 void write_survivor_rows(const std::string& path, std::span<const SurvivorTable> tables,
                          const std::atomic<bool>& cancelled);
 
-// Merges the copy of each partition that has the highest version number in these files into a new
-// checkpoint in `folder`, and returns its path. `manifest` describes the checkpoint; this function
-// fills in its list of files and its number among the folder's checkpoints. `data` supplies the
-// shapes of the tables and the names of their rows, such as the words or user ids that they stand
-// for. Throws Error if a partition is missing from all files, or if the folder already has a
-// checkpoint from a later point in training.
+// Merges the newest copy of each partition in these files, which is the one with the highest
+// PartitionCopy::version, into a new checkpoint in `folder`, and returns its path. `manifest`
+// describes the checkpoint; this function fills in its list of files and its number among the
+// folder's checkpoints. `data` supplies the shapes of the tables and the names of their rows, such
+// as the words or user ids that they stand for. Throws Error if a partition is missing from all
+// files, or if the folder already has a checkpoint from a later point in training.
 std::string merge_survivor_rows(const std::string& folder, const std::vector<std::string>& files,
                                 Manifest manifest, const JobData& data);
 

@@ -25,7 +25,9 @@ namespace hemiola {
 void write_known_triples(const KgeData& data, const std::function<void(std::string_view)>& write);
 
 struct KnownTriples {
-  Triples training;    // all of data.train, including any that were held out for testing
+  // All triples in data.train. Without a test file, this includes the share that was not trained on
+  // so that it could serve for evaluation.
+  Triples training;
   Triples evaluation;  // of data.valid and data.test
   // Earlier versions of Hemiola saved no triples. For their models the data files are looked for in
   // the output folder of the training run. If the training file is not there, `missing_training`

@@ -74,8 +74,8 @@ class Rotation final : public TableService {
   // The requests of this node's workers. fetch() gets pointers to the partitions whose numbers are
   // in `call.keys`. intend() announces which partitions a worker will use soon, flush() ends the
   // worker's use of those that it has fetched, and the request given to reserve() completes when
-  // the worker is granted one of the partitions that it wants. flush() ignores `uses`, which only
-  // other kinds of table need.
+  // the worker is granted one of the partitions that it wants. flush() ignores its argument `uses`,
+  // the rows that the worker has accessed through pointers, which only other kinds of table need.
   void fetch(FetchCall& call) override;
   void push(const TableCall&, TablePush&) override {}  // workers add to a partition themselves
   void intend(const TableCall& call, std::vector<Intent>& intents) override;

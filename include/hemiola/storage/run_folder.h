@@ -75,8 +75,8 @@ bool is_alive(const std::string& folder);
 
 // The size in bytes of a file, or of all files below a folder.
 uint64_t size_of(const std::string& path);
-// The size of all that remove() deletes. Throws Error if one of the run's files is a symbolic link,
-// a pipe or a device (check_run_folder() in run_files.h).
+// The size of all that remove() deletes, apart from the lock file. Throws Error if one of the run's
+// files is a symbolic link, a pipe or a device (check_run_folder() in run_files.h).
 uint64_t size_of_run(const std::string& folder);
 
 // Lists the numbered runs in `folder`, newest first, followed by `folder` itself if it contains a
