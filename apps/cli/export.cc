@@ -132,10 +132,10 @@ class Exporter {
           fs::path(output_path(single_file, file_stem(tables))).replace_filename("inputs.csv"));
     }
     if (format == "safetensors")
-      return write_safetensors(tables, output_path(single_file, file_stem(tables)));
+      return write_safetensors(tables, path_to_write(single_file, file_stem(tables)));
     for (const StoredTable* table : tables) {
       const TableContents contents(model_, *table);
-      const std::string path = output_path(single_file, table->name);
+      const std::string path = path_to_write(single_file, table->name);
       uint32_t changed_names = 0;
       if (format == "npy") {
         write_npy(contents, path);
@@ -186,20 +186,30 @@ class Exporter {
     return "." + options_.format;
   }
 
+  bool out_is_folder(bool single_file) const {
+    return !single_file || options_.out.ends_with('/') || fs::is_directory(options_.out);
+  }
+
+  // Like output_path(), but refuses to replace a file whose name the user has not chosen, because
+  // it may hold the user's data.
+  std::string path_to_write(bool single_file, const std::string& stem) const {
+    std::string path = output_path(single_file, stem);
+    const bool is_in_users_folder = !options_.out.empty() && out_is_folder(single_file);
+    if (is_in_users_folder && fs::is_regular_file(path) && !resembles_export(path)) {
+      refuse_to_overwrite(path, "export to another folder with --out");
+    }
+    return path;
+  }
+
   // Returns the path of an output file and creates its folder. If there is a single file, --out may
   // name the file itself instead of a folder.
   std::string output_path(bool single_file, const std::string& stem) const {
     std::string path = options_.out;
-    const bool is_folder = !single_file || path.ends_with('/') || fs::is_directory(path);
     if (path.empty()) {
       refuse_special_file(model_.run_folder() + "/export");
       path = model_.run_folder() + "/export/" + stem + extension();
-    } else if (is_folder) {
+    } else if (out_is_folder(single_file)) {
       path += (path.ends_with('/') ? "" : "/") + stem + extension();
-      // The user has not chosen this name, and may have data under it.
-      if (fs::is_regular_file(path) && !resembles_export(path)) {
-        refuse_to_overwrite(path, "export to another folder with --out");
-      }
     } else {
       path = follow_links(path);
     }

@@ -98,6 +98,20 @@ TEST_F(SeveralFilesTest, The_sample_of_a_large_table_is_limited_and_includes_its
   EXPECT_LT(plan.lines, kFiles * kLines * 2U / 3);
 }
 
+TEST_F(SeveralFilesTest,
+       A_sorted_table_that_is_too_large_for_its_sample_is_reported_unless_it_is_split) {
+  const auto reports_clamping = [&](const Texts& texts) {
+    NamedExamples all;
+    read_table(parts(texts), "", {.classify = false}, run_sequentially, all);
+    return all.description_suffix.find("values of `x` are clamped") != std::string::npos;
+  };
+  constexpr int kLines = 600'000;
+  Texts texts = {"x,z,target\n"};
+  for (int i = 0; i < kLines; i += kLines / 10) texts.push_back(sorted_lines(i, i + kLines / 10));
+  EXPECT_FALSE(reports_clamping(texts));
+  EXPECT_TRUE(reports_clamping({texts[0] + sorted_lines(0, kLines)}));
+}
+
 TEST_F(SeveralFilesTest, The_classes_of_a_table_may_be_in_different_files) {
   const Texts texts = {"x,label\n1,a\n2,a\n", "x,label\n3,b\n4,b\n", "x,label\n5,c\n6,c\n"};
   EXPECT_EQ(plan_table(parts(texts), {}, TableUse::net).classes, 3U);
@@ -147,7 +161,8 @@ TEST_F(SeveralFilesTest, The_first_line_of_a_further_file_is_not_mistaken_for_a_
   EXPECT_EQ(count_triples({"a,b,c\n" + triples, "Paris,capital_of,France\n" + triples}), 201U);
   EXPECT_EQ(count_triples({"a,b,c\n" + triples, "A,B,C\n" + triples}), 200U);
   EXPECT_EQ(count_ratings({clicks, "zoe,dune\n" + clicks}, {.clicks = true}), 201U);
-  EXPECT_EQ(count_ratings({clicks, "zoe,dune\nann,1984\n"}, {.clicks = true}), 102U);
+  EXPECT_EQ(count_ratings({clicks, "zoe,dune\nann,1984\nann,it\n"}, {.clicks = true}), 103U);
+  EXPECT_EQ(count_ratings({"user,item\n1,2\n", "a,b\n3,4\n"}, {.clicks = true}), 2U);
 }
 
 TEST_F(SeveralFilesTest, Files_that_are_empty_or_have_only_a_header_add_nothing) {
@@ -165,12 +180,9 @@ TEST_F(SeveralFilesTest, Files_that_are_empty_or_have_only_a_header_add_nothing)
   EXPECT_NE(error_of([&] { count_ratings({"user,item,rating\n", "user,item,rating\n"}); }), "");
 }
 
-TEST_F(SeveralFilesTest, A_file_in_which_every_line_is_skipped_is_an_error) {
+TEST_F(SeveralFilesTest, A_file_of_ratings_in_which_every_line_is_skipped_is_an_error) {
   const Texts ratings = {"ann,dune,5\n", "bob,dune,x\nbob,it,y\n"};
   EXPECT_NE(error_of([&] { count_ratings(ratings, {.skip_bad = true}); }).find("001 holds no"),
-            std::string::npos);
-  const Texts examples = {"1.5,no\n2.5,yes\n", "1.5;no\n2.5;yes\n"};
-  EXPECT_NE(error_of([&] { table(examples, {.skip_bad = true}); }).find("001 holds no"),
             std::string::npos);
 }
 
@@ -184,14 +196,14 @@ TEST_F(SeveralFilesTest, A_byte_order_mark_is_not_part_of_a_word) {
 TEST_F(SeveralFilesTest, Every_entry_of_a_folder_is_read_or_reported) {
   const std::string folder = folder_.path("a[1], b");
   fs::create_directories(folder + "/2024");
-  for (const char* name : {"LICENSE-MIT", "licensed.csv", "p[1].csv", "readme.txt", ".hidden"}) {
+  for (const char* name : {"LICENSE_MIT", "licensed.csv", "p[1].csv", "readme.txt", ".hidden"}) {
     folder_.write(std::string("a[1], b/") + name, "x");
   }
   fs::create_symlink("nowhere", folder + "/link.csv");
   Texts left_out;
   EXPECT_EQ(listed_files(folder, &left_out),
             (Texts{folder + "/licensed.csv", folder + "/link.csv", folder + "/p[1].csv"}));
-  EXPECT_EQ(left_out, (Texts{folder + "/2024/", folder + "/LICENSE-MIT", folder + "/readme.txt"}));
+  EXPECT_EQ(left_out, (Texts{folder + "/2024/", folder + "/LICENSE_MIT", folder + "/readme.txt"}));
 }
 
 TEST_F(SeveralFilesTest, The_name_of_an_existing_file_is_not_a_pattern) {

@@ -88,6 +88,7 @@ struct LeadingRecords {
   std::vector<std::string> first, second;
   uint64_t line = 0;  // the line number of the first record
   bool first_is_distinct = false;
+  bool first_is_above_numbers = false;  // see has_word_above_numbers()
 
   LeadingRecords(std::string_view head, const RecordForm& form)
       : first_is_distinct(first_record_is_distinct(head, form)) {
@@ -95,7 +96,10 @@ struct LeadingRecords {
     for (std::vector<std::string>* record : {&first, &second}) {
       if (!next_record(reader)) return;
       record->assign(reader.columns().begin(), reader.columns().end());
-      if (record == &first) line = reader.line();
+      if (record != &first) continue;
+      line = reader.line();
+      RecordReader following(head.substr(reader.end()), form);
+      first_is_above_numbers = has_word_above_numbers(first, following);
     }
   }
 };
@@ -154,12 +158,13 @@ class ColumnFinder {
     const bool usual = std::all_of(roles_.begin(), roles_.end(), [&](const ColumnRole& role) {
       return !role.needed || position_by_usual_name(first, role.usual_names) != Columns::kNone;
     });
-    if (usual || (leading_.first_is_distinct && !earlier_)) return true;
+    if (usual || (!earlier_ && leading_.first_is_distinct)) return true;
     // Column names are not dates, and are not repeated in the next line.
     if (std::any_of(first.begin(), first.end(), is_date)) return false;
     for (size_t c = 0; c < std::min(first.size(), second.size()); ++c) {
       if (!first[c].empty() && first[c] == second[c]) return false;
     }
+    if (earlier_ && leading_.first_is_above_numbers) return true;
     // Text above a number indicates a header.
     const bool has_number =
         std::any_of(roles_.begin(), roles_.end(), [](const ColumnRole& r) { return r.number; });
@@ -316,6 +321,21 @@ bool next_record(RecordReader& reader) {
     const bool comment =
         record.size() == 1 || std::string_view(" \t#%").find(record[1]) != record.npos;
     if (!comment) return true;
+  }
+  return false;
+}
+
+bool has_word_above_numbers(const std::vector<std::string>& first, RecordReader& following) {
+  constexpr size_t kMaxRecords = 100;
+  std::vector<size_t> numbers(first.size()), words(first.size());
+  for (size_t r = 0; r < kMaxRecords && next_record(following); ++r) {
+    const auto cells = following.columns();
+    for (size_t c = 0; c < std::min(first.size(), cells.size()); ++c) {
+      if (!is_missing(cells[c])) ++(is_number(cells[c]) ? numbers : words)[c];
+    }
+  }
+  for (size_t c = 0; c < first.size(); ++c) {
+    if (!is_missing(first[c]) && numbers[c] > 0 && words[c] == 0) return true;
   }
   return false;
 }

@@ -106,4 +106,8 @@ bool is_number(std::string_view text);
 // starts with `#` or `%`, followed by a space, a tab, `#`, `%` or nothing, so `#1,text` is not one.
 bool next_record(RecordReader& reader);
 
+// Whether the record `first` has a word in some column in which the records that follow it have
+// only numbers.
+bool has_word_above_numbers(const std::vector<std::string>& first, RecordReader& following);
+
 }  // namespace hemiola

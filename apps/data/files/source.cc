@@ -9,7 +9,6 @@
 #include <zstd.h>
 
 #include <algorithm>
-#include <cctype>
 #include <cerrno>
 #include <filesystem>
 #include <functional>
@@ -17,6 +16,7 @@
 #include <system_error>
 #include <vector>
 
+#include "data/files/cells.h"
 #include "hemiola/core/text/failure_text.h"
 
 namespace hemiola {
@@ -239,10 +239,12 @@ void reject_unsupported_compression(const std::string& path, std::string_view he
 
 // Whether the file is documentation that accompanies the data, such as a README.
 bool is_documentation(const std::string& path) {
-  std::string name = fs::path(path).filename().string();
-  for (char& c : name) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
-  const std::string first_word = name.substr(0, name.find_first_of(".-"));
-  return name.starts_with("README") || first_word == "LICENSE" || first_word == "COPYING";
+  const std::string name = fs::path(path).filename().string();
+  if (name.starts_with("LICENSE") || name.starts_with("COPYING")) return true;
+  // In lower case the word must stand alone, because license_plates.csv holds data.
+  const std::string lower = in_lower_case(name),
+                    first_word = lower.substr(0, lower.find_first_of(".-"));
+  return lower.starts_with("readme") || first_word == "license" || first_word == "copying";
 }
 
 // Whether the file holds no bytes once it is decompressed. A file that cannot be read does not

@@ -69,7 +69,8 @@ class TableReader {
                                          ? fmt::format(", one of {} classes", classes.size())
                                          : make_binary_labels(form);
     all_.description_suffix = "; the label is " + label_.name + classes_text +
-                              (plan_.left_out.empty() ? "" : "; without " + plan_.left_out);
+                              (plan_.left_out.empty() ? "" : "; without " + plan_.left_out) +
+                              note_on_clamped_values();
     all_.form = form.text();
     for (SparseExamples* set : {&all_.train, &all_.test}) {
       // Categorical data often have only the value 1, in which case no values are stored.
@@ -87,7 +88,6 @@ class TableReader {
   void read_file(Chunks& file, const TableLayout& layout, bool test) {
     const TableForm form{plan_, options_, layout, all_.names};
     file.cut_at_records(layout.file.form);
-    const uint64_t rows_before = rows_, skipped_before = all_.skipped.count;
     parse_lines<TablePart>(
         file, run_,
         [&](std::string_view text, bool first, TablePart& part) {
@@ -98,13 +98,29 @@ class TableReader {
           append(part, test);
         },
         &all_.skipped);
-    if (rows_ == rows_before && all_.skipped.count > skipped_before) {
-      throw Error(file.path() + " holds no examples: " + all_.skipped.first);
-    }
   }
 
   void require_examples(const std::string& list, bool test) const {
-    if ((test ? all_.test : all_.train).rows() == 0) throw Error(list + " holds no examples");
+    if ((test ? all_.test : all_.train).rows() > 0) return;
+    throw Error(list + " holds no examples" +
+                (all_.skipped.count > 0 ? ": " + all_.skipped.first : ""));
+  }
+
+  // The knots come from the beginning of each file, which misses most of the range of a column by
+  // which a large file is sorted. A resumed run keeps its earlier knots on purpose.
+  std::string note_on_clamped_values() const {
+    if (options_.previous_features) return "";
+    for (const TableColumn& column : plan_.columns) {
+      for (const NumericEncoding& encoding : column.encodings) {
+        const uint64_t percent = 100 * clamped_[encoding.first] / training_rows_;
+        if (percent < 10) continue;
+        return fmt::format(
+            "; {} % of the values of `{}` are clamped to their range at the beginning of the file, "
+            "so shuffle its lines",
+            percent, encoding.name);
+      }
+    }
+    return "";
   }
 
   // Tells the user what the model could not use, with one line for each kind of problem.
@@ -235,6 +251,9 @@ class TableReader {
         part.index[place] = Dictionary::kNone;
       }
     } else {
+      training_rows_ += part.label.size();
+      clamped_.resize(part.clamped.size());
+      for (size_t f = 0; f < clamped_.size(); ++f) clamped_[f] += part.clamped[f];
       all_.names.add_all(part.words, feature_of_);
       for (const size_t place : part.new_word_positions)
         part.index[place] = feature_of_[part.index[place]];
@@ -357,7 +376,9 @@ class TableReader {
   const ExamplesForm before_{all_.form};  // for a file to score
   std::optional<TableLayouts> layouts_;   // of the training and test files; set with plan_
   uint64_t rows_ = 0;
-  uint64_t unknown_ = 0;  // values in test files that the training data do not have
+  uint64_t training_rows_ = 0;     // including those that are held out
+  std::vector<uint64_t> clamped_;  // the sum of TablePart::clamped over the training files
+  uint64_t unknown_ = 0;           // values in test files that the training data do not have
   std::string first_unknown_;
   uint64_t unreadable_ = 0;  // the sum of TablePart::unreadable
   std::string first_unreadable_;

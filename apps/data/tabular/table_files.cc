@@ -46,22 +46,6 @@ bool table_has_header(const TableRows& rows) {
   return true;
 }
 
-// Whether `first` has a word in some column in which the records that follow it have only numbers.
-bool has_word_above_numbers(const std::vector<std::string>& first, RecordReader& following) {
-  constexpr size_t kMaxRecords = 100;
-  std::vector<size_t> numbers(first.size()), words(first.size());
-  for (size_t r = 0; r < kMaxRecords && next_record(following); ++r) {
-    const auto cells = following.columns();
-    for (size_t c = 0; c < std::min(first.size(), cells.size()); ++c) {
-      if (!is_missing(cells[c])) ++(is_number(cells[c]) ? numbers : words)[c];
-    }
-  }
-  for (size_t c = 0; c < first.size(); ++c) {
-    if (!is_missing(first[c]) && numbers[c] > 0 && words[c] == 0) return true;
-  }
-  return false;
-}
-
 // Divides kTableHeadBytes among the files, in proportion to their sizes.
 std::vector<size_t> bytes_to_sample(const std::string& first,
                                     std::span<const std::string> further) {

@@ -96,6 +96,8 @@ class TableParser {
     }
     at += knots[at] <= value;  // the first knot that is larger
     const auto feature = encoding.first + static_cast<uint32_t>(at);
+    if (value < encoding.knots.front() || value > encoding.knots.back())
+      ++part_.clamped[encoding.first];
     if (at == 0) return add_feature(feature, 1);
     const bool last = at == encoding.knots.size();
     const float weight = last ? 0 : (value - knots[at - 1]) / (knots[at] - knots[at - 1]);
@@ -179,6 +181,7 @@ class TableParser {
 
 void parse_table(std::string_view text, bool file_begin, const TableForm& form, TablePart& part) {
   part.clear();
+  part.clamped.assign(form.plan.numeric_features, 0);
   if (file_begin) text = skip_header(text, form.layout.file, part.lines);
   TableParser(text, form, part).parse();
 }

@@ -47,6 +47,9 @@ struct TablePart : PartLines {
   // not marked as missing, and the first of them in the form "column=text".
   uint64_t unreadable = 0;
   std::string first_unreadable;
+  // For each numeric encoding, at the index of its first feature: how many values lie outside the
+  // range of its knots.
+  std::vector<uint64_t> clamped;
 
   void clear() {
     index.clear(), value.clear(), end.clear(), label.clear(), words.clear(), classes.clear();
