@@ -428,7 +428,10 @@ def test_a_mistake_in_the_loop_is_an_error_and_not_a_wrong_model(join, mistake):
     # A fused optimizer does not raise the version counters of its parameters.
     optimizer = torch.optim.Adam([model.weight], fused=True)
     outside = nn.BatchNorm1d(1, affine=False).train(mistake == "state.0.")
-    run = join(model, optimizer, state=[outside])
+    with torch.inference_mode():
+        teacher = nn.BatchNorm1d(1)
+    model.register_buffer("weight_mask", None)
+    run = join(model, optimizer, state=[outside, teacher])
     model.bias.requires_grad_(mistake == "'bias'")
     model.register_buffer("weight_mask", torch.ones(1), persistent=mistake == "'weight_mask'")
     with pytest.raises(hemiola.Error, match=mistake):

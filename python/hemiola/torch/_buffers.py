@@ -75,7 +75,6 @@ class Buffers:
 
     def __init__(self, model: torch.nn.Module) -> None:
         self._model = model
-        self._modules = list(model.modules())
         self._registered = self._count_registered()
         self._buffers = [_Buffer(name, module, attribute,
                                  getattr(module, attribute).detach().clone())
@@ -104,7 +103,8 @@ class Buffers:
             if (module, attribute) not in known:
                 raise Error(f"the buffer '{name}' was added after join(), so it would be missing "
                             "in a node that joins or resumes; register it before join(), and "
-                            "change it in place (for pruning, begin with prune.identity())")
+                            "change it in place (for pruning, begin with prune.identity()), or use "
+                            "persistent=False for a cache")
         self._registered = registered
 
     def count_calls(self) -> list[RemovableHandle]:
@@ -154,7 +154,8 @@ class Buffers:
                 tensor.copy_(tensor.long() + change.round().long())
 
     def _count_registered(self) -> int:
-        return sum(len(module._buffers) for module in self._modules)
+        return sum(tensor is not None for module in self._model.modules()
+                   for tensor in module._buffers.values())
 
     def _factor(self, buffer: _Buffer, micro_batch: int, micro_batches: int) -> float:
         if buffer.is_counter():
@@ -177,8 +178,10 @@ class Buffers:
 
 
 class OutsideBuffers:
-    """The buffers of the modules in `state=`, which are not summed and so must not be changed by
-    a micro-batch."""
+    """The buffers of the modules in `state=`. No micro-batch of an exact step may change them.
+
+    Tensors from inference_mode() are left out, because they have no version counter.
+    """
 
     def __init__(self, model: torch.nn.Module, objects: Sequence[object]) -> None:
         own = set(model.modules())
@@ -186,7 +189,7 @@ class OutsideBuffers:
                         for number, thing in enumerate(objects)
                         if isinstance(thing, torch.nn.Module)
                         for name, module, attribute in _persistent_buffers(thing)
-                        if module not in own]
+                        if module not in own and not getattr(module, attribute).is_inference()]
         self._remembered: list[tuple[torch.Tensor, int]] = []
 
     def remember(self) -> None:
