@@ -16,10 +16,10 @@ struct RecordedCost {
 };
 
 // Looks in the folder `runs` for the newest real run with the same model settings, optimizer and
-// training data (the same path or generator) as `job`. The run and the job must also either both
-// use a single node or both use several. This is because a single node keeps the model's parameters
-// in a plain array, whereas several nodes must look them up, which is slower. Returns nothing if
-// there is no such run.
+// training data (the same path, or the same kind of synthetic data) as `job`. The run and the job
+// must also either both use a single node or both use several. This is because a single node keeps
+// the model's parameters in a plain array, whereas several nodes must look them up, which is
+// slower. Returns nothing if there is no such run.
 std::optional<RecordedCost> recorded_cost(const Job& job, const std::string& runs);
 
 }  // namespace hemiola

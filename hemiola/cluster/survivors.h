@@ -6,7 +6,8 @@
 // Instead one node, the *deciding node*, makes the choice once, from the reports of all nodes that
 // it can reach. A node decides if it cannot reach any node that is earlier in the membership, so
 // failed links can lead to several deciding nodes. A report lists a node's *bad* links, which have
-// failed, are missing heartbeats, or are not connected yet. Its other links are *good*. The choice
+// *failed* (the connection has broken, or has been silent for the whole timeout), have missed
+// heartbeats for a shorter time, or are not connected yet. Its other links are *good*. The choice
 // has two steps:
 //
 //  1. A node that has not reported, and to which none of the reporting nodes has a good link, is
@@ -26,9 +27,10 @@
 // among them. If it removes itself and one of those links has failed, the next change of the
 // membership must remove another node, before any row has a new backup. Two rules keep that from
 // losing rows. First, two nodes count as neighbours if they were neighbours in any membership since
-// training last started or resumed. Second, waiting_may_save_rows is set if the choice keeps two
-// nodes that have not reported, and removing either of them as well would lose rows. The deciding
-// node can then wait, so that another deciding node, which may have more reports, decides first.
+// the workers last began to train, which they do anew after each change of the membership. Second,
+// waiting_may_save_rows is set if the choice keeps two nodes that have not reported, and removing
+// either of them as well would lose rows. The deciding node can then wait, so that another deciding
+// node, which may have more reports, decides first.
 //
 // The survivors have a quorum if they are at least half of the members that may still be running.
 // Two halves can both have one; the service that stores the membership then accepts only the new
@@ -66,7 +68,7 @@ struct Survivors {
   // see.
   bool waiting_may_save_rows = false;
   // True if a removed node was, in an earlier membership, the neighbour of a node that is removed
-  // too or has left the membership since training last started or resumed. That also loses rows.
+  // too or has left the membership since the workers last began to train. That also loses rows.
   // False if two current neighbours are removed.
   bool removes_former_neighbour = false;
   uint32_t staying = 0;           // members that are not removed

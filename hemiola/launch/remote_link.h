@@ -74,7 +74,7 @@ struct LinkFrame {
 };
 
 // These encode a membership, and a node's proposal to change it. (An Outbox collects the actions
-// that a node's protocols have decided on, and such a proposal is one kind of action.)
+// that a node's state machines have decided on, and such a proposal is one kind of action.)
 LinkFrame membership_frame(const Membership& membership);
 LinkFrame proposal_frame(const Outbox::Proposal& proposal);
 // These return nothing for a frame of another kind or with a malformed payload.

@@ -82,6 +82,7 @@ class ModelSaver {
   uint64_t bytes() const { return bytes_; }
 
  private:
+  // Whether this is node 0. place() gives this node's position among the job's nodes.
   bool is_leader() const { return tables_.place().self.value == 0; }
   // Where the row count, size and checksum of a shard are among the numbers that step() returns.
   size_t result_index(size_t table, uint32_t node) const;

@@ -119,7 +119,7 @@ struct Packed {
   }
 
   // Packs the k x n matrix `rows`, a few rows at a time so that memory is read sequentially.
-  // sweep(count, 0, part) with a CopyPart is a vectorised copy of floats 0 .. count - 1.
+  // sweep(end, begin, part) with a CopyPart is a vectorised copy of the floats begin .. end - 1.
   static void pack_rows(const RowPlaces& rows, size_t k, size_t n, float* packed) {
     constexpr size_t kRows = 4;
     const size_t whole = n / kPanel * kPanel;

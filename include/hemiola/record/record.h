@@ -38,7 +38,8 @@ inline constexpr std::string_view kRecordOpening = "{\"hemiola_record\":";
 inline constexpr size_t kMaxIntervals = 256;
 inline constexpr size_t kMaxProcessesPerNode = 8;  // older ones are summed into one ProcessRecord
 inline constexpr size_t kMaxMetrics = 64;          // different metric names in each process
-inline constexpr size_t kMaxIncidents = 512;       // in each process; old checkpoints go first
+// In each process. At this limit, the incidents that record old checkpoints are dropped first.
+inline constexpr size_t kMaxIncidents = 512;
 
 // At any time a worker does exactly one of these.
 enum class Activity : uint8_t {
@@ -232,9 +233,9 @@ struct RunFacts {
   std::string failure;  // why it has failed
   uint32_t epochs = 0;  // complete ones; set only once the run is `finished` or `stopped`
   // The next three are also set only then. `rows_lost` counts the table rows that were lost in
-  // failures, and so went back to a checkpoint, an older copy or their initial values.
-  // `replicas_lost` counts replicas (workers' own copies of the model) whose node failed before
-  // their latest steps were averaged.
+  // failures, and so went back to a checkpoint, an outdated backup on another node or their initial
+  // values. `replicas_lost` counts replicas (workers' own copies of the model) whose node failed
+  // before their latest steps were averaged.
   uint64_t rows_lost = 0;
   uint32_t replicas_lost = 0;
   // The metrics of the resulting model. "loss" comes first, if there is one.

@@ -73,11 +73,12 @@ struct StoredTable {
   std::string optimizer = {};
   // In an `exact` table, each row records which updates it contains, so that work which is repeated
   // after a failure does not count twice. These records, the *stamps*, take the last
-  // `stamp_columns` of the state columns. A table that limits its growth has one such column too
-  // (JobTable in row_names.h).
+  // `stamp_columns` of the state columns. A table that delays the creation of rows or removes
+  // unused ones has one such column too, for the age of the row (JobTable in row_names.h).
   bool exact = false;
   uint32_t stamp_columns = 0;
-  // If the table holds an array of Run::replica(), this is the array's length. The last row may be
+  // With Run::replica(), a program declares a flat array of parameters of which each worker has a
+  // copy. If the table stores such an array, cut into rows, this is its length. The last row may be
   // only partly used. It is 0 for other tables.
   uint64_t replica_values = 0;
 
