@@ -499,15 +499,21 @@ def test_a_table_takes_updates_in_bfloat16():
         assert table.pull([7]).tolist() == [[0.5, 2]]
 
 
-def test_unfreezing_under_local_steps_is_refused_in_the_next_step(join):
+@pytest.mark.parametrize("has_embedding", [False, True])
+@pytest.mark.parametrize("mistake", ["'bias' was frozen", "'late' was added"])
+def test_a_tensor_that_would_not_be_averaged_is_refused(join, mistake, has_embedding):
     model = nn.Linear(1, 1)
     model.bias.requires_grad_(False)
-    run = join(model, scheme="gossip")
-    with pytest.raises(hemiola.Error, match="'bias' was frozen"):
+    if has_embedding:
+        model.rows = hemiola.torch.Embedding("rows", 1)
+    run = join(model, scheme=None if has_embedding else "gossip")
+    with pytest.raises(hemiola.Error, match=mistake):
         for step in run.loader(torch.ones(4, 1), 2):
             for batch in step:
+                model.bias.requires_grad_("bias" in mistake)
+                model.register_buffer("late", torch.ones(1), persistent="late" in mistake)
                 model(batch).sum().backward()
-            model.bias.requires_grad_(True)
+            model.bias.requires_grad_(False)
 
 
 def test_a_buffer_that_starts_at_infinity_cannot_change(join):

@@ -59,8 +59,8 @@ class _Buffer:
         return change.masked_fill_(was_not_finite, 0)
 
 
-def _persistent_buffers(model: torch.nn.Module) -> Iterator[tuple[str, torch.nn.Module, str]]:
-    """Yields the name, the module and the attribute of each. A tied buffer occurs once."""
+def buffer_places(model: torch.nn.Module) -> Iterator[tuple[str, torch.nn.Module, str]]:
+    """Yields the name, module and attribute of each persistent buffer. A tied one occurs once."""
     seen = set()
     for prefix, module in model.named_modules():
         for name, tensor in module.named_buffers(prefix, recurse=False):
@@ -74,11 +74,9 @@ class Buffers:
     """The persistent buffers of a model, whose changes the engine sums like gradients."""
 
     def __init__(self, model: torch.nn.Module) -> None:
-        self._model = model
-        self._registered = self._count_registered()
         self._buffers = [_Buffer(name, module, attribute,
                                  getattr(module, attribute).detach().clone())
-                         for name, module, attribute in _persistent_buffers(model)]
+                         for name, module, attribute in buffer_places(model)]
         # Sparse, empty and complex buffers cannot be summed, so they must stay constant.
         self._summed = [buffer for buffer in self._buffers if buffer.before.layout is torch.strided
                         and buffer.before.numel() and not buffer.before.is_complex()]
@@ -92,20 +90,6 @@ class Buffers:
     def by_name(self) -> dict[str, torch.Tensor]:
         """Returns the buffers as they are now."""
         return {buffer.name: buffer.tensor for buffer in self._buffers}
-
-    def require_no_new_buffers(self) -> None:
-        """Raises Error if the program has registered a persistent buffer since join()."""
-        registered = self._count_registered()
-        if registered == self._registered:
-            return
-        known = {(buffer.module, buffer.attribute) for buffer in self._buffers}
-        for name, module, attribute in _persistent_buffers(self._model):
-            if (module, attribute) not in known:
-                raise Error(f"the buffer '{name}' was added after join(), so it would be missing "
-                            "in a node that joins or resumes; register it before join(), and "
-                            "change it in place (for pruning, begin with prune.identity()), or use "
-                            "persistent=False for a cache")
-        self._registered = registered
 
     def count_calls(self) -> list[RemovableHandle]:
         """Adds the hooks that take() needs, which the caller removes after the micro-batches."""
@@ -153,10 +137,6 @@ class Buffers:
             else:
                 tensor.copy_(tensor.long() + change.round().long())
 
-    def _count_registered(self) -> int:
-        return sum(tensor is not None for module in self._model.modules()
-                   for tensor in module._buffers.values())
-
     def _factor(self, buffer: _Buffer, micro_batch: int, micro_batches: int) -> float:
         if buffer.is_counter():
             return 1
@@ -188,7 +168,7 @@ class OutsideBuffers:
         self._places = [(f"'{name}' of state[{number}]", module, attribute)
                         for number, thing in enumerate(objects)
                         if isinstance(thing, torch.nn.Module)
-                        for name, module, attribute in _persistent_buffers(thing)
+                        for name, module, attribute in buffer_places(thing)
                         if module not in own and not getattr(module, attribute).is_inference()]
         self._remembered: list[tuple[torch.Tensor, int]] = []
 
@@ -204,3 +184,29 @@ class OutsideBuffers:
                 raise Error(f"a micro-batch has changed the buffer {name}, so the nodes would "
                             "differ; make that module a part of the model, for example with "
                             "nn.ModuleDict, or call eval() on it")
+
+
+class BuffersAtJoin:
+    """Notices persistent buffers that the program adds to a model after join()."""
+
+    def __init__(self, model: torch.nn.Module) -> None:
+        self._model = model
+        self._names = {name for name, _, _ in buffer_places(model)}
+        self._count = self._count_tensors()
+
+    def require_no_others(self) -> None:
+        """Raises Error if there is a new one."""
+        count = self._count_tensors()
+        if count == self._count:  # this is much faster than comparing the names
+            return
+        for name, _, _ in buffer_places(self._model):
+            if name not in self._names:
+                raise Error(f"the buffer '{name}' was added after join(), so it would be missing "
+                            "in a node that joins or resumes; register it before join(), and "
+                            "change it in place (for pruning, begin with prune.identity()), or use "
+                            "persistent=False for a cache")
+        self._count = count
+
+    def _count_tensors(self) -> int:
+        return sum(tensor is not None for module in self._model.modules()
+                   for tensor in module._buffers.values())

@@ -80,13 +80,9 @@ class Parameters:
         lines["frozen parameters"] = f"{len(frozen)} with the hash {combine_hashes(frozen):016x}"
         return lines
 
-    def notice_changes(self) -> bool:
-        """Records newly unfrozen parameters, and returns whether there are any.
-
-        Raises Error for changes that are not supported.
-        """
-        unfrozen = [name for name in self.never_trained if self.by_name[name].requires_grad]
-        for name in unfrozen:
+    def notice_changes(self) -> None:
+        """Records newly unfrozen parameters. Raises Error for changes that are not supported."""
+        for name in [name for name in self.never_trained if self.by_name[name].requires_grad]:
             if name not in self.trainable:
                 raise Error(f"the parameter '{name}' was frozen and in no optimizer at join(), but "
                             "requires a gradient now; give it to the optimizer before join()")
@@ -95,7 +91,6 @@ class Parameters:
             raise Error("the optimizer does not have the same parameters as at join(), and a node "
                         "that joins later would miss the change; give it all of them before "
                         "join(), and freeze those that are trained only later")
-        return bool(unfrozen)
 
     def _count_optimized(self) -> int:
         return sum(len(group["params"]) for optimizer in self._optimizers

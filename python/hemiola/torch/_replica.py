@@ -16,6 +16,7 @@ import torch
 
 from .._core import Error
 from .._exact_steps import AveragedValues
+from ._buffers import BuffersAtJoin
 
 NAME = "dense"  # in settings and saved models, the name of the parameters outside embeddings
 _ALIGNMENT = 16  # floats in a cache line
@@ -36,6 +37,11 @@ def _padded_size(tensor: torch.Tensor) -> int:
     return math.ceil(tensor.numel() / _ALIGNMENT) * _ALIGNMENT
 
 
+def _not_averaged(name: str) -> Error:
+    return Error(f"the parameter '{name}' was frozen or missing at join(), so the nodes do not "
+                 "average it; set requires_grad before join(), and freeze it after join()")
+
+
 class Replica:
     """The trained parameters and the averaged buffers of a model, and their places in the array.
 
@@ -48,6 +54,9 @@ class Replica:
         self._model = model
         self.parameters = {name: parameter for name, parameter in model.named_parameters()
                            if parameter.requires_grad and parameter.numel()}
+        self._frozen = {name: parameter for name, parameter in model.named_parameters()
+                        if not parameter.requires_grad and parameter.numel()}
+        self._buffers_at_join = BuffersAtJoin(model)
         for name, parameter in self.parameters.items():
             if not (allows_mirrors or _fits_array(parameter)):
                 raise Error(f"the parameter '{name}' is {parameter.dtype} on '{parameter.device}', "
@@ -113,15 +122,20 @@ class Replica:
         current = dict(self._model.named_parameters())
         for name, parameter in current.items():
             if parameter.requires_grad and parameter.numel() and name not in self.parameters:
-                raise Error(f"the parameter '{name}' was frozen or missing at join(), so the nodes "
-                            "do not average it; set requires_grad before join(), and freeze it "
-                            "after join()")
+                raise _not_averaged(name)
+        self._buffers_at_join.require_no_others()
         current |= self._model.named_buffers()
         for name, tensor in self.tensors.items():
             memory = tensor if name in self._mirrored else self._views[name]
             if name not in current or current[name].data_ptr() != memory.data_ptr():
                 raise Error(f"the tensor '{name}' has been replaced since join(), so the nodes no "
                             "longer average it; change it in place, for example with copy_()")
+
+    def require_still_frozen(self) -> None:
+        """The part of check_tensors() that is cheap enough for the end of every micro-batch."""
+        for name, parameter in self._frozen.items():
+            if parameter.requires_grad:
+                raise _not_averaged(name)
 
     def _write_mirrors(self) -> None:
         for name in self._mirrored:

@@ -14,7 +14,7 @@ import torch
 
 from .._core import hash_bytes
 from . import _safetensors
-from ._buffers import Buffers, OutsideBuffers
+from ._buffers import Buffers, BuffersAtJoin, OutsideBuffers
 from ._optimizers import Optimizers, laid_out_as
 from ._parameters import Parameters
 from ._structure import decode, encode
@@ -29,6 +29,7 @@ class TrainingState:
                  objects: Sequence[Any]) -> None:
         self.parameters = Parameters(model, optimizers)
         self.buffers = Buffers(model)
+        self.buffers_at_join = BuffersAtJoin(model)
         self.outside_buffers = OutsideBuffers(model, objects)
         # Between the commit of a step and its end, the optimizer may still need the gradients.
         self.has_gradients = False

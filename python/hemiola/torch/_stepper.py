@@ -45,9 +45,8 @@ class Stepper:
 
     def begin_micro_batches(self) -> None:
         """Prepares the model for the first micro-batch of a step."""
-        if self._state.parameters.notice_changes() and self._replica:
-            self._replica.check_tensors()
-        self._state.buffers.require_no_new_buffers()
+        self._state.parameters.notice_changes()
+        self._state.buffers_at_join.require_no_others()
         self._remove_hooks()
         self._hooks += [optimizer.register_step_pre_hook(_refuse_update_in_micro_batch)
                         for optimizer in self._state.optimizers
@@ -76,6 +75,8 @@ class Stepper:
         """Passes what the program has computed for a micro-batch to the engine."""
         if self._watched is not None and self._watched._version != self._watched_version:
             _refuse_update_in_micro_batch()
+        if self._replica:
+            self._replica.require_still_frozen()
         if weight == 0:  # a mean over no tokens is NaN, and so is its gradient
             self._gradients.clear()
             values = [0.0] * len(values)

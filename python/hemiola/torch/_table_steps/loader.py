@@ -150,6 +150,7 @@ class TableLoader(Loader):
         has taken no step.
         """
         training = self._training
+        training.replica.check_tensors()
         totals = training.run.totals()
         for number, schedule in enumerate(training.schedules):
             if totals[_FIRST_SCHEDULE + number] == totals[_STEPS]:
@@ -185,6 +186,7 @@ class _TableStep(Step):
             tables.begin_micro_batch(batch)
             yield batch
             self.micro_batch = None
+            self._training.replica.require_still_frozen()
             weight = self._weight if self._weight >= 0 else len(data.micro_batch(share, index))
             tables.end_micro_batch(weight)
             gradients.take(weight)
