@@ -90,9 +90,15 @@ std::optional<PassTotals> Operations::recorded(WorkerGeneration& generation,
   return std::nullopt;
 }
 
-// Every operation begins with the same barrier and sum. Workers that are in different operations
+// Every operation begins with the same barriers and sum. Workers that are in different operations
 // therefore meet here, and detect the mismatch.
 bool Operations::synchronise(WorkerGeneration& generation, const std::string& call, bool averages) {
+  // A slower worker may not yet have read its replicas after the previous operation or loop. It
+  // must not see this worker's changes then, because it would add its own to them.
+  if (rows_.shares_replicas_through_tables()) {
+    rows_.push_edits(generation);
+    generation.state->barrier();
+  }
   rows_.push_changes(generation);
   replicas_.end_exchanges(generation);
   generation.state->barrier();

@@ -108,6 +108,11 @@ class RowCopies {
   void push_edits(WorkerGeneration& generation);
   void push_changes(WorkerGeneration& generation);
   void push_changes_for_step(WorkerGeneration& generation);
+  // Whether a worker's changes to a replica can reach the others as soon as they are pushed, and
+  // not only when the scheme averages.
+  bool shares_replicas_through_tables() const {
+    return !replicas_.empty() && !is_alone() && !config_.sync.averages();
+  }
   // Called in the program's first call to the engine. It gives the replicas the values of the
   // checkpoint or of the running job.
   void start(WorkerGeneration& generation);

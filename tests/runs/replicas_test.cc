@@ -356,5 +356,33 @@ TEST(Replicas, The_checks_fail_for_schemes_with_weaker_guarantees) {
   }
 }
 
+// A worker that is ahead must not push its change before a slower one has read the replica, or the
+// slower one would apply its own change on top of a part of the other's.
+TEST(Replicas, A_change_that_all_workers_make_between_collective_operations_counts_once) {
+  for (const std::string scheme : {"bsp", "ssp(3)", "async"}) {
+    const Config config{.nodes = 4,
+                        .scheme = scheme,
+                        .writes_files = false,
+                        .output = {.quiet = true, .log = nullptr}};
+    simulate(config, [&](hemiola::Run& run) {
+      std::vector<float> values(kValues, 1);
+      run.replica("values", values);
+      float expected = 1;
+      const auto check_and_halve = [&] {
+        EXPECT_EQ(values[0], expected) << scheme;
+        for (float& value : values) value /= 2;
+        expected /= 2;
+      };
+      for (int round = 0; round < 3; ++round) {
+        run.barrier();
+        check_and_halve();
+        for ([[maybe_unused]] const auto block : run.blocks(8, 1)) continue;
+        check_and_halve();
+      }
+      run.finish();
+    });
+  }
+}
+
 }  // namespace
 }  // namespace hemiola
