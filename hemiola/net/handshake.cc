@@ -3,13 +3,13 @@
 #include <fmt/core.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
-#include <openssl/hmac.h>
 #include <openssl/rand.h>
 
 #include <cstring>
 #include <limits>
 
 #include "hemiola/core/check.h"
+#include "hemiola/net/hmac.h"
 #include "hemiola/net/openssl_memory.h"
 
 namespace hemiola::net {
@@ -72,13 +72,7 @@ std::array<uint8_t, 32> Handshake::compute_hmac(const char* purpose) const {
   const Block& second = dialled_ ? theirs_ : mine_;
   text.append(reinterpret_cast<const char*>(&first), sizeof(Block));
   text.append(reinterpret_cast<const char*>(&second), sizeof(Block));
-  std::array<uint8_t, 32> code{};
-  unsigned int size = code.size();
-  const auto& secret = identity_->secret;
-  require_openssl_memory(HMAC(EVP_sha256(), secret.data(), static_cast<int>(secret.size()),
-                              reinterpret_cast<const uint8_t*>(text.data()), text.size(),
-                              code.data(), &size) != nullptr);
-  return code;
+  return hmac_sha256(bytes_of_text(identity_->secret), bytes_of_text(text));
 }
 
 std::array<uint8_t, 32> Handshake::session_key() const { return compute_hmac("hemiola session"); }

@@ -3,13 +3,13 @@
 #include <openssl/bio.h>
 #include <openssl/crypto.h>
 #include <openssl/err.h>
-#include <openssl/hmac.h>
 #include <openssl/ssl.h>
 
 #include <algorithm>
 #include <cstring>
 
 #include "hemiola/core/check.h"
+#include "hemiola/net/hmac.h"
 #include "hemiola/net/openssl_memory.h"
 
 namespace hemiola::net {
@@ -193,11 +193,7 @@ TlsSession::KeyProof TlsSession::key_proof_of(bool client) const {
   require_openssl_memory(SSL_export_keying_material(ssl_, text.data(), text.size() - 1,
                                                     kLabel.data(), kLabel.size(), nullptr, 0,
                                                     0) == 1);
-  KeyProof proof{};
-  unsigned int size = proof.size();
-  require_openssl_memory(HMAC(EVP_sha256(), key_.data(), static_cast<int>(key_.size()), text.data(),
-                              text.size(), proof.data(), &size) != nullptr);
-  return proof;
+  return hmac_sha256(key_, text);
 }
 
 TlsSession::Status TlsSession::exchange_key_proofs() {

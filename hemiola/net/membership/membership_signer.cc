@@ -2,11 +2,11 @@
 
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
-#include <openssl/hmac.h>
 
 #include <span>
 
 #include "hemiola/core/check.h"
+#include "hemiola/net/hmac.h"
 #include "hemiola/net/openssl_memory.h"
 
 namespace hemiola::net {
@@ -17,16 +17,9 @@ constexpr size_t kRunNameBytes = 8;
 // Each node runs these iterations once when it starts, which takes milliseconds.
 constexpr int kPbkdf2Iterations = 10'000;
 
-const unsigned char* bytes_of(const std::string& text) {
-  return reinterpret_cast<const unsigned char*>(text.data());
-}
-
-std::string hmac(std::span<const unsigned char> secret, const std::string& text) {
-  std::string tag(kTagBytes, '\0');
-  require_openssl_memory(HMAC(EVP_sha256(), secret.data(), static_cast<int>(secret.size()),
-                              bytes_of(text), text.size(),
-                              reinterpret_cast<unsigned char*>(tag.data()), nullptr) != nullptr);
-  return tag;
+std::string hmac(std::span<const uint8_t> secret, const std::string& text) {
+  const HmacTag tag = hmac_sha256(secret, bytes_of_text(text));
+  return {tag.begin(), tag.end()};
 }
 
 std::string hexadecimal(const std::string& bytes) {
@@ -47,7 +40,7 @@ MembershipSigner::MembershipSigner(const std::string& job, const std::string& se
   HEMIOLA_CHECK(!secret.empty());
   const std::string salt = "hemiola membership\n" + rendezvous + "\n" + job;
   require_openssl_memory(
-      PKCS5_PBKDF2_HMAC(secret.data(), static_cast<int>(secret.size()), bytes_of(salt),
+      PKCS5_PBKDF2_HMAC(secret.data(), static_cast<int>(secret.size()), bytes_of_text(salt).data(),
                         static_cast<int>(salt.size()), kPbkdf2Iterations, EVP_sha256(),
                         static_cast<int>(derived_secret_.size()), derived_secret_.data()) == 1);
   const std::string run = hexadecimal(hmac(derived_secret_, "name").substr(0, kRunNameBytes));
