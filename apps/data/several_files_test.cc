@@ -8,7 +8,6 @@
 #include "data/detection/format_detection.h"
 #include "data/graphs/triples.h"
 #include "data/ratings/ratings.h"
-#include "data/tabular/libsvm.h"
 #include "data/tabular/table.h"
 #include "data/text/text.h"
 #include "hemiola/io/test_files.h"

@@ -9,6 +9,7 @@
 #include <cerrno>
 #include <vector>
 
+#include "hemiola/core/text/ascii.h"
 #include "hemiola/net/socket.h"
 
 namespace hemiola::net {
@@ -56,17 +57,11 @@ std::string http_text(const HttpResponse& response, bool with_body = true) {
       with_body ? std::string_view(response.body) : "");
 }
 
-std::string ascii_lower_case(std::string_view text) {
-  std::string lower(text);
-  for (char& c : lower) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-  return lower;
-}
-
 // The Host header in lower case, without its port and the brackets of an IPv6 address. The port is
 // ignored because it differs from the server's behind a tunnel.
 std::string requested_host(std::string_view request) {
   constexpr std::string_view kHeader = "\r\nhost:";
-  const std::string head = ascii_lower_case(request);
+  const std::string head = in_lower_case(request);
   const size_t header = head.find(kHeader);
   if (header == head.npos) return "";
   size_t begin = head.find_first_not_of(" \t", header + kHeader.size());
@@ -105,7 +100,7 @@ struct HttpServer::State {
     if (method != "GET" && method != "HEAD") return http_text({.status = 405});
     const std::string host = requested_host(request);
     HttpResponse response{.status = 403, .body = "Open this page as localhost.\n"};
-    if (!is_loopback || is_loopback_name(host) || host == ascii_lower_case(options.host)) {
+    if (!is_loopback || is_loopback_name(host) || host == in_lower_case(options.host)) {
       try {
         response = handler(target.substr(0, target.find('?')));
       } catch (const std::exception& error) {

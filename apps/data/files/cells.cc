@@ -160,10 +160,4 @@ std::string day_text(int32_t day) {
                      static_cast<unsigned>(when.month()), static_cast<unsigned>(when.day()));
 }
 
-std::string in_lower_case(std::string_view text) {
-  std::string lower(text);
-  for (char& c : lower) c = static_cast<char>(c + (c >= 'A' && c <= 'Z' ? 'a' - 'A' : 0));
-  return lower;
-}
-
 }  // namespace hemiola

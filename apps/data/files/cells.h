@@ -37,7 +37,4 @@ bool read_date(std::string_view text, DateOrder order, Date& date);
 // Formats a number of days since 1970-01-01, as in `2023-05-31`.
 std::string day_text(int32_t day);
 
-// Returns the text with its ASCII letters in lower case.
-std::string in_lower_case(std::string_view text);
-
 }  // namespace hemiola

@@ -8,6 +8,7 @@
 #include "data/files/cells.h"
 #include "data/files/number.h"
 #include "hemiola/core/check.h"
+#include "hemiola/core/text/ascii.h"
 #include "hemiola/core/text/nearest.h"
 #include "hemiola/core/text/number_text.h"
 #include "hemiola/core/text/settings.h"
@@ -149,32 +150,54 @@ class ColumnFinder {
   }
 
   bool has_header() const {
-    const std::vector<std::string>&first = leading_.first, &second = leading_.second;
-    if (std::any_of(first.begin(), first.end(), is_number)) return false;
-    for (const auto& [role, column] : asked_) {
-      if (std::find(first.begin(), first.end(), column.text) != first.end()) return true;
-    }
-    if (repeats_earlier_names()) return true;
-    const bool usual = std::all_of(roles_.begin(), roles_.end(), [&](const ColumnRole& role) {
-      return !role.needed || position_by_usual_name(first, role.usual_names) != Columns::kNone;
-    });
-    if (usual || (!earlier_ && leading_.first_is_distinct)) return true;
-    // Column names are not dates, and are not repeated in the next line.
-    if (std::any_of(first.begin(), first.end(), is_date)) return false;
-    for (size_t c = 0; c < std::min(first.size(), second.size()); ++c) {
-      if (!first[c].empty() && first[c] == second[c]) return false;
-    }
-    if (earlier_ && leading_.first_is_above_numbers) return true;
-    // Text above a number indicates a header.
-    const bool has_number =
-        std::any_of(roles_.begin(), roles_.end(), [](const ColumnRole& r) { return r.number; });
-    // Two columns of a further file may both be ids, of which some are numbers.
-    const size_t min_columns = earlier_ ? 3 : 2;
-    return has_number && first.size() >= min_columns && first.size() == second.size() &&
-           std::any_of(second.begin(), second.end(), is_number);
+    if (std::ranges::any_of(leading_.first, is_number)) return false;
+    if (has_requested_name() || has_usual_names()) return true;
+    return earlier_ ? further_file_has_header() : first_file_has_header();
   }
 
  private:
+  bool first_file_has_header() const {
+    if (leading_.first_is_distinct) return true;
+    return !first_record_resembles_data() && has_text_above_number(2);
+  }
+
+  // A further file may continue the previous one, so it takes more evidence to skip its first line.
+  bool further_file_has_header() const {
+    if (repeats_earlier_names()) return true;
+    if (first_record_resembles_data()) return false;
+    // Two columns may both be ids, of which some are numbers.
+    return leading_.first_is_above_numbers || has_text_above_number(3);
+  }
+
+  bool has_requested_name() const {
+    return std::ranges::any_of(asked_, [&](const auto& role_and_column) {
+      return std::ranges::count(leading_.first, role_and_column.second.text) > 0;
+    });
+  }
+
+  bool has_usual_names() const {
+    return std::ranges::all_of(roles_, [&](const ColumnRole& role) {
+      return !role.needed ||
+             position_by_usual_name(leading_.first, role.usual_names) != Columns::kNone;
+    });
+  }
+
+  // Column names are not dates, and are not repeated in the next line.
+  bool first_record_resembles_data() const {
+    const std::vector<std::string>&first = leading_.first, &second = leading_.second;
+    for (size_t c = 0; c < std::min(first.size(), second.size()); ++c) {
+      if (!first[c].empty() && first[c] == second[c]) return true;
+    }
+    return std::ranges::any_of(first, is_date);
+  }
+
+  // Whether some role is numeric, and the second record has a number where the first has none.
+  bool has_text_above_number(size_t min_columns) const {
+    const size_t columns = leading_.first.size();
+    return std::ranges::any_of(roles_, &ColumnRole::number) && columns >= min_columns &&
+           columns == leading_.second.size() && std::ranges::any_of(leading_.second, is_number);
+  }
+
   static bool is_assigned(const std::vector<size_t>& positions, size_t position) {
     return std::find(positions.begin(), positions.end(), position) != positions.end();
   }
@@ -208,7 +231,7 @@ class ColumnFinder {
     for (size_t r = 0; r < roles_.size(); ++r) {
       if (roles_[r].needed && position_by_earlier_name(r) == Columns::kNone) return false;
     }
-    return earlier_ != nullptr;
+    return true;
   }
 
   // Returns the first unassigned column that suits the role. A required role gets a column even if

@@ -16,7 +16,7 @@
 #include <system_error>
 #include <vector>
 
-#include "data/files/cells.h"
+#include "hemiola/core/text/ascii.h"
 #include "hemiola/core/text/failure_text.h"
 
 namespace hemiola {

@@ -8,6 +8,7 @@
 
 #include "data/files/lines.h"
 #include "hemiola/core/check.h"
+#include "hemiola/core/text/ascii.h"
 
 namespace hemiola {
 namespace {
@@ -61,13 +62,6 @@ class WordnetColumns {
   std::string_view rest_;
   bool bad_ = false;
 };
-
-std::string lower_cased(std::string_view text) {
-  std::string out(text);
-  std::transform(out.begin(), out.end(), out.begin(),
-                 [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
-  return out;
-}
 
 // "galore(ip)" is the word galore with a note on its position.
 std::string_view without_marker(std::string_view word) {
@@ -134,7 +128,7 @@ class Reader {
     for (uint64_t w = 0; w < words && !columns.bad(); ++w) {
       std::string word(without_marker(columns.next()));
       columns.next();  // lex_id, which distinguishes equal words in that file
-      if (w == 0) s.word = lower_cased(word);
+      if (w == 0) s.word = in_lower_case(word);
       std::replace(word.begin(), word.end(), '_', ' ');
       s.words.append(w > 0 ? ", " : "").append(word);
     }

@@ -8,6 +8,7 @@
 
 #include "data/files/cells.h"
 #include "hemiola/core/check.h"
+#include "hemiola/core/text/ascii.h"
 
 namespace hemiola {
 namespace {

@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <numeric>
 
-#include "data/files/cells.h"
 #include "data/hold_out.h"
 #include "hemiola/core/check.h"
+#include "hemiola/core/text/ascii.h"
 
 namespace hemiola {
 namespace {
