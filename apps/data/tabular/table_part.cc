@@ -96,11 +96,15 @@ class TableParser {
     }
     at += knots[at] <= value;  // the first knot that is larger
     const auto feature = encoding.first + static_cast<uint32_t>(at);
-    if (value < encoding.knots.front() || value > encoding.knots.back())
+    if (at == 0) {
       ++part_.clamped[encoding.first];
-    if (at == 0) return add_feature(feature, 1);
-    const bool last = at == encoding.knots.size();
-    const float weight = last ? 0 : (value - knots[at - 1]) / (knots[at] - knots[at - 1]);
+      return add_feature(feature, 1);
+    }
+    if (at == encoding.knots.size()) {
+      if (value > knots[at - 1]) ++part_.clamped[encoding.first];
+      return add_feature(feature - 1, 1);
+    }
+    const float weight = (value - knots[at - 1]) / (knots[at] - knots[at - 1]);
     add_feature(feature - 1, 1 - weight);
     if (weight > 0) add_feature(feature, weight);
   }
