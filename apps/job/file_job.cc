@@ -6,7 +6,6 @@
 #include <cmath>
 #include <filesystem>
 #include <map>
-#include <set>
 #include <utility>
 
 #include "data/detection/format_detection.h"
@@ -221,27 +220,31 @@ DetectedFormat detect_format_with_hints(const std::string& path, const JobText& 
                                command_line.last("data.kind") == kClicks);
 }
 
-// Refuses a folder or pattern that includes the file to evaluate on, because the model would be
-// trained on it.
-void require_separate_evaluation_files(const std::string& path, const JobText& command_line) {
-  std::set<fs::path> training;
-  std::error_code ignored;
-  for (const std::string& file : listed_files(path))
-    training.insert(fs::weakly_canonical(file, ignored));
-  for (const std::string key : {"data.test", "data.valid"}) {
-    const std::string list = command_line.last(key);
-    if (list.empty()) continue;
-    const std::vector<std::string> files = listed_files(list);
-    // Evaluating on all of the training data is deliberate.
-    if (files.size() >= training.size()) continue;
-    for (const std::string& file : files) {
-      if (!training.contains(fs::weakly_canonical(file, ignored))) continue;
-      throw Error(
-          fmt::format("{} in {} is also one of the training files in {}; move it elsewhere, or "
-                      "list only the training files",
-                      file, key, path));
+// The shell expands `parts/*.csv` to several words. Removes the words that are files from
+// `overrides`, and returns them as the continuation of a list: ",parts/2.csv,parts/3.csv".
+std::string take_further_files(std::vector<std::string>& overrides) {
+  const auto is_file = [](const std::string& word) {
+    // A path may contain `=` too, as in `year=2024/1.csv`.
+    const bool may_be_path = word.find('=') == word.npos || word.find('/') != word.npos;
+    std::error_code ignored;
+    return may_be_path && fs::exists(word, ignored);
+  };
+  std::string list;
+  std::string_view previous;
+  for (const std::string& word : overrides) {
+    if (is_file(word)) {
+      if (previous.starts_with("data.test=") || previous.starts_with("data.valid=")) {
+        throw Error(
+            fmt::format("it is unclear whether {} belongs to {}; separate the files of a "
+                        "setting with commas, and put training files before the settings",
+                        word, previous));
+      }
+      list += "," + word;
     }
+    previous = word;
   }
+  std::erase_if(overrides, is_file);
+  return list;
 }
 
 // Whether the line is a section header such as `[data]`, and not a line of JSON or of prose.
@@ -275,17 +278,8 @@ bool is_job_file(const std::string& path) {
 }
 
 FileJob job_for_file(std::string path, std::vector<std::string> overrides) {
-  // The shell expands `parts/*.csv` to several words.
-  const auto is_file = [](const std::string& word) {
-    // A path may contain `=` too, as in `year=2024/1.csv`.
-    const bool may_be_path = word.find('=') == word.npos || word.find('/') != word.npos;
-    std::error_code ignored;
-    return may_be_path && fs::exists(word, ignored);
-  };
-  for (const std::string& word : overrides) path += is_file(word) ? "," + word : "";
-  std::erase_if(overrides, is_file);
+  path += take_further_files(overrides);
   const JobText command_line(overrides);
-  require_separate_evaluation_files(path, command_line);
   const DetectedFormat format = detect_format_with_hints(path, command_line);
   Recipe recipe = recipe_for(path, command_line, format);
   FileJob job;

@@ -154,6 +154,24 @@ TEST_F(FileJobTest, The_job_file_that_is_written_makes_the_same_job) {
   EXPECT_TRUE(again.data.test.ends_with("/x.csv") && again.data.test.starts_with("/"));
 }
 
+TEST_F(FileJobTest, A_file_that_follows_the_test_file_is_not_taken_for_training_data) {
+  const std::string further = folder_.write("b.csv", ratings_);
+  EXPECT_THROW(job_for(ratings_, {"data.test=a.csv", further}), Error);
+  EXPECT_TRUE(
+      make_job(job_for(ratings_, {further, "data.test=a.csv"}).text).data.train.ends_with(further));
+}
+
+TEST_F(FileJobTest, A_test_file_among_the_training_files_is_refused_in_any_job) {
+  const std::string first = folder_.write("1.csv", ratings_);
+  const std::string both = first + "," + folder_.write("2.csv", ratings_);
+  const auto load = [](const std::string& train, const std::string& test) {
+    load_task(make_job(JobText({"data.train=" + train, "data.test=" + test})), run_sequentially);
+  };
+  EXPECT_THROW(load(both, first), Error);
+  EXPECT_NO_THROW(load(both, both));  // evaluating on all the training data is deliberate
+  EXPECT_NO_THROW(load(first, folder_.path("2.csv")));
+}
+
 TEST_F(FileJobTest, A_job_file_is_recognised_by_its_name_or_its_first_line) {
   EXPECT_TRUE(is_job_file("missing.toml"));
   EXPECT_TRUE(is_job_file(folder_.write("job", "# mine\n\n[data]\ntrain = 1\n")));

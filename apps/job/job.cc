@@ -136,6 +136,32 @@ void refuse_unused(const WrittenSettings& written, Settings& settings, const Job
   }
 }
 
+// Refuses a folder or pattern of training files that includes a file to evaluate on, because the
+// model would be trained on it.
+void require_separate_evaluation_files(const DataOptions& data) try {
+  if (data.train.empty() || (data.test.empty() && data.valid.empty())) return;
+  std::set<std::filesystem::path> training;
+  std::error_code ignored;
+  for (const std::string& file : listed_files(data.train)) {
+    training.insert(std::filesystem::weakly_canonical(file, ignored));
+  }
+  for (const auto& [key, list] : {std::pair("data.test", data.test), {"data.valid", data.valid}}) {
+    if (list.empty()) continue;
+    const std::vector<std::string> files = listed_files(list);
+    // Evaluating on all of the training data is deliberate.
+    if (files.size() >= training.size()) continue;
+    for (const std::string& file : files) {
+      if (!training.contains(std::filesystem::weakly_canonical(file, ignored))) continue;
+      throw Error(
+          fmt::format("{} in {} is also one of the training files in {}; move it elsewhere, or "
+                      "list only the training files",
+                      file, key, data.train));
+    }
+  }
+} catch (const MissingFile&) {
+  return;  // the reader reports it, unless this node has fetched the parsed data from another
+}
+
 }  // namespace
 
 Settings settings_of(Job& job, Model& model) {
@@ -204,6 +230,7 @@ std::string data_settings(const Job& job) {
 
 LoadedTask load_task(const Job& job, const Runner& run, CacheOptions cache,
                      InheritedState inherited) try {
+  require_separate_evaluation_files(job.data);
   cache.folder = job.data.cache;
   // Nodes on the same machine share one cache file, so caching already pays for smaller inputs.
   if (job.engine.nodes() > 1) cache.min_bytes = std::min(cache.min_bytes, uint64_t{4} << 20);
