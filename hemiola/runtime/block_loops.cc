@@ -27,8 +27,7 @@ void require_equal_replicas(WorkerGeneration& generation, uint32_t epoch) {
   throw Error(
       fmt::format("after epoch {} the replicas of workers 0 and {} differ, although this scheme "
                   "keeps them equal; the program must call step() after its last change of a row "
-                  "in each block, "
-                  "and if it does, the hardware may be faulty",
+                  "in each block; if it already does that, the hardware may be faulty",
                   epoch + 1, other->value));
 }
 

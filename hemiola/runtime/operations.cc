@@ -93,8 +93,10 @@ std::optional<PassTotals> Operations::recorded(WorkerGeneration& generation,
 // Every operation begins with the same barriers and sum. Workers that are in different operations
 // therefore meet here, and detect the mismatch.
 bool Operations::synchronise(WorkerGeneration& generation, const std::string& call, bool averages) {
-  // A slower worker may not yet have read its replicas after the previous operation or loop. It
-  // must not see this worker's changes then, because it would add its own to them.
+  // A worker that has replayed the previous operation reads its replicas only afterwards, and may
+  // not have done so yet. It must not see this worker's changes then. Otherwise a change that all
+  // workers make, such as halving the weights, would be applied to values that already contain a
+  // part of it.
   if (rows_.shares_replicas_through_tables()) {
     rows_.push_edits(generation);
     generation.state->barrier();
@@ -126,6 +128,9 @@ bool Operations::synchronise(WorkerGeneration& generation, const std::string& ca
 std::optional<PassTotals> Operations::close(WorkerGeneration& generation, std::string_view name,
                                             std::vector<double> values,
                                             std::vector<BlockDone> done) {
+  // Once the pass is closed, a faster worker may push with its next step. The replicas are read
+  // before that, so that all workers leave the operation with the same values.
+  if (rows_.shares_replicas_through_tables()) rows_.refresh_replicas(generation);
   values.insert(values.begin(), {1, hash_of_name(name)});
   auto totals = generation.close_pass(std::move(values), std::move(done));
   if (!totals) return std::nullopt;

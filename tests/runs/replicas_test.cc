@@ -384,5 +384,42 @@ TEST(Replicas, A_change_that_all_workers_make_between_collective_operations_coun
   }
 }
 
+// A worker that is ahead pushes its change with its first step. A slower worker must still get the
+// values of the operation that it is leaving.
+TEST(Replicas, All_workers_leave_an_operation_with_equal_replicas_although_some_train_on) {
+  for (const std::string scheme : {"bsp", "ssp(3)", "async"}) {
+    for (uint64_t seed = 1; seed <= 4; ++seed) {
+      const Config config{.nodes = 4,
+                          .scheme = scheme,
+                          .seed = seed,
+                          .writes_files = false,
+                          .output = {.quiet = true, .log = nullptr}};
+      std::map<int, float> first_seen;  // by the number of the operation
+      simulate(config, [&](hemiola::Run& run) {
+        std::vector<float> values(kValues, 1);
+        run.replica("values", values);
+        int operation = 0;
+        const auto check_and_train = [&] {
+          const float expected = first_seen.try_emplace(operation++, values[0]).first->second;
+          EXPECT_EQ(values[0], expected) << scheme << ", operation " << operation;
+          for (float& value : values) value += 1;
+          run.step();
+          run.barrier();
+        };
+        const BlockPlan plan{.blocks = std::vector<BlockSpec>(8, {.examples = 1})};
+        for (int round = 0; round < 3; ++round) {
+          run.barrier();
+          check_and_train();
+          for ([[maybe_unused]] const auto block : run.blocks(8, 1)) continue;
+          check_and_train();
+          run.for_each_block(plan, [](Block&) {});
+          check_and_train();
+        }
+        run.finish();
+      });
+    }
+  }
+}
+
 }  // namespace
 }  // namespace hemiola
