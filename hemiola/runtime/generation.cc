@@ -44,10 +44,18 @@ void WorkerGeneration::begin() {
   if (was_concluded) return;
   stop_if_short_of_memory();
   if (node.memory && !node.first_pass) check_memory_for_new_share();
+  if (!node.has_initial_values) reseed_samplers();
   state->barrier();
   state->run_hooks(Hook::When::start);
   // This empty sum is a barrier: no worker may take a step while others still count as idle.
   if (node.replicas) sum({});
+}
+
+// Each generation has new samplers, which would repeat the draws from the beginning of the job. A
+// loop over blocks seeds them with its own number, but a program need not have such loops.
+void WorkerGeneration::reseed_samplers() {
+  constexpr uint32_t kAboveAllLoops = 1U << 31;
+  state->begin_pass(kAboveAllLoops | static_cast<uint32_t>(mix(log().pass(), node.number)));
 }
 
 // Processes that were started by hand each look for the newest checkpoint, and may find different

@@ -218,6 +218,7 @@ class WorkerGeneration {
 
  private:
   // Throws Error unless all nodes resume from the same checkpoint.
+  void reseed_samplers();
   void require_same_start() const;
   // Whether any node knows that the run's results have been written. All workers call it.
   bool learn_whether_concluded();

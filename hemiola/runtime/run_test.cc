@@ -530,6 +530,22 @@ TEST(UserProgram, Samplers_draw_rows_by_their_weights_across_a_failure) {
   });
 }
 
+TEST(UserProgram, Samplers_outside_loops_over_blocks_do_not_repeat_their_draws_after_a_failure) {
+  for_each_kill({"ssp(3)", "local(4)"}, 2, 0, [](const Config& config) {
+    std::set<std::vector<int64_t>> seen;
+    uint64_t repetitions = 0;
+    const auto result = simulate(config, [&](hemiola::Run& run) {
+      const KeySampler sampler = run.sampler(run.table("t", {.rows = 1000}));
+      for (int step = 0; step < 100; ++step) {
+        repetitions += !seen.insert(sampler.draw(8)).second;
+        run.step(12);
+      }
+    });
+    EXPECT_EQ(result.nodes_lost, 1U);
+    EXPECT_EQ(repetitions, 0U);
+  });
+}
+
 TEST(UserProgram, Merge_learns_from_all_nodes_and_needs_the_size_of_an_epoch) {
   const auto program = [](uint64_t examples) {
     return [examples](hemiola::Run& run) {
