@@ -21,6 +21,7 @@ from conftest import ROOT
 from hemiola.torch._prefetch import Prefetcher
 from hemiola.torch._state import TrainingState
 from torch import nn
+from torch.nn.utils import prune
 from torch.nn.functional import cross_entropy
 
 
@@ -514,6 +515,18 @@ def test_a_tensor_that_would_not_be_averaged_is_refused(join, mistake, has_embed
                 model.register_buffer("late", torch.ones(1), persistent="late" in mistake)
                 model(batch).sum().backward()
             model.bias.requires_grad_(False)
+
+
+def test_a_model_that_begins_with_identity_masks_can_be_pruned_during_training(join):
+    model = nn.Linear(2, 1)
+    prune.identity(model, "weight")
+    run = join(model)
+    for step in run.loader(torch.ones(4, 2), 2, micro_batch_size=1):
+        for batch in step:
+            model(batch).sum().backward()
+        if step.number == 0:
+            prune.l1_unstructured(model, "weight", amount=1)
+    assert model.weight_mask.sum() == 1
 
 
 def test_a_buffer_that_starts_at_infinity_cannot_change(join):

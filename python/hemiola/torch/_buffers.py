@@ -70,6 +70,11 @@ def buffer_places(model: torch.nn.Module) -> Iterator[tuple[str, torch.nn.Module
                 yield name, module, attribute
 
 
+def persistent_buffers(model: torch.nn.Module) -> dict[str, torch.Tensor]:
+    """Returns the buffers that buffer_places() finds, by name."""
+    return {name: getattr(module, attribute) for name, module, attribute in buffer_places(model)}
+
+
 class Buffers:
     """The persistent buffers of a model, whose changes the engine sums like gradients."""
 

@@ -16,17 +16,11 @@ import torch
 
 from .._core import Error
 from .._exact_steps import AveragedValues
-from ._buffers import BuffersAtJoin
+from ._buffers import BuffersAtJoin, persistent_buffers
 
 NAME = "dense"  # in settings and saved models, the name of the parameters outside embeddings
 _ALIGNMENT = 16  # floats in a cache line
 _OFFSET, _SIZE = "offset of ", "size of "  # prefixes of keys in a saved model's metadata
-
-
-def persistent_buffers(model: torch.nn.Module) -> dict[str, torch.Tensor]:
-    """The buffers that are a part of the model's state_dict()."""
-    saved = model.state_dict(keep_vars=True)
-    return {name: buffer for name, buffer in model.named_buffers() if name in saved}
 
 
 def _fits_array(tensor: torch.Tensor) -> bool:

@@ -9,6 +9,7 @@ import torch
 from ..._core import Error
 from ..._publish import write_atomically
 from .. import _replica as replica
+from .._buffers import persistent_buffers
 from .._embeddings.modules import connect, declarations_in
 from .._embeddings.tables import JobTables
 from .._loader import Loader, LoaderOptions
@@ -32,7 +33,7 @@ class TableRun(Run):
         dense = replica.Replica(model)
         dense.check_optimizers(optimizers)
         node_state = NodeState(model, optimizers, objects, lambda: {
-            name: buffer for name, buffer in replica.persistent_buffers(model).items()
+            name: buffer for name, buffer in persistent_buffers(model).items()
             if name not in dense.tensors})
 
         super().__init__(model, seed, **options)
