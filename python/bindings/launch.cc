@@ -80,6 +80,7 @@ void bind_launch(nb::module_& m) {
       .def_prop_ro("nodes", [](Startup s) { return s.nodes; })
       .def_prop_ro("environment", [](Startup s) { return s.environment; })
       .def_prop_ro("joins_later", [](Startup s) { return s.place.joins_later; })
+      .def_prop_ro("precedes_job", [](Startup s) { return s.place.precedes_job; })
       .def_prop_ro("store_socket", [](Startup s) { return s.place.store_socket; })
       .def_prop_ro("attempt", [](Startup s) { return s.place.rendezvous; })
       .def_prop_ro("out", [](Startup s) { return s.flags.run_folder; })

@@ -211,7 +211,8 @@ class StartupMessage:
     node: int
     nodes: int  # at the start of the job
     environment: dict[str, str]  # the variables that a user program gets
-    joins_later: bool
+    joins_later: bool  # this process replaces another one, or is added to the job
+    precedes_job: bool  # the job had not begun when this process was started
     attempt: str  # the same for all nodes until the whole job is restarted
     store_socket: str
     out: str

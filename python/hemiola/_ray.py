@@ -117,11 +117,10 @@ class Node:
             for last in self.broker.collector.checkpoints()[-1:]:
                 ray.get(self.actor.link.remote(f"run/checkpoints/{last.name}/.there", "", ()))
         self.address = f"tcp:{host}:{port}"
-        self.wait(lambda: self.broker.rendezvous(startup))
+        rendezvous = self.wait(lambda: self.broker.rendezvous(startup))
         place = {"listen": f"tcp:0.0.0.0:{port}", "host": host, "out": f"{self.folder}run",
                  "resume": f"{self.folder}resume", "store_socket": f"{self.folder}membership",
-                 "events_file": f"{self.folder}events",
-                 "rendezvous": self.broker.rendezvous(startup)}
+                 "events_file": f"{self.folder}events", "rendezvous": rendezvous}
         self.open_events_file()
         stores = self.broker.stores_for(startup)
         ray.get(self.actor.start.remote(startup.for_actor(place, settings), stores,
@@ -142,10 +141,13 @@ class Node:
             os.set_blocking(fd, True)
             self.fds["events"] = fd
 
-    def wait(self, is_ready, need=None):
-        """Polls is_ready(). `need` names the awaited resource, and enables the timeout."""
+    def wait(self, poll, need=None):
+        """Returns the first true result of poll().
+
+        `need` names the awaited resource, and enables the timeout.
+        """
         start_time, announced = time.monotonic(), False
-        while not is_ready():
+        while not (result := poll()):
             if select.select([self.stand_in, self.fds["control"]], [], [], 0.05)[0]:
                 raise Cancelled
             waited = time.monotonic() - start_time if need else 0
@@ -155,6 +157,7 @@ class Node:
             if waited > 15 and not announced:
                 print(f"hemiola: node {self.startup.node} waits for {need}", file=sys.stderr)
                 announced = True
+        return result
 
     def relay(self):
         reports = partial_line = b""
@@ -286,13 +289,17 @@ class Broker:
 
     def register(self, node):
         """Kills the actor of the node's previous process. Returns the number of workers."""
+        startup = node.startup
+        # Until the job has begun, the nodes know only the first address of node 0. If that changes,
+        # all of them are killed, and the supervisor starts the job again.
+        moves_rendezvous = startup.node == 0 and startup.joins_later and startup.precedes_job
         with self.lock:
             for old in self.nodes:
-                if old.startup.node == node.startup.node and (actor := old.actor):
+                if (moves_rendezvous or old.startup.node == startup.node) and (actor := old.actor):
                     ray.kill(actor)
             self.nodes.append(node)
-            self.collector = self.collector or Collector(node.startup)
-            self.workers = self.workers or (1 if self.program else workers_for(node.startup))
+            self.collector = self.collector or Collector(startup)
+            self.workers = self.workers or (1 if self.program else workers_for(startup))
         return self.workers
 
     def stores_for(self, startup):

@@ -46,7 +46,7 @@ def send_checkpoint(actor, folder, name):
 
 def send_inputs(actor, startup):
     """Sends the node's input files. Returns the settings that name them in the actor's folder."""
-    if startup.resume and not startup.joins_later:
+    if startup.resume and startup.precedes_job:
         send_checkpoint(actor, startup.resume, "resume")
     return {key: ",".join(send(actor, path, f"{key}/{n}/{Path(path).name}")
                           for n, path in enumerate(paths))

@@ -19,7 +19,7 @@ import ray
 from conftest import COMMAND, ROOT, command, ratings, wait_until
 from hemiola import _exit, _ray_files
 from hemiola._ray_node import in_thread
-from jobs import Job, events_in
+from jobs import Job, events_in, write_script
 from pages_test import run_page
 from ray.cluster_utils import Cluster
 from records import record_of
@@ -186,6 +186,30 @@ def test_a_script_loses_the_raylet_of_node_0_and_gets_the_weights_of_a_solo_run(
     assert Job(numpy_program.__file__, nodes=2,
                options=["--on=ray", "--resume", "runs/numpy_program/1"]).wait() == 0
     assert json.loads(Path("result-0.json").read_text()) == solo
+
+
+@pytest.mark.parametrize("lost_node", [0, 1])
+def test_a_resumed_job_survives_the_loss_of_a_node_before_it_has_begun(lost_node):
+    script = write_script("""
+        import os, signal, sys, time
+        from pathlib import Path
+        import hemiola as hm
+
+        epochs, lost_node = sys.argv[1:]
+        Path(f"started-{epochs}-{os.environ['RANK']}").touch()
+        if (os.environ["RANK"], os.environ["HEMIOLA_RESTARTS"]) == (lost_node, "0"):
+            while len(list(Path().glob(f"started-{epochs}-*"))) < 2:
+                time.sleep(0.02)
+            os.kill(os.getpid(), signal.SIGKILL)
+        with hm.join() as run:
+            table = run.table("counts", rows=64, dim=1)
+            for epoch in run.epochs(int(epochs)):
+                if run.id == 0:
+                    table.push(range(64), [[1]] * 64)
+    """)
+    assert Job(script, 2, "none", nodes=2).wait() == 0
+    assert Job(script, 3, lost_node, nodes=2, options=["--on=ray", "--resume"]).wait() == 0
+    assert hm.load("train").vectors("counts")[1].ravel().tolist() == [3] * 64
 
 
 def raylets_of_stores():
