@@ -238,9 +238,14 @@ void ClusterStateMachine::rebalance_if_due(Instant now, Outbox& out) {
   coordinator_->rebalance(now, out);
 }
 
+// A node that is still joining belongs to the run whose membership it has last seen in the store.
+bool ClusterStateMachine::is_own_run(const std::string& run) const {
+  return phase_ == Phase::joining ? run == store_.seen_run() : run == membership_.run;
+}
+
 void ClusterStateMachine::on_stored(const Membership& membership, Instant now, Outbox& out) {
   store_.on_answer(out);
-  if (membership.over() && (phase_ != Phase::joining || store_.has_seen_membership())) {
+  if (membership.over() && is_own_run(membership.run)) {
     const std::string what = membership.finished ? "the job ended" : "the job was stopped early";
     return end_with({.ok = true,
                      .reason = what + " while " + name_of(options_.self) + " was absent",
@@ -249,6 +254,8 @@ void ClusterStateMachine::on_stored(const Membership& membership, Instant now, O
                     out);
   }
   if (phase_ != Phase::joining) {
+    // A later run has ended, or the store was restored from a backup that predates this run.
+    if (membership.over()) return store_.set_belongs_to_other_run(true);
     // The membership of another run with the same name must not be overwritten.
     const bool is_ours =
         membership.participants() == 0 || membership_.shares_process_with(membership);
@@ -261,7 +268,7 @@ void ClusterStateMachine::on_stored(const Membership& membership, Instant now, O
     if (!store_.has_seen_membership()) return form_first_membership(now, out);
     return store_.on_membership_absent(now);  // running nodes may be about to store it again
   }
-  store_.on_membership_present();
+  store_.on_membership_present(membership.run);
   if (membership.rank_of(options_.self) && membership.has(options_.self, options_.instance)) {
     return on_membership(membership, now, out);  // this node has been admitted
   }

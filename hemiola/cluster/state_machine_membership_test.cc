@@ -445,13 +445,31 @@ TEST_F(ClusterMembership, A_node_that_missed_the_end_of_the_job_ends_without_wri
     for (const bool finished : {true, false}) {
       out_ = {};
       start_node(self, Generation{4});
-      on(MembershipStored{Membership{.generation = Generation{5}, .finished = finished}});
+      on(MembershipStored{{.generation = Generation{5}, .run = "runs/x/7", .finished = finished}});
       ASSERT_NE(find_job_over(out_), nullptr) << self;
       EXPECT_TRUE(find_job_over(out_)->left);
       EXPECT_EQ(exit_status(*find_job_over(out_)), finished ? kDoneStatus : kStoppedEarlyStatus);
       EXPECT_TRUE(out_.proposals.empty());
     }
   }
+}
+
+// The record may be of a later run, or of an earlier one if the store was restored from a backup.
+TEST_F(ClusterMembership, The_end_of_another_run_is_not_taken_for_that_of_this_one) {
+  const Membership end_of_other_run{
+      .generation = Generation{5}, .run = "runs/x/6", .finished = true};
+  start_node(3, Generation{4});  // it waits to join
+  on(MembershipStored{end_of_other_run});
+  EXPECT_EQ(find_job_over(out_), nullptr);
+
+  start_node(0, Generation{4});
+  link({1, 2});
+  on(MembershipStored{end_of_other_run});
+  wait(seconds(5), {1, 2});
+  EXPECT_EQ(find_job_over(out_), nullptr);
+  on(PeerLost{NodeId{2}, "gone"});
+  wait(seconds(1), {1});
+  EXPECT_TRUE(fenced());
 }
 
 TEST_F(ClusterMembership, A_new_job_can_begin_when_the_store_records_the_end_of_an_earlier_one) {

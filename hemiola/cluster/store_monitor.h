@@ -25,10 +25,11 @@ class StoreMonitor {
   void discount(Duration suspended, Instant now);
 
   // While this node joins the job, call these when the store holds a membership, and when it holds
-  // none.
-  void on_membership_present();
+  // none. `run` is the membership's description of its run, and seen_run() returns the last one.
+  void on_membership_present(const std::string& run);
   void on_membership_absent(Instant now);
-  bool has_seen_membership() const { return has_seen_membership_; }
+  bool has_seen_membership() const { return seen_run_.has_value(); }
+  const std::optional<std::string>& seen_run() const { return seen_run_; }
   // Running nodes write a lost membership back to the store. This returns true if none has done so
   // although the membership has been absent for 3 seconds.
   bool is_membership_gone(Instant now) const;
@@ -47,7 +48,7 @@ class StoreMonitor {
 
  private:
   std::optional<Instant> unreachable_since_;
-  bool has_seen_membership_ = false;
+  std::optional<std::string> seen_run_;
   std::optional<Instant> absent_since_;
   bool belongs_to_other_run_ = false;
   Generation last_restored_;  // the latest result of next_restore_generation()

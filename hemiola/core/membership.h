@@ -83,7 +83,8 @@ struct Membership {
     return false;
   }
   // Whether the job has shut down gracefully. The membership store (the service that records the
-  // current membership) then holds a membership without participants.
+  // current membership) then holds a membership without participants, whose `run` says which run
+  // has ended.
   bool over() const { return generation > Generation{0} && participants() == 0; }
 };
 

@@ -74,9 +74,9 @@ class ExternalStore final : public MembershipStore {
     key_->wake();
   }
 
-  void job_over(NodeId self, bool finished) override {
+  void job_over(bool finished) override {
     std::unique_lock lock(mutex_);
-    exiting_node_ = self;
+    is_exiting_ = true;
     finished_ = finished;
     key_->wake();
     thread_done_.wait_for(lock, kToleratedOutage, [this] { return ended_.load(); });
@@ -86,7 +86,7 @@ class ExternalStore final : public MembershipStore {
   void run() {
     last_answered_at_ = steady_clock::now();
     std::unique_lock lock(mutex_);
-    while (!ended_ && !exiting_node_) {
+    while (!ended_ && !is_exiting_) {
       const auto proposal = std::exchange(proposal_, std::nullopt);
       lock.unlock();
       synchronise(proposal);
@@ -226,12 +226,12 @@ class ExternalStore final : public MembershipStore {
   // deleted, because a node that was suspended would then restore its old membership.
   void record_job_over() {
     const auto entry = read();
-    const auto membership = entry ? std::optional(newest_) : std::nullopt;
-    const bool leads =
-        membership && !membership->members.empty() && membership->members[0].node == *exiting_node_;
-    if (!leads) return;
+    // The key may belong to another run by now, whose leader has the same node id as this process.
+    const bool leads = !newest_.members.empty() && newest_.members[0].instance == instance_;
+    if (!entry || !leads) return;
     const auto lease = key_->lease(kJobOverLease);
-    const Membership over{.generation = Generation{membership->generation.value + 1},
+    const Membership over{.generation = Generation{newest_.generation.value + 1},
+                          .run = newest_.run,
                           .finished = finished_};
     if (lease) replace(*entry, over, *lease);
   }
@@ -252,7 +252,7 @@ class ExternalStore final : public MembershipStore {
   std::mutex mutex_;
   std::condition_variable thread_done_;       // job_over() waits on this
   std::optional<Outbox::Proposal> proposal_;  // a newer proposal replaces a pending one
-  std::optional<NodeId> exiting_node_;        // this node, once job_over() was called
+  bool is_exiting_ = false;                   // job_over() was called
   bool finished_ = false;                     // the argument of job_over()
 
   // Only thread_ uses the following members.

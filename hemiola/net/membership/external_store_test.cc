@@ -16,6 +16,8 @@
 namespace hemiola::net {
 namespace {
 
+constexpr uint64_t kLeaderInstance = 5;
+
 MembershipSigner test_signer() { return {"job", "secret", "tcp:a:1"}; }
 ExternalStorePlace place_in(const EtcdForTest& etcd) {
   return {{etcd.endpoints()}, "", test_signer()};
@@ -93,7 +95,16 @@ struct ObservedStore {
 };
 
 Membership membership_of(uint32_t generation, uint32_t node) {
-  return {Generation{generation}, {{NodeId{node}, "unix:/x", 1, WorkerId{0}, 5}}};
+  return {.generation = Generation{generation},
+          .members = {{NodeId{node}, "unix:/x", 1, WorkerId{0}, kLeaderInstance}},
+          .run = "the run"};
+}
+
+// The place of the process that leads every membership_of().
+ExternalStorePlace leaders_place_in(const EtcdForTest& etcd) {
+  ExternalStorePlace place = place_in(etcd);
+  place.instance = kLeaderInstance;
+  return place;
 }
 
 TEST(SlowEtcdStoreTest, One_of_many_competing_proposals_wins_and_all_nodes_see_the_same_winner) {
@@ -182,21 +193,22 @@ TEST(SlowEtcdStoreTest, An_outage_of_etcd_is_reported_once_and_the_membership_su
 TEST(SlowEtcdStoreTest, Only_the_leader_can_record_the_end_of_the_job_and_a_new_run_can_follow) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
-  ObservedStore leader(etcd), other(etcd), idle_node(etcd);
+  ObservedStore leader(leaders_place_in(etcd)), other(etcd), idle_node(etcd);
   ASSERT_TRUE(leader.await_generation(0));
   leader.store->propose({Generation{0}, membership_of(1, 3)});
   ASSERT_TRUE(other.await_generation(1));
   ASSERT_TRUE(idle_node.await_generation(1));
-  other.store->job_over(NodeId{4}, false);
+  other.store->job_over(false);
   ObservedStore late(etcd);
   EXPECT_TRUE(late.await_generation(1)) << "a node other than the leader ended the job";
-  leader.store->job_over(NodeId{3}, true);
+  leader.store->job_over(true);
   const auto has_seen_the_end = [](const ObservedStore& l) {
     return !l.memberships.empty() && l.memberships.back().over() && l.memberships.back().finished;
   };
   EXPECT_TRUE(idle_node.await(has_seen_the_end));
   ObservedStore next(etcd);
   EXPECT_TRUE(next.await(has_seen_the_end));
+  EXPECT_EQ(next.last().run, "the run");
   idle_node.store->propose(
       {Generation{0}, membership_of(1001, 8)});  // as if the membership had been lost
   next.store->propose({Generation{0}, membership_of(1, 9)});
@@ -234,9 +246,7 @@ TEST(SlowEtcdStoreTest, Only_its_members_report_that_a_membership_was_lost) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
   const Membership membership = membership_of(1, 1);
-  ExternalStorePlace place_of_member = place_in(etcd);
-  place_of_member.instance = membership.members[0].instance;
-  ObservedStore member(place_of_member), replacement(etcd);
+  ObservedStore member(leaders_place_in(etcd)), replacement(etcd);
   ASSERT_TRUE(member.propose_and_await(Generation{0}, membership));
   ASSERT_TRUE(replacement.await_generation(1));
   const int lost_before = replacement.losses();
@@ -251,9 +261,9 @@ TEST(SlowEtcdStoreTest, The_end_of_an_earlier_run_cannot_be_replayed) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
   UnauthorisedWriter attacker(etcd);
-  ObservedStore earlier(etcd);
+  ObservedStore earlier(leaders_place_in(etcd));
   ASSERT_TRUE(earlier.propose_and_await(Generation{0}, membership_of(1, 1)));
-  earlier.store->job_over(NodeId{1}, true);
+  earlier.store->job_over(true);
   ObservedStore next(etcd);
   ASSERT_TRUE(next.await_generation(2));
   ASSERT_TRUE(next.last().over());
@@ -327,10 +337,10 @@ TEST(SlowEtcdStoreTest, A_node_that_has_missed_a_membership_leaves_the_repair_to
 TEST(SlowEtcdStoreTest, The_leader_records_the_end_of_the_job_over_a_forged_value) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
-  ObservedStore leader(etcd), idle_node(etcd);
+  ObservedStore leader(leaders_place_in(etcd)), idle_node(etcd);
   ASSERT_TRUE(leader.propose_and_await(Generation{0}, membership_of(1, 1)));
   UnauthorisedWriter(etcd).put("garbage");
-  leader.store->job_over(NodeId{1}, true);
+  leader.store->job_over(true);
   ASSERT_TRUE(idle_node.await_generation(2));
   EXPECT_TRUE(idle_node.last().over());
 }

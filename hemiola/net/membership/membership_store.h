@@ -39,7 +39,7 @@ class MembershipStore {
   // folder, the call blocks for at most 2 seconds. The node that leads the job exits last, and
   // records in the store that the job is over (Membership::over) and whether it has `finished` all
   // its work. With the launcher's service, the call does nothing.
-  virtual void job_over(NodeId /*self*/, bool /*finished*/) {}
+  virtual void job_over(bool /*finished*/) {}
 };
 
 // Returns a connection to the launcher's service, which listens at the Unix socket `path`.
