@@ -342,7 +342,7 @@ bool RunFiles::retry_on_all_workers(WorkerGeneration& generation,
     }
     if (!std::exchange(is_waiting, true)) {
       generation.warn(fmt::format("{}; waiting up to {} for disk space (cluster.patience_s)",
-                                  error ? error->what() : "the disk of another node is full",
+                                  error ? error->what() : "another node has run into a full disk",
                                   text_of(patience)));
       if (RunReport* report = generation.report()) {
         report->events().emit(WaitingForDiskSpace{patience.seconds()});

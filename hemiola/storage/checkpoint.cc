@@ -68,9 +68,9 @@ void Checkpoints::take_if_due(const Point& point, WorkerPort& port, const Sum& s
                                 ? Visibility::by_all
                                 : check_visibility(point, next.sequence, acts_for_node, sum);
   const bool copied = folder != Visibility::not_by_all && copy(point, next.sequence, port, sum);
+  // Uploads must finish before the job ends.
   if (point.last && copied && folder == Visibility::by_transfer) {
-    if (acts_for_node) background_.wait();
-    sum({});  // uploads must finish before the job ends
+    wait_until_written(point.tables.place(), port, sum);
   }
   if (!acts_for_node) return;
   last_elapsed_ = point.elapsed;

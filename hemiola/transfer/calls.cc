@@ -41,7 +41,7 @@ std::optional<FileRequest> FileRequest::decode(const Bytes& body, uint64_t& id) 
 
 Bytes FileAnswer::encode(uint64_t id) const {
   Writer out(64 + error.size() + bytes.size());
-  out.put(id).put_text(error).put(file_size);
+  out.put(id).put_text(error).put(is_disk_full).put(file_size);
   return with_payload(std::move(out), bytes);
 }
 
@@ -50,6 +50,7 @@ std::optional<FileAnswer> FileAnswer::decode(const Bytes& body, uint64_t& id) {
   FileAnswer a;
   id = in.get<uint64_t>();
   a.error = in.get_text();
+  a.is_disk_full = in.get<bool>();
   a.file_size = in.get<uint64_t>();
   if (!in.ok()) return std::nullopt;
   a.bytes = rest_of(in, body);

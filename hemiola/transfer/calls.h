@@ -43,6 +43,7 @@ struct FileAnswer {
   std::string error;       // empty on success
   uint64_t file_size = 0;  // of the file that is read
   Bytes bytes;
+  bool is_disk_full = false;  // the cause of `error` is a full disk on the serving node
 
   Bytes encode(uint64_t id) const;
   static std::optional<FileAnswer> decode(const Bytes& body, uint64_t& id);
@@ -55,8 +56,10 @@ struct FileCall : Call {
   Op op;
 };
 
-// A destination that stands for any connected node. If the sender is still joining a running job,
-// kAnyNode means the leader (the coordinating node), which accepts new nodes into the job.
+// A destination that stands for the leader (the coordinating node), or for the node that has
+// connected last if there is no connection to a known leader. For a sender that is still joining a
+// running job, that is the current leader too, even if its connection to a frozen former leader is
+// still open.
 inline constexpr NodeId kAnyNode{UINT32_MAX};
 
 // Sends a request and waits for the answer. The call fails if the other node fails or leaves the

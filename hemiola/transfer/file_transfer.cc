@@ -63,7 +63,10 @@ FileAnswer FileTransfer::ask(FileRequest request, bool waits_for_reconnect) cons
   call.request = std::move(request);
   run_call_(call);
   if (!call.answer.error.empty()) {
-    throw Error(fmt::format("node {}: {}", server_.value, call.answer.error));
+    const std::string server =
+        server_ == kAnyNode ? "another node" : fmt::format("node {}", server_.value);
+    throw Error(server + ": " + call.answer.error,
+                call.answer.is_disk_full ? ErrorCode::disk_full : ErrorCode::invalid_input);
   }
   return std::move(call.answer);
 }
@@ -148,7 +151,7 @@ FileAnswer FileServer::answer(NodeId from, const FileRequest& request) {
     }
   } catch (const Error& error) {
     uploads_.erase(key);
-    return {error.what(), 0, {}};
+    return {error.what(), 0, {}, error.code() == ErrorCode::disk_full};
   }
   return {};
 }

@@ -78,7 +78,8 @@ int SendingStore::rename(const std::string& from, const std::string& to) const {
   try {
     transfer.send(from, name);
     return disk().remove(from);
-  } catch (const std::runtime_error&) {
+  } catch (const std::runtime_error& error) {
+    if (code_of(error) == ErrorCode::disk_full) throw;
     return disk().rename(from, to);
   }
 }

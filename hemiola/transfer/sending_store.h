@@ -4,7 +4,8 @@
 // FileStore (the interface through which files are written) that works with or without such access.
 // Without it, a file is written locally under a temporary name, and the rename that would give it
 // its final name uploads it to the leader instead. If the upload fails, for example because the
-// leader has left the job, the file is renamed locally.
+// leader has left the job, the file is renamed locally. But if the leader's disk is full, rename()
+// throws Error with ErrorCode::disk_full, so that the job can free space or wait for it.
 //
 // To detect a shared folder, each node writes a marker file into its run folder. The file holds a
 // number that identifies the node's process. A node that finds the leader's marker in its own

@@ -37,5 +37,28 @@ TEST(SendingStore, A_file_is_uploaded_to_a_remote_leader_and_otherwise_stays_loc
   EXPECT_EQ(write(3, 34, "came back elsewhere, and is gone"), std::pair(true, true));
 }
 
+TEST(SendingStore, A_full_disk_of_the_leader_is_reported_as_such) {
+  const test::TempFolder here;
+  FileServer server({}, {}, [](const std::string& name) -> std::string {
+    throw DiskError("cannot write " + name, ENOSPC);
+  });
+  const CallRunner run_call = [&](Call& call) {
+    auto& ask = static_cast<AskFile&>(call);
+    uint64_t id = 0;
+    ask.answer = FileAnswer::decode(server.answer(NodeId{1}, ask.request).encode(1), id).value();
+  };
+  SendingStore store(run_call, NodeId{1}, 11);
+  std::filesystem::create_directory(here.path("run"));
+  store.set_folders(here.path("run"), here.path("run/checkpoints"));
+  store.set_leader({.node = NodeId{0}, .instance = 10});
+  try {
+    publish_file(here.path("run/shard"), "abc", store);
+    FAIL();
+  } catch (const Error& error) {
+    EXPECT_EQ(error.code(), ErrorCode::disk_full);
+  }
+  EXPECT_FALSE(here.has("run/shard"));
+}
+
 }  // namespace
 }  // namespace hemiola

@@ -32,9 +32,13 @@ void FileStateMachine::fail_requests(const Which& which, Outbox& out) {
   });
 }
 
+bool FileStateMachine::is_connected(NodeId node) const {
+  return std::ranges::find(links_, node) != links_.end();
+}
+
 bool FileStateMachine::cannot_be_delivered(const AskFile& ask) const {
   return membership_changing_ && ask.request.kind != FileRequest::Kind::read &&
-         !links_.contains(ask.to);
+         !is_connected(ask.to);
 }
 
 void FileStateMachine::on(Event& event, Instant now, Outbox& out) {
@@ -43,12 +47,13 @@ void FileStateMachine::on(Event& event, Instant now, Outbox& out) {
   } else if (auto* arrived = std::get_if<MessageArrived>(&event)) {
     on_message(arrived->envelope, out);
   } else if (auto* up = std::get_if<PeerUp>(&event)) {
-    links_.insert(up->peer);
+    std::erase(links_, up->peer);
+    links_.push_back(up->peer);
     for (const auto& [id, ask] : pending_) {
       if (ask->to == up->peer || ask->to == kAnyNode) send(id, *ask, out);
     }
   } else if (auto* lost = std::get_if<PeerLost>(&event)) {
-    links_.erase(lost->peer);
+    std::erase(links_, lost->peer);
     fail_requests(
         [&](const auto& at) {
           return !at.second->waits_for_reconnect && at.second->to == lost->peer;
@@ -104,9 +109,14 @@ void FileStateMachine::on_call(FileCall& call, Instant now, Outbox& out) {
 
 // A resent request may be answered twice, in which case on_message() drops the second answer.
 void FileStateMachine::send(uint64_t id, const AskFile& ask, Outbox& out) const {
-  if (ask.to == kAnyNode && links_.empty()) return;
-  const NodeId to = ask.to == kAnyNode ? *links_.begin() : ask.to;
-  out.send(to, Kind::ask_file, ask.request.encode(id));
+  const std::optional<NodeId> to = ask.to == kAnyNode ? preferred_peer() : ask.to;
+  if (to) out.send(*to, Kind::ask_file, ask.request.encode(id));
+}
+
+std::optional<NodeId> FileStateMachine::preferred_peer() const {
+  if (links_.empty()) return std::nullopt;
+  const auto& members = membership_.members;
+  return !members.empty() && is_connected(members[0].node) ? members[0].node : links_.back();
 }
 
 void FileStateMachine::on_message(const Envelope& message, Outbox& out) {
@@ -137,8 +147,11 @@ void FileStateMachine::on_membership(const Membership& membership, Outbox& out) 
     out.complete(*at.second, node_left_message(to), ErrorCode::unavailable);
     return true;
   });
+  for (const auto& [id, ask] : pending_) {
+    if (ask->to == kAnyNode) send(id, *ask, out);  // the leader may have changed
+  }
   std::erase_if(clients_, [&](NodeId client) {
-    if (membership.has(client) || links_.contains(client)) return false;
+    if (membership.has(client) || is_connected(client)) return false;
     std::erase_if(unanswered_, [&](const Id& id) { return id.first == client; });
     requests_.push_back({{client, 0}, {FileRequest::Kind::client_left, {}, 0, 0, {}}});
     return true;

@@ -13,8 +13,10 @@
 
 #include <deque>
 #include <map>
+#include <optional>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include "hemiola/core/state_machine.h"
 #include "hemiola/transfer/calls.h"
@@ -40,6 +42,8 @@ class FileStateMachine : public StateMachine {
   // Fails the pending requests for which `which` returns true.
   template <class Which>
   void fail_requests(const Which& which, Outbox& out);
+  bool is_connected(NodeId node) const;
+  std::optional<NodeId> preferred_peer() const;  // the node that kAnyNode stands for at present
   // True for a request to create, write or commit a file (give it its final name) if the set of
   // nodes is changing and there is no connection to the serving node. Such a request fails at once.
   bool cannot_be_delivered(const AskFile& ask) const;
@@ -52,8 +56,8 @@ class FileStateMachine : public StateMachine {
   std::set<Id> unanswered_;                          // received and not yet answered
   std::deque<NextFileRequest*> servers_;             // threads that wait for a request
   std::set<NodeId> clients_;                         // nodes that have asked for something
-  std::set<NodeId> links_;                           // nodes to which there is a connection
-  Membership membership_;                            // the job's nodes; empty until they are known
+  std::vector<NodeId> links_;  // connected nodes; the newest connection is last
+  Membership membership_;      // the job's nodes; empty until they are known
   // A node has failed, left or joined, and the new list of the job's nodes is not in effect yet.
   bool membership_changing_ = false;
 };

@@ -42,6 +42,32 @@ TEST_F(FileStateMachineTest, A_request_without_an_answer_is_sent_again_over_the_
   EXPECT_TRUE(out_.sends.empty());
 }
 
+// A joining node connects to the successor of a frozen leader, whose own link does not break.
+TEST_F(FileStateMachineTest, A_request_to_any_node_moves_to_the_newest_link) {
+  AskFile ask;
+  ask.to = kAnyNode;
+  on(PeerUp{kServer, true});
+  on(CallPosted{&ask});
+  on(PeerUp{kOther, true});
+  ASSERT_EQ(out_.sends.size(), 1u);
+  EXPECT_EQ(out_.sends[0].to, kOther);
+  on(PeerLost{kOther, "reset"});
+  ASSERT_EQ(out_.sends.size(), 1u);
+  EXPECT_EQ(out_.sends[0].to, kServer);
+}
+
+TEST_F(FileStateMachineTest, A_member_sends_a_request_to_any_node_to_the_leader) {
+  AskFile ask;
+  ask.to = kAnyNode;
+  on(PeerUp{kServer, true});
+  on(PeerUp{kOther, true});
+  on(CallPosted{&ask});
+  on(Notice{MembershipChanged{
+      {Generation{1}, {{kServer, "", 1, WorkerId{0}}, {kOther, "", 1, WorkerId{1}}}}}});
+  ASSERT_EQ(out_.sends.size(), 1u);
+  EXPECT_EQ(out_.sends[0].to, kServer);
+}
+
 TEST_F(FileStateMachineTest, A_request_to_a_node_that_leaves_the_job_fails) {
   AskFile ask;
   ask.to = kServer;
