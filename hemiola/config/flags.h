@@ -23,13 +23,17 @@ struct ResumeFlags {
   // from, and `last` is the newest one. If they differ, the newer ones are damaged. Both are 0 when
   // resuming from another folder.
   uint32_t number = 0, last = 0;
+  // The hash of the checkpoint's manifest.json. On another machine, `path` may lead to the
+  // checkpoint of an unrelated run. If this is 0, any checkpoint is accepted.
+  uint64_t manifest_hash = 0;
 
   explicit operator bool() const { return !path.empty(); }
 };
 
 struct Flags {
   // The fields up to `resume` say which run this is. The supervisor, or node 0 if there is none,
-  // chooses the run for all nodes.
+  // *chooses the run* for all nodes, that is, decides whether a new one begins or an earlier one is
+  // resumed, and sets these fields.
   std::string run_folder;  // the directory for its checkpoints and results; empty: it has none
   // Whether the user has specified `run_folder`. If so, this node uses it even if the run was
   // chosen with a different folder.

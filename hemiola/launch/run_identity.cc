@@ -11,6 +11,7 @@ std::string encode_run_identity(const Flags& flags) {
   out.put(flags.refusal_code);
   const ResumeFlags& r = flags.resume;
   out.put_text(r.path).put(r.epoch).put(r.planned_workers).put(r.number).put(r.last);
+  out.put(r.manifest_hash);
   const Bytes bytes = std::move(out).take();
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
@@ -28,6 +29,7 @@ bool decode_run_identity(const std::string& text, Flags& flags) {
   r.planned_workers = in.get<uint32_t>();
   r.number = in.get<uint32_t>();
   r.last = in.get<uint32_t>();
+  r.manifest_hash = in.get<uint64_t>();
   return in.finished();
 }
 

@@ -173,8 +173,14 @@ void Node::enter_folder() {
 
 void Node::open_run(bool joins_later) {
   const Flags& flags = attachment_.flags;
-  // A node that joins later gets its state from the others, and the checkpoint may be gone.
-  const bool resumes = flags.resume && !(joins_later && !is_there(flags.resume.path));
+  const bool resumes = flags.resume && sees_checkpoint(flags.resume);
+  // A node that joins later gets its state from the others, so it can do without the checkpoint.
+  if (flags.resume && !resumes && !joins_later) {
+    throw Error(
+        fmt::format("the run resumes from {}, but this machine has another checkpoint or "
+                    "none in that place; use a folder that all nodes share, or copy it here",
+                    flags.resume.path));
+  }
   resumed_ = resumes ? open_checkpoint(config_, declared(), flags.resume.path) : nullptr;
   if (resumed_ && memory_ && !joins_later) {
     require_room_for_tables(config_, declared().specs(), declared().replication_factor(),
@@ -233,8 +239,8 @@ void Node::renew(NodeCore& core, ClusterStateMachine& cluster, const Membership&
       const Flags& flags = attachment_.flags;
       return std::make_unique<CheckpointRows>(
           checkpoint_folder(config_, flags),
-          checkpoints_ ? checkpoints_->begun() : std::vector<uint32_t>(), flags.resume.path,
-          declared().job_data(), log_to(*setup_.events));
+          checkpoints_ ? checkpoints_->begun() : std::vector<uint32_t>(),
+          resumed_ ? flags.resume.path : "", declared().job_data(), log_to(*setup_.events));
     };
   }
   cluster.defer_departures(false);

@@ -196,9 +196,7 @@ void RealNode::install_signal_handlers() {
                   : std::make_unique<net::LeaveRequests>(StartedBy::user);
 }
 
-bool RealNode::is_initial_member() const {
-  return !is_alone() && !place_.joins_later && !setup_.engine().has_external_store();
-}
+bool RealNode::may_precede_job() const { return !place_.joins_later || place_.precedes_job; }
 
 void RealNode::connect() {
   const EngineConfig& config = setup_.engine();
@@ -249,15 +247,21 @@ void RealNode::connect() {
 
   const CallRunner run_call = [this](Call& call) { driver_->call(call); };
   sending_store_ = std::make_shared<SendingStore>(run_call, place_.self, cluster.instance);
-  exchange_ = std::make_shared<NodeFileExchange>(run_call, place_.self, config.max_nodes(),
-                                                 !is_initial_member());
-  if (is_initial_member() && place_.self.value == 0 && !setup_.flags.run_folder.empty()) {
-    offer_.emplace(setup_.flags);
-  }
+  const bool may_join_late = place_.joins_later || config.has_external_store();
+  exchange_ =
+      std::make_shared<NodeFileExchange>(run_call, place_.self, config.max_nodes(), may_join_late);
+  // With an external store this node has no folder yet, unless it resumes.
+  const bool has_folder = config.has_external_store() ? static_cast<bool>(setup_.flags.resume)
+                                                      : !setup_.flags.run_folder.empty();
+  if (place_.self.value == 0 && may_precede_job() && has_folder) offer_.emplace(setup_.flags);
 }
 
-// The warning is delayed until now, so that a job that cannot start prints only its error.
 void RealNode::on_first_training(WorkerId first_worker) {
+  {
+    const std::lock_guard lock(mutex_);
+    if (offer_) offer_->withdraw();
+  }
+  // The warning is delayed until now, so that a job that cannot start prints only its error.
   if (!is_alone() && !supervisor_ && first_worker == WorkerId{0}) {
     warn_if_job_depends_on_node_0(setup_.engine(), *setup_.events);
   }
@@ -310,7 +314,7 @@ void RealNode::run_loop() {
   if (job_finished(over) && over.left && !supervisor_)
     setup_.events->log(Level::warning, over.reason);
   if (membership_store_ && over.ok && !over.left) {
-    membership_store_->job_over(place_.self, job_finished(over));
+    membership_store_->job_over(job_finished(over));
   }
   membership_store_.reset();
   try {
@@ -333,7 +337,7 @@ void RealNode::end(const JobOver& over) {
 // A node on another machine may not see the run's folder, or the checkpoint that it resumes from.
 void RealNode::locate_run() {
   if (located_run_) return;
-  const bool asks = is_initial_member() && place_.self.value > 0 && !place_.host.empty();
+  const bool asks = may_precede_job() && place_.self.value > 0 && !place_.host.empty();
   located_run_ =
       asks ? ask_for_run(setup_.engine(), setup_.flags, [this](Call& call) { driver_->call(call); })
            : RemoteRun{setup_.flags};
@@ -390,18 +394,19 @@ Worker& RealNode::only_worker() {
 // Returns false if the node cannot go on.
 bool RealNode::prepare(const Program& program) {
   try {
-    locate_run();
+    // With an external store, a node may have to wait long for a peer, and may learn only when it
+    // joins which checkpoint the run resumes from. It therefore loads its data first.
+    const bool has_store = setup_.engine().has_external_store();
+    if (!has_store) locate_run();
     if (!program.prepare) return true;
-    // With an external store, a node may learn only when it joins which checkpoint the run resumes
-    // from.
-    const Preparation preparation{
-        setup_.engine().has_external_store() ? "" : located_run_->flags.resume.path,
-        exchange_,
-        setup_.events,
-        place_.self.value == 0 && !place_.joins_later,
-        !is_alone() && place_.host.empty(),
-        memory_limit(setup_.engine()),
-        located_run_->flags.run_folder};
+    const Flags& flags = has_store ? setup_.flags : located_run_->flags;
+    const Preparation preparation{has_store ? "" : flags.resume.path,
+                                  exchange_,
+                                  setup_.events,
+                                  place_.self.value == 0 && !place_.joins_later,
+                                  !is_alone() && place_.host.empty(),
+                                  memory_limit(setup_.engine()),
+                                  flags.run_folder};
     const auto work = [prepare = program.prepare, preparation] { prepare(preparation); };
     if (is_alone()) work();
     if (!is_alone() && !run_unless_stopped(work, ended_.get_token())) return false;

@@ -75,8 +75,8 @@ class RealNode {
   void serve_files();
   void start_loop();
   void run_loop();
-  // Sets located_run_ to the run's folder and checkpoint, by asking node 0 if this is another
-  // initial member (see is_initial_member()) that may be on a different machine.
+  // Sets located_run_ to the run's folder and checkpoint, by asking node 0 if this node may
+  // be on a different machine and the job may not have begun.
   void locate_run();
   // Lets the program load its data. Returns false if that fails or the job ends meanwhile.
   bool prepare(const Program& program);
@@ -88,10 +88,8 @@ class RealNode {
   // Records how the job has ended, and reports it to node_ and the supervisor.
   void end(const JobOver& over);
   bool is_alone() const { return place_.listen.empty(); }
-  // Whether this node started the job together with other nodes, so that node 0 is the process that
-  // began the run. Returns false if this node joins later, or if an external service such as etcd
-  // stores the *membership* (the list of the job's nodes).
-  bool is_initial_member() const;
+  // False if the job is known to have begun before this process was started.
+  bool may_precede_job() const;
 
   // The CPU seconds that the process had used before this object was created.
   const double cpu_before_;
@@ -100,8 +98,9 @@ class RealNode {
   NodePlace place_;                         // this node's rank and addresses
   std::optional<RunFolder> chosen_folder_;  // the run's folder, if this process has chosen it
   // The folder of the run that this process would resume, if a service such as etcd stores the
-  // membership. The job may then be running already, and the node learns its run only when it
-  // joins. Until then the folder stays locked, so that no other job resumes that run.
+  // *membership* (the list of the job's nodes). The job may then be running already, and the node
+  // learns its run only when it joins. Until then the folder stays locked, so that no other job
+  // resumes that run.
   std::optional<RunFolder> reserved_folder_;
   // Receives the signals and requests of install_signal_handlers().
   std::unique_ptr<net::LeaveRequests> leave_requests_;

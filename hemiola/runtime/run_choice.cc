@@ -4,8 +4,10 @@
 
 #include <filesystem>
 
+#include "hemiola/core/hash.h"
 #include "hemiola/io/file_store.h"
 #include "hemiola/io/publish.h"
+#include "hemiola/io/untrusted.h"
 #include "hemiola/launch/run_identity.h"
 #include "hemiola/runtime/checkpoint_restore.h"
 #include "hemiola/storage/checkpoint_folder.h"
@@ -86,6 +88,10 @@ void run_frontend_resume_check(const NodeSetup& setup, const Manifest& manifest)
   if (frontend && frontend->check_resume) frontend->check_resume(manifest);
 }
 
+uint64_t hash_of_manifest_in(const std::string& folder) {
+  return hash_bytes(read_regular_file(folder + "/" + std::string(kManifestFile)));
+}
+
 // A warm start: the run takes only the rows of a saved model, and begins with its first epoch.
 ResumeFlags start_from_model(const NodeSetup& setup, const std::string& folder,
                              EventStream& events) {
@@ -93,7 +99,9 @@ ResumeFlags start_from_model(const NodeSetup& setup, const std::string& folder,
   run_frontend_resume_check(setup, manifest);
   verify(folder, manifest);
   events.text(fmt::format("starting from the model in {}\n", folder));
-  return {.path = folder, .planned_workers = setup.settings.nodes() * setup.settings.workers()};
+  return {.path = folder,
+          .planned_workers = setup.settings.nodes() * setup.settings.workers(),
+          .manifest_hash = hash_of_manifest_in(folder)};
 }
 
 }  // namespace
@@ -157,13 +165,21 @@ ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from
   const std::string restored = frontend ? resume_plan(manifest, setup.engine()).text : "";
   events.text(text + (restored.empty() ? "" : "; ") + restored + "\n");
 
-  ResumeFlags resume{checkpoint->path, manifest.epoch(), manifest.planned_workers, 0, 0};
+  ResumeFlags resume{.path = checkpoint->path,
+                     .epoch = manifest.epoch(),
+                     .planned_workers = manifest.planned_workers,
+                     .manifest_hash = hash_of_manifest_in(checkpoint->path)};
   std::error_code error;
   if (fs::equivalent(folder_of(checkpoint->path), own_folder, error)) {
     resume.number = manifest.sequence;
     resume.last = next_sequence(own_folder) - 1;
   }
   return resume;
+}
+
+bool sees_checkpoint(const ResumeFlags& resume) {
+  if (resume.manifest_hash == 0) return is_there(resume.path);
+  return hash_of_manifest_in(resume.path) == resume.manifest_hash;
 }
 
 void link_checkpoints(const EngineConfig& config, const Flags& flags) {

@@ -44,6 +44,9 @@ void announce_folder(const NodeSetup& setup);
 ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from,
                                  EventStream& events);
 
+// Whether `resume.path` leads, on this machine, to the checkpoint that was chosen for the run.
+bool sees_checkpoint(const ResumeFlags& resume);
+
 // If the setting checkpoint.dir puts the checkpoints elsewhere, creates a symbolic link to them in
 // the run's folder, with the name `checkpoints`.
 void link_checkpoints(const EngineConfig& config, const Flags& flags);

@@ -5,6 +5,7 @@
 #include <filesystem>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/hash.h"
 #include "hemiola/io/temp_folder.h"
 #include "hemiola/launch/run_identity.h"
 #include "hemiola/run.h"
@@ -99,6 +100,16 @@ TEST_F(BeginRun, A_simulation_resumes_the_last_simulation_and_not_the_real_run) 
   config.resume = "";
   NodeSetup setup = setup_of(config);
   EXPECT_EQ(choose_run(setup, true).value().path(), "runs/a/sim/1");
+}
+
+TEST(RunChoice, Another_checkpoint_at_the_same_path_is_not_taken_for_the_chosen_one) {
+  const test::TempFolder folder;
+  const ResumeFlags resume{.path = folder.path("."), .manifest_hash = hash_bytes("chosen")};
+  EXPECT_FALSE(sees_checkpoint(resume));
+  folder.write("manifest.json", "another");
+  EXPECT_FALSE(sees_checkpoint(resume));
+  folder.write("manifest.json", "chosen");
+  EXPECT_TRUE(sees_checkpoint(resume));
 }
 
 }  // namespace

@@ -35,7 +35,7 @@ RunOffer::RunOffer(const Flags& flags)
   publish_file(run_folder_ + "/" + kOfferFile, encode_run_identity(flags));
 }
 
-RunOffer::~RunOffer() {
+void RunOffer::withdraw() const {
   std::error_code ignored;
   std::filesystem::remove(run_folder_ + "/" + kOfferFile, ignored);
 }
@@ -49,7 +49,8 @@ PathResolver RunOffer::with_run_files(PathResolver others) const {
 }
 
 RemoteRun ask_for_run(const EngineConfig& config, const Flags& flags, const CallRunner& run_call) {
-  const FileTransfer transfer(run_call, NodeId{0});
+  // The first leader is node 0, but a job that is running already need not have that node.
+  const FileTransfer transfer(run_call, kAnyNode);
   RemoteRun run{flags};
   std::string text;
   try {

@@ -18,9 +18,13 @@ namespace hemiola::runtime {
 class RunOffer {
  public:
   explicit RunOffer(const Flags& flags);
-  ~RunOffer();
+  ~RunOffer() { withdraw(); }
   RunOffer(const RunOffer&) = delete;
   RunOffer& operator=(const RunOffer&) = delete;
+
+  // From now on, nodes that ask get no offer. Call it when training has begun, because nodes that
+  // join later need no checkpoint. Downloads that are in progress continue. Thread-safe.
+  void withdraw() const;
 
   // A PathResolver function maps the name of a file that another node requests to its local path.
   // This returns one that finds the offered files, and asks `others` for all other names.
@@ -38,8 +42,8 @@ struct RemoteRun {
 };
 // Asks node 0 for its run, and downloads the checkpoint unless both nodes share the run's folder.
 // `config` has the job's settings. `run_call` posts a request to this node's event loop and waits
-// until it is complete. If node 0 has been restarted since the run began, it offers nothing, and
-// `flags` are returned as they are.
+// until it is complete. If training has begun already, nothing is offered, and `flags` are returned
+// as they are.
 RemoteRun ask_for_run(const EngineConfig& config, const Flags& flags, const CallRunner& run_call);
 
 }  // namespace hemiola::runtime

@@ -1,6 +1,7 @@
 """Nodes without a shared file system: only some have the data, and node 0 has the run folder."""
 
 import json
+import shutil
 
 import pytest
 from conftest import free_port, kill_and_wait, wait_until
@@ -78,6 +79,25 @@ def test_nodes_train_write_checkpoints_survive_a_failure_and_resume(hemiola, clu
     assert len(list((run / "model").glob("factors.*.safetensors"))) == 3
     done = hemiola.run("predict", str(run), "--user", "3", "--top", "2")
     assert done.returncode == 0 and len(done.stdout.splitlines()) >= 3, done.stderr
+
+
+def test_with_a_membership_store_nodes_resume_from_the_checkpoint_of_node_0(hemiola, cluster):
+    exact = ["sync.scheme=bsp", "sync.strict=true", "--out=run"]
+    store = f"cluster.membership_dir={hemiola.folder / 'store'}"
+    cluster.give_data(0, 1, 2)
+
+    def train(*args):
+        cluster.start(*exact, store, *args)
+        cluster.finish()
+        lines = (cluster.folders[0] / "run/metrics.jsonl").read_text().splitlines()
+        return json.loads(lines[-1])["loss"]
+
+    train("train.epochs=3")
+    resumed_loss = train("train.epochs=4", "--resume")
+    assert json.loads((cluster.folders[0] / "run/summary.json").read_text())["nodes"] == 3
+    for folder in cluster.folders:
+        shutil.rmtree(folder / "run", ignore_errors=True)
+    assert train("train.epochs=4") == resumed_loss
 
 
 @pytest.mark.quick
