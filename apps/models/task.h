@@ -105,7 +105,8 @@ class Task {
   // final loss is no lower has learnt nothing. 0 if it is unknown.
   virtual double baseline_loss() const { return 0; }
 
-  // How nodes combine their updates under the scheme `merge`, a variant of local SGD.
+  // How nodes combine their updates under the scheme `merge`. As in local SGD, each node trains
+  // a copy of the model, but the changes may be combined by a rule other than their mean.
   virtual MergePlan merge_plan() const { return {}; }
   // A sentence for the user that says how batch size and learning rate were adapted to the number
   // of workers (step_scaling.h). Empty if they were not.

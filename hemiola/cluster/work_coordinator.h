@@ -1,7 +1,8 @@
 // What the leader, the node that coordinates the job, does to organise the training itself, as
 // opposed to managing the set of nodes. It assigns blocks (parts of the training data) to workers,
-// computes sums of numbers that all workers contribute (an all-reduce), ends each pass over the
-// data, notices when all workers have finished training, and measures how long the job has run.
+// computes sums of numbers that all workers contribute (an all-reduce), ends each *pass* (a loop
+// over blocks, or another operation that all workers perform together), notices when all workers
+// have finished training, and measures how long the job has run.
 //
 // Its state is rebuilt whenever the set of nodes changes. Each node then reports in a Ready message
 // that it can work again, and includes its *progress log*, a record of the finished blocks and
@@ -73,8 +74,9 @@ class WorkCoordinator {
   // Interrupts the current pass, for example for a checkpoint, by refusing requests for blocks. A
   // worker that gets no block contributes to the sum that normally ends a pass. The pause lasts
   // until that sum is complete. If a worker was refused while blocks were left, the pass continues
-  // after that sum. Requests for urgent blocks (WantBlock::urgent_blocks) are served even during
-  // the pause.
+  // after that sum. Requests for *urgent* blocks (WantBlock::urgent_blocks) are served even during
+  // the pause. These are blocks that a failed node may have left half done, and that must be
+  // repeated before a checkpoint can be taken.
   void pause() { paused_ = true; }
   // Assigns no more blocks, under this membership or a later one, so that the workers finish. Only
   // requests for urgent blocks are still served.

@@ -92,9 +92,9 @@ class NodeRecorder {
   void measure(Instant now, bool with_resources);
   void add_incident(const Incident& incident);
   // A change of the set of nodes has stopped this node's workers at `stopped_at`. Returns the time
-  // at which the pause in training really began. If all workers were already blocked in requests to
-  // their own node's event loop, that is when the last of them blocked, and otherwise it is
-  // `stopped_at`. Call it once per change.
+  // at which the pause in training really began. If all workers were already waiting for
+  // operations such as a barrier or a read of remote parameters, that is when the last of them
+  // blocked, and otherwise it is `stopped_at`. Call it once per change.
   Instant take_start_of_pause(Instant stopped_at);
   // The record of this process as JSON: `whole` is all of it, and `update` is what has changed
   // since the last call. `wants_whole` and `wants_update` say which of the two the caller needs.

@@ -87,7 +87,8 @@ class NodeState {
   void start_steps(const Resumed* resumed);
   void make_steps(NodeCore& core, const Membership& membership, const steps::ClusterLink& cluster);
   // Whether a part of the model is in tables. If not, the node still has tables, but uses them only
-  // for barriers and for saving, and each generation starts with new ones.
+  // for barriers and as a buffer from which the model is written to files, and each generation
+  // starts with new ones.
   bool trains_tables() const { return declared_.trains_tables(); }
   // In a node that is leaving, sets up the state machine that passes its replicas on to the others,
   // unless they are borrowed.

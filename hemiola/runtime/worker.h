@@ -1,8 +1,8 @@
 // One worker of a node: the implementation of a Run, the object through which the user's training
 // code (the *program*) calls Hemiola's library (the *engine*). It puts together the parts that
 // implement the methods of Run. A *table* is a matrix of parameters that the engine stores. Before
-// it trains, the program *declares* its tables and its model, that is, describes them to the
-// engine.
+// it trains, the program *declares* its tables and any parameters that it keeps in its own memory,
+// that is, describes them to the engine.
 //
 // A worker has two sides, which worker_slot.h explains. The *program's side* is the thread that
 // runs the user's program. The *engine's side* is a thread that is started anew in each

@@ -77,7 +77,8 @@ class Network {
   // one node then never decrease.
   Instant admit(NodeId to, size_t body_bytes, Instant at);
 
-  // Returns the latency and jitter of an empty packet that leaves at `at`.
+  // Returns the latency and jitter of a packet that leaves at `at`, without any time for its
+  // transmission or for queueing. That is all that opening or closing a connection takes.
   Duration delay(const Link& link, Instant at);
   // A random duration from [0, most].
   Duration up_to(Duration most);

@@ -98,8 +98,8 @@ class SimulatedCluster {
 
   // These change the set of nodes of the next generation.
   void join();
-  void rejoin(uint32_t number);
-  void leave(uint32_t name);  // gracefully: it takes part until it has handed over its rows
+  void rejoin(uint32_t number);  // a new process takes the `number` of a node that is gone
+  void leave(uint32_t name);     // gracefully: it takes part until it has handed over its rows
 
   // True if this node must not fail, because rows would be lost. Nodes form a ring in which the
   // rows of each are backed up on the next. So this is the case if the node before or after it has
@@ -118,7 +118,7 @@ class SimulatedCluster {
   }
   uint32_t generations() const { return generation_; }
   // The number of rows that nodes have reported as lost in a failure. Such rows are reset to their
-  // initial values, or restored from an older copy that may lack updates.
+  // initial values, or restored from a checkpoint or an outdated backup, which may lack updates.
   uint64_t rows_lost() const { return rows_lost_; }
   uint64_t reads() const { return reads_; }  // reads of rows that were checked
   // How much the state machines that run the table's protocol (one per node) store besides rows,

@@ -59,7 +59,7 @@ struct Learner {
   LossSum epoch(uint32_t number) {
     LossSum sum;
     for (uint32_t b = 0; b < task.plan(/*workers=*/1).blocks.size(); ++b) {
-      const LossSum part = task.train({/*block=*/b, /*epoch=*/number, /*next=*/{}}, params);
+      const LossSum part = task.train({.block = b, .epoch = number}, params);
       sum.sum += part.sum, sum.examples += part.examples;
     }
     return sum;

@@ -19,9 +19,9 @@
 // A *trade* is an averaging between two groups, for which no worker waits. Each group's latest mean
 // is still spread over the owners of its blocks, and the two groups may have cut it differently. So
 // each owner exchanges values with those owners in the other group whose blocks overlap its own. It
-// computes the mean of both groups, weighted by their sizes, and sends the members of its own group
-// the delta from their group's mean to this joint mean. All values travel in chunks, which are
-// pieces of limited size (member.h).
+// computes the mean of both groups, weighted by their numbers of members, and sends the members of
+// its own group the delta from their group's mean to this joint mean. All values travel in chunks,
+// which are pieces of limited size (member.h).
 //
 // The deltas of a round or a trade add up to zero over the workers that apply them, whatever else
 // has changed the values meanwhile. The mean over all workers is therefore preserved.

@@ -86,7 +86,9 @@ class RowServer {
   struct Subscriber {
     bool has_credit = false;
     Clock announced_clock;  // the clock that the last round to this node announced
-    Instant next_round;     // a rate limit: until then, a credit causes no round with rows
+    // A rate limit: until then no changed rows are sent to this node in answer to a credit. A round
+    // may still be sent without rows, only to announce a clock.
+    Instant next_round;
   };
   // A row to send. Rows are allocated on demand. If `values` is null, the row has not been
   // allocated yet and has its initial values.
