@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <cmath>
 #include <set>
 
 #include "hemiola/runtime/programs_for_test.h"
@@ -245,6 +246,21 @@ TEST(RunFiles, A_resumed_run_does_not_repeat_an_edit_of_a_replica_before_its_loo
       });
       config = resuming(config);
     }
+  }
+}
+
+TEST(RunFiles, A_change_that_all_workers_make_to_a_replica_as_they_start_or_resume_counts_once) {
+  const test::TempFolder folder;
+  Config config = in_folder(folder, {.nodes = 2, .workers = 2, .scheme = "ssp(3)"});
+  for (const int epochs : {1, 2}) {
+    simulate(config, [&](hemiola::Run& run) {
+      std::vector<float> x(1, 1);
+      run.replica("x", x);
+      for ([[maybe_unused]] const int epoch : run.epochs(epochs)) x[0] /= 2;
+      EXPECT_EQ(x[0], std::pow(0.5, epochs));
+      run.finish();
+    });
+    config = resuming(config);
   }
 }
 
