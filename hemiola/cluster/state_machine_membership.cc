@@ -20,6 +20,7 @@ void ClusterStateMachine::join_through(NodeId leader, const std::string& address
   if (joining_.leader != leader) connections_.stop_dialling(joining_.leader);
   joining_.leader = leader;
   joining_.leader_address = address;
+  if (leader != options_.self) out.notify(JoiningThrough{leader});
   if (leader == options_.self) {
     coordinator_->begin(now);
     send_join(out);

@@ -191,6 +191,11 @@ struct StateReady {
 // one.
 struct RebalanceReady {};
 
+// This node is not a member of the job yet, and asks `leader` to admit it.
+struct JoiningThrough {
+  NodeId leader;
+};
+
 // All nodes are ready: workers may start.
 struct JobStarted {};
 // The job has ended for this node, and wait() throws JobEnded in its workers. `ok` means that there
@@ -213,7 +218,7 @@ struct JobOver {
   ErrorCode code = ErrorCode::job_failed;
 };
 using Notice = std::variant<MembershipChanged, JobStarted, JobOver, StopWorkers, Connected,
-                            StateReady, RebalanceReady>;
+                            StateReady, RebalanceReady, JoiningThrough>;
 
 using Event =
     std::variant<MessageArrived, TimerFired, CallPosted, PeerUp, PeerLost, Notice, WorkersStopped,

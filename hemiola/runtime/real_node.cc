@@ -220,7 +220,8 @@ void RealNode::connect() {
     node_->write_emergency_checkpoint(std::move(blocked));
   };
   core->add(StateMachineId::cluster, std::move(watched));
-  core->add(StateMachineId::files, std::make_unique<FileStateMachine>(cluster.instance));
+  core->add(StateMachineId::files,
+            std::make_unique<FileStateMachine>(place_.self, cluster.instance));
   node_->record_with(*core);
   core->await_prepared();
 

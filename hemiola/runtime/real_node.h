@@ -75,7 +75,7 @@ class RealNode {
   void serve_files();
   void start_loop();
   void run_loop();
-  // Sets located_run_ to the run's folder and checkpoint, by asking node 0 if this node may
+  // Sets located_run_ to the run's folder and checkpoint, by asking the leader if this node may
   // be on a different machine and the job may not have begun.
   void locate_run();
   // Lets the program load its data. Returns false if that fails or the job ends meanwhile.

@@ -40,10 +40,10 @@ struct RemoteRun {
   Flags flags;
   bool sees_folder = true;  // this node can access node 0's folder of the run
 };
-// Asks node 0 for its run, and downloads the checkpoint unless both nodes share the run's folder.
-// `config` has the job's settings. `run_call` posts a request to this node's event loop and waits
-// until it is complete. If training has begun already, nothing is offered, and `flags` are returned
-// as they are.
+// Asks the job's coordinating node, which at the start is node 0, for its run, and downloads the
+// checkpoint unless both nodes share the run's folder. `config` has the job's settings. `run_call`
+// posts a request to this node's event loop and waits until it is complete. If training has begun
+// already, nothing is offered, and `flags` are returned as they are.
 RemoteRun ask_for_run(const EngineConfig& config, const Flags& flags, const CallRunner& run_call);
 
 }  // namespace hemiola::runtime

@@ -56,14 +56,12 @@ struct FileCall : Call {
   Op op;
 };
 
-// A destination that stands for the leader (the coordinating node), or for the node that has
-// connected last if there is no connection to a known leader. For a sender that is still joining a
-// running job, that is the current leader too, even if its connection to a frozen former leader is
-// still open.
+// A destination that stands for the leader (the coordinating node), whichever node that is at the
+// time. If the sender is the leader itself or does not know one, it stands for any connected node.
 inline constexpr NodeId kAnyNode{UINT32_MAX};
 
 // Sends a request and waits for the answer. The call fails if the other node fails or leaves the
-// job first, except that a request to kAnyNode is then sent to another node.
+// job first, except that a request to kAnyNode is then sent to another node, if there is one.
 struct AskFile : FileCall {
   AskFile() : FileCall(Op::ask) {}
   NodeId to;

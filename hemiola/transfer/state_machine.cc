@@ -17,6 +17,7 @@ bool delays_membership_change(const AskFile& ask) {
 }
 
 std::string node_left_message(NodeId node) {
+  if (node == kAnyNode) return "the job has no other node";
   return fmt::format("node {} left the job before the file transfer was complete", node.value);
 }
 
@@ -32,13 +33,9 @@ void FileStateMachine::fail_requests(const Which& which, Outbox& out) {
   });
 }
 
-bool FileStateMachine::is_connected(NodeId node) const {
-  return std::ranges::find(links_, node) != links_.end();
-}
-
 bool FileStateMachine::cannot_be_delivered(const AskFile& ask) const {
   return membership_changing_ && ask.request.kind != FileRequest::Kind::read &&
-         !is_connected(ask.to);
+         !links_.contains(ask.to);
 }
 
 void FileStateMachine::on(Event& event, Instant now, Outbox& out) {
@@ -47,13 +44,12 @@ void FileStateMachine::on(Event& event, Instant now, Outbox& out) {
   } else if (auto* arrived = std::get_if<MessageArrived>(&event)) {
     on_message(arrived->envelope, out);
   } else if (auto* up = std::get_if<PeerUp>(&event)) {
-    std::erase(links_, up->peer);
-    links_.push_back(up->peer);
+    links_.insert(up->peer);
     for (const auto& [id, ask] : pending_) {
       if (ask->to == up->peer || ask->to == kAnyNode) send(id, *ask, out);
     }
   } else if (auto* lost = std::get_if<PeerLost>(&event)) {
-    std::erase(links_, lost->peer);
+    links_.erase(lost->peer);
     fail_requests(
         [&](const auto& at) {
           return !at.second->waits_for_reconnect && at.second->to == lost->peer;
@@ -71,6 +67,7 @@ void FileStateMachine::on(Event& event, Instant now, Outbox& out) {
   } else if (auto* notice = std::get_if<Notice>(&event)) {
     if (const auto* changed = std::get_if<MembershipChanged>(notice))
       on_membership(changed->membership, out);
+    if (const auto* joining = std::get_if<JoiningThrough>(notice)) set_leader(joining->leader, out);
     if (std::holds_alternative<StopWorkers>(*notice)) {
       membership_changing_ = true;
       fail_requests([&](const auto& at) { return cannot_be_delivered(*at.second); }, out);
@@ -89,8 +86,7 @@ void FileStateMachine::on(Event& event, Instant now, Outbox& out) {
 void FileStateMachine::on_call(FileCall& call, Instant now, Outbox& out) {
   if (call.op == FileCall::Op::ask) {
     auto& ask = static_cast<AskFile&>(call);
-    if (cannot_be_delivered(ask) ||
-        (ask.to != kAnyNode && !membership_.members.empty() && !membership_.has(ask.to))) {
+    if (cannot_be_delivered(ask) || is_outside_job(ask.to)) {
       return out.complete(ask, node_left_message(ask.to), ErrorCode::unavailable);
     }
     pending_[++last_id_] = &ask;
@@ -114,9 +110,20 @@ void FileStateMachine::send(uint64_t id, const AskFile& ask, Outbox& out) const 
 }
 
 std::optional<NodeId> FileStateMachine::preferred_peer() const {
-  if (links_.empty()) return std::nullopt;
-  const auto& members = membership_.members;
-  return !members.empty() && is_connected(members[0].node) ? members[0].node : links_.back();
+  if (leader_ && *leader_ != self_) return leader_;
+  return links_.empty() ? std::nullopt : std::optional(*links_.begin());
+}
+
+bool FileStateMachine::is_outside_job(NodeId node) const {
+  if (membership_.members.empty()) return false;
+  return node == kAnyNode ? membership_.participants() == 1 : !membership_.has(node);
+}
+
+void FileStateMachine::set_leader(NodeId leader, Outbox& out) {
+  if (std::exchange(leader_, leader) == leader) return;
+  for (const auto& [id, ask] : pending_) {
+    if (ask->to == kAnyNode) send(id, *ask, out);
+  }
 }
 
 void FileStateMachine::on_message(const Envelope& message, Outbox& out) {
@@ -143,15 +150,13 @@ void FileStateMachine::on_membership(const Membership& membership, Outbox& out) 
   membership_changing_ = false;
   std::erase_if(pending_, [&](const auto& at) {
     const NodeId to = at.second->to;
-    if (to == kAnyNode || membership.has(to)) return false;
+    if (!is_outside_job(to)) return false;
     out.complete(*at.second, node_left_message(to), ErrorCode::unavailable);
     return true;
   });
-  for (const auto& [id, ask] : pending_) {
-    if (ask->to == kAnyNode) send(id, *ask, out);  // the leader may have changed
-  }
+  if (!membership.members.empty()) set_leader(membership.members[0].node, out);
   std::erase_if(clients_, [&](NodeId client) {
-    if (membership.has(client) || is_connected(client)) return false;
+    if (membership.has(client) || links_.contains(client)) return false;
     std::erase_if(unanswered_, [&](const Id& id) { return id.first == client; });
     requests_.push_back({{client, 0}, {FileRequest::Kind::client_left, {}, 0, 0, {}}});
     return true;

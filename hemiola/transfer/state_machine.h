@@ -16,7 +16,6 @@
 #include <optional>
 #include <set>
 #include <utility>
-#include <vector>
 
 #include "hemiola/core/state_machine.h"
 #include "hemiola/transfer/calls.h"
@@ -27,7 +26,7 @@ class FileStateMachine : public StateMachine {
  public:
   // Request ids count up from `instance` + 1. Successive processes of one node must pass different
   // values.
-  explicit FileStateMachine(uint64_t instance) : last_id_(instance) {}
+  FileStateMachine(NodeId self, uint64_t instance) : self_(self), last_id_(instance) {}
 
   // Handles one event, and puts the resulting actions, such as messages to send, into `out`.
   void on(Event& event, Instant now, Outbox& out) override;
@@ -42,7 +41,9 @@ class FileStateMachine : public StateMachine {
   // Fails the pending requests for which `which` returns true.
   template <class Which>
   void fail_requests(const Which& which, Outbox& out);
-  bool is_connected(NodeId node) const;
+  // Whether the job is known not to have this node or, for kAnyNode, any node but this one.
+  bool is_outside_job(NodeId node) const;
+  void set_leader(NodeId leader, Outbox& out);   // resends the requests to kAnyNode if it is new
   std::optional<NodeId> preferred_peer() const;  // the node that kAnyNode stands for at present
   // True for a request to create, write or commit a file (give it its final name) if the set of
   // nodes is changing and there is no connection to the serving node. Such a request fails at once.
@@ -50,14 +51,16 @@ class FileStateMachine : public StateMachine {
   // Hands received requests to the threads that wait to serve one.
   void dispatch_requests(Outbox& out);
 
+  const NodeId self_;
   uint64_t last_id_;                                 // the id of this node's latest request
   std::map<uint64_t, AskFile*> pending_;             // this node's unanswered requests
   std::deque<std::pair<Id, FileRequest>> requests_;  // received, waiting for a server thread
   std::set<Id> unanswered_;                          // received and not yet answered
   std::deque<NextFileRequest*> servers_;             // threads that wait for a request
   std::set<NodeId> clients_;                         // nodes that have asked for something
-  std::vector<NodeId> links_;  // connected nodes; the newest connection is last
-  Membership membership_;      // the job's nodes; empty until they are known
+  std::set<NodeId> links_;                           // nodes to which there is a connection
+  std::optional<NodeId> leader_;  // the node that coordinates the job, if it is known
+  Membership membership_;         // the job's nodes; empty until they are known
   // A node has failed, left or joined, and the new list of the job's nodes is not in effect yet.
   bool membership_changing_ = false;
 };

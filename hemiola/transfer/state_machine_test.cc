@@ -5,7 +5,7 @@
 namespace hemiola {
 namespace {
 
-constexpr NodeId kServer{0}, kOther{1};
+constexpr NodeId kServer{0}, kOther{1}, kSelf{2};
 
 class FileStateMachineTest : public testing::Test {
  protected:
@@ -20,7 +20,7 @@ class FileStateMachineTest : public testing::Test {
     return FileRequest{FileRequest::Kind::read, "a", 0, 9, {}}.encode(id);
   }
 
-  FileStateMachine state_machine_{40};
+  FileStateMachine state_machine_{kSelf, 40};
   Outbox out_;
 };
 
@@ -42,30 +42,32 @@ TEST_F(FileStateMachineTest, A_request_without_an_answer_is_sent_again_over_the_
   EXPECT_TRUE(out_.sends.empty());
 }
 
-// A joining node connects to the successor of a frozen leader, whose own link does not break.
-TEST_F(FileStateMachineTest, A_request_to_any_node_moves_to_the_newest_link) {
+TEST_F(FileStateMachineTest, A_request_to_any_node_follows_the_leader) {
+  const auto sent_to = [&](NodeId node) {
+    return out_.sends.size() == 1 && out_.sends[0].to == node;
+  };
   AskFile ask;
   ask.to = kAnyNode;
-  on(PeerUp{kServer, true});
-  on(CallPosted{&ask});
+  on(Notice{JoiningThrough{kOther}});
   on(PeerUp{kOther, true});
-  ASSERT_EQ(out_.sends.size(), 1u);
-  EXPECT_EQ(out_.sends[0].to, kOther);
-  on(PeerLost{kOther, "reset"});
-  ASSERT_EQ(out_.sends.size(), 1u);
-  EXPECT_EQ(out_.sends[0].to, kServer);
+  on(CallPosted{&ask});
+  on(PeerUp{kServer, true});
+  EXPECT_TRUE(sent_to(kOther)) << "a further link does not attract the request";
+  on(Notice{JoiningThrough{kServer}});
+  EXPECT_TRUE(sent_to(kServer)) << "the link to a frozen leader does not break";
+  on(Notice{MembershipChanged{
+      {Generation{1}, {{kOther, "", 1, WorkerId{0}}, {kSelf, "", 1, WorkerId{1}}}}}});
+  EXPECT_TRUE(sent_to(kOther));
 }
 
-TEST_F(FileStateMachineTest, A_member_sends_a_request_to_any_node_to_the_leader) {
-  AskFile ask;
-  ask.to = kAnyNode;
-  on(PeerUp{kServer, true});
-  on(PeerUp{kOther, true});
-  on(CallPosted{&ask});
-  on(Notice{MembershipChanged{
-      {Generation{1}, {{kServer, "", 1, WorkerId{0}}, {kOther, "", 1, WorkerId{1}}}}}});
-  ASSERT_EQ(out_.sends.size(), 1u);
-  EXPECT_EQ(out_.sends[0].to, kServer);
+TEST_F(FileStateMachineTest, A_request_to_any_node_fails_when_no_other_node_is_left) {
+  AskFile before, after;
+  before.to = after.to = kAnyNode;
+  on(CallPosted{&before});
+  on(Notice{MembershipChanged{{Generation{2}, {{kSelf, "", 1, WorkerId{0}}}}}});
+  EXPECT_FALSE(before.error.empty());
+  on(CallPosted{&after});
+  EXPECT_FALSE(after.error.empty());
 }
 
 TEST_F(FileStateMachineTest, A_request_to_a_node_that_leaves_the_job_fails) {

@@ -57,7 +57,7 @@ TEST(SimulatedFileTransfer, Files_arrive_intact_although_links_break) {
     sim::World world(options);
     for (uint32_t n = 0; n < 3; ++n) {
       auto core = std::make_unique<NodeCore>(NodeId{n});
-      core->add(StateMachineId::files, std::make_unique<FileStateMachine>(seed));
+      core->add(StateMachineId::files, std::make_unique<FileStateMachine>(NodeId{n}, seed));
       world.add_node(std::move(core), [&, n](WorkerPort& port) {
         const CallRunner run_call = [&port](Call& call) { port.call(call); };
         if (n == 0)
@@ -85,7 +85,7 @@ pid_t start_node(net::Listener& listener, NodeId self, const net::Toy& toy,
   if (pid != 0) return pid;
   auto core = std::make_unique<NodeCore>(self);
   core->add(StateMachineId::cluster, std::make_unique<net::ToyCluster>(self, toy));
-  core->add(StateMachineId::files, std::make_unique<FileStateMachine>(7));
+  core->add(StateMachineId::files, std::make_unique<FileStateMachine>(self, 7));
   net::NodeOptions options;
   options.self = self;
   options.nodes = static_cast<uint32_t>(toy.addresses.size());
