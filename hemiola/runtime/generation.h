@@ -217,8 +217,8 @@ class WorkerGeneration {
   uint32_t snapshot_pass = 0;
 
  private:
-  // Throws Error unless all nodes resume from the same checkpoint.
   void reseed_samplers();
+  // Throws Error unless all nodes resume from the same checkpoint.
   void require_same_start() const;
   // Whether any node knows that the run's results have been written. All workers call it.
   bool learn_whether_concluded();

@@ -531,18 +531,25 @@ TEST(UserProgram, Samplers_draw_rows_by_their_weights_across_a_failure) {
 }
 
 TEST(UserProgram, Samplers_outside_loops_over_blocks_do_not_repeat_their_draws_after_a_failure) {
-  for_each_kill({"ssp(3)", "local(4)"}, 2, 0, [](const Config& config) {
+  const auto check = [](const Config& config) {
     std::set<std::vector<int64_t>> seen;
     uint64_t repetitions = 0;
     const auto result = simulate(config, [&](hemiola::Run& run) {
       const KeySampler sampler = run.sampler(run.table("t", {.rows = 1000}));
       for (int step = 0; step < 100; ++step) {
-        repetitions += !seen.insert(sampler.draw(8)).second;
+        std::vector<int64_t> keys = sampler.draw(8);
+        std::ranges::sort(keys);  // "postponed" may change their order
+        repetitions += !seen.insert(keys).second;
         run.step(12);
       }
     });
     EXPECT_EQ(result.nodes_lost, 1U);
     EXPECT_EQ(repetitions, 0U);
+  };
+  for_each_kill({"ssp(3)", "local(4)"}, 2, 0, check);
+  for_each_kill({"ssp(3)"}, 2, 0, [&](Config config) {
+    config.settings.push_back("sync.sampling=postponed");
+    check(config);
   });
 }
 

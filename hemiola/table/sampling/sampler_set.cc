@@ -33,16 +33,16 @@ uint64_t SamplerSet::seed_of(uint32_t sampler, uint32_t pass) const {
   return pass == 0 ? seed : mix(seed, pass);
 }
 
-// A sampler whose draws depend on which rows are on this node is kept, because it could not repeat
-// its draws anyway and may have built a costly index. Open announcements hold their own keys, so
-// they stay valid when their sampler is replaced.
+// A sampler whose draws depend on which rows are on this node is kept once it has been used,
+// because it could not repeat its draws anyway and may have built a costly index. Open
+// announcements hold their own keys, so they stay valid when their sampler is replaced.
 void SamplerSet::begin_pass(uint32_t pass) {
   const SamplingRule& rule = sampling_.rule;
   for (uint32_t i = 0; i < samplers_.size() && pass > 0; ++i) {
     const Sampling::Source& source = sampling_.sources[i];
     const bool depends_on_location =
         rule.kind == SamplingRule::Kind::local || rule.kind == SamplingRule::Kind::postponed;
-    if (depends_on_location && !rows_.is_local(source.table)) continue;
+    if (was_used_ && depends_on_location && !rows_.is_local(source.table)) continue;
     samplers_[i] = make_sampler(rule, source.table, *source.distribution, seed_of(i, pass), rows_);
   }
 }
@@ -66,6 +66,7 @@ uint32_t SamplerSet::prepare(uint32_t sampler, uint32_t n, Clock first, Clock la
   const uint32_t ticket = slot.generation << kSlotBits | index;
   if (n == 0) return ticket;
   free_.pop_back();
+  was_used_ = true;
   slot.sampler = sampler;
   slot.announcement.left = n;
   samplers_[sampler]->prepare(slot.announcement, first, last);

@@ -63,6 +63,7 @@ class SamplerSet {
   std::vector<std::unique_ptr<Sampler>> samplers_;
   std::vector<Slot> slots_;
   std::vector<uint32_t> free_;  // the indices of unused slots
+  bool was_used_ = false;       // draws have been announced
 };
 
 }  // namespace hemiola
