@@ -185,6 +185,7 @@ int train_command(JobText text, const Command& command, const FileJob* file) {
   const auto launched = external_launcher(text);
   if (launched) text.set("cluster.nodes=" + std::to_string(launched->size));
   const Job job = make_job(text);
+  require_separate_evaluation_files(job.data);
   Config config = config_for(job, command.config);
   const bool is_first = !launched || (launched->rank == 0 && !launched->later);
   if (is_first) print_notices(job, config);

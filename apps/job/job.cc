@@ -136,32 +136,6 @@ void refuse_unused(const WrittenSettings& written, Settings& settings, const Job
   }
 }
 
-// Refuses a folder or pattern of training files that includes a file to evaluate on, because the
-// model would be trained on it.
-void require_separate_evaluation_files(const DataOptions& data) try {
-  if (data.train.empty() || (data.test.empty() && data.valid.empty())) return;
-  std::set<std::filesystem::path> training;
-  std::error_code ignored;
-  for (const std::string& file : listed_files(data.train)) {
-    training.insert(std::filesystem::weakly_canonical(file, ignored));
-  }
-  for (const auto& [key, list] : {std::pair("data.test", data.test), {"data.valid", data.valid}}) {
-    if (list.empty()) continue;
-    const std::vector<std::string> files = listed_files(list);
-    // Evaluating on all of the training data is deliberate.
-    if (files.size() >= training.size()) continue;
-    for (const std::string& file : files) {
-      if (!training.contains(std::filesystem::weakly_canonical(file, ignored))) continue;
-      throw Error(
-          fmt::format("{} in {} is also one of the training files in {}; move it elsewhere, or "
-                      "list only the training files",
-                      file, key, data.train));
-    }
-  }
-} catch (const MissingFile&) {
-  return;  // the reader reports it, unless this node has fetched the parsed data from another
-}
-
 }  // namespace
 
 Settings settings_of(Job& job, Model& model) {
@@ -226,6 +200,30 @@ std::string data_settings(const Job& job) {
       text += key + " = " + value + "\n";
   }
   return text;
+}
+
+void require_separate_evaluation_files(const DataOptions& data) try {
+  if (data.train.empty() || (data.test.empty() && data.valid.empty())) return;
+  std::set<std::filesystem::path> training;
+  std::error_code ignored;
+  for (const std::string& file : listed_files(data.train)) {
+    training.insert(std::filesystem::weakly_canonical(file, ignored));
+  }
+  for (const auto& [key, list] : {std::pair("data.test", data.test), {"data.valid", data.valid}}) {
+    if (list.empty()) continue;
+    const std::vector<std::string> files = listed_files(list);
+    // Evaluating on all of the training data is deliberate.
+    if (files.size() >= training.size()) continue;
+    for (const std::string& file : files) {
+      if (!training.contains(std::filesystem::weakly_canonical(file, ignored))) continue;
+      throw Error(
+          fmt::format("{} in {} is also one of the training files in {}; move it elsewhere, or "
+                      "list only the training files",
+                      file, key, data.train));
+    }
+  }
+} catch (const MissingFile&) {
+  return;  // the reader reports it, unless this node has fetched the parsed data from another
 }
 
 LoadedTask load_task(const Job& job, const Runner& run, CacheOptions cache,

@@ -74,6 +74,11 @@ std::string data_settings(const Job& job);
 LoadedTask load_task(const Job& job, const Runner& run, CacheOptions cache = {},
                      InheritedState inherited = {});
 
+// Throws Error if the training files include a file to evaluate on, unless all of them are such
+// files. load_task() checks this too, but cannot notice it once the files have been copied to
+// another machine. Missing files are ignored.
+void require_separate_evaluation_files(const DataOptions& data);
+
 // Returns all settings that a job with this model has, each with its key, its allowed values and a
 // description. Each points to the field of `job` or `model` that holds its value, so these must
 // outlive the result. REQUIRES: job.data.kind (the type of data) and job.data.generator (which
