@@ -163,7 +163,14 @@ std::optional<int> RestartableLoops::next_epoch() {
     report_records(generation);
     files_.checkpoint_after_epoch(generation, last);
   });
-  return last ? std::nullopt : begin_epoch(epoch.index + 1, epoch.count);
+  if (last) return std::nullopt;
+  const std::optional<int> next = begin_epoch(epoch.index + 1, epoch.count);
+  // The epoch may have no other collective operation at which the job could stop. After a
+  // membership change, some workers may be past this point, so the job stops at the next one.
+  slot_.until_done([&](WorkerGeneration& generation) {
+    if (generation.closed_last_pass) operations_.stop_if_requested(generation);
+  });
+  return next;
 }
 
 void RestartableLoops::leave_epochs() {

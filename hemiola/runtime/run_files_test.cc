@@ -201,6 +201,26 @@ TEST(RunFiles, A_loop_without_epochs_resumes_from_a_periodic_checkpoint_or_from_
   }
 }
 
+TEST(RunFiles, A_loop_whose_epochs_have_no_collective_operation_stops_and_resumes) {
+  const test::TempFolder folder;
+  std::stop_source stop;
+  Config config = in_folder(folder, {.nodes = 2, .stop = stop.get_token()});
+  config.simulation.ns_per_example = 1e8;
+  const auto work = [&](hemiola::Run& run) {
+    const Table table = run.table("t", {.rows = 1});
+    for (const int epoch : run.epochs(30)) {
+      if (epoch == 5 && !config.resume) stop.request_stop();
+      table.push({0}, {1});
+      run.step();
+    }
+  };
+  expect_error(ErrorCode::interrupted, [&] { simulate(config, work); });
+  EXPECT_LT(saved_values(folder, "t").at(0), 20);
+  config.stop = {};
+  simulate(config = resuming(config), work);
+  EXPECT_EQ(saved_values(folder, "t").at(0), 60);
+}
+
 TEST(RunFiles, Replicas_are_part_of_checkpoints_and_of_the_model) {
   for (const Config& job : std::vector<Config>{{},
                                                {.workers = 2},
