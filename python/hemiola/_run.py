@@ -216,6 +216,15 @@ class Run:
         count = whole_number(count, "the number of epochs", most=2**31 - 1)
         return self._engine.loop("epochs", count)
 
+    def commit(self) -> None:
+        """Lets a process that resumes or catches up continue a loop that does not use epochs().
+
+        Keep the loop's counter in state(), and call this first in every iteration. It records the
+        objects of state() and sends no message. In a new process, the first call restores them to
+        the start of the last iteration in which the job has completed a collective operation.
+        """
+        self._engine.call("commit")
+
     def blocks(self, count: int, size: int, *,
                evaluates: bool = False) -> Generator[slice, None, None]:
         """Yields this worker's share of the examples 0 to count - 1, as slices of `size`.
@@ -420,10 +429,10 @@ class Run:
         """Registers a small object that must outlive an epoch, and returns it.
 
         It is a dict, or has state_dict() and load_state_dict(), and must be the same in all
-        workers. It is recorded at the start of each epoch or step. A process that resumes or
-        catches up gets it as it was then, and runs the script from there. In a script without such
-        a loop it is never recorded, so change it only outside blocks(). Call this before the first
-        loop.
+        workers. It is recorded at the start of each epoch or step, and by commit(). A process that
+        resumes or catches up gets it as it was then, and runs the script from there. A script that
+        uses none of these never records it, and a new process computes it again from the top. Call
+        this before the first loop.
 
         Restoring a dict replaces its entries by new objects, so always reach an array or a list
         through the dict. Another variable that refers to it is not restored.

@@ -221,3 +221,38 @@ def test_a_declaration_that_is_rejected_at_the_first_call_fails_the_job():
     """)
     job = Job(script, nodes=2)
     assert job.wait() == 1 and "without a replica" in job.output
+
+
+def test_a_loop_with_commit_takes_in_a_replacement_and_resumes_with_its_state():
+    script = write_script("""
+        import os, signal, sys, hemiola
+        from pathlib import Path
+        is_replacement = os.environ["HEMIOLA_RESTARTS"] != "0"
+        doomed = "kill" in sys.argv and os.environ["RANK"] == "1" and not is_replacement
+        run = hemiola.join()
+        counts = run.table("counts", rows=1)
+        progress = run.state("progress", {"round": 0, "full_rounds": 0})
+        first_round = None
+        while progress["full_rounds"] < int(sys.argv[1]):
+            run.commit()
+            first_round = progress["round"] if first_round is None else first_round
+            if doomed and progress["round"] == 3:
+                os.kill(os.getpid(), signal.SIGKILL)
+            counts.pull([0])  # outside a restartable loop, this would make a replacement leave
+            if run.id == 0:
+                counts.push([0], [[1]])
+            run.step()
+            progress["full_rounds"] += run.sum(1) >= run.workers
+            progress["round"] += 1
+        Path(f"rounds-{run.id}").write_text(f"{first_round} {progress['round']}")
+    """)
+
+    def first_and_end(node):
+        return [int(word) for word in Path(f"rounds-{node}").read_text().split()]
+
+    assert Job(script, 6, "kill", nodes=2).wait() == 0
+    first, end = first_and_end(1)
+    assert first >= 2 and first_and_end(0) == [0, end]
+    assert Job(script, 10, nodes=1, options=["--resume"]).wait() == 0
+    assert first_and_end(0) == [end - 1, end + 4]
+    assert hemiola.load("train").vectors()[1].item() == end + 4
