@@ -85,7 +85,7 @@ std::optional<PassTotals> Operations::recorded(WorkerGeneration& generation,
                             position_.pass + 1, name),
                 ErrorCode::incompatible);
   }
-  if (generation.was_concluded) conclude(generation, generation.node.concluded);
+  end_if_concluded(generation);
   before_new_operation(generation);
   return std::nullopt;
 }
@@ -152,10 +152,7 @@ std::vector<double> Operations::run(const Call& call) {
   require_outside_blocks(call.name);
   std::optional<PassTotals> totals;
   slot_.until_done([&](WorkerGeneration& generation) {
-    // The job has stopped at the end of this operation, and a node has failed during the shutdown.
-    if (totals && generation.was_concluded && !generation.catching_up()) {
-      conclude(generation, generation.node.concluded);
-    }
+    if (totals) end_if_concluded(generation);
     if (!totals) totals = recorded(generation, call.name);
     if (!totals) {
       generation.begin_new_work();
@@ -183,6 +180,12 @@ std::vector<double> Operations::run(const Call& call) {
 
 void Operations::stop_if_requested(WorkerGeneration& generation) {
   if (generation.stopping()) conclude(generation, Concluded::early);
+}
+
+void Operations::end_if_concluded(WorkerGeneration& generation) {
+  if (generation.was_concluded && !generation.catching_up()) {
+    conclude(generation, generation.node.concluded);
+  }
 }
 
 void Operations::conclude(WorkerGeneration& generation, Concluded how) {

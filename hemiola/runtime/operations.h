@@ -115,6 +115,9 @@ class Operations {
   [[noreturn]] void conclude(WorkerGeneration& generation, Concluded how);
   // Calls conclude() if the job was asked to stop.
   void stop_if_requested(WorkerGeneration& generation);
+  // Calls conclude() if the results were written in an earlier generation, which happens when a
+  // node fails during the shutdown. A worker that is catching up first replays the rest of the log.
+  void end_if_concluded(WorkerGeneration& generation);
 
   // Throws Error if the program is inside a loop over blocks.
   void require_outside_blocks(std::string_view name) const;

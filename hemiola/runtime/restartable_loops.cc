@@ -168,6 +168,7 @@ std::optional<int> RestartableLoops::next_epoch() {
   // The epoch may have no other collective operation at which the job could stop. After a
   // membership change, some workers may be past this point, so the job stops at the next one.
   slot_.until_done([&](WorkerGeneration& generation) {
+    operations_.end_if_concluded(generation);
     if (generation.closed_last_pass) operations_.stop_if_requested(generation);
   });
   return next;

@@ -119,8 +119,8 @@ void Worker::fail(const std::exception& error) {
 // results could then differ from theirs, so it leaves the job.
 void Worker::withdraw(WorkerGeneration& generation) {
   const std::string why = fmt::format(
-      "the new process of node {} cannot catch up: it reads a table outside of blocks(), once() "
-      "and epochs()",
+      "the new process of node {} cannot catch up: it reads a table outside of blocks(), once(), "
+      "epochs() and a loop with commit()",
       id / setup.engine().cluster.workers);
   if (generation.place().nodes <= setup.engine().cluster.min_nodes) throw Error(why);
   if (!std::exchange(has_withdrawn_, true)) setup.events->log(Level::warning, why);
