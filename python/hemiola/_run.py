@@ -221,7 +221,8 @@ class Run:
 
         Keep the loop's counter in state(), and call this first in every iteration. It records the
         objects of state() and sends no message. In a new process, the first call restores them to
-        the start of the last iteration in which the job has completed a collective operation.
+        the start of the last iteration in which the job has completed a collective operation. All
+        calls count as one loop, so a script must not have two such loops in a row.
         """
         self._engine.call("commit")
 
