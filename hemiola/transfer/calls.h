@@ -58,10 +58,10 @@ struct FileCall : Call {
 
 // A destination that stands for the leader (the coordinating node), whichever node that is at the
 // time. If the sender is the leader itself or does not know one, it stands for any connected node.
-inline constexpr NodeId kAnyNode{UINT32_MAX};
+inline constexpr NodeId kCurrentLeader{UINT32_MAX};
 
 // Sends a request and waits for the answer. The call fails if the other node fails or leaves the
-// job first, except that a request to kAnyNode is then sent to another node, if there is one.
+// job first, except that a request to kCurrentLeader is then sent to another node, if there is one.
 struct AskFile : FileCall {
   AskFile() : FileCall(Op::ask) {}
   NodeId to;

@@ -64,7 +64,7 @@ FileAnswer FileTransfer::ask(FileRequest request, bool waits_for_reconnect) cons
   run_call_(call);
   if (!call.answer.error.empty()) {
     const std::string server =
-        server_ == kAnyNode ? "another node" : fmt::format("node {}", server_.value);
+        server_ == kCurrentLeader ? "another node" : fmt::format("node {}", server_.value);
     throw Error(server + ": " + call.answer.error,
                 call.answer.is_disk_full ? ErrorCode::disk_full : ErrorCode::invalid_input);
   }

@@ -22,7 +22,7 @@ constexpr size_t kAttemptsPerPeer = 2;
 NodeFileExchange::NodeFileExchange(CallRunner run_call, NodeId self, uint32_t max_nodes,
                                    bool may_join_late)
     : run_call_(std::move(run_call)) {
-  if (may_join_late) peers_.push_back(kAnyNode);
+  if (may_join_late) peers_.push_back(kCurrentLeader);
   for (uint32_t rank = 0; rank < max_nodes; ++rank) {
     if (rank != self.value) peers_.push_back(NodeId{rank});
   }

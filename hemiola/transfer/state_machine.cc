@@ -17,7 +17,7 @@ bool delays_membership_change(const AskFile& ask) {
 }
 
 std::string node_left_message(NodeId node) {
-  if (node == kAnyNode) return "the job has no other node";
+  if (node == kCurrentLeader) return "the job has no other node";
   return fmt::format("node {} left the job before the file transfer was complete", node.value);
 }
 
@@ -46,7 +46,7 @@ void FileStateMachine::on(Event& event, Instant now, Outbox& out) {
   } else if (auto* up = std::get_if<PeerUp>(&event)) {
     links_.insert(up->peer);
     for (const auto& [id, ask] : pending_) {
-      if (ask->to == up->peer || ask->to == kAnyNode) send(id, *ask, out);
+      if (ask->to == up->peer || ask->to == kCurrentLeader) send(id, *ask, out);
     }
   } else if (auto* lost = std::get_if<PeerLost>(&event)) {
     links_.erase(lost->peer);
@@ -56,7 +56,7 @@ void FileStateMachine::on(Event& event, Instant now, Outbox& out) {
         },
         out);
     for (const auto& [id, ask] : pending_) {
-      if (ask->to == kAnyNode) send(id, *ask, out);
+      if (ask->to == kCurrentLeader) send(id, *ask, out);
     }
     // Drop the peer's queued requests. If it is alive, it resends them when it reconnects.
     std::erase_if(requests_, [&](const auto& request) {
@@ -105,7 +105,7 @@ void FileStateMachine::on_call(FileCall& call, Instant now, Outbox& out) {
 
 // A resent request may be answered twice, in which case on_message() drops the second answer.
 void FileStateMachine::send(uint64_t id, const AskFile& ask, Outbox& out) const {
-  const std::optional<NodeId> to = ask.to == kAnyNode ? preferred_peer() : ask.to;
+  const std::optional<NodeId> to = ask.to == kCurrentLeader ? preferred_peer() : ask.to;
   if (to) out.send(*to, Kind::ask_file, ask.request.encode(id));
 }
 
@@ -116,13 +116,13 @@ std::optional<NodeId> FileStateMachine::preferred_peer() const {
 
 bool FileStateMachine::is_outside_job(NodeId node) const {
   if (membership_.members.empty()) return false;
-  return node == kAnyNode ? membership_.participants() == 1 : !membership_.has(node);
+  return node == kCurrentLeader ? membership_.participants() == 1 : !membership_.has(node);
 }
 
 void FileStateMachine::set_leader(NodeId leader, Outbox& out) {
   if (std::exchange(leader_, leader) == leader) return;
   for (const auto& [id, ask] : pending_) {
-    if (ask->to == kAnyNode) send(id, *ask, out);
+    if (ask->to == kCurrentLeader) send(id, *ask, out);
   }
 }
 

@@ -41,10 +41,12 @@ class FileStateMachine : public StateMachine {
   // Fails the pending requests for which `which` returns true.
   template <class Which>
   void fail_requests(const Which& which, Outbox& out);
-  // Whether the job is known not to have this node or, for kAnyNode, any node but this one.
+  // Whether the job is known not to have this node or, for kCurrentLeader, any node but this one.
   bool is_outside_job(NodeId node) const;
-  void set_leader(NodeId leader, Outbox& out);   // resends the requests to kAnyNode if it is new
-  std::optional<NodeId> preferred_peer() const;  // the node that kAnyNode stands for at present
+  // If the leader has changed, this resends the pending requests to kCurrentLeader.
+  void set_leader(NodeId leader, Outbox& out);
+  // The node that kCurrentLeader stands for at present.
+  std::optional<NodeId> preferred_peer() const;
   // True for a request to create, write or commit a file (give it its final name) if the set of
   // nodes is changing and there is no connection to the serving node. Such a request fails at once.
   bool cannot_be_delivered(const AskFile& ask) const;

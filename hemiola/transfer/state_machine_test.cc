@@ -42,12 +42,12 @@ TEST_F(FileStateMachineTest, A_request_without_an_answer_is_sent_again_over_the_
   EXPECT_TRUE(out_.sends.empty());
 }
 
-TEST_F(FileStateMachineTest, A_request_to_any_node_follows_the_leader) {
+TEST_F(FileStateMachineTest, A_request_to_the_current_leader_follows_a_change_of_the_leader) {
   const auto sent_to = [&](NodeId node) {
     return out_.sends.size() == 1 && out_.sends[0].to == node;
   };
   AskFile ask;
-  ask.to = kAnyNode;
+  ask.to = kCurrentLeader;
   on(Notice{JoiningThrough{kOther}});
   on(PeerUp{kOther, true});
   on(CallPosted{&ask});
@@ -60,9 +60,9 @@ TEST_F(FileStateMachineTest, A_request_to_any_node_follows_the_leader) {
   EXPECT_TRUE(sent_to(kOther));
 }
 
-TEST_F(FileStateMachineTest, A_request_to_any_node_fails_when_no_other_node_is_left) {
+TEST_F(FileStateMachineTest, A_request_to_the_current_leader_fails_when_no_other_node_is_left) {
   AskFile before, after;
-  before.to = after.to = kAnyNode;
+  before.to = after.to = kCurrentLeader;
   on(CallPosted{&before});
   on(Notice{MembershipChanged{{Generation{2}, {{kSelf, "", 1, WorkerId{0}}}}}});
   EXPECT_FALSE(before.error.empty());
