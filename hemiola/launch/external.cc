@@ -55,6 +55,7 @@ NodePlace external_place(const LaunchPlace& launched, const EngineConfig& config
   NodePlace place;
   place.self = NodeId{launched.rank};
   place.joins_later = launched.later;
+  place.precedes_job = !launched.later;
   if (launched.rendezvous.empty()) return place;
   const net::Address rendezvous = net::Address::parse(launched.rendezvous);
   const net::SocketAddress at = net::resolve(rendezvous).front();

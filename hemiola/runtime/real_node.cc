@@ -196,8 +196,6 @@ void RealNode::install_signal_handlers() {
                   : std::make_unique<net::LeaveRequests>(StartedBy::user);
 }
 
-bool RealNode::may_precede_job() const { return !place_.joins_later || place_.precedes_job; }
-
 void RealNode::connect() {
   const EngineConfig& config = setup_.engine();
   if (!is_alone() && !setup_.config.frontend) net::close_sockets_in_forks();
@@ -254,7 +252,7 @@ void RealNode::connect() {
   // With an external store this node has no folder yet, unless it resumes.
   const bool has_folder = config.has_external_store() ? static_cast<bool>(setup_.flags.resume)
                                                       : !setup_.flags.run_folder.empty();
-  if (place_.self.value == 0 && may_precede_job() && has_folder) offer_.emplace(setup_.flags);
+  if (place_.self.value == 0 && place_.precedes_job && has_folder) offer_.emplace(setup_.flags);
 }
 
 void RealNode::on_first_training(WorkerId first_worker) {
@@ -338,7 +336,7 @@ void RealNode::end(const JobOver& over) {
 // A node on another machine may not see the run's folder, or the checkpoint that it resumes from.
 void RealNode::locate_run() {
   if (located_run_) return;
-  const bool asks = may_precede_job() && place_.self.value > 0 && !place_.host.empty();
+  const bool asks = place_.precedes_job && place_.self.value > 0 && !place_.host.empty();
   located_run_ =
       asks ? ask_for_run(setup_.engine(), setup_.flags, [this](Call& call) { driver_->call(call); })
            : RemoteRun{setup_.flags};

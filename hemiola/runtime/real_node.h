@@ -88,8 +88,6 @@ class RealNode {
   // Records how the job has ended, and reports it to node_ and the supervisor.
   void end(const JobOver& over);
   bool is_alone() const { return place_.listen.empty(); }
-  // False if the job is known to have begun before this process was started.
-  bool may_precede_job() const;
 
   // The CPU seconds that the process had used before this object was created.
   const double cpu_before_;
