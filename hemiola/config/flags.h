@@ -24,7 +24,7 @@ struct ResumeFlags {
   // resuming from another folder.
   uint32_t number = 0, last = 0;
   // The hash of the checkpoint's manifest.json. On another machine, `path` may lead to the
-  // checkpoint of an unrelated run. If this is 0, any checkpoint is accepted.
+  // checkpoint of an unrelated run.
   uint64_t manifest_hash = 0;
 
   explicit operator bool() const { return !path.empty(); }

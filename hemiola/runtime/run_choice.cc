@@ -178,7 +178,6 @@ ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from
 }
 
 bool sees_checkpoint(const ResumeFlags& resume) {
-  if (resume.manifest_hash == 0) return is_there(resume.path);
   return hash_of_manifest_in(resume.path) == resume.manifest_hash;
 }
 
