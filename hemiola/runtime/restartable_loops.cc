@@ -166,7 +166,8 @@ std::optional<int> RestartableLoops::next_epoch() {
   if (last) return std::nullopt;
   const std::optional<int> next = begin_epoch(epoch.index + 1, epoch.count);
   // The epoch may have no other collective operation at which the job could stop. After a
-  // membership change, some workers may be past this point, so the job stops at the next one.
+  // membership change, some workers may be past this point, so the job instead stops at the next
+  // collective operation or epoch.
   slot_.until_done([&](WorkerGeneration& generation) {
     operations_.end_if_concluded(generation);
     if (generation.closed_last_pass) operations_.stop_if_requested(generation);

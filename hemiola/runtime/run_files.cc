@@ -341,9 +341,10 @@ bool RunFiles::retry_on_all_workers(WorkerGeneration& generation,
       return false;
     }
     if (!std::exchange(is_waiting, true)) {
-      generation.warn(fmt::format("{}; waiting up to {} for disk space (cluster.patience_s)",
-                                  error ? error->what() : "another node has run into a full disk",
-                                  text_of(patience)));
+      generation.warn(
+          fmt::format("{}; waiting up to {} for disk space (cluster.patience_s)",
+                      error ? error->what() : "another node cannot write because a disk is full",
+                      text_of(patience)));
       if (RunReport* report = generation.report()) {
         report->events().emit(WaitingForDiskSpace{patience.seconds()});
       }
