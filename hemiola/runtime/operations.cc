@@ -13,6 +13,10 @@ namespace hemiola::runtime {
 namespace {
 
 constexpr std::string_view kDiscardedPass = "a discarded pass";
+// A loop that calls Run::commit() may change the model after both that call and its last collective
+// operation. The job's last checkpoint has these changes, so conclude() adds a pass of this name to
+// the log. A resumed run, which repeats the loop's last iteration, is then still catching up and
+// does not apply them again.
 constexpr std::string_view kEndOfCommitLoop = "the end of a loop with commit()";
 
 // The hash has only 32 bits, so that its sum over all workers is exact in a double.
@@ -51,15 +55,16 @@ PassTotals Operations::advance(PassTotals totals) {
   return totals;
 }
 
-bool Operations::skip_end_of_commit_loop(WorkerGeneration& generation) {
-  if (!generation.catching_up()) return false;
-  const PassTotals* totals = generation.log().totals(position_.pass);
-  if (!totals || !all_have_called(totals->reduced, kEndOfCommitLoop)) return false;
+void Operations::skip_recorded_passes(WorkerGeneration& generation, uint32_t end) {
+  if (position_.pass >= end) return;
   rows_.push_changes(generation);  // while catching up, this drops them
-  advance(*totals);
+  while (position_.pass < end) {
+    const PassTotals* totals = generation.log().totals(position_.pass);
+    if (!totals) throw mismatch("commit()");
+    advance(*totals);
+  }
   position_.after_replay();
   rows_.refresh_replicas(generation);
-  return true;
 }
 
 std::optional<PassTotals> Operations::recorded(WorkerGeneration& generation,
@@ -71,7 +76,10 @@ std::optional<PassTotals> Operations::recorded(WorkerGeneration& generation,
       advance(*totals);
       continue;
     }
-    if (skip_end_of_commit_loop(generation)) continue;
+    if (totals && all_have_called(totals->reduced, kEndOfCommitLoop)) {
+      skip_recorded_passes(generation, position_.pass + 1);
+      continue;
+    }
     if (totals && all_have_called(totals->reduced, name)) {
       rows_.push_changes(generation);
       PassTotals replayed = advance(*totals);

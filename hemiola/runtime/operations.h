@@ -95,12 +95,9 @@ class Operations {
   // REQUIRES: some of its blocks were already finished when the generation began.
   void discard_pass(WorkerGeneration& generation);
 
-  // A loop that calls Run::commit() may change the model after both that call and its last
-  // collective operation. The job's last checkpoint has these changes, so conclude() adds a pass
-  // for them to the log. A resumed run, which repeats the loop's last iteration, is then still
-  // catching up and does not apply them again. If that pass is the current one, this skips it and
-  // returns true.
-  bool skip_end_of_commit_loop(WorkerGeneration& generation);
+  // Moves a program that is catching up to the pass `end`, without giving it the results of the
+  // passes before. Its changes to the model so far are dropped, as they are in a replay.
+  void skip_recorded_passes(WorkerGeneration& generation, uint32_t end);
 
   // Called when a program that is catching up has skipped ahead to a *restart point*, a snapshot of
   // its variables at an iteration of one of its loops. Replicas that are not averaged are

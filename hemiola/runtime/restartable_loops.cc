@@ -86,6 +86,14 @@ void RestartableLoops::with_variables_preserved(const std::function<void()>& act
   for (const auto& [name, variable] : variables_) variable.load(saved[name]);
 }
 
+bool RestartableLoops::job_is_in_later_loop(WorkerGeneration& generation) const {
+  const auto& points = generation.log().restart_points();
+  const auto has_later_steps = [&](const auto& entry) {
+    return decode_loop_state(entry.second.state).counters.steps > position_.counters.steps;
+  };
+  return points.contains(loops_entered_) || std::ranges::any_of(points, has_later_steps);
+}
+
 std::optional<int> RestartableLoops::first_epoch(int count) {
   operations_.require_outside_blocks("epochs()");
   if (position_.epoch) throw Error("epochs() cannot be nested; use a plain loop inside an epoch");
@@ -109,11 +117,7 @@ std::optional<int> RestartableLoops::first_epoch(int count) {
     // continues, the passes that were logged after the restart point no longer apply, and are
     // skipped.
     if (state.left || (!restored->left && state.iteration < wanted)) return;
-    const auto& points = generation.log().restart_points();
-    const auto has_later_steps = [&](const auto& entry) {
-      return decode_loop_state(entry.second.state).counters.steps > position_.counters.steps;
-    };
-    if (points.contains(loops_entered_) || std::ranges::any_of(points, has_later_steps)) {
+    if (job_is_in_later_loop(generation)) {
       throw Error(
           fmt::format("the checkpoint was written after this loop of {} epochs had ended; "
                       "resume with the same number, or start from the saved model",
@@ -183,17 +187,51 @@ void RestartableLoops::leave_epochs() {
   }
 }
 
-void RestartableLoops::commit() {
+void RestartableLoops::enter_commit_loop() {
+  // So many loops are hardly intended, and the log keeps a restart point for each of them.
+  constexpr uint32_t kSuspiciousLoops = 100;
+  const uint32_t loop = loops_entered_++;
+  bool warns = ++commit_loops_entered_ == kSuspiciousLoops;
+  slot_.until_done([&](WorkerGeneration& generation) {
+    if (std::exchange(warns, false)) {
+      generation.warn(fmt::format(
+          "the program has begun {} loops with commit(), and each takes room in memory and in "
+          "checkpoints; if they are meant as one loop, call commit() from one place only",
+          kSuspiciousLoops));
+    }
+    restore(generation, loop);
+  });
+  position_.after_replay();
+  position_.in_commit_loop = true;
+  has_caught_up_ = false;
+}
+
+// The restored point is the last one before the end of the log, so the job has completed no pass in
+// the iteration that begins now. Passes that are still left belong to code that this process does
+// not run at this point. Typically they followed the loop in a run with fewer iterations. If the
+// process were to go on replaying, it would drop the pushes of iterations that are new.
+void RestartableLoops::skip_rest_of_log(WorkerGeneration& generation) {
+  if (!job_is_in_later_loop(generation)) {
+    return operations_.skip_recorded_passes(generation, generation.log().pass());
+  }
+  // A replacement need not take as many iterations as the others did, for example if the loop ends
+  // after a certain time. It keeps replaying until it too leaves the loop.
+  if (!generation.node.first_pass) return;
+  throw Error(
+      "the checkpoint was written after this loop with commit() had ended; resume with the same "
+      "number of iterations, or start from the saved model");
+}
+
+void RestartableLoops::commit(std::string loop_name) {
   operations_.require_outside_blocks("commit()");
   if (position_.epoch)
     throw Error("commit() cannot be called inside epochs(), which commits automatically");
-  if (!std::exchange(position_.in_commit_loop, true)) {
-    const uint32_t loop = loops_entered_++;
-    slot_.until_done([&](WorkerGeneration& generation) { restore(generation, loop); });
-    position_.after_replay();
+  if (!position_.in_commit_loop || loop_name != commit_loop_name_) {
+    commit_loop_name_ = std::move(loop_name);
+    enter_commit_loop();
   } else if (!has_caught_up_) {
     slot_.until_done([&](WorkerGeneration& generation) {
-      operations_.skip_end_of_commit_loop(generation);
+      skip_rest_of_log(generation);
       has_caught_up_ = !generation.catching_up();
     });
   }

@@ -51,8 +51,9 @@ class RestartableLoops {
 
   // These implement Run::commit() and Run::log(). The former makes a restart point, and the latter
   // adds metrics to the latest epoch's record. If the program has not called Run::epochs(), each
-  // log() makes a record of its own.
-  void commit();
+  // log() makes a record of its own. A new loop begins when `loop_name` differs from that of the
+  // previous call. The name is not stored, so it may change when the program is edited and resumed.
+  void commit(std::string loop_name);
   void log(const std::vector<Metric>& metrics);
   // On the leader, the coordinating node, this reports to the user the records that are not
   // reported yet, except that of an epoch that is still running.
@@ -75,6 +76,11 @@ class RestartableLoops {
   std::optional<RestartPoint> latest_point(WorkerGeneration& generation, uint32_t loop) const;
   // Whether this is a loop over steps that runs inside an epoch, or inside a loop with commit().
   static bool is_inner_loop(uint32_t loop) { return loop >= RestartPoint::kFirstInnerLoop; }
+  // Whether the log shows that the job has left the current loop, and has trained in a later one.
+  bool job_is_in_later_loop(WorkerGeneration& generation) const;
+  void enter_commit_loop();
+  // Called when a process that is catching up begins its second iteration of a loop with commit().
+  void skip_rest_of_log(WorkerGeneration& generation);
   std::optional<int> begin_epoch(uint32_t index, uint32_t count);
   // Completes the epoch's record and makes a restart point. `leaves_loop`: no epoch follows.
   void complete_epoch(bool leaves_loop);
@@ -85,6 +91,8 @@ class RestartableLoops {
   RunFiles& files_;
   std::map<std::string, Variable> variables_;
   uint32_t loops_entered_ = 0;
+  std::string commit_loop_name_;  // the argument of the latest commit()
+  uint32_t commit_loops_entered_ = 0;
   bool has_caught_up_ = false;    // commit() has found that there is nothing left to replay
   bool has_had_epochs_ = false;   // the program has entered a loop over epochs
   uint32_t planned_epochs_ = 0;   // how many records there will be when the current loop ends

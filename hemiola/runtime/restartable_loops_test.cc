@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <array>
 
 #include "hemiola/cluster/progress_log.h"
 #include "hemiola/runtime/programs_for_test.h"
@@ -211,6 +212,125 @@ TEST(RestartableLoops, Workers_with_different_numbers_of_epochs_get_an_error) {
       }
     };
     expect_error("in the same order", [&] { simulate(in_folder(folder, {.nodes = 2}), work); });
+  }
+}
+
+// Two loops with commit(), which count their iterations in the two rows of a table.
+struct TwoLoops {
+  void operator()(hemiola::Run& run) const {
+    const Table counts = run.table("counts", {.rows = 2});
+    std::array<int, 2> done = {0, 0};
+    run.state("done", done);
+    const auto iterate = [&](int loop) {
+      if (run.id() == 0) counts.push({loop}, {1});
+      run.step();
+      run.checkpoint();
+      if (loop == 1 && done[1] == failing_iteration) throw Error("enough");
+      ++done[loop];
+    };
+    if (names_loops) {
+      for (const int loop : {0, 1}) {
+        while (done[loop] < iterations[loop]) run.commit(std::to_string(loop)), iterate(loop);
+      }
+    } else {
+      while (done[0] < iterations[0]) run.commit(), iterate(0);
+      while (done[1] < iterations[1]) run.commit(), iterate(1);
+    }
+    EXPECT_EQ(done, iterations);
+  }
+
+  std::array<int, 2> iterations;
+  bool names_loops = false;
+  int failing_iteration = -1;  // of the second loop
+};
+
+TEST(RestartableLoops, A_resumed_run_continues_in_the_second_of_two_loops_with_commit) {
+  for (const bool names_loops : {false, true}) {
+    const test::TempFolder folder;
+    const Config job = in_folder(folder, {.nodes = 2});
+    expect_error("enough", [&] { simulate(job, TwoLoops{{3, 6}, names_loops, 2}); });
+    simulate(resuming(job), TwoLoops{{3, 6}, names_loops});
+    EXPECT_EQ(saved_values(folder, "counts"), (std::vector<float>{3, 6}));
+    simulate(resuming(job), TwoLoops{{3, 8}, names_loops});
+    EXPECT_EQ(saved_values(folder, "counts"), (std::vector<float>{3, 8}));
+    expect_error("after this loop", [&] {
+      simulate(resuming(job), TwoLoops{{4, 8}, names_loops});
+    });
+  }
+}
+
+TEST(RestartableLoops, A_replacement_continues_in_the_right_one_of_two_loops_with_commit) {
+  for_each_kill({"ssp(3)", "allreduce"}, seeds_each(), 1, [](const Config& config) {
+    simulate(config, [](hemiola::Run& run) {
+      std::array<int, 2> done = {0, 0};
+      run.state("done", done);
+      for (; done[0] < 4; ++done[0]) run.commit(), compute_together(run);
+      for (; done[1] < 12; ++done[1]) run.commit(), compute_together(run);
+      EXPECT_EQ(done, (std::array{4, 12}));
+    });
+  });
+}
+
+TEST(RestartableLoops, A_finished_loop_with_commit_can_be_extended_whatever_followed_it) {
+  for (const char* scheme : {"bsp", "allreduce"}) {
+    for (const int barrier_interval : {1, 4}) {
+      SCOPED_TRACE(testing::Message() << scheme << ", barrier interval " << barrier_interval);
+      const test::TempFolder folder;
+      const Config job = in_folder(folder, {.nodes = 2, .scheme = scheme});
+      for (const int iterations : {10, 20, 20, 21}) {
+        simulate(iterations == 10 ? job : resuming(job), [&](hemiola::Run& run) {
+          const Table table = run.table("table", {.rows = 1});
+          std::vector<float> replica(1);
+          run.replica("replica", replica);
+          int i = 0;
+          for (run.state("i", i); i < iterations; ++i) {
+            run.commit();
+            table.push({0}, {1});
+            replica[0] += 1;
+            run.step();
+            if (i % barrier_interval == 0) run.barrier();
+          }
+          run.barrier();
+          EXPECT_EQ(run.sum(iterations), 2 * iterations);
+          run.finish();
+        });
+        const auto count = static_cast<float>(iterations);
+        EXPECT_EQ(saved_values(folder, "table"), std::vector{2 * count});
+        EXPECT_EQ(saved_values(folder, "replica"), std::vector{count});
+      }
+    }
+  }
+}
+
+// A program that calls checkpoint() every few minutes does not call it again in the iteration that
+// it replays.
+TEST(RestartableLoops, A_resumed_loop_with_commit_need_not_repeat_the_call_of_checkpoint) {
+  const test::TempFolder folder;
+  Config job = in_folder(folder);
+  const auto work = [&](hemiola::Run& run) {
+    const Table table = run.table("t", {.rows = 1});
+    int i = 0;
+    for (run.state("i", i); i < 10; ++i) {
+      run.commit();
+      if (run.id() == 0) table.push({0}, {1});
+      run.step();
+      if (i == 4 && !job.resume) run.checkpoint(), throw Error("enough");
+    }
+  };
+  expect_error("enough", [&] { simulate(job, work); });
+  simulate(job = resuming(job), work);
+  EXPECT_EQ(saved_values(folder, "t").at(0), 10);
+}
+
+TEST(RestartableLoops, A_program_that_alternates_between_two_calls_of_commit_gets_one_warning) {
+  for (const bool alternates : {false, true}) {
+    Config config = silent({.nodes = 2});
+    std::vector<LogMessage> messages;
+    collect(config, messages);
+    simulate(config, [&](hemiola::Run& run) {
+      for (int i = 0; i < 300; ++i) run.commit(alternates && i % 2 == 1 ? "odd" : "even");
+    });
+    EXPECT_EQ(std::ranges::count(messages, Level::warning, &LogMessage::level), alternates ? 1 : 0);
   }
 }
 

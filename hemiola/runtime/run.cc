@@ -169,7 +169,9 @@ Loop<int> Run::epochs(int count) {
       [&loops] { loops.leave_epochs(); });
 }
 
-void Run::commit() { worker_.loops.commit(); }
+void Run::commit(std::string_view name, const char* file, int line) {
+  worker_.loops.commit(name.empty() ? fmt::format("{}:{}", file, line) : std::string(name));
+}
 
 Loop<Examples> Run::blocks(size_t count, size_t size, Purpose purpose) {
   return Loop<Examples>([&blocks = worker_.blocks, count, size, purpose, begun = false]() mutable {

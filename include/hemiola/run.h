@@ -178,8 +178,12 @@ class Run {
   // In a replacement or resumed process, the first call overwrites the registered variables with
   // the job's latest snapshot. That snapshot is from the start of the last iteration in which the
   // job has completed a collective operation, so the loop continues there.
-  // All calls of commit() count as one loop, unless a loop over epochs() separates them.
-  void commit();
+  //
+  // A new loop begins whenever the call comes from another line of the source than the previous
+  // call. If several loops share that line, for example in a function that trains one phase, give
+  // each a `name`, which then identifies the loop instead. Leave the last two arguments out.
+  void commit(std::string_view name = {}, const char* file = __builtin_FILE(),
+              int line = __builtin_LINE());
 
   // Loops over blocks.
 

@@ -96,7 +96,10 @@ void bind_operations(nb::class_<PythonWorker>& worker) {
       .def("checkpoint", [](Self self) { self.call_for_effect(std::mem_fn(&Run::checkpoint)); })
       .def("save", [](Self self) { self.call_for_effect(std::mem_fn(&Run::save)); })
       .def("barrier", [](Self self) { self.call_for_effect(std::mem_fn(&Run::barrier)); })
-      .def("commit", [](Self self) { self.call_for_effect(std::mem_fn(&Run::commit)); })
+      .def("commit",
+           [](Self self, const std::string& name) {
+             self.call_for_effect([&](Run& run) { run.commit(name); });
+           })
       .def("once", &PythonWorker::once)
       .def("state", &PythonWorker::state)
       .def("replica", &PythonWorker::replica)

@@ -17,6 +17,7 @@ import contextlib
 import os
 import re
 import sys
+import traceback
 from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple, Self, SupportsFloat, TypeVar
@@ -67,6 +68,11 @@ def setting_texts(settings: Mapping[str, Any] | Iterable[str] | None) -> list[st
         return [settings] if isinstance(settings, str) else list(settings or ())
     return [f"{key}={str(value).lower() if isinstance(value, bool) else value}"
             for key, value in settings.items()]
+
+
+def _call_stack() -> str:
+    """The line numbers of the calls that have led here, which identify a place in the script."""
+    return " ".join(str(line) for _, line in traceback.walk_stack(sys._getframe()))
 
 
 def _is_normal_end(error: BaseException | None) -> bool:
@@ -216,15 +222,20 @@ class Run:
         count = whole_number(count, "the number of epochs", most=2**31 - 1)
         return self._engine.loop("epochs", count)
 
-    def commit(self) -> None:
+    def commit(self, name: str = "") -> None:
         """Lets a process that resumes or catches up continue a loop that does not use epochs().
 
         Keep the loop's counter in state(), and call this first in every iteration. It records the
         objects of state() and sends no message. In a new process, the first call restores them to
-        the start of the last iteration in which the job has completed a collective operation. All
-        calls count as one loop, so a script must not have two such loops in a row.
+        the start of the last iteration in which the job has completed a collective operation.
+
+        A new loop begins whenever the call stack differs from that of the previous call. If several
+        loops have the same stack, as in `for phase in phases: while ...`, give each a `name`, which
+        then identifies the loop instead.
         """
-        self._engine.call("commit")
+        if not isinstance(name, str):
+            raise Error(f"the name of a loop must be a string, not {type(name).__name__}")
+        self._engine.call("commit", name or _call_stack())
 
     def blocks(self, count: int, size: int, *,
                evaluates: bool = False) -> Generator[slice, None, None]:

@@ -256,3 +256,27 @@ def test_a_loop_with_commit_takes_in_a_replacement_and_resumes_with_its_state():
     assert Job(script, 10, nodes=1, options=["--resume"]).wait() == 0
     assert first_and_end(0) == [end - 1, end + 4]
     assert hemiola.load("train").vectors()[1].item() == end + 4
+
+
+def test_a_resumed_run_continues_in_the_second_of_two_calls_of_a_function_with_commit():
+    script = write_script("""
+        import sys, hemiola
+        run = hemiola.join()
+        counts = run.table("counts", rows=2)
+        done = run.state("done", {"0": 0, "1": 0})
+
+        def train(phase, iterations):
+            while done[str(phase)] < iterations:
+                run.commit()
+                counts.push([phase], [[1]])
+                run.step()
+                run.barrier()
+                done[str(phase)] += 1
+
+        train(0, 3)
+        train(1, int(sys.argv[1]))
+        run.barrier()
+    """)
+    assert Job(script, 4, nodes=1).wait() == 0
+    assert Job(script, 6, nodes=1, options=["--resume"]).wait() == 0
+    assert hemiola.load("train").vectors()[1].ravel().tolist() == [3, 6]

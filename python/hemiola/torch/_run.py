@@ -79,7 +79,7 @@ class Run(_run.Run, abc.ABC):
         """As hemiola.Run.epochs(). Each epoch begins with the same random state on all nodes."""
         return self._random_state.seed_iterations(super().epochs(count), int)
 
-    def commit(self) -> None:
+    def commit(self, name: str = "") -> None:
         """Raises Error, because the loops of a PyTorch run record their progress themselves."""
         raise Error("commit() is not for a PyTorch run; loop over run.epochs() or run.loader(), "
                     "which record their progress themselves")
