@@ -284,6 +284,7 @@ Throughput RecordedJob::simulate(const Scheme& scheme, const Machines& machines)
   Config config =
       config_for(job, {.writes_files = false, .output = {.quiet = true, .log = nullptr}});
   config.simulation = simulation_of(machines, examples_per_step_);
+  config.simulation.tolerates_silence = true;
   config.simulation.on_message = [&](uint64_t bytes) { meter.add_message(bytes); };
   config.cancel = meter.stopped();
   LoadedTask loaded;

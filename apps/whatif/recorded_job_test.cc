@@ -88,5 +88,15 @@ TEST(RecordedJob, Replicas_that_do_not_fit_into_memory_are_refused) {
   }
 }
 
+// If a node were dropped as silent, the other one would train alone and send nothing.
+TEST(RecordedJob, No_node_is_dropped_however_slow_the_link_is) {
+  const record::RunRecord run = record_of_job("mf", 2);
+  const Answer answer = what_if(run, {.nodes = 2, .bytes_per_second = 2e3});
+  ASSERT_FALSE(answer.ranking.empty());
+  for (const Prediction& prediction : answer.ranking) {
+    EXPECT_GT(prediction.throughput.bytes_per_example, 0) << prediction.scheme.name;
+  }
+}
+
 }  // namespace
 }  // namespace hemiola::whatif

@@ -313,6 +313,7 @@ Throughput simulate_for(const Length& length, const RunProfile& job, const Schem
   Stopwatch stopwatch(length);
   Config config = config_of(job, scheme, machines, costs);
   config.simulation.miniature = model.miniature;
+  config.simulation.tolerates_silence = true;
   config.simulation.on_message = [&](uint64_t bytes) { stopwatch.add_bytes(bytes); };
   config.cancel = stopwatch.finished();
   const auto in_batch = static_cast<uint32_t>(steps_in_batch(job, scheme, workers));

@@ -93,8 +93,8 @@ size_t full_size(const Simulation::Miniature& miniature, Kind kind, size_t bytes
   }
 }
 
-// In the simulator, heartbeats queue behind the scaled-up messages of a miniature, which may take
-// minutes to send.
+// In the simulator, heartbeats queue behind other messages. Those may take minutes to send if the
+// link is slow, or if they are the scaled-up messages of a miniature.
 void disable_failure_detection(ClusterOptions& cluster) {
   cluster.on_silence = OnSilence::wait;
   cluster.heartbeat = seconds(1000);
@@ -206,9 +206,11 @@ class Simulator {
     const bool is_restart = processes_.size() >= setup_.settings.nodes();
     ClusterOptions cluster = simulated_cluster(setup_.engine(), id, processes_.size() + 1);
     steps::Tuning tuning;
-    if (const uint32_t values = setup_.config.simulation.miniature.chunk_values) {
-      tuning.chunk_values = values;
-      if (faults_.empty()) disable_failure_detection(cluster);
+    const Simulation& simulation = setup_.config.simulation;
+    const bool is_miniature = simulation.miniature.chunk_values > 0;
+    if (is_miniature) tuning.chunk_values = simulation.miniature.chunk_values;
+    if (faults_.empty() && (is_miniature || simulation.tolerates_silence)) {
+      disable_failure_detection(cluster);
     }
     SimulatedNode& process = processes_.emplace_back(
         setup_, work_,

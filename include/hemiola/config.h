@@ -82,6 +82,9 @@ struct Simulation {
   // random time between one and two times this value.
   double hand_over_seconds = 1e-6;
   Miniature miniature = {};
+  // In a simulation without faults, never take a silent node for a failed one. On a very slow link
+  // that can otherwise happen, because simulated heartbeats wait behind the other messages.
+  bool tolerates_silence = false;
   // Gets the size of every message that a node sends. It must not use the Run.
   std::function<void(uint64_t bytes)> on_message = {};
 };
