@@ -1,10 +1,12 @@
 #include "cli/training_commands.h"
 
+#include <fcntl.h>
 #include <fmt/core.h>
 #include <signal.h>
 #include <unistd.h>
 
 #include <atomic>
+#include <cerrno>
 #include <chrono>
 #include <filesystem>
 #include <utility>
@@ -171,11 +173,26 @@ int join_manually(const Job& job, const Command& command) {
                         .later = true});
 }
 
-// Returns an unused file name for the tuned job in the current folder, where runs/ also is.
-std::string tuned_job_path(const Job& job) {
+// Creates an empty file, unless there is one. Other errors are left for the writer to report.
+bool reserve_name(const std::string& path) {
+  const int file = ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
+  if (file < 0) return errno != EEXIST;
+  ::close(file);
+  return true;
+}
+
+// Writes the tuned job under an unused name in the current folder, where runs/ also is, and returns
+// that name. It is reserved first, because another search may end at the same time.
+std::string write_tuned_job(const Job& job) {
   const std::string name = std::filesystem::path(job.engine.name()).filename().string() + ".tuned";
   std::string path = name + ".toml";
-  for (int n = 2; is_there(path); ++n) path = fmt::format("{}-{}.toml", name, n);
+  for (int n = 2; !reserve_name(path); ++n) path = fmt::format("{}-{}.toml", name, n);
+  try {
+    write_job_file(path, job);
+  } catch (const Error&) {
+    ::unlink(path.c_str());
+    throw;
+  }
   return path;
 }
 
@@ -277,10 +294,14 @@ int tune_command(const JobText& text, const Command& command, const FileJob* fil
     const std::chrono::duration<double> elapsed = std::chrono::steady_clock::now() - start_time;
     return search_interrupted ? 1 : elapsed.count() / command.tuning_time.seconds();
   };
-  const TuningResult tuned = tune(text, budget_fraction_used, events);
-  const Job job = tuned_job(text, tuned);
-  const std::string path = tuned_job_path(job);
-  write_job_file(path, job);
+  TuningResult tuned;
+  try {
+    tuned = tune(text, budget_fraction_used, events);
+  } catch (const Error&) {
+    if (!search_interrupted) throw;
+    throw Error("the search was interrupted before it had a result", ErrorCode::interrupted);
+  }
+  const std::string path = write_tuned_job(tuned_job(text, tuned));
   events.text(
       fmt::format("{0}job:     {1}\nnext:    hemiola train {1}\n", result_text(tuned), path));
   if (command.config.output.json) std::fputs(to_json(tuned, path).c_str(), stdout);

@@ -42,10 +42,16 @@ JobText trial_text(const JobText& text, const Job& job) {
     const bool is_about_nodes = entry.key.starts_with("sync.") ||
                                 entry.key.starts_with("checkpoint.") ||
                                 entry.key.starts_with("cluster.");
+    // The time of a trial is limited by the budget of the search.
+    if (entry.key == "train.time") continue;
     if (!is_about_nodes || entry.key == "cluster.workers") trial.add(entry);
   }
   trial.set("train.save=false");
-  if (!is_set_by_user(text, "train.evaluate_every")) trial.set("train.evaluate_every=1");
+  // More evaluations end bad trials sooner. But under early stopping they would also change the
+  // epoch in which training ends, and so the result.
+  if (job.train.epochs > 0 && !is_set_by_user(text, "train.evaluate_every")) {
+    trial.set("train.evaluate_every=1");
+  }
   // Keep the test data out of the search if there are validation data.
   if (!job.data.valid.empty()) trial.set("train.evaluate_on=valid");
   return trial;
@@ -101,8 +107,7 @@ class Trials {
     search(start_, [this](const Point& at) { return error(at); });
     if (!first_failure_.empty() && least_ == kNoValue) throw Error(first_failure_);
     if (least_ == kNoValue) {
-      throw Error(
-          "the search ended before the first epoch had finished; give it more time with --time");
+      throw Error("the search ended before the first evaluation; give it more time with --time");
     }
     return std::move(tuned_);
   }
@@ -138,7 +143,12 @@ class Trials {
     }
     const TuningResult::Trial trial{settings, deciding_metric(run.result->metrics)};
     if (settings.empty()) tuned_.first = trial;
-    const double error = error_of(trial.quality);
+    // Without early stopping, the result is the model of the last epoch. A trial that was cut short
+    // says little about that model, which may be overfitted, so it cannot become the best.
+    const bool is_comparable =
+        stops_early_ || best_epochs_.empty() || run.epochs.size() >= best_epochs_.size();
+    const double error =
+        is_comparable ? error_of(trial.quality) : std::max(error_of(trial.quality), least_);
     const bool is_best = is_clearly_less(error, least_);
     events_.emit(TrialFinished{tuned_.trials, settings, run.result->metrics, is_best});
     if (!is_best) return error;
@@ -156,6 +166,7 @@ class Trials {
           "file with data.test");
     }
     const Job job = make_job(text_);
+    stops_early_ = training_plan(job, loaded).stops_early;
     tuned_.evaluated_on = job.data.valid.empty()
                               ? evaluated_and_chosen_on(job, loaded, "the settings")
                               : loaded.evaluated_on;
@@ -184,10 +195,12 @@ class Trials {
   }
 
   // Whether the trial is worse than the best one was after half as many epochs. It is then unlikely
-  // to catch up.
+  // to catch up. It must also be worse than the best one's result, which is worse than its earlier
+  // epochs if it has overfitted.
   bool is_behind(std::span<const EpochRecord> epochs) const {
     const std::span best(best_epochs_);
-    return least_error(epochs) > least_error(best.first(std::min(best.size(), epochs.size() / 2)));
+    const double best_at_half = least_error(best.first(std::min(best.size(), epochs.size() / 2)));
+    return least_error(epochs) > std::max(best_at_half, least_);
   }
 
   const BudgetFractionUsed& budget_used_;
@@ -195,6 +208,7 @@ class Trials {
   JobText text_;
   std::vector<SearchRange> ranges_;
   Point start_;
+  bool stops_early_ = false;  // whether the job uses early stopping
 
   std::map<std::vector<std::string>, double> errors_;  // by settings
   double least_ = kNoValue;

@@ -2,7 +2,7 @@
 // their ranges (Model::search_ranges). A coordinate search (search.h) varies one setting at a time
 // on a logarithmic scale, and each trial trains the model and evaluates it on held-out data. Once a
 // trial has finished three epochs, it is stopped if it is worse than the best trial was after half
-// as many epochs.
+// as many epochs, and also worse than that trial's result.
 #pragma once
 
 #include <cstdint>
