@@ -326,8 +326,11 @@ void apply_simulation_options(Simulation& simulation, const RawArguments& raw) {
   if (!raw.jitter.empty()) simulation.jitter = parse_duration(raw.jitter, "--jitter").seconds();
   if (!raw.bandwidth.empty())
     simulation.bytes_per_second = parse_bandwidth(raw.bandwidth, "--bandwidth");
-  if (!raw.cost.empty())
+  if (!raw.cost.empty()) {
     simulation.ns_per_example = parse_nanoseconds(raw.cost, "--cost-per-example");
+    if (simulation.ns_per_example == 0 || simulation.ns_per_example > 100e9)
+      throw Error("--cost-per-example must be greater than 0 and at most 100s");
+  }
   std::set<uint32_t> slowed;
   for (const std::string& text : raw.slow_nodes) {
     constexpr uint32_t kMaxNodes = 1 << 20;

@@ -55,7 +55,9 @@ Duration parse_long_duration(const std::string& text, const std::string& flag) {
 double parse_bandwidth(const std::string& text, const std::string& flag) {
   static constexpr Unit kUnits[] = {{"Gbit", 1e9 / 8}, {"Mbit", 1e6 / 8}, {"kbit", 1e3 / 8},
                                     {"GB", 1e9},       {"MB", 1e6},       {"kB", 1e3}};
-  return parse_quantity(text, flag, kUnits, "10Gbit");
+  const double bytes_per_second = parse_quantity(text, flag, kUnits, "10Gbit");
+  if (bytes_per_second == 0) throw Error(flag + " must be greater than 0");
+  return bytes_per_second;
 }
 
 std::pair<uint32_t, uint64_t> parse_throw(const std::string& text, const std::string& flag) {
@@ -96,6 +98,7 @@ std::pair<uint32_t, double> parse_slow_node(const std::string& text, const std::
   static constexpr Unit kUnits[] = {{"x", 1}, {"", 1}};
   const double slowdown = parse_quantity(text.substr(colon + 1), flag, kUnits, "3:6x");
   if (slowdown <= 0) throw Error("the factor of " + flag + " must be greater than 0");
+  if (slowdown > 1e6) throw Error("the factor of " + flag + " must be at most 1000000");
   return {node, slowdown};
 }
 

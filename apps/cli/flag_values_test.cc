@@ -31,6 +31,7 @@ TEST(Flags, Long_durations_are_in_seconds_minutes_or_hours) {
 TEST(Flags, Bandwidth_is_in_bits_or_bytes) {
   EXPECT_DOUBLE_EQ(parse_bandwidth("10Gbit", "--bandwidth"), 1.25e9);
   EXPECT_DOUBLE_EQ(parse_bandwidth("100MB", "--bandwidth"), 1e8);
+  EXPECT_THROW(parse_bandwidth("0Gbit", "--bandwidth"), Error);
   try {
     parse_bandwidth("fast", "--bandwidth");
     FAIL();

@@ -153,7 +153,8 @@ int main(int argc, char** argv) {
     ::signal(SIGPIPE, SIG_IGN);
     const int status = execute_command(command);
     std::cout.flush();
-    if (std::cout.fail()) throw Error("cannot write all of the output");
+    const bool lost_simulation = command.verb == Verb::sim && output.json && std::ferror(stdout);
+    if (std::cout.fail() || lost_simulation) throw Error("cannot write all of the output");
     return status;
   } catch (const std::exception& error) {
     report_failure(error, output);
