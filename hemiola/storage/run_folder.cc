@@ -138,6 +138,10 @@ std::string occupied_text(const std::string& folder) {
          " already: continue it with `train --resume`, or choose another folder with --out";
 }
 
+[[noreturn]] void throw_cannot_write(const std::string& path, int error) {
+  throw DiskError("cannot write " + path + ": " + error_text(error), error);
+}
+
 }  // namespace
 
 RunFolder::RunFolder(std::string path) : path_(std::move(path)) {}
@@ -178,7 +182,7 @@ bool RunFolder::open(bool wait) {
     const std::string file = lock_in(path_);
     lock_ = ::open(file.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0666);
     if (lock_ < 0 && errno == ENOENT) continue;  // another process is removing the folder
-    if (lock_ < 0) throw Error("cannot write " + file + ": " + error_text(errno));
+    if (lock_ < 0) throw_cannot_write(file, errno);
     const bool is_exclusive = lock_exclusively(lock_);
     if (!is_exclusive && wait) lock(lock_, F_OFD_SETLKW, F_RDLCK);
     struct stat opened_file {};
@@ -211,7 +215,8 @@ void RunFolder::write_id_and_share(const std::string& run_id) {
   if (text != read_regular_file(lock_in(path_)) &&
       (::pwrite(lock_, text.data(), text.size(), 0) < 0 ||
        ::ftruncate(lock_, static_cast<off_t>(text.size())) != 0 || ::fsync(lock_) != 0)) {
-    throw Error("cannot write " + lock_in(path_) + ": " + error_text(errno));
+    const int error = errno;
+    throw_cannot_write(lock_in(path_), error);
   }
   run_id_ = run_id;
   lock(lock_, F_OFD_SETLK, F_RDLCK);
