@@ -127,6 +127,12 @@ class Exporter {
     const auto tables = chosen_tables();
     for (const StoredTable* table : tables) require_dense(*table);
     const bool single_file = tables.size() == 1 || format == "safetensors";
+    if (format == "npy" || format == "safetensors") {
+      for (const StoredTable* table : tables) {
+        const std::string stem = format == "npy" ? table->name : file_stem(tables);
+        check_names_file(*table, output_path(single_file, stem));
+      }
+    }
     if (options_.table.empty() && !is_word2vec()) {
       write_inputs(
           fs::path(output_path(single_file, file_stem(tables))).replace_filename("inputs.csv"));
@@ -150,7 +156,7 @@ class Exporter {
              << " _ instead of blanks\n";
       }
       if (format == "npy" && contents.labels.has_names()) {
-        write_names(contents.labels, fs::path(path).replace_extension(".names.txt"));
+        write_names(contents.labels, names_path(*table, path));
       }
     }
   }
@@ -199,6 +205,31 @@ class Exporter {
       refuse_to_overwrite(path, "export to another folder with --out");
     }
     return path;
+  }
+
+  // The file with the names of the rows of `table`, whose values are in the file `values_path`.
+  fs::path names_path(const StoredTable& table, fs::path values_path) const {
+    if (options_.format == "npy") return values_path.replace_extension(".names.txt");
+    return values_path.replace_filename(table.name + ".names.txt");
+  }
+
+  // The user has not chosen the name of that file. If it exists, it is replaced only if it lies
+  // beside the values of an earlier export, and it must not stay beside the values of other rows.
+  void check_names_file(const StoredTable& table, const fs::path& values_path) const {
+    const fs::path path = names_path(table, values_path);
+    if (options_.out.empty() || !fs::is_regular_file(path)) return;
+    if (!RowLabels(model_, table).has_names()) {
+      throw Error("the rows of table `" + table.name + "` have no names, but " + path.string() +
+                  " would seem to hold them; remove it, or export to another folder with --out");
+    }
+    const auto is_there = [&](const std::string& name) {
+      return fs::exists(path.parent_path() / name);
+    };
+    if (fs::exists(values_path) || is_there(table.name + ".npy") ||
+        is_there(table.name + ".safetensors") || is_there("model.safetensors")) {
+      return;
+    }
+    refuse_to_overwrite(path, "export to another folder with --out");
   }
 
   // Returns the path of an output file and creates its folder. If there is a single file, --out may
@@ -317,7 +348,7 @@ class Exporter {
     for (const StoredTable* t : tables) {
       const RowLabels labels(model_, *t);
       if (labels.has_names()) {
-        write_names(labels, fs::path(path).parent_path() / (t->name + ".names.txt"));
+        write_names(labels, names_path(*t, path));
       }
     }
   }

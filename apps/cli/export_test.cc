@@ -145,5 +145,17 @@ TEST_F(Export, An_unknown_format_or_table_or_an_unusable_path_is_reported) {
             "cannot make the folder " + folder.path("file") + ": Not a directory");
 }
 
+TEST_F(Export, A_file_of_names_is_neither_left_stale_nor_replaced_if_it_is_the_users) {
+  for (const std::string format : {"npy", "safetensors"}) {
+    exported(format, "", format + "/");
+    exported(format, "", format + "/");
+    folder.write(format + "/output.names.txt", "of another\nmodel\n");
+    EXPECT_THROW(exported(format, "", format + "/"), Error);
+    folder.write("input.names.txt", "mine");
+    EXPECT_THROW(exported(format, "", "./"), Error);
+    EXPECT_EQ(folder.read("input.names.txt"), "mine");
+  }
+}
+
 }  // namespace
 }  // namespace hemiola
