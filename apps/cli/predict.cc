@@ -173,7 +173,7 @@ class PredictCommand {
         if (options_.json) print_error(line, error.what());
         status = 1;
       }
-      out_.flush();
+      if (!out_.flush()) throw Error("cannot write the answers: the output is full or closed");
     }
     return status;
   }

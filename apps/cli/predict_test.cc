@@ -360,5 +360,15 @@ TEST_F(Predict, Invalid_combinations_of_options_and_models_are_reported) {
                 "use --input to classify a file of examples");
 }
 
+TEST_F(Predict, A_batch_of_queries_ends_when_the_output_is_closed) {
+  save_words();
+  std::istringstream in("east\nwest\n");
+  std::ostream closed(nullptr);
+  std::ostringstream errors;
+  PredictOptions options{.folder = folder.path("run"), .near = "-"};
+  EXPECT_THROW(predict(options, in, closed, errors), Error);
+  EXPECT_EQ(in.peek(), 'w');
+}
+
 }  // namespace
 }  // namespace hemiola

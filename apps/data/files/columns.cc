@@ -108,8 +108,14 @@ struct LeadingRecords {
 class ColumnFinder {
  public:
   ColumnFinder(const LeadingRecords& leading, std::span<const ColumnRole> roles,
-               const ColumnNames& asked, const std::string& path, const Columns* earlier)
-      : leading_(leading), roles_(roles), asked_(asked), path_(path), earlier_(earlier) {}
+               const ColumnNames& asked, const std::string& path, const Columns* earlier,
+               bool header_is_certain)
+      : leading_(leading),
+        roles_(roles),
+        asked_(asked),
+        path_(path),
+        earlier_(earlier),
+        header_is_certain_(header_is_certain) {}
 
   void find(Columns& columns) const {
     const bool header = has_header();
@@ -150,6 +156,7 @@ class ColumnFinder {
   }
 
   bool has_header() const {
+    if (header_is_certain_) return true;
     if (std::ranges::any_of(leading_.first, is_number)) return false;
     if (has_requested_name() || has_usual_names()) return true;
     return earlier_ ? further_file_has_header() : first_file_has_header();
@@ -191,11 +198,16 @@ class ColumnFinder {
     return std::ranges::any_of(first, is_date);
   }
 
-  // Whether some role is numeric, and the second record has a number where the first has none.
+  // Whether some role is numeric, and the second record has a number where the first has a name. A
+  // missing value is no name, except in the first column, which may be the index of a data frame.
   bool has_text_above_number(size_t min_columns) const {
     const size_t columns = leading_.first.size();
-    return std::ranges::any_of(roles_, &ColumnRole::number) && columns >= min_columns &&
-           columns == leading_.second.size() && std::ranges::any_of(leading_.second, is_number);
+    if (!std::ranges::any_of(roles_, &ColumnRole::number)) return false;
+    if (columns < min_columns || columns != leading_.second.size()) return false;
+    for (size_t c = 0; c < columns; ++c) {
+      if (is_number(leading_.second[c]) && (c == 0 || !is_missing(leading_.first[c]))) return true;
+    }
+    return false;
   }
 
   static bool is_assigned(const std::vector<size_t>& positions, size_t position) {
@@ -240,6 +252,7 @@ class ColumnFinder {
     const ColumnRole& role = roles_[role_index];
     for (size_t c = 0; c < leading_.first.size(); ++c) {
       if (is_assigned(positions, c) || (header && had_other_use(c, role_index))) continue;
+      if (header && !role.needed && c == 0 && leading_.first[c].empty()) continue;  // an index
       const bool is_not_number = c < leading_.second.size() && !is_number(leading_.second[c]);
       if (header && role.number && (is_time_name(leading_.first[c]) || is_not_number)) continue;
       return c;
@@ -255,6 +268,7 @@ class ColumnFinder {
   const ColumnNames& asked_;
   const std::string& path_;
   const Columns* const earlier_;  // null for the first file of a data set
+  const bool header_is_certain_;
 };
 
 }  // namespace
@@ -384,7 +398,8 @@ std::string Columns::expected() const {
 }
 
 Columns find_columns(std::string_view head, std::span<const ColumnRole> roles,
-                     const ColumnNames& asked, const std::string& path, const Columns* earlier) {
+                     const ColumnNames& asked, const std::string& path, const Columns* earlier,
+                     bool header_is_certain) {
   head = skip_byte_order_mark(head);
   const auto needed = static_cast<size_t>(
       std::count_if(roles.begin(), roles.end(), [](const ColumnRole& r) { return r.needed; }));
@@ -399,7 +414,7 @@ Columns find_columns(std::string_view head, std::span<const ColumnRole> roles,
   Columns columns;
   columns.form = find_form(head, roles.size(), needed);
   const LeadingRecords leading(head, columns.form);
-  const ColumnFinder finder(leading, roles, asked, path, earlier);
+  const ColumnFinder finder(leading, roles, asked, path, earlier, header_is_certain);
   if (earlier && !earlier->header.empty() && earlier->header.size() == leading.first.size() &&
       !finder.has_header()) {
     columns.count = earlier->count;

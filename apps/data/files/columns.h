@@ -68,9 +68,12 @@ struct Columns {
 // without a header that has equally many columns is taken to have them in the same order. Such a
 // further file may be the continuation of the previous one, so an unusual first line alone does not
 // count as a header.
+//
+// `header_is_certain` says that the first line is known to be a header, as it is for JSON Lines,
+// which are read as a CSV file with the keys in its first line.
 Columns find_columns(std::string_view head, std::span<const ColumnRole> roles,
                      const ColumnNames& asked, const std::string& path,
-                     const Columns* earlier = nullptr);
+                     const Columns* earlier = nullptr, bool header_is_certain = false);
 
 // Returns the text after the byte order mark and the header, if there are any. `lines` is set to
 // the number of lines that were skipped.

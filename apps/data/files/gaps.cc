@@ -33,6 +33,13 @@ void Gaps::add(const Gaps& next) {
   records += next.records;
 }
 
+void Gaps::count_as_header(uint64_t line) {
+  if (at.size() < line || at[line - 1] > 0) return;
+  const auto later = at.erase(at.begin() + static_cast<ptrdiff_t>(line - 1));
+  std::for_each(later, at.end(), [](uint64_t& records_before) { ++records_before; });
+  ++records;
+}
+
 Gaps gaps_in(std::string_view text, const std::optional<RecordForm>& form, bool comments,
              std::span<const uint64_t> more_comments) {
   Gaps gaps;

@@ -20,6 +20,9 @@ struct Gaps {
   bool comments = true;
 
   void add(const Gaps& next);  // appends the gaps of the next piece of the same file
+  // Makes sure that the header, which is in this line (from 1), counts as a record even if it looks
+  // like a comment.
+  void count_as_header(uint64_t line);
   // Stops counting the first `count` records. REQUIRES: no gap comes before one of them.
   void drop_first_records(uint64_t count) {
     for (uint64_t& gap : at) gap -= count;

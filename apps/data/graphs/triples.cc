@@ -78,11 +78,13 @@ class TriplesReader {
     Columns& columns = form_.columns;
     for (const std::string& path : paths) {
       Chunks file(path);
+      const bool has_header = file.added_lines() > 0;
       if (columns.count == 0) {
         const std::string head = head_of_files(file, std::span(paths).subspan(1));
-        columns = find_columns(head, kTripleRoles, options_.columns, path);
+        columns = find_columns(head, kTripleRoles, options_.columns, path, nullptr, has_header);
       } else {
-        columns = find_columns(file.head(), kTripleRoles, options_.columns, path, &columns);
+        columns =
+            find_columns(file.head(), kTripleRoles, options_.columns, path, &columns, has_header);
       }
       read_file(file, into);
     }

@@ -31,9 +31,9 @@ class RatingsReader {
     for (const std::string& path : paths) {
       Chunks file(path);
       if (columns_.count == 0) {
-        detect_columns(head_of_files(file, std::span(paths).subspan(1)), path, nullptr);
+        detect_columns(head_of_files(file, std::span(paths).subspan(1)), file, nullptr);
       } else {
-        detect_columns(file.head(), path, &columns_);
+        detect_columns(file.head(), file, &columns_);
       }
       read_file(file, test);
     }
@@ -71,13 +71,16 @@ class RatingsReader {
   }
 
   // A file to score may lack the column of ratings, even if the options name one.
-  void detect_columns(std::string_view head, const std::string& path, const Columns* earlier) {
+  void detect_columns(std::string_view head, const Chunks& file, const Columns* earlier) {
+    const std::string& path = file.path();
+    const bool has_header = file.added_lines() > 0;
     try {
-      columns_ = find_columns(head, kRatingRoles, options_.columns, path, earlier);
+      columns_ = find_columns(head, kRatingRoles, options_.columns, path, earlier, has_header);
     } catch (const Error&) {
       ColumnNames others = options_.columns;
       if (!options_.to_score || others.erase("rating") == 0) throw;
-      columns_ = find_columns(head, std::span(kRatingRoles).first(2), others, path);
+      columns_ =
+          find_columns(head, std::span(kRatingRoles).first(2), others, path, nullptr, has_header);
       columns_.positions.push_back(Columns::kNone);
       columns_.names.emplace_back();
     }

@@ -340,5 +340,22 @@ TEST(SlowRatingsDataTest, MovieLens_1M_has_its_published_counts) {
   EXPECT_NEAR(sum / static_cast<double>(all.size()), 3.5816, 1e-4);
 }
 
+TEST_F(RatingsTest, The_keys_of_json_lines_are_never_read_as_a_user_and_an_item) {
+  const std::string path = folder_.write(
+      "clicks.jsonl", "{\"who\":\"ann\",\"what\":\"dune\"}\n{\"who\":\"bob\",\"what\":\"emma\"}\n");
+  EXPECT_EQ(names(read_ratings(path, {.clicks = true}).user_names), (Names{"ann", "bob"}));
+}
+
+TEST_F(RatingsTest, A_first_line_without_a_rating_is_not_taken_for_a_header) {
+  const std::string path = folder_.write("pairs.csv", "ann,dune,\nbob,emma,4\n");
+  EXPECT_EQ(read_ratings(path, {.clicks = true, .to_score = true}).train.size(), 2u);
+}
+
+TEST_F(RatingsTest, The_index_of_a_data_frame_is_not_taken_for_the_ratings) {
+  const std::string path = folder_.write("pairs.csv", ",userId,movieId\n0,1,2\n1,1,3\n");
+  const Ratings pairs = read_ratings(path, {.clicks = true, .to_score = true}).train;
+  EXPECT_EQ(pairs.value[1], std::numeric_limits<float>::infinity());
+}
+
 }  // namespace
 }  // namespace hemiola

@@ -12,6 +12,7 @@
 #include "data/hold_out.h"
 #include "data/tabular/table_part.h"
 #include "hemiola/core/check.h"
+#include "hemiola/core/text/ascii.h"
 #include "hemiola/core/text/human.h"
 #include "hemiola/core/text/number_text.h"
 
@@ -52,7 +53,10 @@ class TableReader {
     require_examples(path, true);
     all_.description_suffix = notes_on_scored_file();
     // The header that is added to JSON Lines is not a line of the file.
-    return layout.file.header_line > file.added_lines();
+    const bool has_header = layout.file.header_line > file.added_lines();
+    if (has_header && all_.skipped.gaps)
+      all_.skipped.gaps->count_as_header(layout.file.header_line);
+    return has_header;
   }
 
   // Completes the examples. For a neural network, returns the names of the classes.
@@ -171,40 +175,69 @@ class TableReader {
   // Matches the columns of a file to score with those of the model, by name if the file has a
   // header and otherwise by position. Named columns that the model does not know are left out.
   TableLayout layout_to_score(Chunks& file) {
-    std::vector<TableColumn>& known = plan_.columns;
-    const size_t count = known.size();
     const std::string_view head = skip_byte_order_mark(file.head());
     TableLayout layout;
     layout.file.form = find_form(head, 3, 2);
-    RecordReader reader(head, layout.file.form);
-    next_record(reader);
+    // A header may look like a comment, if its first name is one such as "# of rooms".
+    RecordReader top(head, layout.file.form), below_comments(head, layout.file.form);
+    next_record(below_comments);
+    const bool header_is_on_top = top.next() && names_all_features(top.columns());
+    const RecordReader& reader = header_is_on_top ? top : below_comments;
     const auto first = reader.columns();
-    std::vector<size_t> places;
-    size_t named = 0;
-    for (const std::string& name : distinct_names(first)) {
-      size_t c = 0;
-      while (c < count && known[c].name != name) ++c;
-      places.push_back(c);
-      named += c < count;
-    }
-    if (named > 0 && std::none_of(first.begin(), first.end(), is_number)) {
-      for (size_t c = 0; c < count; ++c) {
-        const bool needed = known[c].kind != Kind::label && known[c].kind != Kind::left_out;
-        if (!needed || std::find(places.begin(), places.end(), c) != places.end()) continue;
-        throw Error(file.path() + " has no column `" + known[c].name +
-                    "`, which the model was trained on");
-      }
+    const size_t count = plan_.columns.size();
+    if (file.added_lines() > 0 || is_header_to_score(first)) {
+      layout.columns = columns_by_name(distinct_names(first), file.path());
       layout.file.header_line = reader.line();
-      layout.file.count = places.size();
-      layout.columns = places;
-      known.emplace_back().kind = Kind::left_out;
-      return layout;
-    }
-    for (size_t c = 0; c < count; ++c) {
-      if (first.size() >= count || c != plan_.label) layout.columns.push_back(c);
+      plan_.columns.emplace_back().kind = Kind::left_out;
+    } else {
+      for (size_t c = 0; c < count; ++c) {
+        if (first.size() >= count || c != plan_.label) layout.columns.push_back(c);
+      }
     }
     layout.file.count = layout.columns.size();
     return layout;
+  }
+
+  static bool has_features(const TableColumn& column) {
+    return column.kind != Kind::label && column.kind != Kind::left_out;
+  }
+
+  // Whether the record has the name of every column from which the model has features, in upper or
+  // lower case. The columns of a training file without a header are named by numbers, which could
+  // be data here.
+  bool names_all_features(std::span<const std::string_view> record) const {
+    const std::vector<std::string> names = distinct_names(record);
+    return std::ranges::all_of(plan_.columns, [&](const TableColumn& column) {
+      if (!has_features(column)) return true;
+      return !is_number(column.name) &&
+             std::ranges::count(names, in_lower_case(column.name), in_lower_case) > 0;
+    });
+  }
+
+  // Whether the record is meant as a header, even if it lacks columns or misspells them.
+  bool is_header_to_score(std::span<const std::string_view> record) const {
+    if (names_all_features(record)) return true;
+    if (std::ranges::any_of(record, is_number)) return false;
+    return std::ranges::any_of(distinct_names(record), [&](const std::string& name) {
+      return std::ranges::count(plan_.columns, name, &TableColumn::name) > 0;
+    });
+  }
+
+  // Returns the index in the plan of each column of the header. It is the plan's number of columns
+  // for a column that the model does not know.
+  std::vector<size_t> columns_by_name(const std::vector<std::string>& header,
+                                      const std::string& path) const {
+    const std::vector<TableColumn>& known = plan_.columns;
+    for (const TableColumn& column : known) {
+      if (!has_features(column) || std::ranges::count(header, column.name) > 0) continue;
+      throw Error(path + " has no column `" + column.name + "`, which the model was trained on");
+    }
+    std::vector<size_t> indices;
+    for (const std::string& name : header) {
+      const auto found = std::ranges::find(known, name, &TableColumn::name);
+      indices.push_back(static_cast<size_t>(found - known.begin()));
+    }
+    return indices;
   }
 
   void add_classes(const TablePart& part, const std::string& path) {

@@ -42,7 +42,9 @@ class TableParser {
       const TableColumn& column = plan.columns[layout.columns[place]];
       const std::string_view cell = place < record.size() ? record[place] : std::string_view();
       add_numbers(cell, column);
-      if (column.kind == Kind::category || column.kind == Kind::code) {
+      if (column.kind == Kind::code && form_.options.to_score && !is_missing(cell)) {
+        add_word(column.name, '=', code_as_in_training(column.name, cell));
+      } else if (column.kind == Kind::category || column.kind == Kind::code) {
         add_word(column.name, '=', is_missing(cell) ? "" : cell);
       } else if (column.kind == Kind::text) {
         add_words(column.name, cell);
@@ -107,6 +109,14 @@ class TableParser {
     const float weight = (value - knots[at - 1]) / (knots[at] - knots[at - 1]);
     add_feature(feature - 1, 1 - weight);
     if (weight > 0) add_feature(feature, weight);
+  }
+
+  // Codes are integers, but pandas writes 150 as "150.0" if the column has a missing value. That
+  // may have happened to the training file, or to the file that is scored.
+  std::string code_as_in_training(const std::string& column, std::string_view code) const {
+    const std::string given(code);
+    if (form_.names.find(column + "=" + given) != Dictionary::kNone) return given;
+    return given.ends_with(".0") ? given.substr(0, given.size() - 2) : given + ".0";
   }
 
   // Adds an entry for a feature such as "job=painter". look_up_words() fills in its number later.

@@ -371,5 +371,39 @@ TEST_F(TableTest, Threads_do_not_change_what_is_read) {
                 "use model.loss=squared for regression");
 }
 
+TEST_F(TableTest, A_code_is_recognised_in_a_file_to_score_with_or_without_a_decimal_point) {
+  for (const std::string suffix : {"", ".0"}) {
+    std::string text = "shop,y\n";
+    for (int i = 0; i < 9000; ++i)
+      text += std::to_string(i % 300) + suffix + "," + std::to_string(i % 2) + "\n";
+    ASSERT_EQ(kinds(text), "code label");
+    const NamedExamples table = read(text);
+    NamedExamples file;
+    file.names = table.names, file.form = table.form;
+    read_table_to_score(folder_.write("score", "shop,y\n150,0\n150.0,0\n"), run_sequentially, file);
+    EXPECT_EQ(row(file, file.test, 0), row(table, table.train, 150));
+    EXPECT_EQ(row(file, file.test, 1), row(table, table.train, 150));
+  }
+}
+
+TEST_F(TableTest, An_unusual_header_of_a_file_to_score_is_not_read_as_an_example) {
+  const NamedExamples table = read("age,# of rooms,y\n1.5,7.5,0\n2.5,8.5,1\n3.5,9.5,0\n");
+  const auto first_row_of = [&](const std::string& text) {
+    NamedExamples file;
+    file.names = table.names, file.form = table.form;
+    file.skipped.gaps.emplace();
+    read_table_to_score(folder_.write("score", text), run_sequentially, file);
+    EXPECT_EQ(file.test.rows(), 1u) << text;
+    EXPECT_TRUE(file.skipped.gaps->at.empty()) << text;
+    return row(file, file.test, 0);
+  };
+  const std::string expected = row(table, table.train, 0);
+  EXPECT_EQ(first_row_of("# of rooms,age\n7.5,1.5\n"), expected);
+  EXPECT_EQ(first_row_of("2024,# of rooms,age\n1,7.5,1.5\n"), expected);
+  EXPECT_EQ(first_row_of("{\"2024\":1,\"# of rooms\":7.5,\"age\":1.5}\n"), expected);
+  const std::string error = error_of([&] { first_row_of("Age,# OF ROOMS\n1.5,7.5\n"); });
+  EXPECT_TRUE(error.ends_with("has no column `age`, which the model was trained on")) << error;
+}
+
 }  // namespace
 }  // namespace hemiola
