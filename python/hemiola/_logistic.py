@@ -176,7 +176,11 @@ class LogisticRegression(Estimator):
         if self._starts_warm():
             self._require_fitted_columns(names)
             names = names or self._metadata.get("columns", [])
-        arrays = example_arrays(X) | {"label": labels.astype(np.float32)}
+        # The model holds its classes as floats, and `hemiola predict` prints these. Classes that
+        # are not such numbers are replaced by their indices.
+        keeps_classes = classes.dtype.kind in "iuf" and np.abs(classes.astype(float)).max() < 2**24
+        saved_labels = classes[labels] if keeps_classes else labels
+        arrays = example_arrays(X) | {"label": saved_labels.astype(np.float32)}
         if sample_weight is not None or self.class_weight:
             arrays["weight"] = self._weights(classes, labels, sample_weight).astype(np.float32)
         share = effective_share(arrays.get("weight"))
@@ -190,7 +194,7 @@ class LogisticRegression(Estimator):
         if features < 1000 or rows < 10_000:  # threads would only contend for the same weights
             defaults["cluster.workers"] = 1
         metadata = {"classes": [[to_tagged(to_builtin(c)) for c in classes], classes.dtype.str],
-                    "features": features, "columns": names}
+                    "keeps_classes": bool(keeps_classes), "features": features, "columns": names}
         if self._needs_file():
             with temporary_path("examples.safetensors") as path:
                 write_arrays(path, arrays)
@@ -285,7 +289,10 @@ class LogisticRegression(Estimator):
         self.classes_ = np.array(labels.split(), float)
         if "classes" in self._metadata:  # a rare class may occur only in the held-out data
             names, kind = self._metadata["classes"]
-            self.classes_ = np.array([from_tagged(names[int(c)]) for c in self.classes_], kind)
+            if self._metadata.get("keeps_classes"):
+                self.classes_ = self.classes_.astype(kind)
+            else:
+                self.classes_ = np.array([from_tagged(names[int(c)]) for c in self.classes_], kind)
         vars(self).pop("feature_names_in_", None)
         if self._metadata.get("columns"):
             self.feature_names_in_ = np.array(self._metadata["columns"], object)

@@ -203,3 +203,12 @@ def test_fit_on_sparse_binary_features_warns_when_it_ends_far_from_the_minimum()
                                   random_state=1)
     with pytest.warns(UserWarning, match="far from the minimum"):
         model.fit(*rare_class())
+
+
+def test_the_command_line_predicts_the_numeric_classes_of_a_model_from_python():
+    X, y = IRIS.data.to_numpy(), 10 * IRIS.target.to_numpy() - 1
+    model = hm.LogisticRegression().fit(X, y)
+    model.save("saved")
+    datasets.dump_svmlight_file(X, y, "iris.svm", zero_based=False)
+    lines = np.loadtxt(command("predict", "saved", "--input", "iris.svm").splitlines())
+    assert (model.predict(X) == lines[:, 0]).all() and model.classes_.dtype == y.dtype
