@@ -31,7 +31,7 @@ from ._ids import Ids, is_number
 from ._report import notebook_html
 from ._saved import (json_object, learning_parameters, model_files, open_inside, plain_name,
                      read_inside)
-from ._tables import is_text_file, write_table
+from ._tables import columns_by_name, is_text_file, write_table
 from ._temp import process_temp_folder, temporary_path
 
 # The parameters, and what else only Python needs to know about the model.
@@ -367,6 +367,19 @@ class Estimator:
         """Returns the settings for `columns`."""
         return {f"data.columns.{role}": column_setting(name)
                 for role, name in zip(self._ROLES, columns or [])}
+
+    def _columns_for_later_files(self, columns):
+        """Returns the names by role, if `columns` of a table are needed to read a file like it.
+
+        They become the settings data.columns.*. Names that are recognised in any order are not
+        needed, and others are left out unless they can be written into any header as they are.
+        """
+        names = [] if columns is None else list(columns)
+        are_plain = all(isinstance(name, str) and re.fullmatch(r"[^\W\d][\w .-]*(?<! )", name)
+                        for name in names)
+        if not names or not are_plain or columns_by_name(names[::-1], self._ROLES) == names:
+            return {}
+        return dict(zip(self._ROLES, names))
 
     @property
     def _selected_columns(self):

@@ -46,7 +46,10 @@ class KnowledgeGraph(Estimator):
             defaults |= self._columns_of_file(columns)
             return self._train_on_file(triples, defaults, {"columns": columns}, on_event)
         run, ids = temporary_run(), self._ids_for_fit(Ids(), Ids())
-        columns = write_table(triples, run.path / FACTS, self._ROLES, [*ids, ids[0]], columns)
+        selected = self._columns_for_later_files(columns)
+        defaults |= self._columns_of_file(selected.values())
+        columns = write_table(triples, run.path / FACTS, self._ROLES, [*ids, ids[0]], columns,
+                              column_settings=selected)
         return self._train(run.path / FACTS, defaults,
                            {"ids": [vars(i) for i in ids], "columns": columns}, on_event, run)
 

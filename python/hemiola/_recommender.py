@@ -130,10 +130,11 @@ class Recommender(Estimator):
         is_guessed = len(names) == 3 and columns is None and weights is None
         if is_guessed:
             parts = third_column.observe(parts)
+        selected = self._columns_for_later_files(columns)
         with contextlib.ExitStack() as stack:
             if self._needs_file():
                 source = stack.enter_context(temporary_path("events.tsv"))
-                write_parts(names, parts, source, self._ROLES, ids)
+                write_parts(names, parts, source, self._ROLES, ids, selected)
             else:
                 source = Memory()
                 for part in parts:
@@ -141,6 +142,7 @@ class Recommender(Estimator):
             if is_guessed and not third_column.holds_ratings(names[2]):
                 warn_of_ignored_column(names.pop(), stacklevel=3)
             defaults = {"data.kind": "ratings", "model.dim": 32}
+            defaults |= self._columns_of_file(selected.values())
             if weights is not None:
                 names, defaults["model.weighted"] = names[:2], True
             if self.loss and len(names) == 3:
@@ -257,7 +259,8 @@ class Recommender(Estimator):
         model, encoders = self._predictor("user"), [ids.encode_name for ids in self._ids]
         scores = array.array("d")
         for part in select_columns(pairs, self._ROLES, self._ids, None,
-                                   self._metadata.get("columns"))[1]:
+                                   self._metadata.get("columns"),
+                                   column_settings=self._selected_columns)[1]:
             scores.extend(scores_of_pairs(model, part[:2], encoders, len(scores)))
         return np.asarray(scores)
 

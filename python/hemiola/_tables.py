@@ -127,24 +127,38 @@ def file_layout(roles, column_settings):
     return [fixed[c] if c in fixed else next(free, None) for c in range(max([2, *fixed]) + 1)]
 
 
-def columns_by_name(names, roles):
-    """The columns that have these roles according to their names, or None if that is unclear."""
+def columns_by_name(names, roles, column_settings=None):
+    """The columns that have these roles according to their names, or None if that is unclear.
+
+    As in a file, a name in `column_settings` (see file_layout) takes precedence over typical names,
+    and the roles that are left get the other columns in their order.
+    """
     words = [str(name).encode("ascii", "replace").decode() for name in names]
-    positions = _core.columns_by_role(words, roles[0] == "head")[:len(roles)]
+    selected = {role: names.index(name) for role, name in (column_settings or {}).items()
+                if name in names}
+    typical = _core.columns_by_role(words, roles[0] == "head")
+    positions = [selected.get(role, None if position in selected.values() else position)
+                 for role, position in zip(roles, typical)]
+    if any(position is not None for position in positions) and len(names) <= len(roles):
+        free = (p for p in range(len(names)) if p not in positions)
+        for r, role in enumerate(roles):
+            if positions[r] is None and role != "rating":
+                positions[r] = next(free, None)
     if roles[-1] == "rating" and positions[-1] is None:  # another column may hold the ratings
-        positions[-1:] = [p for p, word in enumerate(words)
-                          if p not in positions and not _core.is_time_or_count_name(word)]
+        positions[-1:] = [p for p, word in enumerate(words) if not selected
+                          and p not in positions and not _core.is_time_or_count_name(word)]
     return None if None in positions or len(set(positions)) < len(positions) else [
         names[p] for p in positions]
 
 
-def select_columns(data, roles, ids, columns=None, preferred=None, extra=None):
+def select_columns(data, roles, ids, columns=None, preferred=None, extra=None,
+                   column_settings=None):
     """Returns the names and batches of the columns with these roles, such as user, item and rating.
 
     `ids` has an Ids object for each of the first roles, and only these roles are required.
 
     The first of these that applies is used: `columns`, the `preferred` columns if the table has
-    them, the columns with typical names such as user_id, or all columns in their order. The column
+    them, the columns that columns_by_name() finds, or all columns in their order. The column
     `extra` has none of the roles, and comes last. Pairs without column names are not rows of a
     table with three or more columns, so its `preferred` numbers do not apply to them.
     """
@@ -158,7 +172,7 @@ def select_columns(data, roles, ids, columns=None, preferred=None, extra=None):
     if columns is None and preferred and all(name in names for name in preferred[:len(ids)]):
         columns = [name for name in preferred if name in names]
     if columns is None:
-        columns = columns_by_name(names, roles)
+        columns = columns_by_name(names, roles, column_settings)
     for name in columns or []:
         if name not in names:
             raise Error(f"there is no column {name!r}; the columns are {names}")
@@ -181,8 +195,9 @@ def select_columns(data, roles, ids, columns=None, preferred=None, extra=None):
 
 def write_table(data, path, roles, ids, columns=None, preferred=None, column_settings=None):
     """Writes the columns that select_columns() picks, and returns their names."""
-    return write_parts(*select_columns(data, roles, ids, columns, preferred), path, roles, ids,
-                       column_settings)
+    names, parts = select_columns(data, roles, ids, columns, preferred,
+                                  column_settings=column_settings)
+    return write_parts(names, parts, path, roles, ids, column_settings)
 
 
 def write_parts(names, parts, path, roles, ids, column_settings=None):

@@ -55,3 +55,10 @@ def test_a_warm_start_keeps_the_facts_of_earlier_fits(from_file):
     for head in "e0", "e5", "e19":
         tails = {tail for tail, _ in model.predict_tails(head, "meets", n=20, new=True)}
         assert tails == {fact[2] for fact in TEST if fact[0] == head}
+
+
+def test_the_columns_selected_in_a_frame_also_apply_to_a_file():
+    frame = pd.DataFrame(TRAIN, columns=["one", "link", "other"])[["link", "other", "one"]]
+    frame.to_csv("facts.csv", index=False)
+    model = hm.KnowledgeGraph(epochs=1).fit(frame, columns=["one", "link", "other"])
+    assert model.evaluate("facts.csv") == model.evaluate(frame)

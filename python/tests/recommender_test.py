@@ -362,3 +362,33 @@ def test_pairs_are_user_and_item_although_the_training_had_them_in_another_order
     assert wanted[0] != wanted[1]
     assert model.predict([("u0", "i0"), ("u1", "i1")]).tolist() == wanted
     assert model.predict(rows[:2]).tolist() == wanted
+
+
+@pytest.mark.parametrize("how", ["frame", "frame on two nodes", "command line", "partly named"])
+def test_a_model_reads_a_frame_and_a_file_with_the_same_columns_alike(how):
+    frame = RATINGS[["what", "who", "stars"]]
+    if how == "partly named":
+        frame = RATINGS[["stars", "who", "what"]]
+    frame.to_csv("r.csv", index=False)
+    if how.startswith("frame"):
+        model = Recommender(epochs=3, nodes=1 if how == "frame" else 2)
+        model.fit(frame, columns=["who", "what", "stars"])
+    else:
+        selection = ["data.columns.user=who", "data.columns.item=what"] * (how == "command line")
+        command("train", "r.csv", "model.kind=mf", "train.epochs=3", *selection)
+        model = Recommender.load("r")
+    assert set(model.users_) == set(RATINGS.who)
+    assert model.evaluate(frame) == model.evaluate("r.csv")
+    assert model.evaluate(frame)["unknown"] == 0
+    assert model.predict(frame) == pytest.approx(model.predict("r.csv"), abs=1e-4)
+
+
+@pytest.mark.parametrize("nodes", [1, 2])
+def test_weights_count_together_with_selected_columns(nodes):
+    def factors(frame, columns):
+        model = Recommender(epochs=1, nodes=nodes, random_state=1, settings={"sync.strict": True})
+        return model.fit(frame, columns=columns, weights=RATINGS.stars).user_factors_
+
+    typical = RATINGS.rename(columns={"who": "user", "what": "item"})
+    assert factors(RATINGS, ["who", "what"]) == pytest.approx(factors(typical, ["user", "item"]),
+                                                              abs=1e-4)
