@@ -40,7 +40,7 @@ struct PredictOptions {
 
   // For knowledge graphs: leaves out the answers that form an already known triple. Known triples
   // are read from the file `facts`, or from the training data if `facts` is empty. With `input`,
-  // that file is passed on as ScoreRequest::known_facts.
+  // the triples in `facts` are left out of the rankings (ScoreRequest::known_facts).
   bool only_new = false;
   std::string facts;
 

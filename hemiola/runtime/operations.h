@@ -12,7 +12,8 @@
 // (generation.h). The worker then looks into the log again. If the pass is closed, it takes the
 // recorded result; if not, all workers repeat the operation. A new process starts the user's
 // training code from the beginning, and *catches up* with the job by taking the recorded results in
-// the same way.
+// the same way. That is also called *replaying*. The changes that the process makes to the model
+// meanwhile are dropped, because the model contains them already.
 //
 // The result of each pass also contains a hash of the operation's name, by which workers notice
 // that they are not running the same program.
@@ -79,9 +80,9 @@ class Operations {
   // Waits for all workers. Every push (update to the rows of a *table*, a shared matrix of
   // parameters) so far is then visible to all of them, and has reached any backup copies of the
   // rows on other nodes. Rows that have expired, because nobody has updated them for a set number
-  // of steps, are removed. Returns whether any worker has changed a row, or a replica of
-  // Run::replica(), since the last operation. `call` names the operation, and must be equal in all
-  // workers. `averages` is as in Call.
+  // of steps, are removed. Returns whether any worker has changed a row or its replica (its own
+  // copy of a dense model) since the last operation. `call` names the operation, and must be equal
+  // in all workers. `averages` is as in Call.
   bool synchronise(WorkerGeneration& generation, const std::string& call, bool averages = true);
   // Closes the current pass, and returns its totals with the sums of all workers' `values`. `done`
   // are this worker's finished blocks that it has not reported yet. Returns nullopt if the pass
@@ -106,13 +107,13 @@ class Operations {
   // program made before it skipped ahead.
   void after_jump(WorkerGeneration& generation) { rows_.discard_replica_changes(generation); }
 
-  // Writes the job's results and waits for its end. `how` says whether the job has done all its
-  // work or stops early. It always ends by throwing JobEnded, the exception that also aborts an
-  // attempt when the membership changes.
+  // Writes the job's final files (checkpoint, model and summary) and waits for its end. `how` says
+  // whether the job has done all its work or stops early. It always ends by throwing JobEnded, the
+  // exception that also aborts an attempt when the membership changes.
   [[noreturn]] void conclude(WorkerGeneration& generation, Concluded how);
   // Calls conclude() if the job was asked to stop.
   void stop_if_requested(WorkerGeneration& generation);
-  // Calls conclude() if the results were written in an earlier generation, which happens when a
+  // Calls conclude() if those files were written in an earlier generation, which happens when a
   // node fails during the shutdown. A worker that is catching up first replays the rest of the log.
   void end_if_concluded(WorkerGeneration& generation);
 
@@ -154,7 +155,7 @@ class Operations {
   // Implements the program's reads and updates of rows.
   RowCopies& rows_;
   ProgramReplicas& replicas_;  // averages the replicas in the program's memory
-  RunFiles& files_;            // writes checkpoints and results
+  RunFiles& files_;            // writes checkpoints and the final files
   ExpirySchedule& expiry_;     // removes expired rows
 };
 

@@ -54,8 +54,8 @@ class ShardContent {
 
   // The replicas of this node's workers, and the state of the *scheme*, which is the method by
   // which replicas are averaged. `keep` lists that state: it must pass each field to a method of
-  // its argument. W stands for a worker's number, and TABLE for the name of one of the model's
-  // matrices:
+  // its argument. W stands for a worker's number in the whole job, so worker 0 is on node 0. TABLE
+  // stands for the name of one of the model's matrices:
   //
   //   worker.W.TABLE    f32 [rows, columns + state columns]  each row's values, then its state
   //   mean.TABLE        f32 [rows, columns]     on node 0: the mean of all replicas

@@ -37,7 +37,8 @@ class TableService {
   virtual bool hand_over(LostRows& lost_rows) = 0;
   // Called when all nodes have their partitions.
   virtual void start() = 0;
-  // Whether this node's workers may train. The backups of a large table may still be incomplete.
+  // Whether this node's workers may train. If the table is so large that copying it would hold them
+  // up for long, they may do so while its backups are still being rebuilt.
   virtual bool is_ready_for_workers() const = 0;
   // The partitions that this node owns have exactly the backups (copies on other nodes) that they
   // should have: none is missing, and none is superfluous.
@@ -69,10 +70,12 @@ class TableService {
   // Removes rows that have not been updated for a configured number of steps. It is only for sparse
   // tables, which create rows as new keys appear.
   virtual void expire(ExpireCall&) {}
-  // Reserves a partition for a worker. It is only for tables whose partitions move (Rotation).
+  // Brings a partition to this node, and keeps it here while a worker trains on it. This is only
+  // for tables whose partitions move (Rotation).
   virtual void reserve(ReserveCall&) {}
-  // If this node's log of unconfirmed updates exceeds its size limit, so that workers must wait,
-  // returns the node that lags furthest behind in confirming them.
+  // A node logs each update that it sends, until the row's owner confirms that it is applied and in
+  // the backup, if there is one. If that log exceeds its size limit, so that workers must wait,
+  // this returns the node that lags furthest behind in confirming.
   virtual std::optional<NodeId> backlog() const { return std::nullopt; }
 
   // Returns a number that stands for the updates that this node has *flushed* so far, that is,

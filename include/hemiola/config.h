@@ -104,8 +104,9 @@ struct Frontend {
   std::function<void(const Manifest&)> check_resume = {};
   // Called before any node trains, in the one process that has chosen the run's folder (see
   // Config::folder): Hemiola's launcher, the simulator, or else node 0. `resumes` says whether the
-  // run starts from a checkpoint or saved model. Node 0 does not call it if
-  // EngineSettings::has_external_store(), because the job may be running already.
+  // run starts from a checkpoint or saved model. Node 0 does not call it if the list of the job's
+  // nodes is kept in etcd or in a shared folder (EngineSettings::has_external_store()), because the
+  // job may then be running already.
   std::function<void(const std::string& folder, bool resumes)> on_folder = {};
 };
 
@@ -145,9 +146,9 @@ struct Config {
   // from any thread, one call at a time, and must neither throw nor use the Run.
   EventListener listener = {};
 
-  // Ends the job gracefully, after writing a checkpoint and summary.json. The job stops between two
-  // blocks of data or two exact steps, or at a collective operation (a call that all workers make
-  // together); see run.h.
+  // Ends the job gracefully, after writing a checkpoint and summary.json. The job stops at its next
+  // collective operation (a call that all workers make together). It can also stop between two of
+  // the portions of data that Run::blocks() hands out, or two synchronous steps of ExactSteps.
   std::stop_token stop = {};
   // Ends this node at once. Nothing more is saved.
   std::stop_token cancel = {};

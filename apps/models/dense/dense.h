@@ -65,9 +65,9 @@ struct DenseInput {
   // the columns of tabular data.
   std::map<std::string, double> facts;
   std::string columns_text;
-  // The ranges of rows in the first table: one row for each feature, and then one for the bias. A
-  // run that resumes from a checkpoint needs them to find its rows among the saved ones. For images
-  // the vector is empty.
+  // Divides the first table into named ranges of rows (RowKind): one range with a row for each
+  // feature, and one with the row of the bias. A run that resumes from a checkpoint needs them to
+  // find its rows among the saved ones. For images the vector is empty.
   std::vector<RowKind> rows;
 };
 

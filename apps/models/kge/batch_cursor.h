@@ -2,7 +2,8 @@
 // embedding (KGE). A block is the part of the data that a worker is assigned at once. Negatives are
 // randomly drawn entities that replace a head or a tail to make false triples. The cursor works
 // `options.lookahead` batches ahead: it prefetches their embedding rows and asks the parameter
-// store to prepare their negatives. Near the end of a block it does so for the worker's next block.
+// store to *prepare* their negatives, that is, to draw them and fetch their rows in advance. Near
+// the end of a block it does so for the worker's next block.
 #pragma once
 
 #include <algorithm>
