@@ -55,13 +55,12 @@ steps::StepOutcome LocalSteps::end(const steps::StepOutcome& last) {
   return std::move(outcome_);
 }
 
-void LocalSteps::apply_tally(std::span<const double> sums, EpochRecord* record) {
+void LocalSteps::apply_tally(std::span<const double> sums, ProgramPosition* position) {
   tally_ = {};
-  if (!record || sums.size() != kTallyEntries) return;
-  record->samples += static_cast<uint64_t>(sums[kExamples]);
-  if (sums[kExamplesWithLoss] == 0) return;
-  const double loss = sums[kLossTimesExamples] / sums[kExamplesWithLoss];
-  record->loss += sums[kExamples] / static_cast<double>(record->samples) * (loss - record->loss);
+  if (!position || sums.size() != kTallyEntries) return;
+  const double with_loss = sums[kExamplesWithLoss];
+  position->record_steps(static_cast<uint64_t>(sums[kExamples]), static_cast<uint64_t>(with_loss),
+                         with_loss > 0 ? sums[kLossTimesExamples] / with_loss : 0);
 }
 
 }  // namespace hemiola::runtime

@@ -21,8 +21,8 @@
 #include <utility>
 #include <vector>
 
-#include "hemiola/events.h"
 #include "hemiola/exact_steps.h"
+#include "hemiola/runtime/program_position.h"
 #include "hemiola/steps/calls.h"
 
 namespace hemiola::runtime {
@@ -47,9 +47,9 @@ class LocalSteps {
   std::optional<uint64_t> take_trained_examples() { return std::exchange(trained_, std::nullopt); }
 
   std::vector<double> tally() const { return {tally_.begin(), tally_.end()}; }
-  // Adds `sums`, the sum of all workers' tallies, to `record`, and resets this worker's tally.
-  // `record` is null outside of an epoch.
-  void apply_tally(std::span<const double> sums, EpochRecord* record);
+  // Adds `sums`, the sum of all workers' tallies, to the record of the latest epoch in `position`,
+  // and resets this worker's tally. `position` is null outside of an epoch.
+  void apply_tally(std::span<const double> sums, ProgramPosition* position);
 
  private:
   // kExamplesWithLoss counts the examples of the steps for which the program has reported a loss.

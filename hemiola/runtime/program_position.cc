@@ -20,12 +20,21 @@ void require_intact(const Reader& in) {
 
 }  // namespace
 
+void ProgramPosition::record_steps(uint64_t examples, uint64_t with_loss, double loss) {
+  EpochRecord& record = records.back();
+  record.samples += examples;
+  samples_without_loss += examples - with_loss;
+  if (with_loss == 0) return;
+  const auto all_with_loss = static_cast<double>(record.samples - samples_without_loss);
+  record.loss += static_cast<double>(with_loss) / all_with_loss * (loss - record.loss);
+}
+
 std::string encode_loop_state(const LoopState& state) {
   Writer out;
   out.put(state.iteration).put(state.count).put(state.left).put(state.counters);
   out.put(static_cast<uint32_t>(state.variables.size()));
   for (const auto& [name, bytes] : state.variables) out.put_text(name).put_text(bytes);
-  out.put_text(state.records_of_outer_loop);
+  out.put_text(state.records_of_outer_loop).put(state.samples_without_loss);
   return as_string(std::move(out));
 }
 
@@ -38,6 +47,7 @@ LoopState decode_loop_state(const std::string& bytes) {
     state.variables[name] = in.get_text();
   }
   state.records_of_outer_loop = in.get_text();
+  if (in.left() > 0) state.samples_without_loss = in.get<uint64_t>();  // older checkpoints lack it
   require_intact(in);
   return state;
 }

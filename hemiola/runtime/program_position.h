@@ -84,6 +84,9 @@ struct ProgramPosition {
   bool in_commit_loop = false;       // the latest such loop is one that calls Run::commit()
   uint32_t ended_epoch_loops = 0;    // how many epochs() loops the worker has left or skipped
 
+  // How many of the samples in records.back() come from steps without a finite loss.
+  uint64_t samples_without_loss = 0;
+
   // Since the last collective operation this worker has changed a row of a parameter table
   // (`changed`), or has taken a training step (`stepped`).
   bool changed = false, stepped = false;
@@ -95,6 +98,10 @@ struct ProgramPosition {
   // is an error if the program has updated a table or taken a step in between
   // (Operations::ensure_updates_applied).
   bool after_zero_copy = false;
+
+  // Adds the examples of training steps to records.back(). Only `with_loss` of them have a loss,
+  // whose mean is `loss`.
+  void record_steps(uint64_t examples, uint64_t with_loss, double loss);
 
   std::span<const EpochRecord> complete_records() const {
     return std::span(records).first(records.size() - (epoch ? 1 : 0));
@@ -111,6 +118,7 @@ struct LoopState {
   // Set only for a loop over steps inside another loop, such as that over epochs. It has the
   // encoded EpochRecords that were made since the outer loop's restart point.
   std::string records_of_outer_loop = {};
+  uint64_t samples_without_loss = 0;  // as in ProgramPosition
 };
 
 // The decoding functions throw Error for bytes that are damaged.

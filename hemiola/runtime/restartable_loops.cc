@@ -49,6 +49,7 @@ std::optional<LoopState> RestartableLoops::restore(WorkerGeneration& generation,
   }
   position_.pass = point->pass;
   position_.counters = state.counters;
+  position_.samples_without_loss = state.samples_without_loss;
   position_.unsent_restart_points.clear();
   // after_jump() may abort the attempt, so it is called before the records are added. The next
   // attempt would otherwise add them a second time.
@@ -63,6 +64,7 @@ std::optional<LoopState> RestartableLoops::restore(WorkerGeneration& generation,
 
 void RestartableLoops::make_restart_point(uint32_t loop, LoopState state) {
   state.counters = position_.counters;
+  state.samples_without_loss = position_.samples_without_loss;
   for (const auto& [name, variable] : variables_) state.variables[name] = variable.save();
   std::string records = encode_records(std::span(position_.records).subspan(records_in_points_));
   if (is_inner_loop(loop)) {
@@ -140,6 +142,7 @@ std::optional<int> RestartableLoops::first_epoch(int count) {
 std::optional<int> RestartableLoops::begin_epoch(uint32_t index, uint32_t count) {
   const double now = position_.counters.last_pass_ended;
   position_.epoch = {index, count, now};
+  position_.samples_without_loss = 0;
   EpochRecord& record = position_.records.emplace_back();
   record.epoch = static_cast<uint32_t>(position_.records.size());
   record.elapsed = now;

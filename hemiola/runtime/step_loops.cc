@@ -65,14 +65,15 @@ StepLoops::StepLoops(ExactModel model, const SyncOptions& sync, WorkerSlot& slot
     require_outside_step("a collective operation");
     meet(generation);
   };
-  operations.tally = {
-      .own = [this] { return is_local() ? local_.tally() : std::vector<double>(); },
-      .apply =
-          [this](std::span<const double> sums) {
-            // A program that has left its loops with `break` is no longer in the epoch.
-            const bool has_record = std::exchange(has_stepped_in_epoch_, false) || position_.epoch;
-            local_.apply_tally(sums, has_record ? &position_.records.back() : nullptr);
-          }};
+  operations.tally = {.own = [this] { return is_local() ? local_.tally() : std::vector<double>(); },
+                      .apply =
+                          [this](std::span<const double> sums) {
+                            // A program that has left its loops with `break` is no longer in the
+                            // epoch.
+                            const bool has_record =
+                                std::exchange(has_stepped_in_epoch_, false) || position_.epoch;
+                            local_.apply_tally(sums, has_record ? &position_ : nullptr);
+                          }};
   position.after_replay = [this] { load_state_if_reached(); };
   files.program_state = [this] {
     StateNote note = note_of_position();
@@ -495,13 +496,11 @@ void StepLoops::end_step(steps::StepOutcome outcome) {
   position_.met_in_generation.reset();
   files_.fraction_of_steps_done = (current_.index + 1.0) / current_.count;
   if (!position_.epoch || is_local()) return;
-  EpochRecord& record = position_.records.back();
   const StepTotals& totals = outcome_.totals;
-  record.samples += totals.examples;
-  // With a loss scaler, a step whose values overflow is normal, and is skipped.
-  if (totals.examples == 0 || totals.values.empty() || !std::isfinite(totals.values[0])) return;
-  const double share = static_cast<double>(totals.examples) / static_cast<double>(record.samples);
-  record.loss += share * (totals.values[0] - record.loss);
+  // With a loss scaler, a step whose values overflow is normal, and is left out of the mean.
+  const bool has_loss = !totals.values.empty() && std::isfinite(totals.values[0]);
+  position_.record_steps(totals.examples, has_loss ? totals.examples : 0,
+                         has_loss ? totals.values[0] : 0);
 }
 
 void StepLoops::report_progress(WorkerGeneration& generation) {

@@ -99,3 +99,20 @@ def test_the_report_names_a_node_that_was_made_slow():
     assert job.wait() == 0
     [report] = job.events("report_written")
     assert (report["cause"], report["node"]) == ("slow_node", 1)
+
+
+@pytest.mark.parametrize("scheme", ["exact", "local(4)"])
+def test_steps_without_a_finite_loss_do_not_lower_the_loss_of_the_epoch(scheme):
+    model = torch.nn.Linear(1, 1)
+    optimizer = torch.optim.SGD(model.parameters(), lr=0)
+    with hemiola.torch.join(model, optimizer, scheme=scheme, quiet=True) as run:
+        for _ in run.epochs(2):
+            for step in run.loader(torch.ones(80, 1), batch_size=10, micro_batch_size=5):
+                for batch in step:
+                    model(batch).sum().backward()
+                    step.record(float("inf") if step.index < 4 else 10 * step.index)
+                optimizer.step()
+                optimizer.zero_grad()
+                if step.index == 3:
+                    run.barrier()  # ends a period of local steps that has no loss at all
+    assert [(epoch["samples"], epoch["loss"]) for epoch in run.history] == [(80, 55)] * 2
