@@ -35,7 +35,10 @@ void append_decoded(std::map<uint32_t, Value>& map, uint32_t key, Value value, R
 ProgressLog::ProgressLog(uint32_t pass, double last_pass_ended,
                          std::map<uint32_t, PassTotals> totals,
                          const std::vector<RestartPoint>& restart_points)
-    : pass_(pass), last_pass_ended_(last_pass_ended), totals_(std::move(totals)) {
+    : pass_(pass),
+      last_pass_ended_(last_pass_ended),
+      ends_at_checkpoint_(true),
+      totals_(std::move(totals)) {
   for (const RestartPoint& point : restart_points) restart_points_[point.loop] = point;
 }
 
@@ -71,6 +74,7 @@ void ProgressLog::merge(const ProgressLog& other) {
   if (other.pass_ == pass_) return done_.insert(other.done_.begin(), other.done_.end());
   pass_ = other.pass_;
   last_pass_ended_ = other.last_pass_ended_;
+  ends_at_checkpoint_ = other.ends_at_checkpoint_;
   totals_ = other.totals_;
   restart_points_ = other.restart_points_;
   done_ = other.done_;
@@ -92,6 +96,7 @@ void ProgressLog::close(uint32_t pass, const PassTotals& totals) {
   for (const RestartPoint& point : totals.restart_points) add(point);
   totals_[pass_++] = {totals.blocks, totals.reduced, totals.ended, {}};
   last_pass_ended_ = totals.ended;
+  ends_at_checkpoint_ = false;
   done_.clear();
 }
 
@@ -104,12 +109,13 @@ void ProgressLog::start_over() {
   forget_done_blocks();
   pass_ = 0;
   last_pass_ended_ = 0;
+  ends_at_checkpoint_ = false;
   totals_.clear();
   restart_points_.clear();
 }
 
 void ProgressLog::encode(Writer& out) const {
-  out.put(pass_).put(last_pass_ended_);
+  out.put(pass_).put(last_pass_ended_).put(ends_at_checkpoint_);
   out.put(static_cast<uint32_t>(totals_.size()));
   for (const auto& [pass, totals] : totals_) encode_sums(out.put(pass), totals);
   out.put(static_cast<uint32_t>(restart_points_.size()));
@@ -123,6 +129,7 @@ ProgressLog ProgressLog::decode(Reader& in) {
   ProgressLog log;
   log.pass_ = in.get<uint32_t>();
   log.last_pass_ended_ = in.get<double>();
+  log.ends_at_checkpoint_ = in.get<bool>();
   const auto count = in.get<uint32_t>();
   for (uint32_t i = 0; i < count && in.ok(); ++i) {
     const auto pass = in.get<uint32_t>();

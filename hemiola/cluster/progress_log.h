@@ -71,6 +71,8 @@ class ProgressLog {
 
   // The current pass, which is also the number of closed passes.
   uint32_t pass() const { return pass_; }
+  // Whether the job has resumed from a checkpoint, and has closed no pass since.
+  bool ends_at_checkpoint() const { return ends_at_checkpoint_; }
   // Returns nullptr if the pass is not closed yet, or if its totals have been forgotten.
   const PassTotals* totals(uint32_t pass) const;
   // All totals that are still stored, by pass.
@@ -120,6 +122,7 @@ class ProgressLog {
  private:
   uint32_t pass_ = 0;
   double last_pass_ended_ = 0;
+  bool ends_at_checkpoint_ = false;
   std::map<uint32_t, PassTotals> totals_;
   std::map<uint32_t, RestartPoint> restart_points_;
   std::map<uint32_t, std::vector<double>> done_;

@@ -202,27 +202,27 @@ void RestartableLoops::enter_commit_loop() {
           "checkpoints; if they are meant as one loop, call commit() from one place only",
           kSuspiciousLoops));
     }
-    restore(generation, loop);
+    if (!restore(generation, loop)) skip_rest_of_checkpoint(generation);
   });
   position_.after_replay();
   position_.in_commit_loop = true;
   has_caught_up_ = false;
 }
 
-// The restored point is the last one before the end of the log, so the job has completed no pass in
-// the iteration that begins now. Passes that are still left belong to code that this process does
-// not run at this point. Typically they followed the loop in a run with fewer iterations. If the
-// process were to go on replaying, it would drop the pushes of iterations that are new.
-void RestartableLoops::skip_rest_of_log(WorkerGeneration& generation) {
-  if (!job_is_in_later_loop(generation)) {
-    return operations_.skip_recorded_passes(generation, generation.log().pass());
+// The job has completed no pass in the iteration that begins now, or the log would have its restart
+// point. The passes that are left thus belong to other code, typically to what followed the loop in
+// a run with fewer iterations. If the process were to go on replaying, it would drop the pushes of
+// iterations that are new.
+void RestartableLoops::skip_rest_of_checkpoint(WorkerGeneration& generation) {
+  // A replacement in a running job must reach the operation in which the others wait. It need not
+  // take as many iterations as they did, for example if the loop ends after a certain time.
+  if (!generation.log().ends_at_checkpoint()) return;
+  if (job_is_in_later_loop(generation)) {
+    throw Error(
+        "the checkpoint was written after this loop with commit() had ended; resume with the same "
+        "number of iterations, or start from the saved model");
   }
-  // A replacement need not take as many iterations as the others did, for example if the loop ends
-  // after a certain time. It keeps replaying until it too leaves the loop.
-  if (!generation.node.first_pass) return;
-  throw Error(
-      "the checkpoint was written after this loop with commit() had ended; resume with the same "
-      "number of iterations, or start from the saved model");
+  operations_.skip_recorded_passes(generation, generation.log().pass());
 }
 
 void RestartableLoops::commit(std::string loop_name) {
@@ -234,7 +234,7 @@ void RestartableLoops::commit(std::string loop_name) {
     enter_commit_loop();
   } else if (!has_caught_up_) {
     slot_.until_done([&](WorkerGeneration& generation) {
-      skip_rest_of_log(generation);
+      skip_rest_of_checkpoint(generation);
       has_caught_up_ = !generation.catching_up();
     });
   }

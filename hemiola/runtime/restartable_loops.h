@@ -79,8 +79,9 @@ class RestartableLoops {
   // Whether the log shows that the job has left the current loop, and has trained in a later one.
   bool job_is_in_later_loop(WorkerGeneration& generation) const;
   void enter_commit_loop();
-  // Called when a process that is catching up begins its second iteration of a loop with commit().
-  void skip_rest_of_log(WorkerGeneration& generation);
+  // Called when a process that may be catching up begins an iteration of a loop with commit() for
+  // which the log has no restart point.
+  void skip_rest_of_checkpoint(WorkerGeneration& generation);
   std::optional<int> begin_epoch(uint32_t index, uint32_t count);
   // Completes the epoch's record and makes a restart point. `leaves_loop`: no epoch follows.
   void complete_epoch(bool leaves_loop);

@@ -237,11 +237,13 @@ struct TwoLoops {
       while (done[1] < iterations[1]) run.commit(), iterate(1);
     }
     EXPECT_EQ(done, iterations);
+    if (ends_with_checkpoint) run.checkpoint();
   }
 
   std::array<int, 2> iterations;
   bool names_loops = false;
   int failing_iteration = -1;  // of the second loop
+  bool ends_with_checkpoint = false;
 };
 
 TEST(RestartableLoops, A_resumed_run_continues_in_the_second_of_two_loops_with_commit) {
@@ -331,6 +333,51 @@ TEST(RestartableLoops, A_program_that_alternates_between_two_calls_of_commit_get
       for (int i = 0; i < 300; ++i) run.commit(alternates && i % 2 == 1 ? "odd" : "even");
     });
     EXPECT_EQ(std::ranges::count(messages, Level::warning, &LogMessage::level), alternates ? 1 : 0);
+  }
+}
+
+TEST(RestartableLoops, A_loop_with_commit_can_be_extended_from_zero_iterations) {
+  const test::TempFolder folder;
+  const Config job = in_folder(folder, {.nodes = 2});
+  simulate(job, TwoLoops{.iterations = {3, 0}, .ends_with_checkpoint = true});
+  simulate(resuming(job), TwoLoops{.iterations = {3, 4}, .ends_with_checkpoint = true});
+  EXPECT_EQ(saved_values(folder, "counts"), (std::vector<float>{3, 4}));
+}
+
+TEST(RestartableLoops, A_replacement_may_take_more_iterations_than_the_log_has) {
+  for_each_kill({"ssp(3)"}, seeds_each(), 1, [](const Config& config) {
+    simulate(config, [](hemiola::Run& run) {
+      for (int i = 0; i < 3; ++i) run.commit();  // `i` is not restored, like the time of day
+      run.barrier();
+      for (int i = 0; i < 14; ++i) compute_together(run);
+    });
+  });
+}
+
+// The failures are spread over the replay, and over the first new iterations.
+TEST(RestartableLoops, A_loop_with_commit_is_extended_although_a_node_is_replaced_at_once) {
+  for (int attempt = 0; attempt < 12 && !HasFailure(); ++attempt) {
+    SCOPED_TRACE(attempt);
+    const test::TempFolder folder;
+    Config job = in_folder(folder, {.nodes = 3});
+    const auto work = [&](hemiola::Run& run) {
+      const Table counts = run.table("counts", {.rows = 1});
+      int i = 0;
+      for (run.state("i", i); i < (job.resume ? 8 : 3); ++i) {
+        run.commit();
+        if (run.id() == 0) counts.push({0}, {1});
+        run.spend(0.01);
+        const std::vector<double> sums = run.sum({1, 1.0 * i});
+        EXPECT_EQ(sums[1], sums[0] * i);
+      }
+      run.sum({1, 0});
+    };
+    simulate(job, work);
+    job = resuming(job);
+    job.simulation.kills = {{2, 0.002 + 0.003 * attempt}};
+    job.simulation.restarts = {{2, 0.003 + 0.003 * attempt}};
+    EXPECT_EQ(simulate(job, work).nodes_lost, 1u);
+    EXPECT_EQ(saved_values(folder, "counts").at(0), 8);
   }
 }
 
