@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <cmath>
 #include <filesystem>
 #include <map>
 #include <optional>
@@ -11,6 +12,7 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/human.h"
+#include "hemiola/core/text/json.h"
 #include "hemiola/io/file_store.h"
 #include "hemiola/io/untrusted.h"
 #include "hemiola/report/json_text.h"
@@ -53,9 +55,7 @@ EpochLine last_epoch(const std::string& run, double lines) {
   };
   std::string text;
   for_lines([&](const std::string& line) { text = line; });
-  const auto is_valid = [](const auto& n) {
-    return n && n->contains("epoch") && n->contains("loss");
-  };
+  const auto is_valid = [](const auto& n) { return n && n->contains("epoch"); };
   EpochLine epoch;
   if (text.empty()) return epoch;
   if (const auto numbers = try_parse_numbers(text); is_valid(numbers)) return {*numbers};
@@ -67,33 +67,35 @@ EpochLine last_epoch(const std::string& run, double lines) {
 }
 
 // Describes the epoch whose model was kept, or else the last one, as in
-// "epoch 4: loss 0.83, rmse 0.924".
-std::string result_epoch(const std::string& run) {
-  const Numbers summary =
-      try_parse_numbers(read_regular_file(run + "/summary.json")).value_or(Numbers());
+// "epoch 4: loss 0.83, rmse 0.924". The metrics come from the run's summary if it has any, because
+// a run that is stopped may save and evaluate a model from the middle of an epoch.
+std::string result_epoch(const std::string& run, const Numbers& summary) {
   const auto kept = summary.find("final/epoch");
   const auto [numbers, damaged] = last_epoch(run, kept == summary.end() ? 0 : kept->second);
   const std::string note = damaged ? "; a line of metrics.jsonl is damaged" : "";
-  if (numbers.empty()) return "no epoch yet" + note;
-  std::string text;
-  const auto add = [&](const std::string& name, double value) {
-    const std::string number = fmt::format("{:.5g}", value);
-    text += (text.empty() ? "" : text.ends_with(':') ? " " : ", ") + name + " " + number;
+  if (numbers.empty()) return (summary.empty() ? "no epoch yet" : "no epoch recorded") + note;
+  const auto metrics_in = [](const Numbers& all, std::string_view prefix) {
+    std::string text;
+    for (const auto& [name, value] : all) {
+      if (!name.starts_with(prefix)) continue;
+      text += fmt::format(", {} {:.5g}", name.substr(prefix.size()), value);
+    }
+    return text;
   };
-  add("epoch", numbers.at("epoch"));
-  text += ":";
-  add("loss", numbers.at("loss"));
-  constexpr std::string_view kMetrics = "metrics/";
-  for (const auto& [name, value] : numbers) {
-    if (name.starts_with(kMetrics)) add(name.substr(kMetrics.size()), value);
-  }
-  return text + note;
+  const std::string final_metrics = metrics_in(summary, "final/metrics/");
+  // JSON has null in place of a number that is not finite.
+  const double loss = numbers.contains("loss") ? numbers.at("loss") : std::nan("");
+  return fmt::format("epoch {:.0f}: loss {:.5g}{}{}", numbers.at("epoch"), loss,
+                     final_metrics.empty() ? metrics_in(numbers, "metrics/") : final_metrics, note);
 }
 
 std::string result_of(const std::string& run) {
-  const std::string epoch = result_epoch(run);
+  const std::string summary = read_regular_file(run + "/summary.json");
+  const std::optional<Numbers> numbers = try_parse_numbers(summary);
+  const std::string epoch = result_epoch(run, numbers.value_or(Numbers()));
   if (is_alive(run)) return "running, " + epoch;
-  return is_there(run + "/summary.json") ? epoch : "stopped, " + epoch;
+  if (!is_there(run + "/summary.json")) return "unfinished, " + epoch;
+  return numbers && parse_json(summary, run).find("ended_early") ? "stopped, " + epoch : epoch;
 }
 
 // The name that commands accept: a/7 for runs/a/7.

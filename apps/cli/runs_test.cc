@@ -45,15 +45,15 @@ TEST_F(Runs, Each_run_is_listed_with_its_size_and_its_result) {
   EXPECT_EQ(output_of(),
             "a/2       0 B  running, no epoch yet\n"
             "a/1      54 B  epoch 3: loss 0.25, rmse 0.5\n"
-            "a/sim/1  38 B  stopped, epoch 1: loss 1\n");
+            "a/sim/1  38 B  unfinished, epoch 1: loss 1\n");
 }
 
 TEST_F(Runs, A_damaged_metrics_line_is_noted_and_the_run_is_still_listed) {
   create_run("runs/a", "{\"epoch\": 1, \"loss\": 1}\n{\"epoch\": 2, \"lo");
   create_run("runs/a", "{\"epo");
   EXPECT_EQ(output_of(),
-            "a/2   5 B  stopped, no epoch yet; a line of metrics.jsonl is damaged\n"
-            "a/1  40 B  stopped, epoch 1: loss 1; a line of metrics.jsonl is damaged\n");
+            "a/2   5 B  unfinished, no epoch yet; a line of metrics.jsonl is damaged\n"
+            "a/1  40 B  unfinished, epoch 1: loss 1; a line of metrics.jsonl is damaged\n");
 }
 
 TEST_F(Runs, A_run_is_deleted_only_when_it_is_named_in_full) {
@@ -78,9 +78,16 @@ TEST_F(Runs, Cached_data_are_listed_and_can_be_deleted) {
 TEST_F(Runs, A_run_in_the_old_folder_layout_is_listed_and_deleted_by_its_job_name) {
   create_run("runs/a", R"({"epoch": 1, "loss": 1, "metrics": {}})");
   folder_.write("runs/a/summary.json", R"({"ns_per_example": 7})");
-  EXPECT_EQ(output_of(), "a/1  38 B  stopped, epoch 1: loss 1\na    21 B  no epoch yet\n");
+  EXPECT_EQ(output_of(), "a/1  38 B  unfinished, epoch 1: loss 1\na    21 B  no epoch recorded\n");
   EXPECT_EQ(output_of({{"a"}}), "deleted runs/a: 21 B\n");
-  EXPECT_EQ(output_of(), "a/1  38 B  stopped, epoch 1: loss 1\n");
+  EXPECT_EQ(output_of(), "a/1  38 B  unfinished, epoch 1: loss 1\n");
+}
+
+TEST_F(Runs, A_stopped_run_is_listed_with_the_metrics_of_its_saved_model) {
+  create_run("runs/a", R"({"epoch": 3, "loss": null, "metrics": {"rmse": 0.5}})");
+  std::ofstream("runs/a/1/summary.json")
+      << R"({"ended_early": true, "final": {"metrics": {"rmse": 0.25}}})";
+  EXPECT_TRUE(output_of().ends_with("  stopped, epoch 3: loss nan, rmse 0.25\n")) << output_of();
 }
 
 }  // namespace
