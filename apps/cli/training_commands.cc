@@ -304,6 +304,11 @@ int tune_command(const JobText& text, const Command& command, const FileJob* fil
   const std::string path = write_tuned_job(tuned_job(text, tuned));
   events.text(
       fmt::format("{0}job:     {1}\nnext:    hemiola train {1}\n", result_text(tuned), path));
+  if (tuned.job_has_more_epochs) {
+    events.log(Level::warning,
+               "the trials had fewer epochs than the job, which may overfit and do worse than they "
+               "did; give the search more time with --time, or remove train.epochs");
+  }
   if (command.config.output.json) std::fputs(to_json(tuned, path).c_str(), stdout);
   return search_interrupted ? exit_code(ErrorCode::interrupted) : 0;
 }

@@ -109,6 +109,7 @@ class Trials {
     if (least_ == kNoValue) {
       throw Error("the search ended before the first evaluation; give it more time with --time");
     }
+    tuned_.job_has_more_epochs = !plan_.stops_early && best_epochs_.size() < plan_.epochs;
     return std::move(tuned_);
   }
 
@@ -146,7 +147,7 @@ class Trials {
     // Without early stopping, the result is the model of the last epoch. A trial that was cut short
     // says little about that model, which may be overfitted, so it cannot become the best.
     const bool is_comparable =
-        stops_early_ || best_epochs_.empty() || run.epochs.size() >= best_epochs_.size();
+        plan_.stops_early || best_epochs_.empty() || run.epochs.size() >= best_epochs_.size();
     const double error =
         is_comparable ? error_of(trial.quality) : std::max(error_of(trial.quality), least_);
     const bool is_best = is_clearly_less(error, least_);
@@ -166,7 +167,7 @@ class Trials {
           "file with data.test");
     }
     const Job job = make_job(text_);
-    stops_early_ = training_plan(job, loaded).stops_early;
+    plan_ = training_plan(job, loaded);
     tuned_.evaluated_on = job.data.valid.empty()
                               ? evaluated_and_chosen_on(job, loaded, "the settings")
                               : loaded.evaluated_on;
@@ -208,7 +209,7 @@ class Trials {
   JobText text_;
   std::vector<SearchRange> ranges_;
   Point start_;
-  bool stops_early_ = false;  // whether the job uses early stopping
+  TrainingPlan plan_;  // the same for all trials
 
   std::map<std::vector<std::string>, double> errors_;  // by settings
   double least_ = kNoValue;

@@ -29,6 +29,8 @@ struct TuningResult {
   uint32_t trials = 0;
   // The limit on the epochs of each trial, which is set to fit the time budget. 0 means no limit.
   uint32_t epochs = 0;
+  // The job has a fixed number of epochs above that limit, so it may do worse than the trials.
+  bool job_has_more_epochs = false;
   // Describes the held-out data, for example "9966 held-out ratings".
   std::string evaluated_on;
 };

@@ -55,5 +55,14 @@ TEST(Tune, The_time_limit_of_the_job_does_not_end_a_trial) {
   EXPECT_EQ(tune(text, budget_used, events).first.quality.name, "rmse");
 }
 
+TEST(Tune, The_result_says_if_the_trials_had_fewer_epochs_than_the_job) {
+  const JobText text = small_job({"train.epochs=60", "model.l2=0.001"});
+  EXPECT_FALSE(tune_without_time_limit(text).job_has_more_epochs);
+  int calls = 0;
+  const auto budget_used = [&] { return ++calls <= 2 ? 0.0 : 0.5; };
+  EventStream events({.quiet = true});
+  EXPECT_TRUE(tune(text, budget_used, events).job_has_more_epochs);
+}
+
 }  // namespace
 }  // namespace hemiola
