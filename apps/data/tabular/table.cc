@@ -178,11 +178,9 @@ class TableReader {
     const std::string_view head = skip_byte_order_mark(file.head());
     TableLayout layout;
     layout.file.form = find_form(head, 3, 2);
-    // A header may look like a comment, if its first name is one such as "# of rooms".
-    RecordReader top(head, layout.file.form), below_comments(head, layout.file.form);
-    next_record(below_comments);
-    const bool header_is_on_top = top.next() && names_all_features(top.columns());
-    const RecordReader& reader = header_is_on_top ? top : below_comments;
+    const uint64_t line = line_of_first_record(head, layout.file.form);
+    RecordReader reader(head, layout.file.form);
+    while (reader.line() < line && reader.next()) continue;
     const auto first = reader.columns();
     const size_t count = plan_.columns.size();
     if (file.added_lines() > 0 || is_header_to_score(first)) {
@@ -196,6 +194,18 @@ class TableReader {
     }
     layout.file.count = layout.columns.size();
     return layout;
+  }
+
+  // Skips the comments at the beginning of a file to score. A header looks like a comment if its
+  // first name is one such as "# of rooms". It is not skipped, unless a real header follows.
+  uint64_t line_of_first_record(std::string_view head, const RecordForm& form) const {
+    RecordReader below_comments(head, form);
+    next_record(below_comments);
+    if (names_all_features(below_comments.columns())) return below_comments.line();
+    for (RecordReader any(head, form); any.next() && any.line() < below_comments.line();) {
+      if (names_all_features(any.columns())) return any.line();
+    }
+    return below_comments.line();
   }
 
   static bool has_features(const TableColumn& column) {

@@ -388,17 +388,20 @@ TEST_F(TableTest, A_code_is_recognised_in_a_file_to_score_with_or_without_a_deci
 
 TEST_F(TableTest, An_unusual_header_of_a_file_to_score_is_not_read_as_an_example) {
   const NamedExamples table = read("age,# of rooms,y\n1.5,7.5,0\n2.5,8.5,1\n3.5,9.5,0\n");
-  const auto first_row_of = [&](const std::string& text) {
+  const auto first_row_of = [&](const std::string& text, size_t comments = 0) {
     NamedExamples file;
     file.names = table.names, file.form = table.form;
     file.skipped.gaps.emplace();
     read_table_to_score(folder_.write("score", text), run_sequentially, file);
     EXPECT_EQ(file.test.rows(), 1u) << text;
-    EXPECT_TRUE(file.skipped.gaps->at.empty()) << text;
+    EXPECT_EQ(file.skipped.gaps->at.size(), comments) << text;
     return row(file, file.test, 0);
   };
   const std::string expected = row(table, table.train, 0);
   EXPECT_EQ(first_row_of("# of rooms,age\n7.5,1.5\n"), expected);
+  EXPECT_EQ(first_row_of("# a note\n# of rooms,age\n7.5,1.5\n", 1), expected);
+  EXPECT_EQ(first_row_of("# columns: id,age,# of rooms\nid,age,# of rooms\n1,1.5,7.5\n", 1),
+            expected);
   EXPECT_EQ(first_row_of("2024,# of rooms,age\n1,7.5,1.5\n"), expected);
   EXPECT_EQ(first_row_of("{\"2024\":1,\"# of rooms\":7.5,\"age\":1.5}\n"), expected);
   const std::string error = error_of([&] { first_row_of("Age,# OF ROOMS\n1.5,7.5\n"); });
