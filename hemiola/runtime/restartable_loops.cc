@@ -8,6 +8,15 @@
 #include "hemiola/runtime/run_report.h"
 
 namespace hemiola::runtime {
+namespace {
+
+[[noreturn]] void throw_loop_had_ended() {
+  throw Error(
+      "the checkpoint was written after this loop with commit() had ended; resume with the same "
+      "number of iterations, or start from the saved model");
+}
+
+}  // namespace
 
 void RestartableLoops::add_variable(const std::string& name, Variable variable) {
   if (loops_entered_ > 0 || position_.counters.step_loops > 0) {
@@ -202,7 +211,10 @@ void RestartableLoops::enter_commit_loop() {
           "checkpoints; if they are meant as one loop, call commit() from one place only",
           kSuspiciousLoops));
     }
-    if (!restore(generation, loop)) skip_rest_of_checkpoint(generation);
+    const std::optional<LoopState> restored = restore(generation, loop);
+    if (!restored) return skip_rest_of_checkpoint(generation);
+    // The point is that of a loop over epochs if this loop had no iteration in the earlier run.
+    if (restored->count > 0 || restored->left) throw_loop_had_ended();
   });
   position_.after_replay();
   position_.in_commit_loop = true;
@@ -217,11 +229,7 @@ void RestartableLoops::skip_rest_of_checkpoint(WorkerGeneration& generation) {
   // A replacement in a running job must reach the operation in which the others wait. It need not
   // take as many iterations as they did, for example if the loop ends after a certain time.
   if (!generation.log().ends_at_checkpoint()) return;
-  if (job_is_in_later_loop(generation)) {
-    throw Error(
-        "the checkpoint was written after this loop with commit() had ended; resume with the same "
-        "number of iterations, or start from the saved model");
-  }
+  if (job_is_in_later_loop(generation)) throw_loop_had_ended();
   operations_.skip_recorded_passes(generation, generation.log().pass());
 }
 

@@ -381,5 +381,17 @@ TEST(RestartableLoops, A_loop_with_commit_is_extended_although_a_node_is_replace
   }
 }
 
+TEST(RestartableLoops, A_loop_with_commit_does_not_restore_the_point_of_a_later_loop_over_epochs) {
+  const test::TempFolder folder;
+  Config job = in_folder(folder);
+  const auto work = [&](hemiola::Run& run) {
+    run.table("t", {.rows = 1});
+    if (job.resume) run.commit();
+    for ([[maybe_unused]] const int epoch : run.epochs(2)) run.step();
+  };
+  simulate(job, work);
+  expect_error("after this loop", [&] { simulate(job = resuming(job), work); });
+}
+
 }  // namespace
 }  // namespace hemiola::runtime
