@@ -22,8 +22,10 @@ void require_intact(const Reader& in) {
 
 void ProgramPosition::record_steps(uint64_t examples, uint64_t with_loss, double loss) {
   EpochRecord& record = records.back();
+  const bool had_loss = record.samples > samples_without_loss;
   record.samples += examples;
   samples_without_loss += examples - with_loss;
+  if (!had_loss && (with_loss > 0 || loss != 0)) record.loss = loss;
   if (with_loss == 0) return;
   const auto all_with_loss = static_cast<double>(record.samples - samples_without_loss);
   record.loss += static_cast<double>(with_loss) / all_with_loss * (loss - record.loss);

@@ -100,7 +100,8 @@ struct ProgramPosition {
   bool after_zero_copy = false;
 
   // Adds the examples of training steps to records.back(). Only `with_loss` of them have a loss,
-  // whose mean is `loss`.
+  // whose mean is `loss`. If `with_loss` is 0, `loss` is 0 or is not finite. In the latter case it
+  // becomes the epoch's loss until a step has a finite one, so that a diverged run does not show 0.
   void record_steps(uint64_t examples, uint64_t with_loss, double loss);
 
   std::span<const EpochRecord> complete_records() const {

@@ -500,7 +500,7 @@ void StepLoops::end_step(steps::StepOutcome outcome) {
   // With a loss scaler, a step whose values overflow is normal, and is left out of the mean.
   const bool has_loss = !totals.values.empty() && std::isfinite(totals.values[0]);
   position_.record_steps(totals.examples, has_loss ? totals.examples : 0,
-                         has_loss ? totals.values[0] : 0);
+                         totals.values.empty() ? 0 : totals.values[0]);
 }
 
 void StepLoops::report_progress(WorkerGeneration& generation) {
