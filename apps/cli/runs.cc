@@ -66,36 +66,42 @@ EpochLine last_epoch(const std::string& run, double lines) {
   return epoch;
 }
 
+// The loss and the metrics among the numbers whose names begin with `prefix`, as in
+// "loss 0.83, rmse 0.924".
+std::string results_text(const Numbers& numbers, const std::string& prefix) {
+  // JSON has null in place of a number that is not finite.
+  const auto loss = numbers.find(prefix + "loss");
+  std::string text = fmt::format("loss {:.5g}", loss == numbers.end() ? NAN : loss->second);
+  const std::string metrics = prefix + "metrics/";
+  for (const auto& [name, value] : numbers) {
+    if (!name.starts_with(metrics)) continue;
+    text += fmt::format(", {} {:.5g}", name.substr(metrics.size()), value);
+  }
+  return text;
+}
+
 // Describes the epoch whose model was kept, or else the last one, as in
-// "epoch 4: loss 0.83, rmse 0.924". The metrics come from the run's summary if it has any, because
-// a run that is stopped may save and evaluate a model from the middle of an epoch.
-std::string result_epoch(const std::string& run, const Numbers& summary) {
+// "epoch 4: loss 0.83, rmse 0.924". The final results in the summary take precedence over that
+// epoch's, because a run that is stopped may save a model from the middle of an epoch.
+std::string result_epoch(const std::string& run, const Numbers& summary, bool has_final_results) {
   const auto kept = summary.find("final/epoch");
   const auto [numbers, damaged] = last_epoch(run, kept == summary.end() ? 0 : kept->second);
   const std::string note = damaged ? "; a line of metrics.jsonl is damaged" : "";
   if (numbers.empty()) return (summary.empty() ? "no epoch yet" : "no epoch recorded") + note;
-  const auto metrics_in = [](const Numbers& all, std::string_view prefix) {
-    std::string text;
-    for (const auto& [name, value] : all) {
-      if (!name.starts_with(prefix)) continue;
-      text += fmt::format(", {} {:.5g}", name.substr(prefix.size()), value);
-    }
-    return text;
-  };
-  const std::string final_metrics = metrics_in(summary, "final/metrics/");
-  // JSON has null in place of a number that is not finite.
-  const double loss = numbers.contains("loss") ? numbers.at("loss") : std::nan("");
-  return fmt::format("epoch {:.0f}: loss {:.5g}{}{}", numbers.at("epoch"), loss,
-                     final_metrics.empty() ? metrics_in(numbers, "metrics/") : final_metrics, note);
+  return fmt::format(
+      "epoch {:.0f}: {}{}", numbers.at("epoch"),
+      has_final_results ? results_text(summary, "final/") : results_text(numbers, ""), note);
 }
 
 std::string result_of(const std::string& run) {
-  const std::string summary = read_regular_file(run + "/summary.json");
-  const std::optional<Numbers> numbers = try_parse_numbers(summary);
-  const std::string epoch = result_epoch(run, numbers.value_or(Numbers()));
+  const std::string text = read_regular_file(run + "/summary.json");
+  const std::optional<Numbers> numbers = try_parse_numbers(text);
+  const Json summary = numbers ? parse_json(text, run) : Json(Json::Object());
+  const std::string epoch =
+      result_epoch(run, numbers.value_or(Numbers()), summary.find("final") != nullptr);
   if (is_alive(run)) return "running, " + epoch;
   if (!is_there(run + "/summary.json")) return "unfinished, " + epoch;
-  return numbers && parse_json(summary, run).find("ended_early") ? "stopped, " + epoch : epoch;
+  return summary.find("ended_early") ? "stopped, " + epoch : epoch;
 }
 
 // The name that commands accept: a/7 for runs/a/7.
