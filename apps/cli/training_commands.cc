@@ -1,6 +1,5 @@
 #include "cli/training_commands.h"
 
-#include <fcntl.h>
 #include <fmt/core.h>
 #include <signal.h>
 #include <unistd.h>
@@ -9,6 +8,7 @@
 #include <cerrno>
 #include <chrono>
 #include <filesystem>
+#include <memory>
 #include <utility>
 
 #include "cli/recorded_cost.h"
@@ -173,12 +173,11 @@ int join_manually(const Job& job, const Command& command) {
                         .later = true});
 }
 
-// Creates an empty file, unless there is one. Other errors are left for the writer to report.
+// Creates an empty file, and returns false if the name is taken. Any other error is reported when
+// the file is written.
 bool reserve_name(const std::string& path) {
-  const int file = ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
-  if (file < 0) return errno != EEXIST;
-  ::close(file);
-  return true;
+  std::unique_ptr<FileStore::File> file;
+  return disk().create(path, file) != EEXIST;
 }
 
 // Writes the tuned job under an unused name in the current folder, where runs/ also is, and returns
