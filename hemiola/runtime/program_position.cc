@@ -25,8 +25,12 @@ void ProgramPosition::record_steps(uint64_t examples, uint64_t with_loss, double
   const bool had_loss = record.samples > samples_without_loss;
   record.samples += examples;
   samples_without_loss += examples - with_loss;
-  if (!had_loss && (with_loss > 0 || loss != 0)) record.loss = loss;
-  if (with_loss == 0) return;
+  if (with_loss == 0) {
+    if (!had_loss && loss != 0) record.loss = loss;
+    return;
+  }
+  // The running mean must not start from a loss that is not finite.
+  if (!had_loss) record.loss = loss;
   const auto all_with_loss = static_cast<double>(record.samples - samples_without_loss);
   record.loss += static_cast<double>(with_loss) / all_with_loss * (loss - record.loss);
 }

@@ -65,15 +65,12 @@ StepLoops::StepLoops(ExactModel model, const SyncOptions& sync, WorkerSlot& slot
     require_outside_step("a collective operation");
     meet(generation);
   };
-  operations.tally = {.own = [this] { return is_local() ? local_.tally() : std::vector<double>(); },
-                      .apply =
-                          [this](std::span<const double> sums) {
-                            // A program that has left its loops with `break` is no longer in the
-                            // epoch.
-                            const bool has_record =
-                                std::exchange(has_stepped_in_epoch_, false) || position_.epoch;
-                            local_.apply_tally(sums, has_record ? &position_ : nullptr);
-                          }};
+  operations.tally.own = [this] { return is_local() ? local_.tally() : std::vector<double>(); };
+  operations.tally.apply = [this](std::span<const double> sums) {
+    // A program that has left its loops with `break` is no longer in the epoch.
+    const bool has_record = std::exchange(has_stepped_in_epoch_, false) || position_.epoch;
+    local_.apply_tally(sums, has_record ? &position_ : nullptr);
+  };
   position.after_replay = [this] { load_state_if_reached(); };
   files.program_state = [this] {
     StateNote note = note_of_position();
