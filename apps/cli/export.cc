@@ -213,8 +213,9 @@ class Exporter {
     return values_path.replace_filename(table.name + ".names.txt");
   }
 
-  // The user has not chosen the name of that file. If it exists, it is replaced only if it lies
-  // beside the values of an earlier export, and it must not stay beside the values of other rows.
+  // Throws Error if there is a file at names_path() that the export may neither replace nor leave.
+  // It may be the user's own, so it is replaced only if an earlier export's values lie beside it.
+  // If the table has no names, the file would stay, and seem to name the rows of the new values.
   void check_names_file(const StoredTable& table, const fs::path& values_path) const {
     const fs::path path = names_path(table, values_path);
     if (options_.out.empty() || !fs::is_regular_file(path)) return;
@@ -222,11 +223,11 @@ class Exporter {
       throw Error("the rows of table `" + table.name + "` have no names, but " + path.string() +
                   " would seem to hold them; remove it, or export to another folder with --out");
     }
-    const auto is_there = [&](const std::string& name) {
+    const auto has_sibling = [&](const std::string& name) {
       return fs::exists(path.parent_path() / name);
     };
-    if (fs::exists(values_path) || is_there(table.name + ".npy") ||
-        is_there(table.name + ".safetensors") || is_there("model.safetensors")) {
+    if (fs::exists(values_path) || has_sibling(table.name + ".npy") ||
+        has_sibling(table.name + ".safetensors") || has_sibling("model.safetensors")) {
       return;
     }
     refuse_to_overwrite(path, "export to another folder with --out");

@@ -153,8 +153,10 @@ int main(int argc, char** argv) {
     ::signal(SIGPIPE, SIG_IGN);
     const int status = execute_command(command);
     std::cout.flush();
-    const bool lost_simulation = command.verb == Verb::sim && output.json && std::ferror(stdout);
-    if (std::cout.fail() || lost_simulation) throw Error("cannot write all of the output");
+    // The JSON of a simulation is written and flushed through `stdout`, so std::cout has not
+    // failed.
+    const bool json_was_lost = command.verb == Verb::sim && output.json && std::ferror(stdout);
+    if (std::cout.fail() || json_was_lost) throw Error("cannot write all of the output");
     return status;
   } catch (const std::exception& error) {
     report_failure(error, output);

@@ -196,8 +196,8 @@ class Trials {
   }
 
   // Whether the trial is worse than the best one was after half as many epochs. It is then unlikely
-  // to catch up. It must also be worse than the best one's result, which is worse than its earlier
-  // epochs if it has overfitted.
+  // to catch up. But the best trial may have overfitted, and ended worse than it was at that point.
+  // A trial that is better than that final result is therefore not behind.
   bool is_behind(std::span<const EpochRecord> epochs) const {
     const std::span best(best_epochs_);
     const double best_at_half = least_error(best.first(std::min(best.size(), epochs.size() / 2)));

@@ -58,6 +58,7 @@ TEST(Tune, The_time_limit_of_the_job_does_not_end_a_trial) {
 TEST(Tune, The_result_says_if_the_trials_had_fewer_epochs_than_the_job) {
   const JobText text = small_job({"train.epochs=60", "model.l2=0.001"});
   EXPECT_FALSE(tune_without_time_limit(text).job_has_more_epochs);
+  // Two calls come before the first trial trains, so that trial seems to take half of the budget.
   int calls = 0;
   const auto budget_used = [&] { return ++calls <= 2 ? 0.0 : 0.5; };
   EventStream events({.quiet = true});
