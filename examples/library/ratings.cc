@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <filesystem>
 #include <fstream>
 
 constexpr int kDim = 64;
@@ -20,22 +21,28 @@ struct Data {
   uint32_t users = 0, items = 0;
 };
 
-Data read(const std::string& path, uint32_t height, uint32_t width) {
-  std::ifstream file(path);
-  if (!file) throw hemiola::Error("cannot read " + path);
+std::string read_text(const std::string& path) {
+  std::error_code error;
+  const size_t size = std::filesystem::file_size(path, error);
+  std::string text(error ? 0 : size, '\0');
+  if (!error && std::ifstream(path).read(text.data(), text.size())) return text;
+  throw hemiola::Error("cannot read the file " + path);
+}
+
+Data parse_ratings(std::string_view text, uint32_t height, uint32_t width) {
   Data data;
   data.train.resize(height * width), data.test.resize(height * width);
-  size_t lines = 0;
-  for (std::string line; std::getline(file, line);) {
-    const char *at = line.data(), *end = at + line.size();
-    const auto parse = [&](auto number) {
-      const auto [next, error] = std::from_chars(at, end, number);
-      if (error != std::errc()) throw hemiola::Error("expected three numbers, not: " + line);
+  for (size_t line = 1; !text.empty(); ++line) {
+    const char *at = text.data(), *end = at + std::min(text.find('\n'), text.size());
+    text.remove_prefix(std::min<size_t>(end - at + 1, text.size()));
+    const auto parse = [&](auto value) {
+      const auto [next, error] = std::from_chars(at, end, value);
       at = std::min(next + 1, end);
-      return number;
+      if (error == std::errc()) return value;
+      throw hemiola::Error("line " + std::to_string(line) + " must start with three numbers");
     };
     const uint32_t user = parse(0U), item = parse(0U);
-    auto& blocks = ++lines % 10 == 0 ? data.test : data.train;
+    auto& blocks = line % 10 == 0 ? data.test : data.train;
     auto& block = blocks[user % height * width + item % width];
     block.push_back({user / height, item / width, parse(0.0f)});
     data.users = std::max(data.users, user + 1), data.items = std::max(data.items, item + 1);
@@ -63,7 +70,7 @@ int main(int argc, char** argv) try {
   hemiola::Run run = hemiola::join({.scheme = "rotate"});
   // With several partitions for each worker, it can train on one while the next is on its way.
   const uint32_t height = 2 * std::max(run.workers(), 4), width = height * 3 / 2 + 1;
-  const Data data = read(argv[1], height, width);
+  const Data data = parse_ratings(read_text(argv[1]), height, width);
   const hemiola::Init init = hemiola::uniform(-0.1, 0.1);
   auto users =
       run.table("users", {.rows = data.users, .dim = kDim, .init = init, .partitions = height});
