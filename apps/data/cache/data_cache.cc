@@ -32,7 +32,7 @@ namespace {
 namespace fs = std::filesystem;
 
 // Raise this when the format of the cache changes, or when a reader parses some file differently.
-constexpr uint64_t kCacheFormatVersion = 6;
+constexpr uint64_t kCacheFormatVersion = 7;
 // This must not change, because checkpoints record the digest of their data, and because a new
 // cache finds the one that it replaces by a hash in its name.
 constexpr uint64_t kHashSeed = 4;

@@ -90,7 +90,7 @@ class TableReader {
   bool for_net() const { return options_.use == TableUse::net; }
 
   void read_file(Chunks& file, const TableLayout& layout, bool test) {
-    const TableForm form{plan_, options_, layout, all_.names};
+    const TableForm form{plan_, options_, layout, all_.names, !test};
     file.cut_at_records(layout.file.form);
     parse_lines<TablePart>(
         file, run_,

@@ -42,7 +42,7 @@ class TableParser {
       const TableColumn& column = plan.columns[layout.columns[place]];
       const std::string_view cell = place < record.size() ? record[place] : std::string_view();
       add_numbers(cell, column);
-      if (column.kind == Kind::code && form_.options.to_score && !is_missing(cell)) {
+      if (column.kind == Kind::code && !form_.is_training_file && !is_missing(cell)) {
         add_word(column.name, '=', code_as_in_training(column.name, cell));
       } else if (column.kind == Kind::category || column.kind == Kind::code) {
         add_word(column.name, '=', is_missing(cell) ? "" : cell);
@@ -112,7 +112,7 @@ class TableParser {
   }
 
   // Codes are integers, but pandas writes 150 as "150.0" if the column has a missing value. That
-  // may have happened to the training file, or to the file that is scored.
+  // may have happened to the training file, or to the file that is tested or scored.
   std::string code_as_in_training(const std::string& column, std::string_view code) const {
     const std::string given(code);
     if (form_.names.find(column + "=" + given) != Dictionary::kNone) return given;

@@ -20,6 +20,7 @@ struct TableForm {
   const TableFileOptions& options;
   TableLayout layout;       // where the file has the columns of the plan
   const Dictionary& names;  // of the features that exist before this chunk is parsed
+  bool is_training_file;    // other files add no features, and are matched against `names`
 };
 
 // The examples of one chunk, one for each row, in compressed sparse row form. The base class counts

@@ -371,18 +371,21 @@ TEST_F(TableTest, Threads_do_not_change_what_is_read) {
                 "use model.loss=squared for regression");
 }
 
-TEST_F(TableTest, A_code_is_recognised_in_a_file_to_score_with_or_without_a_decimal_point) {
+TEST_F(TableTest, A_code_is_recognised_in_later_files_with_or_without_a_decimal_point) {
   for (const std::string suffix : {"", ".0"}) {
     std::string text = "shop,y\n";
     for (int i = 0; i < 9000; ++i)
       text += std::to_string(i % 300) + suffix + "," + std::to_string(i % 2) + "\n";
     ASSERT_EQ(kinds(text), "code label");
-    const NamedExamples table = read(text);
-    NamedExamples file;
-    file.names = table.names, file.form = table.form;
-    read_table_to_score(folder_.write("score", "shop,y\n150,0\n150.0,0\n"), run_sequentially, file);
-    EXPECT_EQ(row(file, file.test, 0), row(table, table.train, 150));
-    EXPECT_EQ(row(file, file.test, 1), row(table, table.train, 150));
+    const std::string later = "shop,y\n150,0\n150.0,0\n";
+    const NamedExamples table = read(text, later);
+    NamedExamples scored;
+    scored.names = table.names, scored.form = table.form;
+    read_table_to_score(folder_.write("score", later), run_sequentially, scored);
+    for (const size_t r : {0, 1}) {
+      EXPECT_EQ(row(table, table.test, r), row(table, table.train, 150));
+      EXPECT_EQ(row(scored, scored.test, r), row(table, table.train, 150));
+    }
   }
 }
 
