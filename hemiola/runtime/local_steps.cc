@@ -48,19 +48,26 @@ steps::StepOutcome LocalSteps::end(const steps::StepOutcome& last) {
   trained_ = totals.examples;
   const auto examples = static_cast<double>(totals.examples);
   tally_[kExamples] += examples;
-  if (!totals.values.empty() && std::isfinite(totals.values[0])) {
+  if (totals.values.empty()) return std::move(outcome_);
+  if (const double loss = totals.values[0]; std::isfinite(loss)) {
     tally_[kExamplesWithLoss] += examples;
-    tally_[kLossTimesExamples] += examples * totals.values[0];
+    tally_[kLossTimesExamples] += examples * loss;
+  } else {
+    ++tally_[kNonFiniteLosses];
   }
   return std::move(outcome_);
 }
 
 void LocalSteps::apply_tally(std::span<const double> sums, ProgramPosition* position) {
   tally_ = {};
-  if (!position || sums.size() != kTallyEntries) return;
+  if (!position || sums.size() <= kLossTimesExamples) return;
+  // The tallies in older checkpoints lack the last entry.
+  const bool any_non_finite = sums.size() > kNonFiniteLosses && sums[kNonFiniteLosses] > 0;
   const double with_loss = sums[kExamplesWithLoss];
+  double loss = any_non_finite ? NAN : 0;
+  if (with_loss > 0) loss = sums[kLossTimesExamples] / with_loss;
   position->record_steps(static_cast<uint64_t>(sums[kExamples]), static_cast<uint64_t>(with_loss),
-                         with_loss > 0 ? sums[kLossTimesExamples] / with_loss : 0);
+                         loss);
 }
 
 }  // namespace hemiola::runtime

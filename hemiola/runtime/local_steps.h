@@ -52,8 +52,13 @@ class LocalSteps {
   void apply_tally(std::span<const double> sums, ProgramPosition* position);
 
  private:
-  // kExamplesWithLoss counts the examples of the steps for which the program has reported a loss.
-  enum TallyEntry { kExamples, kExamplesWithLoss, kLossTimesExamples, kTallyEntries };
+  enum TallyEntry {
+    kExamples,
+    kExamplesWithLoss,  // those of the steps for which the program has reported a finite loss
+    kLossTimesExamples,
+    kNonFiniteLosses,  // the number of steps whose reported loss was NaN or infinite
+    kTallyEntries
+  };
 
   steps::Share left_, next_share_;  // what is left of this step's share, and the next step's
   // Holds sums in which each micro-batch has its Contribution::weight, by default its number of

@@ -119,10 +119,11 @@ def test_steps_without_a_finite_loss_do_not_lower_the_loss_of_the_epoch(scheme):
     assert [(epoch["samples"], epoch["loss"]) for epoch in run.history] == [(80, 55)] * 2
 
 
-def test_an_epoch_in_which_no_loss_is_finite_does_not_report_the_loss_0():
+@pytest.mark.parametrize("scheme", ["exact", "local(4)"])
+def test_an_epoch_in_which_no_loss_is_finite_does_not_report_the_loss_0(scheme):
     model = torch.nn.Linear(1, 1)
     optimizer = torch.optim.SGD(model.parameters(), lr=0)
-    with hemiola.torch.join(model, optimizer, quiet=True) as run:
+    with hemiola.torch.join(model, optimizer, scheme=scheme, quiet=True) as run:
         for _ in run.epochs(1):
             for step in run.loader(torch.ones(20, 1), batch_size=10, micro_batch_size=5):
                 for batch in step:
