@@ -5,6 +5,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <chrono>
 #include <csignal>
 #include <fstream>
@@ -12,6 +13,7 @@
 #include <thread>
 #include <utility>
 
+#include "hemiola/core/text/failure_text.h"
 #include "hemiola/core/text/human.h"
 #include "hemiola/events.h"
 #include "hemiola/report/text_lines.h"
@@ -117,7 +119,12 @@ class TerminalPrinter {
       lines = "\x1b[1m" + lines.insert(lines.find('\n'), "\x1b[0m");
     }
     print(lines + std::exchange(model_line_, {}) + std::exchange(report_lines_, {}));
-    if (output_.json && event.summary) write(output_.out, to_json(*event.summary));
+    // The job is done and its results are saved, so a failure here does not change the exit code.
+    if (output_.json && event.summary && !write(output_.out, to_json(*event.summary))) {
+      const std::string reason = errno_text(errno);
+      print_log("cannot print the summary: " + reason +
+                (event.folder.empty() ? "" : "; it is in " + event.folder + "/summary.json"));
+    }
   }
 
   void operator()(const RunFailed& event) {
@@ -130,9 +137,9 @@ class TerminalPrinter {
   }
 
  private:
-  static void write(std::FILE* file, std::string_view text) {
-    std::fwrite(text.data(), 1, text.size(), file);
-    std::fflush(file);
+  // Returns false, with errno set, if the text could not be written.
+  static bool write(std::FILE* file, std::string_view text) {
+    return std::fwrite(text.data(), 1, text.size(), file) == text.size() && std::fflush(file) == 0;
   }
 
   bool shows_status() const { return output_.terminal && !output_.quiet && text_file_; }

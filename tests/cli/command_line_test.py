@@ -77,6 +77,15 @@ def test_with_json_the_standard_output_holds_only_the_summary(hemiola, nodes):
 
 
 @pytest.mark.parametrize("nodes", ["1", "2"])
+def test_a_summary_that_cannot_be_printed_is_reported_with_its_file(hemiola, nodes):
+    with open("/dev/full", "w") as full:
+        run = hemiola.start("train", hemiola.job, "--json", "--nodes", nodes, stdout=full)
+    _, errors = run.communicate(timeout=120)
+    assert run.returncode == 0
+    assert re.search(r"cannot print the summary: .* runs/job/1/summary.json", errors)
+
+
+@pytest.mark.parametrize("nodes", ["1", "2"])
 def test_a_quiet_run_prints_nothing(hemiola, nodes):
     done = hemiola.train("--quiet", "--nodes", nodes)
     assert done.stdout == "" and done.stderr == ""
