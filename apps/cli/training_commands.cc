@@ -285,8 +285,9 @@ int what_if_command(const std::string& run, const Command& command) {
 // A signal ends the search, which then keeps the best settings so far.
 int tune_command(const JobText& text, const Command& command, const FileJob* file) {
   const auto start_time = std::chrono::steady_clock::now();
-  set_signal_handler([](int) { search_interrupted = true; });
+  // Opening a named pipe for the events waits for its reader, and Ctrl-C must still end that wait.
   EventStream events(command.config.output);
+  set_signal_handler([](int) { search_interrupted = true; });
   print_notices(make_job(text), command.config);
   if (file) events.text(file->description);
   const auto budget_fraction_used = [&] {

@@ -1,12 +1,14 @@
 """`hemiola tune` searches settings and writes a job file that reaches the reported quality."""
 
 import json
+import os
+import pathlib
 import random
 import signal
 
 import pytest
 
-from conftest import EVENTS, kill_and_wait
+from conftest import EVENTS, kill_and_wait, wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -93,3 +95,15 @@ def test_word_vectors_cannot_be_tuned_without_held_out_text(hemiola):
     (hemiola.folder / "book.txt").write_text("[Chapter 1]\n" + 300 * (
         "the cat sat on the mat, and then it went to the house of the dog.\nIt slept.\n"))
     assert "no held-out data" in hemiola.refused("tune", "book.txt", "data.hold_out=0")
+
+
+def test_ctrl_c_ends_the_wait_for_a_reader_of_the_events(hemiola):
+    os.mkfifo(hemiola.folder / "pipe")
+    search = hemiola.start("tune", hemiola.job, "--events", "pipe")
+    try:
+        status = pathlib.Path(f"/proc/{search.pid}/status")
+        wait_until(lambda: "S (sleeping)" in status.read_text(), while_running=[search])
+        search.send_signal(signal.SIGINT)
+        assert search.wait(timeout=60) != 0
+    finally:
+        kill_and_wait(search)
