@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <cmath>
 #include <filesystem>
-#include <map>
 #include <optional>
 #include <ostream>
 #include <sstream>
@@ -15,7 +14,6 @@
 #include "hemiola/core/text/json.h"
 #include "hemiola/io/file_store.h"
 #include "hemiola/io/untrusted.h"
-#include "hemiola/report/json_text.h"
 #include "hemiola/storage/run_folder.h"
 
 namespace hemiola {
@@ -30,20 +28,31 @@ struct ListedRun {
   std::string name, size, result;
 };
 
-using Numbers = std::map<std::string, double>;
-
 // Returns nullopt if the text is damaged.
-std::optional<Numbers> try_parse_numbers(const std::string& text) {
+std::optional<Json> try_parse_object(const std::string& text) {
   try {
-    return numbers_in_json(text, "");
+    Json json = parse_json(text, "");
+    if (json.object()) return json;
+    return {};
   } catch (const Error&) {
     return {};
   }
 }
 
+// Returns nullopt if `object` is null, or has no number under that key.
+std::optional<double> number_in(const Json* object, std::string_view key) {
+  const Json* value = object ? object->find(key) : nullptr;
+  return value ? value->number() : std::nullopt;
+}
+
+std::optional<Json> try_parse_epoch(const std::string& line) {
+  std::optional<Json> epoch = try_parse_object(line);
+  return epoch && number_in(&*epoch, "epoch") ? epoch : std::nullopt;
+}
+
 struct EpochLine {
-  Numbers numbers;       // empty if no epoch has finished
-  bool damaged = false;  // the requested line is unreadable, so `numbers` is from an earlier one
+  std::optional<Json> epoch;  // not set if no epoch has finished
+  bool damaged = false;       // the requested line is unreadable, so `epoch` is from an earlier one
 };
 
 // The last readable epoch among the first `lines` lines of metrics.jsonl; 0 means all lines.
@@ -55,27 +64,23 @@ EpochLine last_epoch(const std::string& run, double lines) {
   };
   std::string text;
   for_lines([&](const std::string& line) { text = line; });
-  const auto is_valid = [](const auto& n) { return n && n->contains("epoch"); };
-  EpochLine epoch;
-  if (text.empty()) return epoch;
-  if (const auto numbers = try_parse_numbers(text); is_valid(numbers)) return {*numbers};
-  epoch.damaged = true;
+  EpochLine last{try_parse_epoch(text)};
+  if (last.epoch || text.empty()) return last;
+  last.damaged = true;
   for_lines([&](const std::string& line) {
-    if (const auto numbers = try_parse_numbers(line); is_valid(numbers)) epoch.numbers = *numbers;
+    if (auto epoch = try_parse_epoch(line)) last.epoch = std::move(epoch);
   });
-  return epoch;
+  return last;
 }
 
-// The loss and the metrics among the numbers whose names begin with `prefix`, as in
-// "loss 0.83, rmse 0.924".
-std::string results_text(const Numbers& numbers, const std::string& prefix) {
-  // JSON has null in place of a number that is not finite.
-  const auto loss = numbers.find(prefix + "loss");
-  std::string text = fmt::format("loss {:.5g}", loss == numbers.end() ? NAN : loss->second);
-  const std::string metrics = prefix + "metrics/";
-  for (const auto& [name, value] : numbers) {
-    if (!name.starts_with(metrics)) continue;
-    text += fmt::format(", {} {:.5g}", name.substr(metrics.size()), value);
+// The loss and the metrics of an epoch or of the final results, as in "loss 0.83, rmse 0.924".
+// JSON has null in place of a number that is not finite, which is shown as "nan".
+std::string results_text(const Json& results) {
+  std::string text = fmt::format("loss {:.5g}", number_in(&results, "loss").value_or(NAN));
+  const Json* metrics = results.find("metrics");
+  if (!metrics || !metrics->object()) return text;
+  for (const auto& [name, value] : *metrics->object()) {
+    text += fmt::format(", {} {:.5g}", name, value.number().value_or(NAN));
   }
   return text;
 }
@@ -83,25 +88,21 @@ std::string results_text(const Numbers& numbers, const std::string& prefix) {
 // Describes the epoch whose model was kept, or else the last one, as in
 // "epoch 4: loss 0.83, rmse 0.924". The final results in the summary take precedence over that
 // epoch's, because a run that is stopped may save a model from the middle of an epoch.
-std::string result_epoch(const std::string& run, const Numbers& summary, bool has_final_results) {
-  const auto kept = summary.find("final/epoch");
-  const auto [numbers, damaged] = last_epoch(run, kept == summary.end() ? 0 : kept->second);
+std::string result_epoch(const std::string& run, const std::optional<Json>& summary) {
+  const Json* final_results = summary ? summary->find("final") : nullptr;
+  const auto [epoch, damaged] = last_epoch(run, number_in(final_results, "epoch").value_or(0));
   const std::string note = damaged ? "; a line of metrics.jsonl is damaged" : "";
-  if (numbers.empty()) return (summary.empty() ? "no epoch yet" : "no epoch recorded") + note;
-  return fmt::format(
-      "epoch {:.0f}: {}{}", numbers.at("epoch"),
-      has_final_results ? results_text(summary, "final/") : results_text(numbers, ""), note);
+  if (!epoch) return (summary ? "no epoch recorded" : "no epoch yet") + note;
+  return fmt::format("epoch {:.0f}: {}{}", *number_in(&*epoch, "epoch"),
+                     results_text(final_results ? *final_results : *epoch), note);
 }
 
 std::string result_of(const std::string& run) {
-  const std::string text = read_regular_file(run + "/summary.json");
-  const std::optional<Numbers> numbers = try_parse_numbers(text);
-  const Json summary = numbers ? parse_json(text, run) : Json(Json::Object());
-  const std::string epoch =
-      result_epoch(run, numbers.value_or(Numbers()), summary.find("final") != nullptr);
+  const std::optional<Json> summary = try_parse_object(read_regular_file(run + "/summary.json"));
+  const std::string epoch = result_epoch(run, summary);
   if (is_alive(run)) return "running, " + epoch;
   if (!is_there(run + "/summary.json")) return "unfinished, " + epoch;
-  return summary.find("ended_early") ? "stopped, " + epoch : epoch;
+  return summary && summary->find("ended_early") ? "stopped, " + epoch : epoch;
 }
 
 // The name that commands accept: a/7 for runs/a/7.

@@ -90,5 +90,10 @@ TEST_F(Runs, A_stopped_run_is_listed_with_the_metrics_of_its_saved_model) {
   EXPECT_TRUE(output_of().ends_with("  stopped, epoch 3: loss nan, rmse 0.25\n")) << output_of();
 }
 
+TEST_F(Runs, A_metric_that_is_not_finite_is_listed) {
+  create_run("runs/a", R"({"epoch": 3, "loss": 1, "metrics": {"rmse": null, "mae": 0.5}})");
+  EXPECT_TRUE(output_of().ends_with("epoch 3: loss 1, rmse nan, mae 0.5\n")) << output_of();
+}
+
 }  // namespace
 }  // namespace hemiola
