@@ -6,6 +6,7 @@ their data later. It is written again when the Parquet file has changed.
 """
 
 import hashlib
+import itertools
 import os
 import re
 import tempfile
@@ -44,14 +45,21 @@ def replace_parquet_paths(paths):
     return ",".join(csv_copy(Path(path)) if is_parquet(path) else path for path in listed)
 
 
+def stamp_of(source):
+    """A text that changes with any file in `source`. Like pyarrow, it follows links to folders."""
+    files = [Path(folder, name) for folder, _, names in os.walk(source, followlinks=True)
+             for name in names]
+    return repr([(os.path.relpath(file, source), file.stat().st_size, file.stat().st_mtime_ns)
+                 for file in sorted([source, *files]) if file.exists()])
+
+
 def csv_copy(source):
     """Returns the path of the copy, which has the same stem, so that the job has the same name."""
     if not source.exists():
         raise Error(f"there is no file {source}")
     folder = CSV_CACHE / hashlib.sha256(os.fsencode(source.resolve())).hexdigest()[:16]
     copy, stamp_file = folder / f"{source.stem}.csv", folder / "stamp"
-    stamp = repr([(file.name, file.stat().st_size, file.stat().st_mtime_ns)
-                  for file in sorted([source, *source.rglob("*")])])
+    stamp = stamp_of(source)
     if not (copy.exists() and stamp_file.exists() and stamp_file.read_text() == stamp):
         folder.mkdir(parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(dir=folder) as drafts:
@@ -83,15 +91,31 @@ def partition_columns(source, files):
     return [(name, partition_type(found)) for name, found in values.items()]
 
 
+def data_columns(schema):
+    """The names of the columns, except for those in which pandas keeps its index."""
+    return [name for name in schema.names if not name.startswith("__index_level_")]
+
+
+def require_same_columns(files):
+    """Otherwise pyarrow takes the first file's columns, and drops others or leaves them empty."""
+    columns = {file.path: set(data_columns(file.physical_schema)) for file in files.get_fragments()}
+    for pair in itertools.pairwise(columns):
+        for one, other in pair, pair[::-1]:
+            if extra := columns[one] - columns[other]:
+                raise Error(f"{one} has the column `{min(extra)}`, which {other} lacks; give all "
+                            "files the same columns")
+
+
 def read_batches(source):
-    """A reader of a Parquet file or folder, without the columns in which pandas keeps its index."""
+    """A reader of the data columns of a Parquet file or folder."""
     datasets = import_optional("pyarrow.dataset", "reading Parquet")
     source = os.path.expanduser(source)
     files = datasets.dataset(source)
+    require_same_columns(files)
     if partitions := partition_columns(source, files):
         schema = import_optional("pyarrow", "reading Parquet").schema(partitions)
         files = datasets.dataset(source, partitioning=datasets.partitioning(schema, flavor="hive"))
-    columns = [name for name in files.schema.names if not name.startswith("__index_level_")]
+    columns = data_columns(files.schema)
     # pyarrow puts partition columns last. The order may decide the roles of the columns, so restore
     # the one that pandas has recorded.
     metadata = files.schema.pandas_metadata or {}
@@ -101,14 +125,25 @@ def read_batches(source):
     return files.scanner(columns=columns).to_reader()
 
 
+def name_in_header(name):
+    """The program takes a first line with a number for data, so 2021 becomes "column 2021"."""
+    try:
+        float(name)
+    except ValueError:
+        return name
+    return f"column {name}"
+
+
 def write_csv(source, path):
     arrow = import_optional("pyarrow", "reading Parquet")
     csv = import_optional("pyarrow.csv", "reading Parquet")
     try:
         batches = read_batches(source)
-        with csv.CSVWriter(str(path), batches.schema) as writer:
+        schema = arrow.schema(field.with_name(name_in_header(field.name))
+                              for field in batches.schema)
+        with csv.CSVWriter(str(path), schema) as writer:
             for batch in batches:
-                writer.write(batch)
+                writer.write(arrow.RecordBatch.from_arrays(batch.columns, schema=schema))
     except arrow.ArrowException as error:
         raise Error(f"{source} cannot be read as a Parquet table of text, numbers and dates: "
                     f"{error}") from None

@@ -5,6 +5,7 @@ import sys
 from pathlib import Path
 
 import hemiola as hm
+import numpy as np
 import pandas as pd
 import pytest
 from conftest import COMMAND, command, ratings
@@ -30,6 +31,36 @@ def test_a_parquet_file_that_has_changed_is_read_again():
         table.to_parquet("a.parquet")
         command("train", "a.parquet", "train.epochs=1")
         assert set(hm.load("a").model.users_) == set(table.who)
+
+
+def test_a_changed_file_behind_a_link_to_a_folder_is_read_again():
+    Path("store").mkdir()
+    Path("a.parquet").mkdir()
+    Path("a.parquet/monday").symlink_to("../store")
+    for table in RATINGS[:100], RATINGS:
+        table.to_parquet("store/part.parquet")
+        command("train", "a.parquet", "train.epochs=1")
+        assert set(hm.load("a").model.users_) == set(table.who)
+
+
+def test_column_names_that_are_numbers_are_not_read_as_an_example():
+    values = np.random.default_rng(0).normal(size=(1000, 2))
+    table = pd.DataFrame({"2021": values[:, 0], "2022": values[:, 1], "2023": 2 * values[:, 0]})
+    table.to_parquet("years.parquet")
+    pd.DataFrame({"2022": [0.0, 0.0], "2021": [1.0, -1.0]}).to_parquet("new.parquet")
+    command("train", "years.parquet")
+    _, *scores = command("predict", "years", "--input", "new.parquet").split()
+    assert list(map(float, scores)) == pytest.approx([2, -2], abs=0.3)
+
+
+@pytest.mark.parametrize("odd_file", ["a", "b"])
+def test_a_parquet_folder_whose_files_have_different_columns_is_refused(odd_file):
+    Path("parts.parquet").mkdir()
+    for name in "a", "b":
+        table = RATINGS.assign(age=1) if name == odd_file else RATINGS
+        table.to_parquet(f"parts.parquet/{name}.parquet")
+    with pytest.raises(hm.Error, match=f"{odd_file}.parquet has the column `age`"):
+        hm.Recommender(epochs=1).fit("parts.parquet")
 
 
 @pytest.mark.parametrize("name, said", [("none.parquet", "there is no file none.parquet"),
