@@ -17,7 +17,7 @@ from hemiola._exit import end_open_run
 from hemiola.torch import Embedding, EmbeddingBag
 from hemiola.torch._embeddings.batch_ids import BatchIds
 from hemiola.torch._table_steps.loader import _TablePass
-from hemiola.torch._table_steps.progress import Schedule
+from hemiola.torch._table_steps.progress import Schedule, prepare_schedules
 from jobs import Job, write_script
 from torch import nn
 from torch.utils.data import TensorDataset
@@ -331,15 +331,33 @@ def test_a_scheduler_is_held_back_and_advanced_to_the_position_of_the_job(is_cha
         scheduler = torch.optim.lr_scheduler.ChainedScheduler([scheduler])
     schedule = Schedule(scheduler)
     for index in [0, 1, 1, 1, 5, 6, 6]:
-        schedule.begin_step(index)
+        prepare_schedules([schedule], index)
         assert optimizer.param_groups[0]["lr"] == 0.5**index
         optimizer.step()
         scheduler.step()
         assert schedule.end_step()
     schedule.begin_pass()
     for index in [0, 4]:  # a scheduler that the program steps once per epoch is left alone
-        schedule.begin_step(index)
+        prepare_schedules([schedule], index)
         assert not schedule.end_step() and optimizer.param_groups[0]["lr"] == 0.5**7
+
+
+def test_two_schedulers_of_one_optimizer_catch_up_in_turns():
+    def rates_at(indices):
+        optimizer = torch.optim.SGD([torch.zeros(1)], lr=1)
+        schedulers = [torch.optim.lr_scheduler.LinearLR(optimizer, total_iters=8),
+                      torch.optim.lr_scheduler.CosineAnnealingLR(optimizer, 10, eta_min=0.1)]
+        schedules = list(map(Schedule, schedulers))
+        for index in indices:
+            prepare_schedules(schedules, index)
+            yield optimizer.param_groups[0]["lr"]
+            optimizer.step()
+            for scheduler, schedule in zip(schedulers, schedules):
+                scheduler.step()
+                assert schedule.end_step()
+
+    undisturbed, indices = list(rates_at(range(10))), [0, 1, 5, 5, 6, 9]
+    assert list(rates_at(indices)) == [undisturbed[index] for index in indices]
 
 
 def test_a_job_starts_from_pretrained_vectors_and_its_export_rejects_a_different_model(join):

@@ -23,7 +23,7 @@ from .._loader import Loader, LoaderOptions, Pass, Step
 from .._replica import Replica
 from .._run import Run
 from .._seeds import derive_key, seed_generators
-from .progress import Progress, Schedule
+from .progress import Progress, Schedule, move_schedules, prepare_schedules
 
 # Prefetching restarts in each block, which favours long blocks. On the other hand, many blocks let
 # the nodes finish a pass at about the same time.
@@ -111,8 +111,7 @@ class TableLoader(Loader):
         progress.begin_block(len(shares))
         for share, micro_batches in zip(shares, self._prefetched(data.load_shares(shares))):
             progress.begin_step()
-            for schedule in training.schedules:
-                schedule.begin_step(progress.index)
+            prepare_schedules(training.schedules, progress.index)
             step = _TableStep(training, data, share, micro_batches)
             try:
                 yield step
@@ -152,9 +151,9 @@ class TableLoader(Loader):
         training = self._training
         training.replica.check_tensors()
         totals = training.run.totals()
-        for number, schedule in enumerate(training.schedules):
-            if totals[_FIRST_SCHEDULE + number] == totals[_STEPS]:
-                schedule.move_to(len(self))
+        per_step = [schedule for number, schedule in enumerate(training.schedules)
+                    if totals[_FIRST_SCHEDULE + number] == totals[_STEPS]]
+        move_schedules(per_step, len(self))
         training.progress.end_pass()
         if totals[_EXAMPLES_WITH_LOSS]:
             training.run.log(loss=totals[_LOSS] / totals[_EXAMPLES_WITH_LOSS])

@@ -79,22 +79,24 @@ class Progress:
 
 
 class Schedule:
-    """Keeps one scheduler at the job's position, if the program steps it in every step."""
+    """Tracks the steps of one scheduler in a pass, so that move_schedules() can correct them.
+
+    Attributes:
+        position: How often the scheduler has been stepped in this pass.
+        is_per_step: True until this node sees a step of this pass that skips the scheduler.
+    """
 
     def __init__(self, scheduler: Any) -> None:
         self._scheduler = scheduler
         self.begin_pass()
 
     def begin_pass(self) -> None:
-        self._position = 0  # how often the scheduler has been stepped in this pass
-        self._is_per_step = True  # until this node sees a step of this pass that skips it
+        self.position = 0
+        self.is_per_step = True
         self._before_step: tuple[dict[str, Any], list[dict[str, Any]]] | None = None
 
-    def begin_step(self, index: int) -> None:
-        if not self._is_per_step:
-            return
-        if self._before_step:
-            self.move_to(index)
+    def save_state(self) -> None:
+        """Saves what end_step() compares with, and what take_back() restores."""
         groups = self._scheduler.optimizer.param_groups
         self._before_step = self._scheduler.state_dict(), [
             {key: copy.copy(value) if not torch.is_tensor(value) else value.clone()
@@ -102,25 +104,48 @@ class Schedule:
 
     def end_step(self) -> bool:
         """Returns whether the program has stepped the scheduler in each step of this pass."""
-        if self._is_per_step and self._before_step:
-            self._is_per_step = (
+        if self.is_per_step and self._before_step:
+            self.is_per_step = (
                 _counters(self._scheduler.state_dict()) != _counters(self._before_step[0]))
-            self._position += self._is_per_step
-        return self._is_per_step
+            self.position += self.is_per_step
+        return self.is_per_step
 
-    def move_to(self, position: int) -> None:
-        """Goes forward by any number of steps, or takes back the last one."""
-        if position < self._position and self._before_step:
-            state, groups = self._before_step
-            self._scheduler.load_state_dict(state)
-            for group, saved in zip(self._scheduler.optimizer.param_groups, groups):
-                group.update(saved)
-        elif position > self._position:
-            with warnings.catch_warnings():
-                warnings.filterwarnings("ignore", r".*`optimizer\.step\(\)`")
-                for _ in range(position - self._position):
-                    self._scheduler.step()
-        self._position = position
+    def take_back(self) -> None:
+        """Undoes the program's last step of the scheduler."""
+        assert self._before_step
+        state, groups = self._before_step
+        self._scheduler.load_state_dict(state)
+        for group, saved in zip(self._scheduler.optimizer.param_groups, groups):
+            group.update(saved)
+        self.position -= 1
+
+    def advance(self) -> None:
+        with warnings.catch_warnings():
+            warnings.filterwarnings("ignore", r".*`optimizer\.step\(\)`")
+            self._scheduler.step()
+        self.position += 1
+
+
+def prepare_schedules(schedules: Sequence[Schedule], index: int) -> None:
+    """Moves the schedulers that the program has stepped in every step so far to step `index`."""
+    per_step = [schedule for schedule in schedules if schedule.is_per_step]
+    move_schedules([schedule for schedule in per_step if schedule.position > 0], index)
+    for schedule in per_step:
+        schedule.save_state()
+
+
+def move_schedules(schedules: Sequence[Schedule], position: int) -> None:
+    """Goes forward by any number of steps, or takes back the last one.
+
+    The schedulers take turns, as they do in the program, because each may compute the learning rate
+    from the one that another has set.
+    """
+    for schedule in schedules:
+        if schedule.position > position:
+            schedule.take_back()
+    while behind := [schedule for schedule in schedules if schedule.position < position]:
+        for schedule in behind:
+            schedule.advance()
 
 
 def _counters(state: dict[str, Any]) -> list[Any]:
