@@ -53,7 +53,8 @@ struct MicroBatchTraining {
   uint64_t batches = 0;  // in each epoch, or in the whole run if it has no epochs
   int epochs = 0;
   SumPrecision precision =
-      SumPrecision::fixed64;  // the number format in which gradients are summed
+      SumPrecision::fixed64;   // the number format in which gradients are summed
+  uint64_t barrier_every = 0;  // in batches, as if the program logged or evaluated; 0: never
 };
 
 // Data-parallel training of a dense model, with the calls that a PyTorch job makes. Each batch is
@@ -73,7 +74,7 @@ inline std::function<void(Run&)> micro_batch_program(MicroBatchTraining training
                          .precision = training.precision,
                          .averaged = {.values = values}});
     train_and_finish(run, training.epochs, [&] {
-      for ([[maybe_unused]] const uint64_t batch : exact.steps(training.batches)) {
+      for (const uint64_t batch : exact.steps(training.batches)) {
         // In exact steps every worker runs the optimizer. In local steps only a worker that has
         // computed a micro-batch does.
         bool runs_optimizer = !exact.is_local();
@@ -83,6 +84,7 @@ inline std::function<void(Run&)> micro_batch_program(MicroBatchTraining training
         }
         if (runs_optimizer) run.spend(kOptimizerSeconds);  // advances the virtual clock
         if (runs_optimizer && exact.is_local()) update_own_copy(run, values);
+        if (training.barrier_every > 0 && batch % training.barrier_every == 0) run.barrier();
       }
     });
   };

@@ -54,33 +54,6 @@ Usage usage_in(const RunRecord& run, TimeSpan span) {
   return usage;
 }
 
-double first_began(const RunRecord& run) {
-  return std::ranges::min_element(run.processes, {}, &ProcessRecord::began)->began;
-}
-
-// Returns the part of the record since the run was last resumed, because the record's settings
-// describe only that part. A resumed run begins at exactly the time at which the record ended.
-RunRecord last_attempt_of(RunRecord run) {
-  constexpr double kRounding = 2e-6;  // the record has whole microseconds
-  double resumed_at = 0;
-  for (const ProcessRecord& later : run.processes) {
-    const auto ends_at_its_start = [&](const ProcessRecord& earlier) {
-      return earlier.began < later.began - kRounding &&
-             std::abs(earlier.ended - later.began) < kRounding;
-    };
-    if (later.node == 0 && std::ranges::any_of(run.processes, ends_at_its_start)) {
-      resumed_at = std::max(resumed_at, later.began);
-    }
-  }
-  const double all_examples = usage_in(run, kWholeRun).workers.examples;
-  if (resumed_at == 0 || !(all_examples > 0)) return run;
-  std::erase_if(run.processes,
-                [&](const auto& process) { return process.ended < resumed_at + kRounding; });
-  const double share = usage_in(run, kWholeRun).workers.examples / all_examples;
-  run.facts.epochs = static_cast<uint32_t>(std::lround(share * run.facts.epochs));
-  return run;
-}
-
 // Returns the time at which the job had computed this number of steps.
 double time_of_step(const RunRecord& run, double steps) {
   TimeSpan bounds{0, run.seconds()};
@@ -104,7 +77,7 @@ TimeSpan steady_part(const RunRecord& run, double steps_in_cycle, bool had_fixed
   const double cycles = steps / steps_in_cycle;
   const double first = std::floor(kSteadyFrom * cycles) + 0.5;
   const double count = std::floor(kSteadyTo * cycles - first);
-  if (count < 1) return {first_began(run), time_of_step(run, 0.999 * steps)};
+  if (count < 1) return {run.began(), time_of_step(run, 0.999 * steps)};
   return {time_of_step(run, first * steps_in_cycle),
           time_of_step(run, (first + count) * steps_in_cycle)};
 }
@@ -139,12 +112,14 @@ NodeSpeed speed_of(const NodeHistory& node, double examples_per_step) {
   const double mean = sum / static_cast<double>(samples.size());
   NodeSpeed speed{.step_seconds = mean * examples_per_step, .variation = std::move(samples)};
   for (double& sample : speed.variation) sample = std::max(sample, 0.0) / mean;
-  if (times.optimizer_steps > 0) {
-    // In a local step without a micro-batch, the optimizer has nothing to do.
-    speed.optimizer_seconds = times.optimizer_seconds / std::min(times.optimizer_steps, steps);
-  }
+  // The optimizer steps that were not timed are assumed to take as long as the others.
+  const double batches = std::max(times.batches, times.optimizer_steps);
+  const double in_optimizer =
+      times.optimizer_steps > 0 ? times.optimizer_seconds * batches / times.optimizer_steps : 0;
+  // In a local step without a micro-batch, the optimizer has nothing to do.
+  if (batches > 0) speed.optimizer_seconds = in_optimizer / std::min(batches, steps);
   if (node.steady.workers.steps > kFullySampledSteps && node.steady.workers.examples > 0) {
-    const double optimizer = times.optimizer_seconds * node.steady.workers.steps / steps;
+    const double optimizer = in_optimizer * node.steady.workers.steps / steps;
     const double busy = node.steady.busy_seconds();
     speed.step_seconds =
         std::max(busy - optimizer, busy / 100) / node.steady.workers.examples * examples_per_step;
@@ -216,24 +191,12 @@ TableTraffic traffic_of(const record::RunFacts& facts, const Usage& whole) {
 // In exact steps a micro-batch may be computed twice, and then only one computation counts.
 double share_of_steps_that_count(const RunRecord& run, const RunProfile& profile, double steps) {
   if (profile.scheme.name != kExact) return 1;
-  // The record counts the optimizer's steps between two batches, so it lacks the last of each
-  // epoch.
-  const double uncounted = std::max(profile.epochs, 1U);
   double batches = 0;
   for (const NodeHistory& node : histories_of(run, {})) {
-    batches = std::max(batches, node.times.optimizer_steps + uncounted);
+    batches = std::max(batches, node.times.batches);
   }
+  if (batches == 0) return 1;  // older records do not count them
   return std::min(1.0, batches * profile.micro_batches / steps);
-}
-
-// The record does not name the precision. Among n nodes, exact steps send 12 (n - 1) bytes for each
-// value in fixed point, and 8 (n - 1) in float32.
-SumPrecision precision_of(const RunProfile& profile) {
-  if (profile.scheme.name != kExact || profile.nodes.size() == 1) return SumPrecision::fixed64;
-  const double per_batch =
-      profile.measured.bytes_per_example * profile.examples_per_step * profile.micro_batches;
-  const auto transfers = static_cast<double>(profile.dense_values * (profile.nodes.size() - 1));
-  return per_batch < 10 * transfers ? SumPrecision::float32 : SumPrecision::fixed64;
 }
 
 void describe_job(const RunRecord& run, const Usage& whole, RunProfile& profile) {
@@ -262,6 +225,7 @@ void describe_job(const RunRecord& run, const Usage& whole, RunProfile& profile)
   if (blocks >= 1) profile.steps_per_block = std::max(whole.workers.steps / blocks, 1.0);
   profile.epochs = facts.epochs;
   profile.dense_values = facts.dense_values;
+  if (facts.sums_in_float32) profile.precision = SumPrecision::float32;
   // Rotation hands out whole partitions, so its reads are not those of single rows.
   if (!rotates) profile.tables = traffic_of(facts, whole);
 }
@@ -284,7 +248,7 @@ const NodeSpeed& RunProfile::typical_node() const {
 }
 
 RunProfile profile_of(const RunRecord& record) {
-  const RunRecord run = last_attempt_of(record);
+  const RunRecord run = record.last_attempt();
   const Usage whole = usage_in(run, kWholeRun);
   const double steps = whole.workers.steps;
   if (!(steps >= kMinRecordedSteps && whole.workers.examples > 0)) {
@@ -317,7 +281,6 @@ RunProfile profile_of(const RunRecord& record) {
   profile.measured = {.examples_per_second = examples / seconds,
                       .computing_share = steady.busy_seconds() / training,
                       .bytes_per_example = steady.processes.bytes_sent / examples};
-  profile.precision = precision_of(profile);
   if (whole.processes.cpu_seconds > 0 && whole.processes.bytes_sent > 0) {
     profile.max_ns_per_byte = 1e9 * whole.processes.cpu_seconds / (2 * whole.processes.bytes_sent);
   }

@@ -65,10 +65,27 @@ TEST(RunProfile, The_profile_of_a_resumed_run_describes_its_last_attempt) {
   EXPECT_NEAR(resumed.measured.examples_per_second / fresh.measured.examples_per_second, 1, 0.02);
 }
 
-TEST(RunProfile, The_precision_of_the_sums_is_inferred_from_the_traffic) {
-  const auto run = simulate_and_record(
-      {.nodes = 2}, micro_batch_program({.batches = 20, .precision = SumPrecision::float32}));
-  EXPECT_EQ(profile_of(run).precision, SumPrecision::float32);
+TEST(RunProfile, The_profile_has_the_precision_of_the_sums_even_if_a_node_has_failed) {
+  for (const SumPrecision precision : {SumPrecision::fixed64, SumPrecision::float32}) {
+    const auto run =
+        simulate_and_record({.nodes = 2, .simulation = {.kills = {{1, 0.3}}}},
+                            micro_batch_program({.batches = 40, .precision = precision}));
+    EXPECT_EQ(profile_of(run).precision, precision);
+  }
+}
+
+TEST(RunProfile, Collective_operations_between_batches_change_neither_throughput_nor_speed) {
+  const double per_batch = kMicroBatchesPerBatch * 0.01 + kOptimizerSeconds;
+  const double expected = kMicroBatchesPerBatch * kExamplesPerStep / per_batch;
+  for (const uint64_t every : {1, 2}) {
+    const RunProfile profile = profile_of(
+        simulate_and_record({}, micro_batch_program({.batches = 40, .barrier_every = every})));
+    EXPECT_NEAR(profile.measured.examples_per_second, expected, 0.02 * expected) << every;
+    const NodeSpeed& node = profile.nodes[0];
+    EXPECT_NEAR(kMicroBatchesPerBatch * node.step_seconds + node.optimizer_seconds, per_batch,
+                0.01 * per_batch)
+        << every;
+  }
 }
 
 TEST(RunProfile, A_record_without_steps_is_refused_and_one_without_a_model_has_no_traffic) {

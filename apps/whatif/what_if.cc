@@ -198,12 +198,17 @@ void replay_with_stand_in(Answer& answer) {
   }
   const std::vector<Scheme> candidates =
       candidates_for(profile, answer.question, answer.machines.nodes.size());
-  if (profile.scheme_is_replayable && profile.had_fixed_nodes &&
-      profile.nodes.size() <= kMaxNodes) {
-    if (profile.nodes.size() > 1) {
-      answer.costs.row_traffic = fitted_row_traffic(profile);
-      answer.costs.overhead = fitted_overhead(profile, answer.costs);
-    }
+  const bool can_replay = profile.scheme_is_replayable && profile.nodes.size() <= kMaxNodes;
+  // A node's short absence changes the throughput, but hardly the bytes per example.
+  if (can_replay && profile.nodes.size() > 1 && profile.had_all_nodes) {
+    answer.costs.row_traffic = fitted_row_traffic(profile);
+  } else if (!profile.had_all_nodes && profile.dense_values == 0) {
+    answer.omissions.emplace_back(
+        "Some nodes were missing for a part of the run, so the traffic for rows is not fitted to "
+        "the recorded bytes, and the predictions for slow links are rough.");
+  }
+  if (can_replay && profile.had_fixed_nodes) {
+    if (profile.nodes.size() > 1) answer.costs.overhead = fitted_overhead(profile, answer.costs);
     answer.replayed = replay_as_recorded(profile, answer.costs);
   }
   for (const Scheme& scheme : candidates) {

@@ -112,6 +112,7 @@ class Examination {
   std::optional<Finding> long_latency(double blocked) const;
   std::optional<Finding> hot_row(double blocked) const;
   std::optional<Finding> busy_between_steps() const;
+  Finding too_few_micro_batches() const;
   Finding small_or_uneven_steps(double blocked) const;
   Finding healthy() const;
 
@@ -129,6 +130,11 @@ class Examination {
   double waited_for(uint32_t node) const {
     const auto found = all_.usage.waited_for.find(node);
     return found == all_.usage.waited_for.end() ? 0 : found->second;
+  }
+  // In exact steps, each worker needs a micro-batch of the same batch. Other schemes have no limit.
+  double most_useful_workers() const {
+    const double in_batch = all_.step_times.micro_batches_per_step;
+    return facts_.scheme == "exact" && in_batch > 0 ? in_batch : HUGE_VAL;
   }
   std::string on_host(uint32_t node) const;
   std::string crowded_host() const;
@@ -321,6 +327,8 @@ void Examination::examine_blocking() {
   if (finding) return add(*finding);
   // Without its hot row, a step may still wait for other rows, so both findings can apply.
   if (const std::optional<Finding> row = hot_row(blocked)) add(*row);
+  const double share_without_work = 1 - most_useful_workers() / all_.workers;
+  if (share_without_work >= blocked / 2) return add(too_few_micro_batches());
   if (blocked >= kHighBlockedShare) add(small_or_uneven_steps(blocked));
 }
 
@@ -456,6 +464,18 @@ std::optional<Finding> Examination::busy_between_steps() const {
   return std::nullopt;
 }
 
+Finding Examination::too_few_micro_batches() const {
+  const double in_batch = most_useful_workers();
+  return {.cause = Bottleneck::uneven_work,
+          .sentence = fmt::format("A batch had only {} micro-batch{}, so not all of the {} workers "
+                                  "had work, and they were blocked for {} of their time.",
+                                  human_count(in_batch), in_batch == 1 ? "" : "es", all_.workers,
+                                  percent(all_.blocked_share())),
+          .advice =
+              "Give each batch at least one micro-batch for each worker, by making the batch "
+              "larger or the micro-batches smaller."};
+}
+
 Finding Examination::small_or_uneven_steps(double blocked) const {
   const double steps = all_.whole_steps();
   if (all_.share(Activity::waiting) > 2 * all_.share(Activity::communicating)) {
@@ -515,7 +535,11 @@ Finding Examination::healthy() const {
                                     percent(all_.share(Activity::waiting))),
                         step_evidence()};
   }
-  if (working > 0.8) {
+  if (working > 0.8 && all_.workers >= most_useful_workers()) {
+    finding.advice =
+        "Faster workers should shorten the run. More workers would also need more micro-batches in "
+        "each batch.";
+  } else if (working > 0.8) {
     finding.advice = "More workers, or faster ones, should shorten the run.";
   } else if (all_.blocked_share() >= kMinBlockedShare) {
     finding.advice = all_.share(Activity::waiting) > all_.share(Activity::communicating)
@@ -547,7 +571,7 @@ std::string Examination::crowded_host() const {
     host.process.add(node.process);
   }
   for (const auto& [name, host] : hosts) {
-    const double used = quotient(host.process.cpu_seconds, record_.seconds());
+    const double used = quotient(host.process.cpu_seconds, record_.seconds() - record_.began());
     if (host.cores == 0 || host.workers <= host.cores || used < 0.75 * host.cores ||
         used > 1.1 * host.cores)
       continue;
@@ -643,10 +667,30 @@ std::vector<std::string> incident_sentences(const RunRecord& record) {
   return sentences;
 }
 
+// A run may be resumed on other machines. Nodes that have taken part in different attempts can then
+// not be compared, so the findings are about the last attempt if it had another number of nodes.
+std::vector<Finding> findings_of(const RunRecord& record) {
+  const RunRecord attempt = record.last_attempt();
+  const double resumed_at = attempt.began();
+  std::set<uint32_t> earlier_nodes, later_nodes;
+  for (const ProcessRecord& process : attempt.processes) later_nodes.insert(process.node);
+  for (const ProcessRecord& process : record.processes) {
+    if (process.began < resumed_at) earlier_nodes.insert(process.node);
+  }
+  if (earlier_nodes.empty() || earlier_nodes == later_nodes ||
+      JobTotals(attempt).all.usage.steps < kMinSteps) {
+    return Examination(record).findings();
+  }
+  std::vector<Finding> findings = Examination(attempt).findings();
+  findings[0].evidence.emplace_back(
+      "The run was resumed with another number of nodes, so this covers only the time since then.");
+  return findings;
+}
+
 }  // namespace
 
 Diagnosis diagnose(const RunRecord& record) {
-  return {Examination(record).findings(), incident_sentences(record)};
+  return {findings_of(record), incident_sentences(record)};
 }
 
 Json to_json(const Diagnosis& diagnosis) {

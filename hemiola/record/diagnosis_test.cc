@@ -44,6 +44,36 @@ TEST(Diagnosis, Work_between_the_steps_is_not_blamed_on_the_machine) {
   EXPECT_EQ(first.node, 0u);
 }
 
+TEST(Diagnosis, A_node_is_not_compared_with_the_speed_of_others_before_a_resume) {
+  RunRecord run;
+  run.merge(computing_process(0, 0, 100));
+  for (uint32_t node = 0; node < 2; ++node) {
+    ProcessRecord on_slower_machine = computing_process(node, 100, 120);
+    on_slower_machine.step_times.seconds *= 4;
+    run.merge(on_slower_machine);
+  }
+  EXPECT_EQ(diagnose(run).findings[0].cause, Bottleneck::none);
+  run.processes.back().step_times.seconds *= 3;
+  EXPECT_EQ(diagnose(run).findings[0].cause, Bottleneck::slow_node);
+}
+
+TEST(Diagnosis, More_workers_are_advised_only_if_a_batch_has_micro_batches_for_them) {
+  RunRecord run = three_equal_nodes();
+  run.facts.scheme = "exact";
+  run.processes[0].step_times.micro_batches_per_step = 4;
+  EXPECT_TRUE(diagnose(run).findings[0].advice.starts_with("More workers"));
+  run.processes[0].step_times.micro_batches_per_step = 3;
+  EXPECT_TRUE(diagnose(run).findings[0].advice.starts_with("Faster workers"));
+
+  run.processes[0].step_times.micro_batches_per_step = 1;
+  for (ProcessRecord& process : run.processes) {
+    process.intervals[0].workers[0][Activity::waiting] = 200;
+  }
+  EXPECT_EQ(diagnose(run).findings[0].sentence,
+            "A batch had only 1 micro-batch, so not all of the 3 workers had work, and they were "
+            "blocked for 67 % of their time.");
+}
+
 TEST(Diagnosis, The_failure_and_the_rejoining_of_a_node_are_described_in_one_sentence) {
   RunRecord run = three_equal_nodes();
   run.processes[0].incidents = {{Incident::Kind::failed, 3, 1, 0.1},

@@ -1,5 +1,7 @@
 #include "hemiola/record/node_totals.h"
 
+#include <algorithm>
+
 namespace hemiola::record {
 namespace {
 
@@ -13,7 +15,9 @@ void add_process(NodeTotals& totals, const ProcessRecord& process) {
 }  // namespace
 
 double NodeTotals::whole_steps() const {
-  return step_times.optimizer_steps > 0 ? step_times.optimizer_steps : usage.steps;
+  // Older records have no `batches`.
+  const double batches = std::max(step_times.batches, step_times.optimizer_steps);
+  return batches > 0 ? batches : usage.steps;
 }
 
 JobTotals::JobTotals(const RunRecord& record) {

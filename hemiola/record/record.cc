@@ -1,6 +1,7 @@
 #include "hemiola/record/record.h"
 
 #include <algorithm>
+#include <cmath>
 #include <numeric>
 #include <tuple>
 #include <utility>
@@ -114,6 +115,7 @@ void Peer::add(const Peer& other) {
 void StepTimes::add(const StepTimes& other) {
   examples += other.examples;
   seconds += other.seconds;
+  batches += other.batches;
   optimizer_steps += other.optimizer_steps;
   optimizer_seconds += other.optimizer_seconds;
   micro_batches_per_step = std::max(micro_batches_per_step, other.micro_batches_per_step);
@@ -182,6 +184,11 @@ double interval_seconds_at(double time) {
   return seconds;
 }
 
+double RunRecord::began() const {
+  if (processes.empty()) return 0;
+  return std::ranges::min_element(processes, {}, &ProcessRecord::began)->began;
+}
+
 double RunRecord::seconds() const {
   double end = 0;
   for (const ProcessRecord& process : processes) end = std::max(end, process.ended);
@@ -195,6 +202,34 @@ std::vector<Incident> RunRecord::incidents() const {
   }
   std::ranges::stable_sort(all, {}, &Incident::time);
   return all;
+}
+
+// A resumed run begins at exactly the time at which the record ended.
+RunRecord RunRecord::last_attempt() const {
+  constexpr double kRounding = 2e-6;  // the record has whole microseconds
+  double resumed_at = 0;
+  for (const ProcessRecord& later : processes) {
+    const auto ends_at_its_start = [&](const ProcessRecord& earlier) {
+      return earlier.began < later.began - kRounding &&
+             std::abs(earlier.ended - later.began) < kRounding;
+    };
+    if (later.node == 0 && std::ranges::any_of(processes, ends_at_its_start)) {
+      resumed_at = std::max(resumed_at, later.began);
+    }
+  }
+  const auto examples_in = [](const RunRecord& run) {
+    double examples = 0;
+    for (const ProcessRecord& process : run.processes) examples += process.total().examples;
+    return examples;
+  };
+  RunRecord attempt = *this;
+  const double all_examples = examples_in(*this);
+  if (resumed_at == 0 || !(all_examples > 0)) return attempt;
+  std::erase_if(attempt.processes,
+                [&](const auto& process) { return process.ended < resumed_at + kRounding; });
+  const double share = examples_in(attempt) / all_examples;
+  attempt.facts.epochs = static_cast<uint32_t>(std::lround(share * facts.epochs));
+  return attempt;
 }
 
 void RunRecord::merge(ProcessRecord process) {

@@ -39,6 +39,7 @@ constexpr NumberField<Peer> kPeerFields[] = {
 constexpr NumberField<StepTimes> kStepFields[] = {
     {"examples", &StepTimes::examples},
     {"seconds", &StepTimes::seconds},
+    {"batches", &StepTimes::batches},
     {"optimizer_steps", &StepTimes::optimizer_steps},
     {"optimizer_seconds", &StepTimes::optimizer_seconds},
     {"micro_batches_per_step", &StepTimes::micro_batches_per_step},
@@ -166,6 +167,7 @@ Json facts_json(const RunFacts& facts) {
                       {"replicas_lost", facts.replicas_lost},
                       {"final_metrics", std::move(final_metrics)},
                       {"micro_batches", facts.micro_batches},
+                      {"sums_in_float32", facts.sums_in_float32},
                       {"dense_values", facts.dense_values},
                       {"tables", std::move(tables)},
                       {"settings", Json::Object(facts.settings.begin(), facts.settings.end())},
@@ -355,6 +357,7 @@ RunFacts facts_in(const Fields& fields) {
                  .rows_lost = fields.large_whole("rows_lost"),
                  .replicas_lost = fields.whole("replicas_lost"),
                  .micro_batches = fields.flag("micro_batches"),
+                 .sums_in_float32 = fields.flag("sums_in_float32"),
                  .dense_values = fields.large_whole("dense_values")};
   for (const auto& [name, value] : fields.entries("final_metrics")) {
     if (value.number())

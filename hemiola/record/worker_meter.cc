@@ -150,9 +150,12 @@ void WorkerMeter::begin_micro_batch(uint64_t optimizer_steps, uint32_t in_step, 
   advance(now);
   double& per_step = reading_.step_times.micro_batches_per_step;
   per_step = std::max<double>(per_step, in_step);
+  const auto count = static_cast<double>(optimizer_steps);
+  // A process that joins or resumes has had no part in the batches before its first.
+  double& batches = reading_.step_times.batches;
+  batches += batches == 0 ? 1 : count;
   if (!follows_micro_batch_) step_ = {};
   if (!std::exchange(follows_micro_batch_, false) || optimizer_steps == 0) return;
-  const auto count = static_cast<double>(optimizer_steps);
   reading_.step_times.optimizer_steps += count;
   reading_.step_times.optimizer_seconds += close_step(optimizer_stalls_, count);
 }

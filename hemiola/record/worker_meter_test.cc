@@ -80,6 +80,18 @@ TEST(WorkerMeter, The_time_between_steps_is_attributed_to_the_optimizer) {
   EXPECT_LE(times.samples.size(), 64u);
 }
 
+TEST(WorkerMeter, Batches_are_counted_from_the_first_even_if_the_optimizer_is_not_timed) {
+  MeterUnderTest meter;
+  for (int step = 0; step < 10; ++step) {
+    meter.begin_micro_batch(step > 0 ? 1 : 500, 4, at_ms(10 * step));  // as after a resume
+    meter.end_step(16, at_ms(10 * step + 7));
+    meter.forget_step();
+  }
+  meter.read_at(100);
+  EXPECT_EQ(meter.last.step_times.batches, 10);
+  EXPECT_EQ(meter.last.step_times.optimizer_steps, 0);
+}
+
 TEST(WorkerMeter, The_row_that_blocks_longest_is_found_among_many_rows) {
   MeterUnderTest meter;
   for (uint64_t i = 0; i < 1000; ++i) {

@@ -39,6 +39,8 @@ record::RunFacts facts_of(const EngineConfig& config, const Declarations& declar
                          .nodes = config.cluster.nodes,
                          .micro_batches = declared.exact_steps().has_value(),
                          .dense_values = declared.dense_values()};
+  facts.sums_in_float32 =
+      declared.exact_steps() && declared.exact_steps()->precision == SumPrecision::float32;
   const Description& description = declared.description();
   if (description.kind != Description().kind) facts.model = description.kind;
   for (const DeclaredTable& table : declared.tables()) {

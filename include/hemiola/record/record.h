@@ -133,9 +133,12 @@ struct StepTimes {
   double seconds = 0;
   // The seconds per example of up to 64 steps that are spread evenly over the run.
   std::vector<double> samples;
-  // Only for loops over micro-batches, as in PyTorch: the number of whole batches, each of which
-  // ends with an optimizer step, and the computing time between the last micro-batch of one batch
-  // and the first of the next, which is mostly the optimizer.
+  // Only for loops over micro-batches, as in PyTorch: the number of the job's whole batches from
+  // this process's first micro-batch to its last.
+  double batches = 0;
+  // Each batch ends with an optimizer step. These are the number of such steps that were timed, and
+  // their time, which is all computing between the last micro-batch of one batch and the first of
+  // the next. A step is not timed if a collective operation, such as a barrier, lies in between.
   double optimizer_steps = 0;
   double optimizer_seconds = 0;
   // The largest number of micro-batches that one batch had, counted over all nodes.
@@ -246,6 +249,7 @@ struct RunFacts {
   // do. `dense_values` is the number of parameters that every worker holds in full, and which are
   // synchronised by summing gradients or averaging.
   bool micro_batches = false;
+  bool sums_in_float32 = false;  // those gradients are summed as floats, and not in fixed point
   uint64_t dense_values = 0;
   std::vector<TableFacts> tables;  // on the parameter server
 
@@ -259,9 +263,13 @@ struct RunRecord {
   RunFacts facts;
   std::vector<ProcessRecord> processes;  // ordered by node, and then by time
 
+  double began() const;    // the time at which the measurements begin
   double seconds() const;  // the time at which the measurements end
   // The incidents of all processes, in order of time.
   std::vector<Incident> incidents() const;
+  // The part since the run was last resumed, which is all of it if it never was. The settings in
+  // `facts` describe only that part. Its number of epochs is estimated from its examples.
+  RunRecord last_attempt() const;
   // Adds a process's measurements, which replace older ones of the same process. Adding the same
   // one again changes nothing.
   void merge(ProcessRecord process);
