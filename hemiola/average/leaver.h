@@ -16,6 +16,7 @@ namespace hemiola {
 class AverageLeaver : public StateMachine {
  public:
   // `replicas` are those of this node's workers, and must outlive this object.
+  // replicas.place() says which nodes the job has, and which of them this one is.
   // REQUIRES: this node is leaving, that is, replicas.place().leaves() is true.
   explicit AverageLeaver(ReplicaSet& replicas)
       : self_(replicas.place().self),

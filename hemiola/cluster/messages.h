@@ -148,7 +148,9 @@ struct Failed {
     silent,           // subject: the silent node
     unreachable,      // subject: the node that cannot be connected to
     invalid_message,  // subject: the node that sent an invalid message
-    node_only,        // subject: a failed worker; the job can continue without its node
+    // Like `worker`, which ends the job, but for a failure whose cause lies in that worker's node.
+    // The job can continue without this node.
+    node_only,
   };
   What what{};
   uint32_t subject = 0;  // the number of a worker or a node, depending on `what`
@@ -197,7 +199,8 @@ struct BlocksDone {
 // leave the job or to end the whole job.
 struct AskLeave {
   bool whole_job = false;
-  bool may_wait = false;  // the node stays if fewer than ClusterOptions::min_nodes would be left
+  // The departure is postponed for as long as it would leave fewer than ClusterOptions::min_nodes.
+  bool may_wait = false;
 
   Bytes encode() const;
   static std::optional<AskLeave> decode(const Bytes& body);
@@ -213,8 +216,9 @@ struct WantBlock {
   uint64_t plan_hash = 0;   // a hash of its plan
   uint32_t unfinished = 0;  // how many blocks it has received but not finished
   uint32_t max_blocks = 1;  // the largest number of blocks that it takes at once
-  // The leader does not pause or stop the pass before it has assigned this many of its blocks under
-  // the current membership.
+  // The leader does not pause or stop the pass before it has assigned this many of the pass's
+  // blocks under the current membership. This lets the blocks that a failure has interrupted be
+  // repeated before the next checkpoint.
   uint32_t urgent_blocks = 0;
 
   Bytes encode() const;

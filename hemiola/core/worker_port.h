@@ -31,9 +31,10 @@ class WorkerPort {
   // virtual time.
   virtual Instant now() = 0;
 
-  // The same time, but the call takes no virtual time. Code that runs only when the real clock
-  // says so, or only when somebody is watching, must use this, or a simulation would no longer be
-  // reproducible. A port that wraps another one must forward this call, and not use now().
+  // The same time, but the call takes no virtual time. Some code runs a different number of
+  // times in each execution of a simulation, such as the display of progress, which depends on the
+  // real clock and on whether there is a terminal. Such code must use this, or the simulation would
+  // not be reproducible. A port that wraps another one must forward this call, and not use now().
   virtual Instant peek_time() = 0;
 
   // Declares that a computation takes the time `cost`. The simulator advances the worker's virtual

@@ -9,7 +9,9 @@
 // The loops of a program are numbered in the order in which it enters them. Every node has a copy
 // of the job's *progress log*, which lists its finished work (cluster/progress_log.h). That log has
 // the latest restart point of each loop, so a new process skips every loop that is over and enters
-// the current one at its latest iteration.
+// the current one at its latest iteration. From there it *catches up* with the job: it *replays*
+// the collective operations that the log has recorded, which means that they return their results
+// at once.
 #pragma once
 
 #include <functional>
@@ -80,7 +82,8 @@ class RestartableLoops {
   bool job_is_in_later_loop(WorkerGeneration& generation) const;
   void enter_commit_loop();
   // Called when a process that may be catching up begins an iteration of a loop with commit() for
-  // which the log has no restart point.
+  // which the log has no restart point. In a resumed run, it skips the operations that the
+  // checkpoint has recorded and that the process has not replayed yet.
   void skip_rest_of_checkpoint(WorkerGeneration& generation);
   std::optional<int> begin_epoch(uint32_t index, uint32_t count);
   // Completes the epoch's record and makes a restart point. `leaves_loop`: no epoch follows.

@@ -87,7 +87,9 @@ enum Lane : uint32_t {
 // weighted mean. A contribution's weight is usually the number of replicas or training examples
 // that it covers, and one of weight 0 has no floats.
 // Kind::chunk_mean: the mean of the chunk, sent by its owner to all nodes. The scheme `merge`
-// (schemes/merging.h) reuses `weight` in this message for a correction to the model's intercept.
+// (schemes/merging.h) does not simply average the nodes' changes, which can shift the mean
+// prediction of a linear model. It reuses `weight` in this message for the amount that must be
+// added to the model's intercept to undo that shift.
 struct ChunkHead {
   uint32_t lane = 0;   // distinguishes concurrent all-reduces
   uint32_t round = 0;  // numbers the successive all-reduces of a lane

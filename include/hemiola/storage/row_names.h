@@ -46,7 +46,9 @@ struct JobTable {
   // that float.
   bool exact = false;
   uint32_t stamp_columns = 0;
-  uint64_t replica_values = 0;  // the length of the array of Run::replica() that it holds, or 0
+  // A program can have an array of its own averaged among the workers (Run::replica()), which is
+  // saved as a table. This is the length of that array, or 0 for an ordinary table.
+  uint64_t replica_values = 0;
 };
 
 // What a checkpoint records about the job's data, in order to detect changes on resume.
