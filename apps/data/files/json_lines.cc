@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "data/files/columns.h"
 #include "data/files/records.h"
 #include "hemiola/core/text/json.h"
 
@@ -36,7 +37,10 @@ class JsonLines final : public Source {
         if (std::find(keys_.begin(), keys_.end(), key) == keys_.end()) keys_.push_back(key);
       }
     }
-    for (const std::string& key : keys_) append_field(key, &key == &keys_.back());
+    // The readers take a first line with a number for data.
+    for (const std::string& key : keys_) {
+      append_field(is_number(key) ? "column " + key : key, &key == &keys_.back());
+    }
   }
 
   size_t read(char* into, size_t room) override {

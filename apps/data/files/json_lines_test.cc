@@ -26,6 +26,10 @@ TEST(JsonLines, Objects_become_csv_records_with_their_keys_as_the_header) {
             "a,b\n1,\n\n\"{\"\"a\"\" 2}\"\ntrue,-3\n");
 }
 
+TEST(JsonLines, A_key_that_is_a_number_does_not_make_the_header_look_like_data) {
+  EXPECT_EQ(as_csv("{\"age\": 30, \"2021\": 5}\n"), "age,\"column 2021\"\n30,5\n");
+}
+
 TEST(JsonLines, Files_in_other_formats_are_left_unchanged) {
   for (const std::string text : {"{\n \"a\": 1\n}\n", "[1, 2]\n", "{x} 1\n", "{", ""}) {
     EXPECT_EQ(as_csv(text), text);
