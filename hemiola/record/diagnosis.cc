@@ -667,23 +667,23 @@ std::vector<std::string> incident_sentences(const RunRecord& record) {
   return sentences;
 }
 
-// A run may be resumed on other machines. Nodes that have taken part in different attempts can then
-// not be compared, so the findings are about the last attempt if it had another number of nodes.
+// A run may be resumed on other machines. If some of its nodes have missed much of the run, their
+// speeds cannot be compared with those of the others, so the findings are about the last attempt.
 std::vector<Finding> findings_of(const RunRecord& record) {
+  constexpr double kMinPresenceShare = 0.9;
   const RunRecord attempt = record.last_attempt();
-  const double resumed_at = attempt.began();
-  std::set<uint32_t> earlier_nodes, later_nodes;
-  for (const ProcessRecord& process : attempt.processes) later_nodes.insert(process.node);
-  for (const ProcessRecord& process : record.processes) {
-    if (process.began < resumed_at) earlier_nodes.insert(process.node);
-  }
-  if (earlier_nodes.empty() || earlier_nodes == later_nodes ||
+  const bool was_resumed = attempt.processes.size() < record.processes.size();
+  const auto was_present = [&](const auto& id_and_node) {
+    return id_and_node.second.seconds >= kMinPresenceShare * record.seconds();
+  };
+  if (!was_resumed || std::ranges::all_of(JobTotals(record).nodes, was_present) ||
       JobTotals(attempt).all.usage.steps < kMinSteps) {
     return Examination(record).findings();
   }
   std::vector<Finding> findings = Examination(attempt).findings();
   findings[0].evidence.emplace_back(
-      "The run was resumed with another number of nodes, so this covers only the time since then.");
+      "The number of nodes has changed, so this covers only the time since the run was last "
+      "resumed.");
   return findings;
 }
 

@@ -47,12 +47,14 @@ TEST(Diagnosis, Work_between_the_steps_is_not_blamed_on_the_machine) {
 TEST(Diagnosis, A_node_is_not_compared_with_the_speed_of_others_before_a_resume) {
   RunRecord run;
   run.merge(computing_process(0, 0, 100));
-  for (uint32_t node = 0; node < 2; ++node) {
-    ProcessRecord on_slower_machine = computing_process(node, 100, 120);
-    on_slower_machine.step_times.seconds *= 4;
-    run.merge(on_slower_machine);
+  for (const double resumed_at : {100, 120}) {
+    for (uint32_t node = 0; node < 2; ++node) {
+      ProcessRecord on_slower_machine = computing_process(node, resumed_at, resumed_at + 20);
+      on_slower_machine.step_times.seconds *= 4;
+      run.merge(on_slower_machine);
+    }
+    EXPECT_EQ(diagnose(run).findings[0].cause, Bottleneck::none) << resumed_at;
   }
-  EXPECT_EQ(diagnose(run).findings[0].cause, Bottleneck::none);
   run.processes.back().step_times.seconds *= 3;
   EXPECT_EQ(diagnose(run).findings[0].cause, Bottleneck::slow_node);
 }
