@@ -58,9 +58,11 @@ using StartCounts = std::map<uint32_t, uint32_t>;
 class Supervisor {
  public:
   Supervisor(const EngineConfig& config, const Flags& flags, const LaunchOptions& options,
-             StartCounts& starts, const EventListener& listener)
+             StartCounts& starts, const EventListener& listener,
+             std::function<bool()> has_checkpoint)
       : config_(config),
         listener_(listener),
+        has_checkpoint_(std::move(has_checkpoint)),
         places_(config, flags, options),
         on_hosts_(!options.hosts.empty()),
         relayed_events_(on_hosts_ ? flags.events_file : ""),
@@ -339,6 +341,11 @@ class Supervisor {
       print_notice(p.end_message());
       return abandon_attempt();
     }
+    // Without a shared folder, the nodes may lack a checkpoint that we can give them at a restart.
+    if (config_.survives() && !is_ending() && p.reported(ErrorCode::rows_lost) &&
+        (state_lost_ || has_checkpoint_())) {
+      return abandon_attempt();
+    }
     const bool may_continue = config_.survives() && !deadline_ && any_running() && !was_last;
     if (may_continue && lost) return replace(p);
     // A node that fails to join, or is refused, does not end the job. If the job itself has failed,
@@ -470,6 +477,7 @@ class Supervisor {
 
   const EngineConfig& config_;
   const EventListener& listener_;
+  const std::function<bool()> has_checkpoint_;  // whether this machine has one of this run
   LaunchPlaces places_;
   const bool on_hosts_;
   RelayedEventFile relayed_events_;
@@ -525,9 +533,13 @@ int supervise(const EngineConfig& config, const Flags& flags, const LaunchOption
   Flags attempt = flags;
   StartCounts starts;
   const uint32_t known = next_sequence(checkpoint_folder(config, flags)) - 1;
+  const auto has_checkpoint = [&] {
+    return newer_checkpoint(newest, known, attempt.resume).number > 0;
+  };
   for (int without_progress = 0;;) {
-    if (const auto status = Supervisor(config, attempt, options, starts, listener).run())
-      return *status;
+    const std::optional<int> status =
+        Supervisor(config, attempt, options, starts, listener, has_checkpoint).run();
+    if (status) return *status;
     std::fputs("hemiola: the running nodes no longer have the whole model\n", stderr);
     const ResumeFlags next = newer_checkpoint(newest, known, attempt.resume);
     without_progress = next.path == attempt.resume.path ? without_progress + 1 : 0;
