@@ -32,7 +32,7 @@ from ray.util.scheduling_strategies import NodeAffinitySchedulingStrategy
 from . import _core
 from ._core import Error
 from ._program import PROGRAM
-from ._ray_files import Collector, send_inputs
+from ._ray_files import RESUMED_CHECKPOINT, Collector, send_inputs
 from ._ray_membership import HemiolaMembershipStore, delete_memberships, watch
 from ._ray_node import HemiolaNode, in_thread, read_until_eof
 from ._temp import process_temp_folder
@@ -102,7 +102,9 @@ class Node:
         placed = self.actor.place.remote()
         self.wait(lambda: ray.wait([placed], timeout=0)[0], f"an actor of {options}")
         self.machine, host, port, folder = ray.get(placed)
-        settings = send_inputs(self.actor, startup)
+        settings = send_inputs(self.actor, startup, is_built_in=not program)
+        if startup.resume:
+            self.broker.collector.send_model_manifest(self.actor)
         if program:
             program.send_files(self.actor)
             self.folder = f"{folder}/"  # a user program has a different working directory
@@ -119,7 +121,8 @@ class Node:
         self.address = f"tcp:{host}:{port}"
         rendezvous = self.wait(lambda: self.broker.rendezvous(startup))
         place = {"listen": f"tcp:0.0.0.0:{port}", "host": host, "out": f"{self.folder}run",
-                 "resume": f"{self.folder}resume", "store_socket": f"{self.folder}membership",
+                 "resume": self.folder + RESUMED_CHECKPOINT,
+                 "store_socket": f"{self.folder}membership",
                  "events_file": f"{self.folder}events", "rendezvous": rendezvous}
         self.open_events_file()
         stores = self.broker.stores_for(startup)
@@ -214,7 +217,8 @@ class Node:
         if self.running and not self.preempted and self.machine in draining:
             self.preempted = True
             self.write("err", f"hemiola: Ray is draining the machine of node {self.startup.node}; "
-                              "the node leaves and restarts elsewhere\n".encode())
+                              "the node leaves, and restarts elsewhere if others carry on the "
+                              "job\n".encode())
             self.send_control(b"p")  # preemption (hemiola/net/leave_requests.h)
 
 

@@ -1,12 +1,14 @@
 """File transfer between the driver and the Ray actors, which need not share a disk.
 
-Data files and the checkpoint to resume from are sent to each actor before its node starts. Results
-are fetched into the run's folder on the driver while the job runs.
+Data files and the checkpoint to resume from are sent to each actor before its node starts, together
+with what the node reads of the model that was saved before. Results are fetched into the run's
+folder on the driver while the job runs.
 
 The results include record.json, so a job can be watched, and leaves its record if it is killed. The
 report is generated on the driver from the last record, because it contains the run folder's path.
 """
 
+import contextlib
 import json
 import os
 import shutil
@@ -25,6 +27,11 @@ from ._ray_node import CHUNK, chunks_of, file_version
 from ._saved import files_in, model_files
 
 RECORD, REPORT, SUMMARY = "record.json", "report.html", "summary.json"
+MODEL_MANIFEST = "model/manifest.json"
+# In an actor's folder, the checkpoint to resume from lies in an imitation of the run that wrote it,
+# because a built-in model looks for that run's saved model beside its checkpoints.
+EARLIER_RUN = "earlier"
+RESUMED_CHECKPOINT = f"{EARLIER_RUN}/checkpoints/resume"
 ANSWER_TIMEOUT_S = 20  # for the list of an actor's changed files; after that it may be frozen
 
 
@@ -36,6 +43,14 @@ def send(actor, path, name):
     return name
 
 
+def send_copy(actor, path, name):
+    """Like send(), but never links. Returns the version of the copy."""
+    ray.get(actor.create.remote(name))
+    for chunk in chunks_of(path):
+        ray.get(actor.append.remote(name, chunk))
+    return ray.get(actor.version_of.remote(name))
+
+
 def send_checkpoint(actor, folder, name):
     files = model_files(folder)
     known = file_version(Path(folder, "manifest.json"))
@@ -44,10 +59,27 @@ def send_checkpoint(actor, folder, name):
             send(actor, Path(folder, file), f"{name}/{file}")
 
 
-def send_inputs(actor, startup):
+def send_earlier_model(actor, startup):
+    """Sends the saved model of the run that has written the checkpoint, without its parameters.
+
+    A resumed recommender, for example, reads from it which items each user has rated before.
+    """
+    checkpoints = Path(startup.resume).parent
+    for run in checkpoints.parent, Path(startup.out):  # the second for checkpoint.dir
+        has_written = (run / "checkpoints").exists() and checkpoints.samefile(run / "checkpoints")
+        if has_written and not (run / "model").is_symlink():
+            for file in model_files(run / "model"):
+                if not file.endswith(".safetensors"):
+                    send_copy(actor, run / "model" / file, f"{EARLIER_RUN}/model/{file}")
+            return
+
+
+def send_inputs(actor, startup, is_built_in):
     """Sends the node's input files. Returns the settings that name them in the actor's folder."""
     if startup.resume and startup.precedes_job:
-        send_checkpoint(actor, startup.resume, "resume")
+        send_checkpoint(actor, startup.resume, RESUMED_CHECKPOINT)
+        if is_built_in:
+            send_earlier_model(actor, startup)
     return {key: ",".join(send(actor, path, f"{key}/{n}/{Path(path).name}")
                           for n, path in enumerate(paths))
             for key, paths in startup.files().items()}
@@ -95,7 +127,8 @@ class Collector:
 
     def __init__(self, startup):
         self.out = Path(startup.out)
-        self.patterns = ["metrics.jsonl", "model/manifest.json", SUMMARY, RECORD]
+        self.patterns = ["metrics.jsonl", MODEL_MANIFEST, SUMMARY, RECORD]
+        self.lacks_checkpoint_link = bool(startup.setting("checkpoint.dir"))
         if not startup.setting("checkpoint.dir"):
             if (self.out / "checkpoints").is_symlink():
                 raise Error(f"{self.out}/checkpoints is a symbolic link; if the checkpoints are "
@@ -110,9 +143,36 @@ class Collector:
     def checkpoints(self):
         return sorted((self.out / "checkpoints").glob("ckpt-*"))
 
+    def send_model_manifest(self, actor):
+        """Tells a node that starts which model the run's folder has.
+
+        If that is the model that the run has kept, such as that of its best epoch, the node then
+        does not replace it with the last one. The lock file has the run's id, without which the
+        node would take the model for that of another run.
+        """
+        with self.lock:
+            if model_files(self.out / "model"):
+                send_copy(actor, self.out / "lock", "run/lock")
+                version = send_copy(actor, self.out / MODEL_MANIFEST, f"run/{MODEL_MANIFEST}")
+                self.known.setdefault(actor, {})[MODEL_MANIFEST] = version
+
+    def link_checkpoints(self, actors):
+        """Repeats a node's link from its run folder into checkpoint.dir, which a resume follows."""
+        link = self.out / "checkpoints"
+        calls = {actor: actor.link_target.remote("run/checkpoints") for actor in actors}
+        for _, target in results_of_live_actors(calls):
+            if target:
+                if link.is_symlink() and link.readlink() != Path(target):
+                    link.unlink()
+                with contextlib.suppress(FileExistsError):
+                    link.symlink_to(target)
+                self.lacks_checkpoint_link = False
+
     def collect(self, actors):
         with self.lock:
             changed = self.changed_files(actors)
+            if self.lacks_checkpoint_link:
+                self.link_checkpoints(changed)
             has_silent_actor = any(actor in self.unanswered for actor in actors)
             for actor, texts in changed.items():
                 for name, (new_stamp, text) in texts.items():

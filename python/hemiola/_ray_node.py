@@ -104,8 +104,20 @@ class HemiolaNode:
         """Like link(), but links the folder, because the files in a checkpoint may not be links."""
         is_visible = file_version(Path(folder, "manifest.json")) == known
         if is_visible:
+            Path(name).parent.mkdir(parents=True, exist_ok=True)
             Path(name).symlink_to(folder)
         return is_visible
+
+    def link_target(self, name):
+        """Where a symbolic link leads, or None if `name` is no link."""
+        return os.readlink(name) if os.path.islink(name) else None
+
+    def create(self, name):
+        Path(name).parent.mkdir(parents=True, exist_ok=True)
+        Path(name).touch()
+
+    def version_of(self, name):
+        return file_version(name)
 
     def append(self, name, data):
         with open(name, "ab") as file:

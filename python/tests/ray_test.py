@@ -13,6 +13,7 @@ from types import SimpleNamespace
 
 import hemiola as hm
 import hemiola.ray
+import numpy as np
 import numpy_program
 import pytest
 import ray
@@ -71,6 +72,59 @@ def test_a_run_continues_from_its_checkpoint():
     assert Path(saved["folder"]).samefile("runs/r/latest/model")
     command("train", "r.csv", "train.epochs=5", "--resume")
     assert hm.load("r").summary["resumed"]["epoch"] == 4
+
+
+def test_a_resumed_run_keeps_the_model_of_its_best_epoch_and_the_earlier_ratings():
+    model = Path("runs/r/1/model")
+    on_ray = ["--resume", "--on=ray", "--nodes=2"]
+    noise = ratings(3000).assign(stars=np.random.default_rng(0).integers(1, 6, 3000))
+    noise[:2000].to_csv("r.csv", index=False)
+    command("train", "r.csv", "model.l2=0")
+    summary, best = hm.load("r").summary, (model / "manifest.json").read_text()
+    assert summary["final"]["epoch"] < len(hm.load("r").history), "it must have stopped early"
+    command("train", "r.csv", "model.l2=0", *on_ray)
+    assert (model / "manifest.json").read_text() == best
+
+    noise[2000:].to_csv("r.csv", index=False)
+    command("train", "r.csv", "model.l2=0", *on_ray)
+    user = noise.who[0]
+    recommended = command("predict", "r", "--user", user, "--top", "1000", "--json")
+    names = {answer["name"] for answer in json.loads(recommended)["answers"]}
+    assert names and not names & set(noise.what[noise.who == user])
+
+
+# Adds 1 to each row in each epoch. With `fails`, node 0 is killed once the driver has a checkpoint.
+COUNTING_SCRIPT = """
+    import os, signal, sys, time
+    from pathlib import Path
+    import hemiola as hm
+
+    epochs, fails = int(sys.argv[1]), sys.argv[2:] == ["fails"]
+    with hm.join() as run:
+        table = run.table("counts", rows=64, dim=1)
+        for epoch in run.epochs(epochs):
+            if fails and epoch == 2 and (run.id, os.environ["HEMIOLA_RESTARTS"]) == (0, "0"):
+                while not list(Path("runs/train/1/checkpoints").glob("ckpt-*")):
+                    time.sleep(0.02)
+                os.kill(os.getpid(), signal.SIGKILL)
+            run.once(lambda: table.push(range(64), [[1]] * 64))
+            run.checkpoint()
+"""
+
+
+def test_a_run_with_a_shared_folder_for_checkpoints_can_be_resumed():
+    script, options = write_script(COUNTING_SCRIPT), ["--on=ray", "checkpoint.dir=shared"]
+    assert Job(script, 2, nodes=2, options=options).wait() == 0
+    resumed = Job(script, 3, nodes=2, options=[*options, "--resume"])
+    assert resumed.wait() == 0
+    assert [event["epoch"] for event in resumed.events("epoch_finished")] == [3]
+
+
+def test_a_job_restarts_if_rows_are_lost_together_with_the_node_that_has_the_checkpoints():
+    job = Job(write_script(COUNTING_SCRIPT), 4, "fails", nodes=2,
+              options=["--on=ray", "sync.copies=1"])
+    assert job.wait() == 0, job.output
+    assert hm.load("train").vectors("counts")[1].ravel().tolist() == [4] * 64
 
 
 def test_the_record_of_a_replaced_leader_is_ignored():
