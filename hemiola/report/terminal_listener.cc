@@ -1,6 +1,7 @@
 // Prints events for people: plain lines everywhere, and on a terminal also one status line that is
 // redrawn in place.
 
+#include <fmt/core.h>
 #include <pthread.h>
 #include <sys/ioctl.h>
 #include <unistd.h>

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "hemiola/core/random.h"
+#include "hemiola/io/file_store.h"
 #include "hemiola/launch/this_process.h"
 #include "hemiola/record/diagnosis.h"
 #include "hemiola/record/page.h"
