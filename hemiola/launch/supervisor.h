@@ -21,9 +21,8 @@
 //     ended within 2 seconds of starting. But if no other process in the membership is still
 //     running, it restarts all nodes from the newest checkpoint instead, and gives up when that
 //     has been necessary three times without a new checkpoint in between.
-//   - The nodes have lost rows of the model, and have no checkpoint of them: the supervisor
-//   restarts
-//     all nodes in the same way if it has a checkpoint itself.
+//   - The nodes have lost rows of the model, and have no checkpoint of them: if the supervisor has
+//     a checkpoint itself, it restarts all nodes in the same way.
 //   - The process was started to join the running job and has failed, or one of its workers has
 //     thrown an exception that concerns only this node: the job continues without the node. As a
 //     rule, that is any exception that is not of Hemiola's class Error.

@@ -67,6 +67,8 @@ class Node:
         self.folder = ""  # the prefix by which the node's process reaches the actor's folder
         self.has_left = False  # whether the node has left the job gracefully
         self.outcome = NO_OUTCOME  # the exit status that the node's engine has reported
+        self.holds_checkpoint = False  # whether the actor has the one from which the job resumed
+        self.checkpoint_at_start = None  # the driver's newest one when the node started
 
     def serve(self):
         try:
@@ -125,6 +127,8 @@ class Node:
                  "store_socket": f"{self.folder}membership",
                  "events_file": f"{self.folder}events", "rendezvous": rendezvous}
         self.open_events_file()
+        self.checkpoint_at_start = self.broker.collector.newest_checkpoint()
+        self.holds_checkpoint = bool(startup.resume)
         stores = self.broker.stores_for(startup)
         ray.get(self.actor.start.remote(startup.for_actor(place, settings), stores,
                                         program and program.start_for(startup)))
@@ -212,6 +216,16 @@ class Node:
         with connection:
             read_until_eof(connection.fileno(),
                            lambda data: self.running and self.send_control(data))
+
+    def drop_outdated_checkpoint(self, newest):
+        """Removes the checkpoint from which the job has resumed, once the driver has a newer one.
+
+        The node would otherwise restore lost rows from it. Without it, the job is restarted from
+        the newer one.
+        """
+        if self.holds_checkpoint and newest != self.checkpoint_at_start and (actor := self.actor):
+            self.holds_checkpoint = False
+            actor.remove_checkpoint.remote(RESUMED_CHECKPOINT)
 
     def leave_if_draining(self, draining):
         if self.running and not self.preempted and self.machine in draining:
@@ -340,8 +354,14 @@ class Broker:
                 work()
 
     def collect(self):
-        if self.collector:
-            self.collector.collect([a for node in self.nodes if node.address and (a := node.actor)])
+        if not self.collector:
+            return
+        self.collector.collect([a for node in self.nodes if node.address and (a := node.actor)])
+        # These nodes have started before the newest checkpoint is looked up.
+        running = [node for node in self.nodes if node.running]
+        newest = self.collector.newest_checkpoint()
+        for node in running:
+            node.drop_outdated_checkpoint(newest)
 
     def check_draining(self):
         draining = ray._private.state.state.get_draining_nodes()

@@ -59,6 +59,14 @@ def send_checkpoint(actor, folder, name):
             send(actor, Path(folder, file), f"{name}/{file}")
 
 
+def readable_model_files(run):
+    """The files of a run's saved model. A damaged one counts as none, as it does for a node."""
+    try:
+        return model_files(run / "model")
+    except Error:
+        return []
+
+
 def send_earlier_model(actor, startup):
     """Sends the saved model of the run that has written the checkpoint, without its parameters.
 
@@ -68,7 +76,7 @@ def send_earlier_model(actor, startup):
     for run in checkpoints.parent, Path(startup.out):  # the second for checkpoint.dir
         has_written = (run / "checkpoints").exists() and checkpoints.samefile(run / "checkpoints")
         if has_written and not (run / "model").is_symlink():
-            for file in model_files(run / "model"):
+            for file in readable_model_files(run):
                 if not file.endswith(".safetensors"):
                     send_copy(actor, run / "model" / file, f"{EARLIER_RUN}/model/{file}")
             return
@@ -143,6 +151,10 @@ class Collector:
     def checkpoints(self):
         return sorted((self.out / "checkpoints").glob("ckpt-*"))
 
+    def newest_checkpoint(self):
+        with self.lock:
+            return max(self.checkpoints(), default=None)
+
     def send_model_manifest(self, actor):
         """Tells a node that starts which model the run's folder has.
 
@@ -151,10 +163,11 @@ class Collector:
         node would take the model for that of another run.
         """
         with self.lock:
-            if model_files(self.out / "model"):
-                send_copy(actor, self.out / "lock", "run/lock")
-                version = send_copy(actor, self.out / MODEL_MANIFEST, f"run/{MODEL_MANIFEST}")
-                self.known.setdefault(actor, {})[MODEL_MANIFEST] = version
+            if not readable_model_files(self.out):
+                return
+            send_copy(actor, self.out / "lock", "run/lock")
+            version = send_copy(actor, self.out / MODEL_MANIFEST, f"run/{MODEL_MANIFEST}")
+            self.known.setdefault(actor, {})[MODEL_MANIFEST] = version
 
     def link_checkpoints(self, actors):
         """Repeats a node's link from its run folder into checkpoint.dir, which a resume follows."""

@@ -116,6 +116,10 @@ class HemiolaNode:
         Path(name).parent.mkdir(parents=True, exist_ok=True)
         Path(name).touch()
 
+    def remove_checkpoint(self, name):
+        """Removes a checkpoint that was sent, or the link that link_checkpoint() has made."""
+        os.unlink(name) if os.path.islink(name) else shutil.rmtree(name, ignore_errors=True)
+
     def version_of(self, name):
         return file_version(name)
 

@@ -77,7 +77,7 @@ def test_a_run_continues_from_its_checkpoint():
 def test_a_resumed_run_keeps_the_model_of_its_best_epoch_and_the_earlier_ratings():
     model = Path("runs/r/1/model")
     on_ray = ["--resume", "--on=ray", "--nodes=2"]
-    noise = ratings(3000).assign(stars=np.random.default_rng(0).integers(1, 6, 3000))
+    noise = ratings(3000).assign(stars=np.random.default_rng(1).integers(1, 6, 3000))
     noise[:2000].to_csv("r.csv", index=False)
     command("train", "r.csv", "model.l2=0")
     summary, best = hm.load("r").summary, (model / "manifest.json").read_text()
@@ -90,7 +90,8 @@ def test_a_resumed_run_keeps_the_model_of_its_best_epoch_and_the_earlier_ratings
     user = noise.who[0]
     recommended = command("predict", "r", "--user", user, "--top", "1000", "--json")
     names = {answer["name"] for answer in json.loads(recommended)["answers"]}
-    assert names and not names & set(noise.what[noise.who == user])
+    rated = {f"item {item}" for item in noise.what[noise.who == user]}
+    assert names and not names & rated
 
 
 # Adds 1 to each row in each epoch. With `fails`, node 0 is killed once the driver has a checkpoint.
@@ -118,6 +119,28 @@ def test_a_run_with_a_shared_folder_for_checkpoints_can_be_resumed():
     resumed = Job(script, 3, nodes=2, options=[*options, "--resume"])
     assert resumed.wait() == 0
     assert [event["epoch"] for event in resumed.events("epoch_finished")] == [3]
+
+
+def test_a_damaged_model_does_not_prevent_a_resume_and_the_old_checkpoint_is_dropped_later():
+    assert Job(write_script(COUNTING_SCRIPT), 1, nodes=2).wait() == 0
+    Path("runs/train/1/model/manifest.json").write_text("{")
+    script = write_script("""
+        import os, time
+        from pathlib import Path
+        import hemiola as hm
+
+        actor_folder = Path(os.readlink(f"/proc/{os.getppid()}/cwd"))
+        resumed = actor_folder / "earlier/checkpoints/resume"
+        assert resumed.is_symlink()
+        with hm.join() as run:
+            run.table("counts", rows=64, dim=1)
+            for epoch in run.epochs(2):
+                run.checkpoint()
+                while resumed.is_symlink():
+                    time.sleep(0.02)
+    """)
+    resumed = Job(script, nodes=2, options=["--on=ray", "--resume"])
+    assert resumed.wait() == 0, resumed.output
 
 
 def test_a_job_restarts_if_rows_are_lost_together_with_the_node_that_has_the_checkpoints():
