@@ -9,6 +9,7 @@
 #include <ostream>
 #include <sstream>
 
+#include "data/files/json_lines.h"
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/human.h"
 #include "hemiola/core/text/json.h"
@@ -27,17 +28,6 @@ constexpr const char* kCacheFolder = ".packed";  // the default folder of data.c
 struct ListedRun {
   std::string name, size, result;
 };
-
-// Returns nullopt if the text is damaged.
-std::optional<Json> try_parse_object(const std::string& text) {
-  try {
-    Json json = parse_json(text, "");
-    if (json.object()) return json;
-    return {};
-  } catch (const Error&) {
-    return {};
-  }
-}
 
 // Returns nullopt if `object` is null, or has no number under that key.
 std::optional<double> number_in(const Json* object, std::string_view key) {

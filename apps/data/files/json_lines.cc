@@ -15,15 +15,6 @@ namespace {
 
 constexpr size_t kJsonReadBytes = 256 << 10;
 
-std::optional<Json> try_parse_object(std::string_view line) {
-  try {
-    Json json = parse_json(line, "");
-    if (json.object()) return json;
-  } catch (const Error&) {
-  }
-  return {};
-}
-
 class JsonLines final : public Source {
  public:
   JsonLines(std::string head, std::unique_ptr<Source> rest)
@@ -37,7 +28,7 @@ class JsonLines final : public Source {
         if (std::find(keys_.begin(), keys_.end(), key) == keys_.end()) keys_.push_back(key);
       }
     }
-    // The readers take a first line with a number for data.
+    // A key that is a number is renamed, or the readers would mistake the header for an example.
     for (const std::string& key : keys_) {
       append_field(is_number(key) ? "column " + key : key, &key == &keys_.back());
     }
@@ -106,6 +97,15 @@ class JsonLines final : public Source {
 };
 
 }  // namespace
+
+std::optional<Json> try_parse_object(std::string_view text) {
+  try {
+    Json json = parse_json(text, "");
+    if (json.object()) return json;
+  } catch (const Error&) {
+  }
+  return {};
+}
 
 std::unique_ptr<Source> json_lines(std::string& head, std::unique_ptr<Source>& rest) {
   const std::string_view text = skip_byte_order_mark(head);

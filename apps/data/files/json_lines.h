@@ -3,11 +3,17 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
+#include <string_view>
 
 #include "data/files/source.h"
+#include "hemiola/core/text/json.h"
 
 namespace hemiola {
+
+// Returns nullopt if the text is not valid JSON, or its value is not an object.
+std::optional<Json> try_parse_object(std::string_view text);
 
 // A Source is a stream of a file's bytes. `head` is the beginning of the file, which has already
 // been read, and `rest` delivers the remainder. The keys in the complete lines of `head` become the
