@@ -112,8 +112,9 @@ NodeSpeed speed_of(const NodeHistory& node, double examples_per_step) {
   const double mean = sum / static_cast<double>(samples.size());
   NodeSpeed speed{.step_seconds = mean * examples_per_step, .variation = std::move(samples)};
   for (double& sample : speed.variation) sample = std::max(sample, 0.0) / mean;
-  // The optimizer steps that were not timed are assumed to take as long as the others.
+  // Older records have no `batches`.
   const double batches = std::max(times.batches, times.optimizer_steps);
+  // The optimizer steps that were not timed are assumed to take as long as the others.
   const double in_optimizer =
       times.optimizer_steps > 0 ? times.optimizer_seconds * batches / times.optimizer_steps : 0;
   // In a local step without a micro-batch, the optimizer has nothing to do.

@@ -131,8 +131,9 @@ class Examination {
     const auto found = all_.usage.waited_for.find(node);
     return found == all_.usage.waited_for.end() ? 0 : found->second;
   }
-  // In exact steps, each worker needs a micro-batch of the same batch. Other schemes have no limit.
-  double most_useful_workers() const {
+  // Exact steps can occupy only as many workers as a batch has micro-batches. For other schemes,
+  // this returns infinity.
+  double max_useful_workers() const {
     const double in_batch = all_.step_times.micro_batches_per_step;
     return facts_.scheme == "exact" && in_batch > 0 ? in_batch : HUGE_VAL;
   }
@@ -327,7 +328,7 @@ void Examination::examine_blocking() {
   if (finding) return add(*finding);
   // Without its hot row, a step may still wait for other rows, so both findings can apply.
   if (const std::optional<Finding> row = hot_row(blocked)) add(*row);
-  const double share_without_work = 1 - most_useful_workers() / all_.workers;
+  const double share_without_work = 1 - max_useful_workers() / all_.workers;
   if (share_without_work >= blocked / 2) return add(too_few_micro_batches());
   if (blocked >= kHighBlockedShare) add(small_or_uneven_steps(blocked));
 }
@@ -465,7 +466,7 @@ std::optional<Finding> Examination::busy_between_steps() const {
 }
 
 Finding Examination::too_few_micro_batches() const {
-  const double in_batch = most_useful_workers();
+  const double in_batch = max_useful_workers();
   return {.cause = Bottleneck::uneven_work,
           .sentence = fmt::format("A batch had only {} micro-batch{}, so not all of the {} workers "
                                   "had work, and they were blocked for {} of their time.",
@@ -535,7 +536,7 @@ Finding Examination::healthy() const {
                                     percent(all_.share(Activity::waiting))),
                         step_evidence()};
   }
-  if (working > 0.8 && all_.workers >= most_useful_workers()) {
+  if (working > 0.8 && all_.workers >= max_useful_workers()) {
     finding.advice =
         "Faster workers should shorten the run. More workers would also need more micro-batches in "
         "each batch.";

@@ -97,7 +97,10 @@ def data_columns(schema):
 
 
 def require_same_columns(files):
-    """Otherwise pyarrow takes the first file's columns, and drops others or leaves them empty."""
+    """Raises Error if the files of a data set differ in their columns.
+
+    pyarrow would use the first file's columns, and silently drop or leave empty those that differ.
+    """
     columns = {file.path: set(data_columns(file.physical_schema)) for file in files.get_fragments()}
     for pair in itertools.pairwise(columns):
         for one, other in pair, pair[::-1]:
@@ -126,7 +129,10 @@ def read_batches(source):
 
 
 def name_in_header(name):
-    """The program takes a first line with a number for data, so 2021 becomes "column 2021"."""
+    """Renames a column such as "2021" to "column 2021", as the reader of JSON Lines does.
+
+    The program would mistake a header that contains a number for an example.
+    """
     try:
         float(name)
     except ValueError:

@@ -67,8 +67,8 @@ class Node:
         self.folder = ""  # the prefix by which the node's process reaches the actor's folder
         self.has_left = False  # whether the node has left the job gracefully
         self.outcome = NO_OUTCOME  # the exit status that the node's engine has reported
-        self.holds_checkpoint = False  # whether the actor has the one from which the job resumed
-        self.checkpoint_at_start = None  # the driver's newest one when the node started
+        self.holds_resumed_checkpoint = False  # whether the actor may have RESUMED_CHECKPOINT
+        self.checkpoint_at_start = None  # the driver's newest checkpoint when the node started
 
     def serve(self):
         try:
@@ -128,7 +128,7 @@ class Node:
                  "events_file": f"{self.folder}events", "rendezvous": rendezvous}
         self.open_events_file()
         self.checkpoint_at_start = self.broker.collector.newest_checkpoint()
-        self.holds_checkpoint = bool(startup.resume)
+        self.holds_resumed_checkpoint = bool(startup.resume)
         stores = self.broker.stores_for(startup)
         ray.get(self.actor.start.remote(startup.for_actor(place, settings), stores,
                                         program and program.start_for(startup)))
@@ -223,8 +223,9 @@ class Node:
         The node would otherwise restore lost rows from it. Without it, the job is restarted from
         the newer one.
         """
-        if self.holds_checkpoint and newest != self.checkpoint_at_start and (actor := self.actor):
-            self.holds_checkpoint = False
+        is_outdated = self.holds_resumed_checkpoint and newest != self.checkpoint_at_start
+        if is_outdated and (actor := self.actor):
+            self.holds_resumed_checkpoint = False
             actor.remove_checkpoint.remote(RESUMED_CHECKPOINT)
 
     def leave_if_draining(self, draining):
@@ -357,7 +358,8 @@ class Broker:
         if not self.collector:
             return
         self.collector.collect([a for node in self.nodes if node.address and (a := node.actor)])
-        # These nodes have started before the newest checkpoint is looked up.
+        # The nodes are listed first, because one that starts after the look-up could have a newer
+        # checkpoint_at_start than `newest`, and would then drop a checkpoint that it still needs.
         running = [node for node in self.nodes if node.running]
         newest = self.collector.newest_checkpoint()
         for node in running:

@@ -28,8 +28,8 @@ from ._saved import files_in, model_files
 
 RECORD, REPORT, SUMMARY = "record.json", "report.html", "summary.json"
 MODEL_MANIFEST = "model/manifest.json"
-# In an actor's folder, the checkpoint to resume from lies in an imitation of the run that wrote it,
-# because a built-in model looks for that run's saved model beside its checkpoints.
+# A resumed built-in model looks for the earlier saved model in model/, beside the folder
+# checkpoints/ that it resumes from. So an actor gets both in a folder with the layout of a run.
 EARLIER_RUN = "earlier"
 RESUMED_CHECKPOINT = f"{EARLIER_RUN}/checkpoints/resume"
 ANSWER_TIMEOUT_S = 20  # for the list of an actor's changed files; after that it may be frozen
@@ -73,7 +73,8 @@ def send_earlier_model(actor, startup):
     A resumed recommender, for example, reads from it which items each user has rated before.
     """
     checkpoints = Path(startup.resume).parent
-    for run in checkpoints.parent, Path(startup.out):  # the second for checkpoint.dir
+    # With checkpoint.dir, the checkpoints lie outside their run's folder, which links to them.
+    for run in checkpoints.parent, Path(startup.out):
         has_written = (run / "checkpoints").exists() and checkpoints.samefile(run / "checkpoints")
         if has_written and not (run / "model").is_symlink():
             for file in readable_model_files(run):
@@ -170,16 +171,20 @@ class Collector:
             self.known.setdefault(actor, {})[MODEL_MANIFEST] = version
 
     def link_checkpoints(self, actors):
-        """Repeats a node's link from its run folder into checkpoint.dir, which a resume follows."""
-        link = self.out / "checkpoints"
+        """Links the driver's run folder to the checkpoints in checkpoint.dir, for a later resume.
+
+        Each node makes such a link in its own run folder, and its target is copied from there.
+        """
         calls = {actor: actor.link_target.remote("run/checkpoints") for actor in actors}
-        for _, target in results_of_live_actors(calls):
-            if target:
-                if link.is_symlink() and link.readlink() != Path(target):
-                    link.unlink()
-                with contextlib.suppress(FileExistsError):
-                    link.symlink_to(target)
-                self.lacks_checkpoint_link = False
+        target = next((found for _, found in results_of_live_actors(calls) if found), None)
+        if not target:
+            return
+        link = self.out / "checkpoints"
+        if link.is_symlink() and link.readlink() != Path(target):
+            link.unlink()
+        with contextlib.suppress(FileExistsError):
+            link.symlink_to(target)
+        self.lacks_checkpoint_link = False
 
     def collect(self, actors):
         with self.lock:
