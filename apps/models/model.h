@@ -31,6 +31,15 @@
 
 namespace hemiola {
 
+// The pairs of a user and an item that a saved recommender was trained on.
+struct EarlierPairs {
+  Dictionary names;    // of the saved model's rows: the users, followed by the items
+  uint32_t users = 0;  // how many of these rows are users
+  std::string known;   // the pairs as text (known_items.h); empty if there are none
+  // Whether that model has also kept rows from a still earlier one, whose pairs it did not have.
+  bool has_kept_rows = false;
+};
+
 // What a *run* (one execution of a training job) inherits from the earlier run that it resumes. It
 // is empty for a new run.
 struct InheritedState {
@@ -40,7 +49,9 @@ struct InheritedState {
   std::vector<Dictionary> names;
   // Named numbers that were saved with that run's model, such as the mean rating.
   std::map<std::string, double> facts;
-  std::string model;  // the folder of that run's model, which may not exist
+  // The folder of that run's model. It may not exist, and only some nodes know it.
+  std::string model_folder = {};
+  EarlierPairs pairs = {};  // empty unless Model::inherits_pairs()
   // That run's settings, including the values that it chose for those that were set to "auto".
   std::map<std::string, std::string> settings = {};
 
@@ -114,6 +125,8 @@ class Model {
   // Whether load() chooses this setting from the data when it is "auto". A resumed run must then
   // keep the value in InheritedState::settings, because the data may have grown.
   virtual bool chooses_from_data(std::string_view /*key*/) const { return false; }
+  // Whether it is a recommender, which needs InheritedState::pairs when it is resumed.
+  virtual bool inherits_pairs() const { return false; }
   // The default of train.epochs. 0 means early stopping: train until the held-out metric no longer
   // improves. Without held-out data, the trainer then uses a fixed number.
   virtual uint32_t default_epochs() const { return 0; }

@@ -63,16 +63,23 @@ std::vector<bool> learnt_rows(const ModelReader& model, const Matrix& rows,
   return is_learnt;
 }
 
-std::vector<UserItem> known_pairs_of(const std::string& model, const RatingsSplit& ratings) {
+EarlierPairs read_earlier_pairs(const std::string& model_folder) {
+  if (!has_manifest(model_folder)) return {};
+  const ModelReader model(model_folder);
+  return {.names = model.names(model.table("factors")),
+          .users = users_of(model),
+          .known = model.known(),
+          .has_kept_rows = model.manifest().facts.contains("kept_users")};
+}
+
+std::vector<UserItem> known_pairs_of(const EarlierPairs& earlier, const RatingsSplit& ratings) {
   std::vector<UserItem> pairs;
-  if (!has_manifest(model)) return pairs;
-  const ModelReader reader(model);
-  const KnownItems known = known_items_of(reader);
-  const RowLabels labels(reader, reader.table("factors"));
-  const auto users = users_of(reader);
+  if (earlier.names.size() == 0) return pairs;  // rows without names cannot be matched
+  const uint32_t users = earlier.users;
+  const KnownItems known(earlier.known, users, earlier.names.size() - users);
   const auto number = [&](uint32_t row, const Dictionary& names) {
-    const std::string label = labels.label(row);
-    return names.find(std::string_view(label).substr(label.find(' ') + 1));
+    const std::string_view label = earlier.names.name(row);  // "user NAME" or "item NAME"
+    return names.find(label.substr(label.find(' ') + 1));
   };
   for (uint32_t user = 0; user < users; ++user) {
     if (!known.has_user(user)) continue;
@@ -87,11 +94,9 @@ std::vector<UserItem> known_pairs_of(const std::string& model, const RatingsSpli
 }
 
 bool has_pairs_of_all_learnt_rows(const InheritedState& inherited) {
-  if (!has_manifest(inherited.model)) return false;
-  const ModelReader model(inherited.model);
-  const Manifest& manifest = model.manifest();
-  return !manifest.known.name.empty() && !manifest.facts.contains("kept_users") &&
-         model.table("factors").rows == inherited.rows(0).size();
+  const EarlierPairs& earlier = inherited.pairs;
+  return !earlier.known.empty() && !earlier.has_kept_rows &&
+         earlier.names.size() == inherited.rows(0).size();
 }
 
 UserItems::UserItems(const ModelReader& model, std::optional<RatingScale> rating_scale)

@@ -24,7 +24,8 @@
 
 namespace hemiola {
 
-struct InheritedState;  // model.h
+struct EarlierPairs;  // model.h
+struct InheritedState;
 
 // The names under which the range of the training ratings is saved with the model.
 inline constexpr const char* kLowestRating = "lowest_rating";
@@ -44,11 +45,14 @@ bool is_zero(std::span<const float> row);
 std::vector<bool> learnt_rows(const ModelReader& model, const Matrix& rows,
                               const KnownItems& known);
 
-// For training that continues from an earlier model on the new data `ratings`. Returns the (user,
-// item) pairs of that model's training data, renumbered with the ids of `ratings`. Recommendations
-// must still leave these pairs out, although the new data may no longer contain them. Empty if the
-// folder `model` has no saved model.
-std::vector<UserItem> known_pairs_of(const std::string& model, const RatingsSplit& ratings);
+// Reads the (user, item) pairs of a saved model's training data. The result is empty if the folder
+// has no saved model.
+EarlierPairs read_earlier_pairs(const std::string& model_folder);
+
+// For training that continues from an earlier model on the new data `ratings`. Returns that model's
+// pairs, renumbered with the ids of `ratings`. Recommendations must still leave these pairs out,
+// although the new data may no longer contain them.
+std::vector<UserItem> known_pairs_of(const EarlierPairs& earlier, const RatingsSplit& ratings);
 
 // Whether known_pairs_of() has a pair for each learnt row that a run inherits. A run can save with
 // its model how many users and items it has inherited that its new data lack ("kept_users" and

@@ -10,6 +10,7 @@
 #include "hemiola/io/untrusted.h"
 #include "hemiola/storage/checkpoint_folder.h"
 #include "hemiola/storage/names_file.h"
+#include "models/user_items.h"
 #include "trainer/early_stopping.h"
 
 namespace hemiola {
@@ -120,7 +121,8 @@ ResumeChoice choose_how_to_resume(const Manifest& checkpoint, bool other_data, c
   return choice;
 }
 
-InheritedState read_inherited_state(const std::string& checkpoint, const std::string& own_folder) {
+InheritedState read_inherited_state(const Model& model, const std::string& checkpoint,
+                                    const std::string& own_folder) {
   if (checkpoint.empty()) return {};
   std::string path = checkpoint;
   if (!is_there(path)) {  // use a later checkpoint instead, which has the same rows
@@ -130,7 +132,9 @@ InheritedState read_inherited_state(const std::string& checkpoint, const std::st
   }
   const Manifest manifest = read_manifest(path);
   InheritedState inherited{.facts = manifest.facts, .settings = manifest.settings};
-  inherited.model = manifest.sequence == 0 ? path : model_of_same_run(checkpoint, own_folder);
+  inherited.model_folder =
+      manifest.sequence == 0 ? path : model_of_same_run(checkpoint, own_folder);
+  if (model.inherits_pairs()) inherited.pairs = read_earlier_pairs(inherited.model_folder);
   for (const StoredTable& table : manifest.tables) {
     const Dictionary names = read_names(path, table);
     Dictionary& row_names = inherited.names.emplace_back();

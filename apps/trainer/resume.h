@@ -33,8 +33,10 @@ ResumeChoice choose_how_to_resume(const Manifest& checkpoint, bool other_data, c
 
 // Reads what a resumed training inherits from the checkpoint at this path: the names of the
 // rows of the model's parameter matrices (such as user ids), the statistics that the model has
-// saved about its data (such as the mean rating), and the settings. The result is empty if the path
-// is empty. `own_folder` is the output folder of the training that is about to start.
-InheritedState read_inherited_state(const std::string& checkpoint, const std::string& own_folder);
+// saved about its data (such as the mean rating), and the settings. If `model` is a recommender, it
+// also reads from the earlier saved model which items each user has rated. The result is empty if
+// there is no checkpoint. `own_folder` is the output folder of the training that is about to start.
+InheritedState read_inherited_state(const Model& model, const std::string& checkpoint,
+                                    const std::string& own_folder);
 
 }  // namespace hemiola

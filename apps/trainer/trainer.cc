@@ -15,6 +15,7 @@
 #include "hemiola/storage/run_folder.h"
 #include "trainer/early_stopping.h"
 #include "trainer/resume.h"
+#include "trainer/shared_inheritance.h"
 
 namespace hemiola {
 namespace {
@@ -149,13 +150,24 @@ struct NodeData {
     std::optional<ScopedActivity> loading;
     if (node.first_node)
       loading.emplace(*node.events, ActivityStarted::Kind::loading, file_bytes());
+    std::function<InheritedState()> inherited = [initial_job = job, node] {
+      return read_inherited_state(*initial_job.model, node.resumed_from, node.folder);
+    };
+    RemoteCache::OtherFiles other_files;
+    if (node.files && !node.on_one_machine && !node.resumed_from.empty()) {
+      const auto shared =
+          std::make_shared<SharedInheritance>(node.files, node.first_node, inherited);
+      inherited = [shared] { return shared->get(); };
+      other_files[SharedInheritance::kName] = [shared](const std::string&) {
+        return shared->path_for_peers();
+      };
+    }
     if (node.files) {
-      remote = std::make_unique<RemoteCache>(
-          node.files, job.data,
-          [this, initial_job = job, from = node.resumed_from, folder = node.folder] {
-            load_task(initial_job, run_sequentially, {.min_bytes = 0, .peers = remote.get()},
-                      read_inherited_state(from, folder));
-          });
+      const auto build_cache = [this, initial_job = job, inherited] {
+        load_task(initial_job, run_sequentially, {.min_bytes = 0, .peers = remote.get()},
+                  inherited());
+      };
+      remote = std::make_unique<RemoteCache>(node.files, job.data, build_cache, other_files);
     }
     const auto print_line = [events = node.events](const std::string& line) {
       events->text(line + "\n");
@@ -163,8 +175,7 @@ struct NodeData {
     const auto load_job = [&] {
       loaded = {};
       loaded = load_task(job, thread_runner(job.engine.workers()),
-                         {.on_progress = print_line, .peers = remote.get()},
-                         read_inherited_state(node.resumed_from, node.folder));
+                         {.on_progress = print_line, .peers = remote.get()}, inherited());
     };
     load_job();
     // The model's size is known only after loading. A task is built for one scheme, so it must be

@@ -1,7 +1,7 @@
 """File transfer between the driver and the Ray actors, which need not share a disk.
 
-Data files and the checkpoint to resume from are sent to each actor before its node starts, together
-with what the node reads of the model that was saved before. Results are fetched into the run's
+Data files and the checkpoint to resume from are sent to each actor before its node starts. Node 0
+also gets what it reads of the model that was saved before. Results are fetched into the run's
 folder on the driver while the job runs.
 
 The results include record.json, so a job can be watched, and leaves its record if it is killed. The
@@ -87,7 +87,7 @@ def send_inputs(actor, startup, is_built_in):
     """Sends the node's input files. Returns the settings that name them in the actor's folder."""
     if startup.resume and startup.precedes_job:
         send_checkpoint(actor, startup.resume, RESUMED_CHECKPOINT)
-        if is_built_in:
+        if is_built_in and startup.node == 0:  # the other nodes get it from node 0
             send_earlier_model(actor, startup)
     return {key: ",".join(send(actor, path, f"{key}/{n}/{Path(path).name}")
                           for n, path in enumerate(paths))

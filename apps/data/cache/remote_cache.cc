@@ -75,10 +75,11 @@ bool sees_files(const DataOptions& data) {
 }
 
 RemoteCache::RemoteCache(std::shared_ptr<FileExchange> exchange, const DataOptions& data,
-                         std::function<void()> build_cache)
+                         std::function<void()> build_cache, OtherFiles other_files)
     : exchange_(std::move(exchange)),
       reads_files_(data.cache.empty() || sees_files(data)),
-      build_cache_(std::move(build_cache)) {
+      build_cache_(std::move(build_cache)),
+      other_files_(std::move(other_files)) {
   exchange_->offer([this](const std::string& name) { return locate(name); });
 }
 
@@ -95,6 +96,9 @@ RemoteCache::Offered RemoteCache::offered() {
 }
 
 std::string RemoteCache::locate(const std::string& name) {
+  if (const auto other = other_files_.find(name); other != other_files_.end()) {
+    return other->second(name);
+  }
   // A node that downloads the data never asks a peer to wait, because two such nodes would then
   // wait for each other forever.
   if (reads_files_) {

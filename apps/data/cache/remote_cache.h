@@ -24,6 +24,7 @@
 
 #include <atomic>
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -40,11 +41,16 @@ bool sees_files(const DataOptions& data);
 
 class RemoteCache final : public CachePeers {
  public:
+  using OtherFiles = std::map<std::string, FileExchange::Locator>;
+
   // If a peer asks for data that were not cached because they are smaller than `min_bytes`,
   // `build_cache` is called in the exchange's thread, and must load the data again with
   // `min_bytes = 0` and `peers = this`.
+  //
+  // An exchange has only one locator, which this object sets. So it also offers `other_files`,
+  // which are not part of the cache, by their names.
   RemoteCache(std::shared_ptr<FileExchange> exchange, const DataOptions& data,
-              std::function<void()> build_cache);
+              std::function<void()> build_cache, OtherFiles other_files = {});
   ~RemoteCache() override;
   RemoteCache(const RemoteCache&) = delete;
   RemoteCache& operator=(const RemoteCache&) = delete;
@@ -77,6 +83,7 @@ class RemoteCache final : public CachePeers {
   const std::shared_ptr<FileExchange> exchange_;
   const bool reads_files_;  // false if this node downloads the data
   const std::function<void()> build_cache_;
+  const OtherFiles other_files_;
   std::atomic<bool> loaded_{false};
   std::mutex mutex_;
   Offered offered_;  // guarded by mutex_

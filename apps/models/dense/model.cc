@@ -171,7 +171,7 @@ class DenseModel final : public Model {
       classes.emplace_back(table->classes.name(c));
     record_and_check_classes(classes, shape.inherited, loaded);
     // Earlier versions of Hemiola have recorded the classes only in the saved model.
-    if (const std::string& model = shape.inherited.model; !model.empty()) {
+    if (const std::string& model = shape.inherited.model_folder; !model.empty()) {
       const std::string saved = read_regular_file(model + "/" + std::string(kKnownFile));
       if (!saved.empty() && DenseColumns(saved).classes != classes) refuse_other_classes();
     }

@@ -43,6 +43,7 @@ class MfModel final : public Model {
   }
   bool rotates() const override { return true; }
   void complete(DataOptions& data) override { hemiola::check(source_, data); }
+  bool inherits_pairs() const override { return true; }
   std::vector<SearchRange> search_ranges() const override {
     return {rates_around(options_.default_rate()), {"model.l2", 0.005, 0.5}, {"model.dim", 8, 128}};
   }
@@ -67,7 +68,7 @@ class MfModel final : public Model {
     const bool has_test = ratings->test.size() > 0;
     const MfData mf_data{spans(train),    spans(has_test ? ratings->test : train),
                          train.users,     train.items,
-                         loaded.held_out, known_pairs_of(shape.inherited.model, *ratings)};
+                         loaded.held_out, known_pairs_of(shape.inherited.pairs, *ratings)};
     const auto [users, items] = groups_for(mf_data, options);
     const std::string grid_name = fmt::format("cut-{}x{}-{}", users, items, options.seed);
     const uint64_t bytes = loaded.digest != 0 ? train.size() * sizeof(MfRating) : 0;

@@ -47,8 +47,7 @@ class AlsTask final : public RankingTask {
   // If this run resumes an earlier one: the clicks that were only in the earlier data. They were
   // saved with the earlier model, and the constructor finds them in `options.known`. A row with new
   // clicks is also fitted to its earlier clicks, so that it does not forget them. The division into
-  // blocks ignores the earlier clicks, because it must be the same on all nodes, and a node may not
-  // have access to the earlier model.
+  // blocks ignores the earlier clicks.
   Clicks earlier_, earlier_by_item_;
   // The weight of the L2 penalty: options.l2 times the mean of sqrt(u) and sqrt(i), where u and i
   // are the mean numbers of clicks of the users and of the items that have any. The penalty

@@ -151,6 +151,7 @@ class RankingModel final : public Model {
     if (bpr() || options_.rate <= 1.9F) return;
     throw Error("`train.learning_rate` must be at most 1.9, unless model.loss = \"bpr\"");
   }
+  bool inherits_pairs() const override { return true; }
   std::vector<SearchRange> search_ranges() const override {
     if (bpr())
       return {{"train.learning_rate", 0.02, 2}, {"model.l2", 0.003, 0.3}, {"model.dim", 8, 128}};
@@ -168,7 +169,7 @@ class RankingModel final : public Model {
     options.knows_test = source.held_out;
     const auto loaded = std::make_shared<RatingsSplit>(std::move(source.split));
     RatingsSplit& ratings = *loaded;
-    options.known = known_pairs_of(shape.inherited.model, ratings);
+    options.known = known_pairs_of(shape.inherited.pairs, ratings);
     const auto below_min_rating =
         static_cast<size_t>(std::count_if(ratings.train.value.begin(), ratings.train.value.end(),
                                           [&](float value) { return value < options.min_rating; }));

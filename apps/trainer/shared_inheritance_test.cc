@@ -1,0 +1,85 @@
+#include "trainer/shared_inheritance.h"
+
+#include <gtest/gtest.h>
+
+#include "hemiola/io/file_store.h"
+
+namespace hemiola {
+namespace {
+
+// Reads the state that one peer offers, if there is one.
+class ExchangeWithPeer final : public FileExchange {
+ public:
+  explicit ExchangeWithPeer(const SharedInheritance* peer) : peer_(peer) {}
+  void offer(Locator) override {}
+  void fetch(const std::string&, const std::string&) override {}
+  std::string read(const std::string&) override {
+    if (!peer_) throw Error("there is no peer", ErrorCode::unavailable);
+    std::string content = text_in(peer_->path_for_peers());
+    if (corrupts) content[content.size() / 2] ^= 1;
+    return content;
+  }
+
+  bool corrupts = false;
+
+ private:
+  const SharedInheritance* peer_;
+};
+
+InheritedState state_on_disk() {
+  InheritedState state{.facts = {{"mean", 0.1}}, .settings = {{"model.dim", "4"}}};
+  state.names.resize(2);
+  state.names[1].add("user ann");
+  state.pairs = {.users = 1, .known = "0: 0\n", .has_kept_rows = true};
+  state.pairs.names.add("user ann");
+  state.pairs.names.add("item tea");
+  return state;
+}
+
+InheritedState empty_disk() { return {}; }
+
+std::shared_ptr<ExchangeWithPeer> connected_to(const SharedInheritance* peer) {
+  return std::make_shared<ExchangeWithPeer>(peer);
+}
+
+TEST(SharedInheritance, A_late_node_gets_the_state_from_a_node_that_has_downloaded_it) {
+  auto first = std::make_unique<SharedInheritance>(connected_to(nullptr), true, state_on_disk);
+  first->get();
+  SharedInheritance second(connected_to(first.get()), false, empty_disk);
+  second.get();
+  first.reset();
+
+  SharedInheritance late(connected_to(&second), false, empty_disk);
+  for (const InheritedState& state : {late.get(), late.get()}) {
+    EXPECT_EQ(state.facts, state_on_disk().facts);
+    EXPECT_EQ(state.settings, state_on_disk().settings);
+    EXPECT_EQ(state.rows(0).size(), 0U);
+    EXPECT_EQ(state.rows(1).find("user ann"), 0U);
+    EXPECT_EQ(state.pairs.names.find("item tea"), 1U);
+    EXPECT_EQ(state.pairs.users, 1U);
+    EXPECT_EQ(state.pairs.known, "0: 0\n");
+    EXPECT_TRUE(state.pairs.has_kept_rows);
+  }
+}
+
+TEST(SharedInheritance, Only_the_first_node_asks_its_peers_to_wait) {
+  EXPECT_EQ(SharedInheritance(connected_to(nullptr), true, state_on_disk).path_for_peers(), "");
+  EXPECT_THROW(SharedInheritance(connected_to(nullptr), false, state_on_disk).path_for_peers(),
+               Error);
+}
+
+TEST(SharedInheritance, Without_a_peer_a_node_uses_its_disk_or_fails) {
+  EXPECT_EQ(SharedInheritance(connected_to(nullptr), false, state_on_disk).get().pairs.users, 1U);
+  EXPECT_THROW(SharedInheritance(connected_to(nullptr), false, empty_disk).get(), Error);
+}
+
+TEST(SharedInheritance, A_damaged_download_is_refused) {
+  SharedInheritance first(connected_to(nullptr), true, state_on_disk);
+  first.get();
+  const auto exchange = connected_to(&first);
+  exchange->corrupts = true;
+  EXPECT_THROW(SharedInheritance(exchange, false, empty_disk).get(), Error);
+}
+
+}  // namespace
+}  // namespace hemiola
