@@ -2,9 +2,11 @@
 #include <pthread.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <cerrno>
 #include <chrono>
 #include <csignal>
+#include <cstdio>
 #include <utility>
 
 #include "hemiola/core/text/failure_text.h"
@@ -22,7 +24,7 @@ int64_t steady_nanoseconds() {
 class EventFile {
  public:
   explicit EventFile(const std::string& path)
-      : fd_(::open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0666)) {
+      : path_(path), fd_(::open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0666)) {
     if (fd_ < 0) throw Error("cannot write events to " + path + ": " + errno_text(errno));
   }
   ~EventFile() { ::close(fd_); }
@@ -30,8 +32,9 @@ class EventFile {
   EventFile& operator=(const EventFile&) = delete;
 
   // Writing to a FIFO whose reader has gone raises SIGPIPE, which would end the run. The signal is
-  // therefore blocked during the write, and discarded.
-  void append(std::string_view line) const {
+  // therefore blocked during the write, and discarded. Any other error gives one warning,
+  // because the run is worth more than its events.
+  void append(std::string_view line) {
     sigset_t broken_pipe, before;
     sigemptyset(&broken_pipe);
     sigaddset(&broken_pipe, SIGPIPE);
@@ -42,7 +45,13 @@ class EventFile {
         line.remove_prefix(static_cast<size_t>(written));
       } else if (errno != EINTR) {
         const timespec no_wait{};
-        if (errno == EPIPE) sigtimedwait(&broken_pipe, nullptr, &no_wait);
+        if (errno == EPIPE) {
+          sigtimedwait(&broken_pipe, nullptr, &no_wait);
+        } else if (!has_warned_.exchange(true)) {
+          const std::string warning =
+              "hemiola: cannot write all events to " + path_ + ": " + errno_text(errno) + "\n";
+          std::fputs(warning.c_str(), stderr);
+        }
         break;
       }
     }
@@ -50,7 +59,9 @@ class EventFile {
   }
 
  private:
+  const std::string path_;
   const int fd_;
+  std::atomic<bool> has_warned_ = false;
 };
 
 }  // namespace

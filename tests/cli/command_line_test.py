@@ -85,6 +85,11 @@ def test_a_summary_that_cannot_be_printed_is_reported_with_its_file(hemiola, nod
     assert re.search(r"cannot print the summary: .* runs/job/1/summary.json", errors)
 
 
+def test_events_that_cannot_be_written_are_reported_but_not_each_time(hemiola):
+    warnings = hemiola.train("--events=/dev/full", "train.epochs=10").stderr.count("/dev/full")
+    assert 0 < warnings < 10
+
+
 @pytest.mark.parametrize("nodes", ["1", "2"])
 def test_a_quiet_run_prints_nothing(hemiola, nodes):
     done = hemiola.train("--quiet", "--nodes", nodes)
