@@ -32,8 +32,8 @@ record::ReportedRun read_reported_run(const std::string& folder) {
 void write_page_to(const std::string& typed_path, const std::string& page) {
   const std::string path = follow_links(typed_path);
   refuse_special_file(path);
-  const std::string existing = read_regular_file(path);
-  if (!existing.empty() && !existing.starts_with(record::kPageOpening)) {
+  // A file that cannot be read is refused too.
+  if (size_of(path) > 0 && !read_regular_file(path).starts_with(record::kPageOpening)) {
     refuse_to_overwrite(typed_path, "choose another file with --out");
   }
   publish_file(path, page);
@@ -76,9 +76,10 @@ class WatchedRun {
     const std::pair version(!folder_.empty() && is_alive(folder_),
                             std::filesystem::last_write_time(
                                 std::filesystem::path(folder_) / record::kRecordFile, ignored));
-    if (folder_.empty() || version != live_version_) {
+    if (version != live_version_) {
+      const bool had_folder = !folder_.empty();  // otherwise `version` is not that of the run
       live_data_ = record::live_data(read());
-      live_version_ = version;
+      if (had_folder) live_version_ = version;
     }
     return live_data_;
   }

@@ -360,8 +360,8 @@ RunFacts facts_in(const Fields& fields) {
                  .sums_in_float32 = fields.flag("sums_in_float32"),
                  .dense_values = fields.large_whole("dense_values")};
   for (const auto& [name, value] : fields.entries("final_metrics")) {
-    if (value.number())
-      facts.final_metrics.push_back({replace_control_characters(name), *value.number()});
+    // JSON has null in place of a number that is not finite.
+    facts.final_metrics.push_back({replace_control_characters(name), value.number().value_or(NAN)});
   }
   for (const Json& element : fields.list("tables")) {
     const Fields table = fields.nested(element);

@@ -3,8 +3,10 @@
 import contextlib
 import http.client
 import json
+import os
 import re
 import socket
+import subprocess
 import urllib.parse
 
 import pytest
@@ -73,6 +75,30 @@ def test_a_report_does_not_overwrite_a_file_of_the_user(hemiola):
     assert hemiola.run("report", "out", "--out", "other.html").returncode == 0
     assert runs_in_page(hemiola.folder / "other.html")
     assert page.read_text() == "mine"
+
+
+@pytest.mark.skipif(os.getuid() != 0, reason="needs root, to run as another user")
+def test_a_report_does_not_overwrite_a_file_that_it_cannot_read(hemiola):
+    simulate(hemiola, "out")
+    page = hemiola.folder / "notes.html"
+    page.write_text("theirs")
+    page.chmod(0)
+    # Without these capabilities, root is subject to a file's permissions.
+    done = subprocess.run(["setpriv", "--bounding-set=-dac_override,-dac_read_search",
+                           hemiola.program, "report", "out", "--out", page.name],
+                          cwd=hemiola.folder, capture_output=True, text=True, check=False)
+    assert done.returncode == 1 and page.name in done.stderr
+    assert page.read_text() == "theirs"
+
+
+def test_a_final_metric_that_is_not_a_number_stays_in_the_report(hemiola):
+    folder = simulate(hemiola, "out")
+    text = (folder / "record.json").read_text()
+    (folder / "record.json").write_text(
+        re.sub(r'"final_metrics":\{.*?\}', '"final_metrics":{"loss":null}', text))
+    hemiola.succeed("report", "out")
+    assert runs_in_page(folder / "report.html")[0]["final_metrics"] == [
+        {"name": "loss", "value": None}]
 
 
 def test_compare_prints_a_row_for_each_run_and_writes_one_page(hemiola):
