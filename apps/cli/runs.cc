@@ -15,6 +15,7 @@
 #include "hemiola/core/text/json.h"
 #include "hemiola/io/file_store.h"
 #include "hemiola/io/untrusted.h"
+#include "hemiola/storage/run_files.h"
 #include "hemiola/storage/run_folder.h"
 
 namespace hemiola {
@@ -88,6 +89,9 @@ std::string result_epoch(const std::string& run, const std::optional<Json>& summ
 }
 
 std::string result_of(const std::string& run) {
+  if (const std::string host = host_with_newer_results(run); !host.empty()) {
+    return (is_alive(run) ? "running, results on the host " : "results on the host ") + host;
+  }
   const std::optional<Json> summary = try_parse_object(read_regular_file(run + "/summary.json"));
   const std::string epoch = result_epoch(run, summary);
   if (is_alive(run)) return "running, " + epoch;
@@ -113,9 +117,22 @@ void add_rows(const std::string& folder, std::vector<ListedRun>& rows) {
   for (const std::string& name : names_in(folder)) {
     if (name == kCacheFolder) continue;
     const std::string path = folder + "/" + name;
-    const bool is_folder = fs::is_directory(path, error) && !fs::is_symlink(path, error);
-    if (is_folder && std::find(runs.begin(), runs.end(), path) == runs.end()) add_rows(path, rows);
+    const bool is_run = std::find(runs.begin(), runs.end(), path) != runs.end();
+    if (is_run || !fs::is_directory(path, error)) continue;
+    if (!is_link(path)) {
+      add_rows(path, rows);
+    } else if (folder == kRuns) {  // links further down, such as `latest`, are not jobs
+      rows.push_back({short_name(path), "?", "a symbolic link, whose runs are not listed"});
+    }
   }
+}
+
+// A run may come from a stranger, whose names of metrics must not control the terminal or add
+// lines.
+std::string without_control_characters(std::string text) {
+  std::ranges::replace_if(
+      text, [](unsigned char c) { return c < 0x20 || c == 0x7F; }, '?');
+  return text;
 }
 
 void write_listing(const std::vector<ListedRun>& rows, std::ostream& out) {
@@ -126,7 +143,8 @@ void write_listing(const std::vector<ListedRun>& rows, std::ostream& out) {
   }
   for (const ListedRun& r : rows) {
     out << r.name << std::string(name_width - r.name.size() + 2, ' ')
-        << std::string(size_width - r.size.size(), ' ') << r.size << "  " << r.result << "\n";
+        << std::string(size_width - r.size.size(), ' ') << r.size << "  "
+        << without_control_characters(r.result) << "\n";
   }
 }
 

@@ -5,13 +5,16 @@
 #include <cstring>
 
 #include "hemiola/core/text/failure_text.h"
+#include "hemiola/launch/run_identity.h"
 #include "hemiola/net/leave_requests.h"
 
 namespace hemiola {
 namespace {
 
 constexpr char kOutcomeMessage = 'r';
+constexpr char kCheckpointMessage = 'c';
 constexpr size_t kOutcomeHeaderBytes = 3 + sizeof(uint32_t);
+constexpr size_t kCheckpointHeaderBytes = 1 + sizeof(uint32_t);
 // Less than a socket's buffer, so that reporting never blocks.
 constexpr size_t kMaxReasonBytes = 1 << 15;
 
@@ -43,20 +46,48 @@ std::string encode_outcome(const NodeOutcome& outcome) {
   return message.append(outcome.reason, 0, size);
 }
 
+std::string encode_checkpoint_report(const ResumeFlags& checkpoint) {
+  Flags flags;
+  flags.resume = checkpoint;
+  const std::string description = encode_run_identity(flags);
+  const auto size = static_cast<uint32_t>(description.size());
+  std::string message = {kCheckpointMessage};
+  return message.append(reinterpret_cast<const char*>(&size), sizeof size).append(description);
+}
+
 void NodeReports::append(std::string_view bytes) {
   if (outcome_) return;
   unparsed_ += bytes;
-  const std::string flags = unparsed_.substr(0, unparsed_.find(kOutcomeMessage));
-  joined_ = joined_ || flags.find(kJoinedMessage) != flags.npos;
-  finishing_ = finishing_ || flags.find(net::LeaveRequests::kFinishing) != flags.npos;
-  unparsed_.erase(0, flags.size());
-  if (unparsed_.size() < kOutcomeHeaderBytes) return;
+  size_t parsed = 0;
+  while (parsed < unparsed_.size() && !outcome_) {
+    const size_t length = parse_message(std::string_view(unparsed_).substr(parsed));
+    if (length == 0) break;
+    parsed += length;
+  }
+  unparsed_.erase(0, parsed);
+}
+
+size_t NodeReports::parse_message(std::string_view bytes) {
+  const char kind = bytes[0];
+  if (kind != kOutcomeMessage && kind != kCheckpointMessage) {
+    joined_ = joined_ || kind == kJoinedMessage;
+    finishing_ = finishing_ || kind == net::LeaveRequests::kFinishing;
+    return 1;
+  }
+  // Both headers end with the size of the rest.
+  const size_t header = kind == kOutcomeMessage ? kOutcomeHeaderBytes : kCheckpointHeaderBytes;
   uint32_t size = 0;
-  std::memcpy(&size, &unparsed_[3], sizeof size);
-  if (unparsed_.size() - kOutcomeHeaderBytes < size) return;
-  outcome_ = NodeOutcome{static_cast<uint8_t>(unparsed_[1]),
-                         std::min(static_cast<ErrorCode>(unparsed_[2]), kLastErrorCode),
-                         unparsed_.substr(kOutcomeHeaderBytes, size)};
+  if (bytes.size() < header) return 0;
+  std::memcpy(&size, &bytes[header - sizeof size], sizeof size);
+  if (bytes.size() - header < size) return 0;
+  const std::string content(bytes.substr(header, size));
+  if (kind == kOutcomeMessage) {
+    outcome_ = NodeOutcome{static_cast<uint8_t>(bytes[1]),
+                           std::min(static_cast<ErrorCode>(bytes[2]), kLastErrorCode), content};
+  } else if (Flags flags; decode_run_identity(content, flags)) {
+    checkpoint_ = flags.resume;
+  }
+  return header + size;
 }
 
 int wrapper_code_of(const NodeOutcome& outcome) {

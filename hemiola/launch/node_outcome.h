@@ -6,6 +6,8 @@
 // job. So a node reports on its control connection, a socket to the supervisor:
 //
 //   'j'                            it joins the job, and must later report an outcome
+//   'c' size checkpoint            it has completed a checkpoint; `size` (four bytes) is the length
+//                                  of its description. Only nodes that run over ssh send this.
 //   'f'                            the job has ended on this node, which is writing its results
 //   'r' status code size reason    its outcome (NodeOutcome); `status` and `code` take one byte
 //                                  each, and `size` (four bytes) is the length of the text `reason`
@@ -19,7 +21,9 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
+#include "hemiola/config/flags.h"
 #include "hemiola/core/exit_status.h"
 #include "hemiola/error.h"
 
@@ -40,8 +44,9 @@ struct NodeOutcome {
 NodeOutcome node_outcome(const JobOver& over);
 NodeOutcome node_outcome(const std::exception& error);
 
-// The message that reports this outcome.
+// The messages that report an outcome and a checkpoint.
 std::string encode_outcome(const NodeOutcome& outcome);
+std::string encode_checkpoint_report(const ResumeFlags& checkpoint);
 
 // All that a node has reported so far. Its messages may arrive in arbitrary fragments.
 class NodeReports {
@@ -53,9 +58,16 @@ class NodeReports {
   bool finishing() const { return finishing_ || outcome_; }
   // Only the first outcome counts.
   const std::optional<NodeOutcome>& outcome() const { return outcome_; }
+  // The newest checkpoint that was reported since the last call.
+  std::optional<ResumeFlags> take_checkpoint() { return std::exchange(checkpoint_, {}); }
 
  private:
+  // Handles the message at the beginning of `bytes`, and returns its length, or 0 if it is
+  // incomplete.
+  size_t parse_message(std::string_view bytes);
+
   std::string unparsed_;
+  std::optional<ResumeFlags> checkpoint_;
   bool joined_ = false;
   bool finishing_ = false;
   std::optional<NodeOutcome> outcome_;

@@ -162,6 +162,7 @@ void NodeProcess::read_link() {
     for (const LinkFrame& frame : link_->receive()) {
       if (frame.kind == LinkFrame::Kind::output) output_ += frame.payload;
       if (frame.kind == LinkFrame::Kind::events) events_ += frame.payload;
+      if (frame.kind == LinkFrame::Kind::checkpoint) reports_.append(frame.payload);
       if (frame.kind == LinkFrame::Kind::error_code && !frame.payload.empty()) {
         relayed_code_ = std::min(static_cast<ErrorCode>(frame.payload[0]), kLastErrorCode);
       }

@@ -95,6 +95,8 @@ class NodeProcess {
   void interrupt(int signal);
   // True if interrupt() has sent a signal, or if the wrapper on a remote host may have sent one.
   bool got_signal() const { return got_signal_; }
+  // The newest checkpoint that the node has reported since the last call.
+  std::optional<ResumeFlags> take_checkpoint() { return reports_.take_checkpoint(); }
   // Kills the process and waits for it.
   void kill();
 

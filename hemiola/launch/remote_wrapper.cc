@@ -4,8 +4,8 @@
 // The wrapper therefore acts as a local supervisor for one process: it reads the start-up message
 // from its input, starts the command with a control connection, relays requests and signals to it,
 // and translates its outcome into an exit code (node_outcome.h). It also stands in for the
-// membership store, which is the supervisor, and relays the node's standard output and events
-// (remote_link.h).
+// membership store, which is the supervisor, and relays the node's standard output, events and
+// reports of checkpoints (remote_link.h).
 //
 // When the input closes, the supervisor or the connection is gone, and the command is killed. When
 // the supervisor is only silent, the wrapper stops serving the membership. The node then continues
@@ -45,6 +45,7 @@ int exit_code_for_supervisor(const NodeProcess& process, bool user_program) {
 class RemoteWrapper {
  public:
   explicit RemoteWrapper(const std::vector<std::string>& command) {
+    startup_.has_wrapper = true;
     if (!startup_.place.store_socket.empty())
       startup_.place.store_socket = private_path("launcher");
     if (!startup_.flags.events_file.empty()) {
@@ -69,10 +70,12 @@ class RemoteWrapper {
       }
       relay_signals();
       serve_membership();
+      relay_checkpoint();
       relay_events();
       if (!link_.outgoing().full()) relay_output();
       link_.keep_alive(process_->stopped() ? "stopped" : "");
     }
+    relay_checkpoint();
     relay_events();
     if (const auto& outcome = process_->outcome()) {
       link_.send({LinkFrame::Kind::error_code, {static_cast<char>(outcome->code)}});
@@ -92,6 +95,7 @@ class RemoteWrapper {
     std::vector<pollfd> fds = {{STDIN_FILENO, POLLIN, 0},
                                {signals_.get(), POLLIN, 0},
                                {process_->exit_fd(), POLLIN, 0},
+                               {process_->report_fd(), POLLIN, 0},
                                {link_.outgoing().full() ? -1 : output_.get(), POLLIN, 0},
                                {events_ ? events_->fd() : -1, POLLIN, 0},
                                {link_.outgoing().waiting_fd(), POLLOUT, 0}};
@@ -134,6 +138,13 @@ class RemoteWrapper {
     if (!server_) server_.emplace(startup_.place.store_socket, *membership_);
     server_->serve(
         [this](const Outbox::Proposal& proposal, int) { link_.send(proposal_frame(proposal)); });
+  }
+
+  void relay_checkpoint() {
+    process_->read_reports();
+    if (const auto checkpoint = process_->take_checkpoint()) {
+      link_.send({LinkFrame::Kind::checkpoint, encode_checkpoint_report(*checkpoint)});
+    }
   }
 
   // The node must not wait for its observer, so events are dropped when they pile up for a

@@ -39,7 +39,7 @@ Bytes encode(const StartupMessage& startup) {
   const NodePlace& p = startup.place;
   w.put(p.self).put_text(p.listen).put_text(p.host).put_text(p.rendezvous).put_text(p.secret);
   w.put_text(p.store_socket).put(p.joins_later).put(p.precedes_job).put(p.instance);
-  w.put_text(startup.name).put(startup.nodes).put(startup.user_program);
+  w.put_text(startup.name).put(startup.nodes).put(startup.has_wrapper).put(startup.user_program);
   w.put(static_cast<uint32_t>(startup.environment.size()));
   for (const auto& [name, value] : startup.environment) w.put_text(name).put_text(value);
   return std::move(w).take();
@@ -74,6 +74,7 @@ StartupMessage decode_startup_message(const Bytes& bytes) {
   startup.place.instance = r.get<uint64_t>();
   startup.name = r.get_text();
   startup.nodes = r.get<uint32_t>();
+  startup.has_wrapper = r.get<bool>();
   startup.user_program = r.get<bool>();
   for (auto left = r.get<uint32_t>(); left > 0 && r.ok(); --left) {
     const std::string name = r.get_text();

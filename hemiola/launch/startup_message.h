@@ -32,6 +32,7 @@ struct StartupMessage {
   NodePlace place;                            // the node's number, addresses and secret
   std::string name;                           // of the job
   uint32_t nodes = 1;                         // how many there are at the start of the job
+  bool has_wrapper = false;  // the node was started over ssh, and reports its checkpoints
 
   // The next two members are needed to start the node's process. On another host that process is
   // started by a wrapper process, which is run over ssh (remote_link.h).

@@ -18,6 +18,7 @@
 
 #include "hemiola/core/text/human.h"
 #include "hemiola/launch/control_socket.h"
+#include "hemiola/launch/host_checkpoints.h"
 #include "hemiola/launch/job_result.h"
 #include "hemiola/launch/node_process.h"
 #include "hemiola/launch/places.h"
@@ -58,10 +59,11 @@ using StartCounts = std::map<uint32_t, uint32_t>;
 class Supervisor {
  public:
   Supervisor(const EngineConfig& config, const Flags& flags, const LaunchOptions& options,
-             StartCounts& starts, const EventListener& listener,
+             StartCounts& starts, const EventListener& listener, HostCheckpoints& host_checkpoints,
              std::function<bool()> has_checkpoint)
       : config_(config),
         listener_(listener),
+        host_checkpoints_(host_checkpoints),
         has_checkpoint_(std::move(has_checkpoint)),
         places_(config, flags, options),
         on_hosts_(!options.hosts.empty()),
@@ -81,6 +83,7 @@ class Supervisor {
     for (uint32_t n = 0; n < config_.cluster.nodes; ++n) start_node(n, false);
     while (any_running()) handle_events();
     for (const auto& p : processes_) {
+      note_checkpoint_of(*p);
       relayed_events_.append(p->take_events());
       output_.write(p->take_output());
     }
@@ -186,6 +189,7 @@ class Supervisor {
     std::optional<Membership>& held = places_.held_membership();
     output_.write();
     for (const auto& p : processes_) {
+      note_checkpoint_of(*p);
       relayed_events_.append(p->take_events());
       if (!output_.full()) output_.write(p->take_output());
       for (const Outbox::Proposal& proposal : p->take_proposals()) {
@@ -199,6 +203,11 @@ class Supervisor {
       }
       p->keep_link_alive();
     }
+  }
+
+  void note_checkpoint_of(NodeProcess& p) {
+    if (const auto checkpoint = p.take_checkpoint())
+      host_checkpoints_.on_report(p.host(), *checkpoint);
   }
 
   void check_periodically() {
@@ -477,7 +486,8 @@ class Supervisor {
 
   const EngineConfig& config_;
   const EventListener& listener_;
-  const std::function<bool()> has_checkpoint_;  // whether this machine has one of this run
+  HostCheckpoints& host_checkpoints_;
+  const std::function<bool()> has_checkpoint_;  // whether a restart would find one of this run
   LaunchPlaces places_;
   const bool on_hosts_;
   RelayedEventFile relayed_events_;
@@ -533,15 +543,24 @@ int supervise(const EngineConfig& config, const Flags& flags, const LaunchOption
   Flags attempt = flags;
   StartCounts starts;
   const uint32_t known = next_sequence(checkpoint_folder(config, flags)) - 1;
+  LaunchOptions attempt_options = options;
+  HostCheckpoints host_checkpoints(flags.run_folder, checkpoint_folder(config, flags));
   const auto has_checkpoint = [&] {
-    return newer_checkpoint(newest, known, attempt.resume).number > 0;
+    return host_checkpoints.has_report() ||
+           newer_checkpoint(newest, known, attempt.resume).number > 0;
   };
   for (int without_progress = 0;;) {
-    const std::optional<int> status =
-        Supervisor(config, attempt, options, starts, listener, has_checkpoint).run();
-    if (status) return *status;
+    const std::optional<int> status = Supervisor(config, attempt, attempt_options, starts, listener,
+                                                 host_checkpoints, has_checkpoint)
+                                          .run();
+    if (status) {
+      if (*status != kDoneStatus || !flags.quiet) host_checkpoints.print_location();
+      return *status;
+    }
     std::fputs("hemiola: the running nodes no longer have the whole model\n", stderr);
-    const ResumeFlags next = newer_checkpoint(newest, known, attempt.resume);
+    ResumeFlags next = newer_checkpoint(newest, known, attempt.resume);
+    // An address for node 0 that the user has chosen ties that node to its host.
+    host_checkpoints.prepare_restart(next, attempt_options, config.connections.rendezvous.empty());
     without_progress = next.path == attempt.resume.path ? without_progress + 1 : 0;
     attempt.resume = next;
     if (without_progress == kMaxAttemptsWithoutProgress) {

@@ -22,7 +22,8 @@
 //     running, it restarts all nodes from the newest checkpoint instead, and gives up when that
 //     has been necessary three times without a new checkpoint in between.
 //   - The nodes have lost rows of the model, and have no checkpoint of them: if the supervisor has
-//     a checkpoint itself, it restarts all nodes in the same way.
+//     a checkpoint itself, or knows of one on a host (host_checkpoints.h), it restarts all nodes in
+//     the same way.
 //   - The process was started to join the running job and has failed, or one of its workers has
 //     thrown an exception that concerns only this node: the job continues without the node. As a
 //     rule, that is any exception that is not of Hemiola's class Error.

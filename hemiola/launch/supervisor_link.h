@@ -14,7 +14,7 @@
 //
 // `StartedBy::launcher` says that a supervisor has started the process. Such a process takes part
 // in one job. It receives one *start-up message*, which has the job's settings, and the supervisor
-// ignores every call of report() after the first.
+// ignores every report after that of the node's outcome.
 #pragma once
 
 #include <exception>
@@ -49,6 +49,8 @@ class SupervisorLink {
   void report(const JobOver& over);
   // Reports an error that has kept the node from joining the job, or from completing it.
   void report(const std::exception& error);
+  // Reports a checkpoint that this node has completed. It may be called often, and in any thread.
+  void report(const ResumeFlags& checkpoint);
 
  private:
   bool has_joined_ = false;  // of_this_process() has returned this object

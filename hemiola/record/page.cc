@@ -53,7 +53,9 @@ std::string filled_template(const std::vector<ReportedRun>& runs, bool is_live) 
 
 std::string_view state_of(const ReportedRun& run) {
   const RunFacts::State state = run.record.facts.state;
-  if (state == RunFacts::State::running && !run.is_alive) return "killed";
+  if (state == RunFacts::State::running && !run.is_alive) {
+    return run.record.facts.failure.empty() ? "killed" : "failed";
+  }
   return kStateNames[static_cast<size_t>(state)];
 }
 

@@ -211,6 +211,7 @@ void Node::open_run(bool joins_later) {
   const double elapsed = resumed_ ? resumed_->log().elapsed().seconds() : 0;
   const auto& store = attachment_.sending_store;
   const auto announce = [this](const std::string& folder) {
+    if (attachment_.after_checkpoint) attachment_.after_checkpoint(folder);
     if (recorder_) recorder_->observe(CheckpointSaved{folder});
     setup_.events->emit(CheckpointSaved{folder});
   };
@@ -237,10 +238,15 @@ void Node::renew(NodeCore& core, ClusterStateMachine& cluster, const Membership&
   if (setup_.config.writes_files && (checkpoints_ || !driver_.simulated)) {
     storage.lost_rows = [this] {
       const Flags& flags = attachment_.flags;
+      // A node that does not see the checkpoints should let the job restart from the newest one.
+      // But if it would reset the rows instead, even an old checkpoint is better.
+      const auto& store = attachment_.sending_store;
+      const bool may_fall_back = !store || !store->is_remote() || config_.cluster.allow_row_reset;
       return std::make_unique<CheckpointRows>(
           checkpoint_folder(config_, flags),
           checkpoints_ ? checkpoints_->begun() : std::vector<uint32_t>(),
-          resumed_ ? flags.resume.path : "", declared().job_data(), log_to(*setup_.events));
+          resumed_ ? flags.resume.path : "", declared().job_data(), log_to(*setup_.events),
+          may_fall_back);
     };
   }
   cluster.defer_departures(false);
@@ -332,13 +338,16 @@ JobOver Node::outcome(JobOver over) const {
 
 void Node::conclude(const JobOver& over) {
   if (checkpoints_) checkpoints_->finish(over.ok);
-  const bool others_continue = over.left || over.fenced || over.node_only_failure;
-  if (others_continue || !report_ || state_->concluded() != Concluded::not_yet) return;
+  if (over.left || over.fenced || !report_ || state_->concluded() != Concluded::not_yet) return;
   if (RecordFiles* files = leaders_record_files_; files && !over.ok) {
     recorder_->measure(recorder_->now(), true);
-    files->write_failure(over.reason);
+    if (over.node_only_failure) {
+      files->write_leaders_failure(over.reason);
+    } else {
+      files->write_failure(over.reason);
+    }
   }
-  if (!report_->has_result()) return;
+  if (over.node_only_failure || !report_->has_result()) return;
   try {
     report_->publish();
     report_->announce_result();

@@ -73,6 +73,8 @@ class Node {
     std::function<void()> after_joining_run = {};
     // Called before the run's results are written to summary.json.
     std::function<void()> before_summary = {};
+    // Called on the leader, in any thread, with the folder of each checkpoint that is complete.
+    std::function<void(const std::string&)> after_checkpoint = {};
     // After a change of the membership, workers wait until the rows of small tables have been
     // redistributed among the nodes; large tables are redistributed during training. A table is
     // large if its total size in bytes exceeds this number divided by the number of tables. Tests

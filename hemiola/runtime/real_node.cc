@@ -354,7 +354,8 @@ void RealNode::on_ready(const std::exception* failure) {
                    .sending_store = place_.host.empty() ? nullptr : sending_store_,
                    .sees_run_folder = located_run_->sees_folder,
                    .after_joining_run = [this] { reserved_folder_.reset(); },
-                   .before_summary = [this] { cluster_->reports_stragglers = false; }});
+                   .before_summary = [this] { cluster_->reports_stragglers = false; },
+                   .after_checkpoint = [this](const auto& folder) { report_checkpoint(folder); }});
     const Scheme& scheme = *setup_.engine().sync.scheme;
     cluster_->sync_method = {node_->declared().exact_steps().has_value(), scheme.average,
                              scheme.staleness.bounded()};
@@ -369,6 +370,11 @@ void RealNode::on_ready(const std::exception* failure) {
   } catch (const std::exception& error) {
     refuse(error);
   }
+}
+
+void RealNode::report_checkpoint(const std::string& folder) {
+  if (!supervisor_ || !supervisor_->startup_message().has_wrapper) return;
+  if (const auto checkpoint = describe_new_checkpoint(folder)) supervisor_->report(*checkpoint);
 }
 
 // Tells the other nodes why this node cannot take part. If there are none, the job ends at once.

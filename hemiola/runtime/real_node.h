@@ -83,6 +83,8 @@ class RealNode {
   // Called when all workers have declared their model, or one has failed to. Unless
   // `failure` is set, it calls Node::attach(), after which the node can take part in training.
   void on_ready(const std::exception* failure);
+  // Tells a supervisor on another machine, which may not see the folder, of a new checkpoint.
+  void report_checkpoint(const std::string& folder);
   // Ends this node with `error` before it has begun to train, and tells the other nodes why.
   void refuse(const std::exception& error);
   // Records how the job has ended, and reports it to node_ and the supervisor.

@@ -116,18 +116,19 @@ std::optional<record::RunRecord> RecordFiles::write_record() {
   return run;
 }
 
+void RecordFiles::write_now() {
+  const std::lock_guard lock(mutex_);
+  try {
+    if (!has_ended_) write_record();
+  } catch (const std::exception& error) {
+    events_.log(Level::info, error.what());
+  }
+}
+
 void RecordFiles::write_soon() {
   if (recorder_.now().ns < next_write_ns_ || !background_.idle()) return;
-  const auto write = [this](const Background::Buffer&) {
-    const std::lock_guard lock(mutex_);
-    try {
-      if (!has_ended_) write_record();
-    } catch (const std::exception& error) {
-      events_.log(Level::info, error.what());
-    }
-  };
   try {
-    background_.post(write);
+    background_.post([this](const Background::Buffer&) { write_now(); });
   } catch (const std::system_error&) {  // the background thread could not be started
     next_write_ns_ = INT64_MAX;
   }
@@ -146,6 +147,7 @@ void RecordFiles::write_last(const std::function<void(record::RunFacts&)>& descr
     const std::optional<record::RunRecord> run = write_record();
     if (!run) return;
     write_file_of_run(folder_, record::kReportFile, record::report_page({{folder_, *run}}));
+    if (facts_.state == record::RunFacts::State::running) return;  // the others may continue
     // The folder of a run that has failed without any result is about to be removed (RunFolder).
     if (facts_.state == record::RunFacts::State::failed && !has_run(folder_)) return;
     const record::Diagnosis diagnosis = record::diagnose(*run);
@@ -156,7 +158,8 @@ void RecordFiles::write_last(const std::function<void(record::RunFacts&)>& descr
                       first.node, first.sentence, diagnosis.incidents});
   } catch (const std::exception& error) {
     // If the run has failed, this is not a warning, so that the user sees only the run's own error.
-    const bool has_failed = facts_.state == record::RunFacts::State::failed;
+    const bool has_failed =
+        facts_.state == record::RunFacts::State::failed || !facts_.failure.empty();
     events_.log(has_failed ? Level::info : Level::warning,
                 fmt::format("cannot write the run's report: {}", error.what()));
   }
@@ -186,6 +189,11 @@ void RecordFiles::write_failure(const std::string& reason) {
     facts.state = record::RunFacts::State::failed;
     facts.failure = reason;
   });
+}
+
+void RecordFiles::write_leaders_failure(const std::string& reason) {
+  if (recorder_.processes().empty()) return;  // training has not begun
+  write_last([&](record::RunFacts& facts) { facts.failure = reason; });
 }
 
 }  // namespace hemiola::runtime

@@ -46,11 +46,18 @@ class RecordFiles {
   void keep_finished_record(bool keeps) { keeps_record_ = keeps && has_finished_record_; }
   // Starts to write the record if the next periodic write is due. It does not block.
   void write_soon();
+  // Writes the record in the calling thread.
+  void write_now();
   // Call one of these when the run has ended, with its final results or with the reason for its
   // failure. They write both files, emit the event ReportWritten, and disable further writes.
   // write_failure() does nothing if training has not begun.
   void write_result(const Summary& summary);
   void write_failure(const std::string& reason);
+  // Call this instead if only the leader has failed, and expects the other nodes to continue. The
+  // record stays in the state `running`, and the next leader replaces it. But if the others fail
+  // too before they have written anything, as with a bug in the program, the files give this
+  // reason.
+  void write_leaders_failure(const std::string& reason);
   // Disables further writes. Afterwards the background thread no longer calls `recorder.now()`,
   // which reads the clock of the node's event loop.
   void close();
@@ -60,7 +67,7 @@ class RecordFiles {
   // generation. Throws Error.
   // REQUIRES: mutex_ is held.
   std::optional<record::RunRecord> write_record();
-  // Implements write_result() and write_failure(). `describe_end` stores how the run has ended.
+  // Writes both files for the last time. `describe_end` stores how the run or this node has ended.
   void write_last(const std::function<void(record::RunFacts&)>& describe_end);
   // A number that changes whenever record.json is replaced.
   uint64_t fingerprint_of_file() const;

@@ -4,28 +4,32 @@
 
 #include <filesystem>
 
-#include "hemiola/core/hash.h"
 #include "hemiola/io/file_store.h"
 #include "hemiola/io/publish.h"
-#include "hemiola/io/untrusted.h"
 #include "hemiola/launch/run_identity.h"
 #include "hemiola/runtime/checkpoint_restore.h"
 #include "hemiola/storage/checkpoint_folder.h"
+#include "hemiola/storage/run_files.h"
 
 namespace hemiola::runtime {
 namespace {
 
 namespace fs = std::filesystem;
 
+bool has_checkpoint_anywhere(const std::string& run) {
+  return has_checkpoint(run) || !host_with_newer_results(run).empty();
+}
+
 // Returns the path of the run or the checkpoints to resume from. `requested` is the value of
 // Config::resume; if it is empty, this job's own run is used. `runs` is the folder of the job's
 // runs, or of its simulations.
 std::string source_of_resume(const NodeSetup& setup, const std::string& requested,
                              const std::string& runs) {
-  if (!requested.empty()) return resolve_run(requested, has_checkpoint);
+  if (!requested.empty()) return resolve_run(requested, has_checkpoint_anywhere);
   const std::string& run_folder = setup.flags.run_folder;
-  const std::string from = run_folder.empty() ? resolve_run(runs, has_checkpoint) : run_folder;
-  if (!checkpoints_in(from + "/checkpoints").empty()) return from;
+  const std::string from =
+      run_folder.empty() ? resolve_run(runs, has_checkpoint_anywhere) : run_folder;
+  if (!checkpoints_in(from + "/checkpoints").empty() || has_checkpoint_anywhere(from)) return from;
   throw Error(
       fmt::format("there is no checkpoint in {} to resume from; start without --resume, or pass "
                   "the folder of another run to --resume",
@@ -54,7 +58,8 @@ RunFolder begin_run(NodeSetup& setup, const std::optional<std::string>& resume,
   Flags& flags = setup.flags;
   const bool has_folder = !flags.run_folder.empty();
   if (resume == kResumeIfAny) {
-    const std::string run = has_folder ? flags.run_folder : resolve_run(runs, has_checkpoint);
+    const std::string run =
+        has_folder ? flags.run_folder : resolve_run(runs, has_checkpoint_anywhere);
     // If the run is still in progress, this node will join it, so it need not wait for the folder.
     // The user sees this error only if the run's nodes fail before they admit this node. The folder
     // is then free, so the error's code asks for a retry.
@@ -62,7 +67,7 @@ RunFolder begin_run(NodeSetup& setup, const std::optional<std::string>& resume,
       throw Error("the run in " + run + " was still running when node 0 started",
                   ErrorCode::unavailable);
     }
-    if (has_checkpoint(run)) return begin_run(setup, "", runs);
+    if (has_checkpoint_anywhere(run)) return begin_run(setup, "", runs);
     const bool has_failed = has_folder && has_run(run) && !is_there(run + "/summary.json");
     if (!has_failed) return begin_run(setup, std::nullopt, runs);
     RunFolder folder = RunFolder::resume(run);
@@ -70,6 +75,7 @@ RunFolder begin_run(NodeSetup& setup, const std::optional<std::string>& resume,
     return folder;
   }
   const std::string from = resume ? source_of_resume(setup, *resume, runs) : "";
+  if (resume) require_newest_results_in(from);
   std::error_code error;
   const bool continues =
       resume && has_run(from) && (!has_folder || fs::equivalent(from, flags.run_folder, error));
@@ -78,7 +84,10 @@ RunFolder begin_run(NodeSetup& setup, const std::optional<std::string>& resume,
                                   : RunFolder::next(runs);
   flags.run_folder = folder.path();
   flags.run_id = folder.run_id();
-  if (continues) require_same_checkpoint_folder(setup);
+  if (continues) {
+    require_same_checkpoint_folder(setup);
+    remove_checkpoint_host(from);  // the checkpoint that it names is here
+  }
   if (resume) flags.resume = checkpoint_to_resume(setup, continues ? "" : from, *setup.events);
   return folder;
 }
@@ -88,8 +97,11 @@ void run_frontend_resume_check(const NodeSetup& setup, const Manifest& manifest)
   if (frontend && frontend->check_resume) frontend->check_resume(manifest);
 }
 
-uint64_t hash_of_manifest_in(const std::string& folder) {
-  return hash_bytes(read_regular_file(folder + "/" + std::string(kManifestFile)));
+ResumeFlags flags_to_resume(const std::string& checkpoint, const Manifest& manifest) {
+  return {.path = checkpoint,
+          .epoch = manifest.epoch(),
+          .planned_workers = manifest.planned_workers,
+          .manifest_hash = hash_of_manifest_in(checkpoint)};
 }
 
 // A warm start: the run takes only the rows of a saved model, and begins with its first epoch.
@@ -165,16 +177,24 @@ ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from
   const std::string restored = frontend ? resume_plan(manifest, setup.engine()).text : "";
   events.text(text + (restored.empty() ? "" : "; ") + restored + "\n");
 
-  ResumeFlags resume{.path = checkpoint->path,
-                     .epoch = manifest.epoch(),
-                     .planned_workers = manifest.planned_workers,
-                     .manifest_hash = hash_of_manifest_in(checkpoint->path)};
+  ResumeFlags resume = flags_to_resume(checkpoint->path, manifest);
   std::error_code error;
   if (fs::equivalent(folder_of(checkpoint->path), own_folder, error)) {
     resume.number = manifest.sequence;
     resume.last = next_sequence(own_folder) - 1;
   }
   return resume;
+}
+
+std::optional<ResumeFlags> describe_new_checkpoint(const std::string& checkpoint) {
+  try {
+    const Manifest manifest = read_manifest(checkpoint);
+    ResumeFlags resume = flags_to_resume(checkpoint, manifest);
+    resume.number = resume.last = manifest.sequence;
+    return resume;
+  } catch (const Error&) {
+    return std::nullopt;
+  }
 }
 
 bool sees_checkpoint(const ResumeFlags& resume) {

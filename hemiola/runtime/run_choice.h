@@ -44,6 +44,10 @@ void announce_folder(const NodeSetup& setup);
 ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from,
                                  EventStream& events);
 
+// The flags with which the run would resume from the checkpoint that it has just written into this
+// folder. Returns nothing if the checkpoint cannot be read.
+std::optional<ResumeFlags> describe_new_checkpoint(const std::string& checkpoint);
+
 // Whether `resume.path` leads, on this machine, to the checkpoint that was chosen for the run.
 bool sees_checkpoint(const ResumeFlags& resume);
 

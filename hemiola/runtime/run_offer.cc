@@ -1,5 +1,7 @@
 #include "hemiola/runtime/run_offer.h"
 
+#include <fmt/core.h>
+
 #include <filesystem>
 #include <system_error>
 #include <utility>
@@ -24,6 +26,36 @@ bool is_below(const std::string& name, const std::string& folder) {
 // REQUIRES: is_below(name, folder).
 std::string path_below(const std::string& name, const std::string& folder) {
   return files_in(folder)(name.substr(folder.size() + 1));
+}
+
+// Returns the leader's offer, or an empty string if it makes none.
+std::string read_offer(const FileTransfer& transfer) {
+  try {
+    return transfer.read(kOfferFile);
+  } catch (const Error&) {
+    return "";
+  }
+}
+
+void download_checkpoint(const FileTransfer& transfer, const std::string& from,
+                         const std::string& to) {
+  const auto fetch = [&](const std::string& name) {
+    try {
+      transfer.fetch(from + "/" + name, to + "/" + name);
+    } catch (const DiskError&) {
+      throw;
+    } catch (const Error& error) {
+      // Only node 0 makes an offer, so without one it has failed, and a restart of the job helps.
+      if (read_offer(transfer).empty()) {
+        throw Error("node 0 was lost while it sent the checkpoint", ErrorCode::state_lost);
+      }
+      throw Error(fmt::format(
+          "node 0 cannot send the checkpoint ({}); it must run on the machine that has {}",
+          error.what(), from));
+    }
+  };
+  fetch(std::string(kManifestFile));
+  for (const StoredFile& file : read_manifest(to).files()) fetch(file.name);
 }
 
 }  // namespace
@@ -52,12 +84,8 @@ RemoteRun ask_for_run(const EngineConfig& config, const Flags& flags, const Call
   // The first leader is node 0, but a job that is running already need not have that node.
   const FileTransfer transfer(run_call, kCurrentLeader);
   RemoteRun run{flags};
-  std::string text;
-  try {
-    text = transfer.read(kOfferFile);
-  } catch (const Error&) {
-    return run;
-  }
+  const std::string text = read_offer(transfer);
+  if (text.empty()) return run;
   join_run(config, text, run.flags);
   Flags offered;
   decode_run_identity(text, offered);
@@ -69,11 +97,7 @@ RemoteRun ask_for_run(const EngineConfig& config, const Flags& flags, const Call
   const std::string folder = "runs/.packed/received/" + offered.run_id + "-" +
                              std::filesystem::path(offered.resume.path).filename().string();
   std::filesystem::create_directories(folder);
-  const std::string manifest(kManifestFile);
-  transfer.fetch(offered.resume.path + "/" + manifest, folder + "/" + manifest);
-  for (const StoredFile& file : read_manifest(folder).files()) {
-    transfer.fetch(offered.resume.path + "/" + file.name, folder + "/" + file.name);
-  }
+  download_checkpoint(transfer, offered.resume.path, folder);
   run.flags.resume.path = folder;
   return run;
 }

@@ -98,6 +98,8 @@ void RunReport::begin_new_work() {
   earlier_summary_->remove();
   earlier_summary_.reset();
   stop_keeping_earlier_result();
+  // A run that is killed from now on must not leave a record that calls it finished.
+  if (record_files_) record_files_->write_now();
 }
 
 void RunReport::stop_keeping_earlier_result() {

@@ -8,6 +8,7 @@
 #include <span>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/hash.h"
 #include "hemiola/core/text/number_text.h"
 #include "hemiola/io/publish.h"
 #include "hemiola/io/safetensors.h"
@@ -114,6 +115,16 @@ Manifest read_manifest(const std::string& folder) {
 
 bool has_manifest(const std::string& folder) {
   return !folder.empty() && is_there(folder + "/" + std::string(kManifestFile));
+}
+
+uint64_t hash_of_manifest_in(const std::string& folder) {
+  return hash_bytes(read_regular_file(folder + "/" + std::string(kManifestFile)));
+}
+
+bool has_checkpoint_since(const std::string& folder, uint32_t sequence) {
+  return std::ranges::any_of(checkpoints_in(folder), [&](const CheckpointPlace& place) {
+    return place.sequence >= sequence && has_manifest(place.path);
+  });
 }
 
 void verify_file(const std::string& path, const StoredFile& file) {

@@ -30,9 +30,12 @@ class CheckpointRows final : public RowSource {
   // `begun` has the sequence numbers of the checkpoints that this node began to write
   // (Checkpoints::begun()). `resumed` is the path of the checkpoint that the run has resumed from,
   // or empty. `now` describes the tables of the running job. If it points to names for their rows,
-  // such as words or user ids, those must outlive this object.
+  // such as words or user ids, those must outlive this object. If `may_fall_back` is false, no
+  // checkpoint is usable once the run has written one. That is for a node that does not see
+  // `folder`, because `resumed` may be far older than the checkpoint from which the other nodes
+  // restore their rows.
   CheckpointRows(std::string folder, std::vector<uint32_t> begun, std::string resumed, JobData now,
-                 Log log);
+                 Log log, bool may_fall_back = true);
 
   // Returns the newest number in `begun` whose checkpoint is complete, or 0 if there is none. A
   // checkpoint is complete if it has a manifest (the list of its files).
@@ -60,6 +63,7 @@ class CheckpointRows final : public RowSource {
   const std::string resumed_;
   const JobData now_;
   const Log log_;
+  const bool may_fall_back_;
   std::optional<std::vector<std::string>> candidates_;  // set from prepare() until open()
   std::optional<GradualVerifier> verifier_;             // verifies candidates_->back()
   std::optional<CheckpointReader> reader_;

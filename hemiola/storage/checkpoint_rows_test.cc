@@ -104,6 +104,17 @@ TEST_F(CheckpointRowsTest, The_resumed_checkpoint_is_used_until_the_run_has_writ
   EXPECT_EQ(first_value(source, 1), CheckpointedJob::value(1, 2));
 }
 
+TEST_F(CheckpointRowsTest, A_node_without_the_folder_does_not_use_an_outdated_resumed_checkpoint) {
+  const std::string resumed = folder_.path("c/ckpt-000001");
+  for (const bool may_fall_back : {true, false}) {
+    CheckpointRows source(
+        folder_.path("elsewhere"), {}, resumed, CheckpointedJob::data(),
+        [](Level, const std::string&) {}, may_fall_back);
+    EXPECT_EQ(source.open(3).empty(), !may_fall_back);
+    EXPECT_FALSE(source.open(0).empty());
+  }
+}
+
 TEST(CheckpointRows, The_last_complete_checkpoint_is_found_after_many_that_have_failed) {
   const TempFolder folder;
   test::DiskWithOwnRename store;

@@ -1,11 +1,13 @@
 #include "hemiola/storage/run_files.h"
 
 #include <fcntl.h>
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <filesystem>
 #include <set>
+#include <sstream>
 
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/number_text.h"
@@ -19,6 +21,9 @@ namespace hemiola {
 namespace {
 
 constexpr std::string_view kJobHeading = "# The job of this run, written by `hemiola train`.\n";
+constexpr const char* kHostFile = "checkpoint-host";
+constexpr std::string_view kHostHeading =
+    "# The host, number and hash of this run's newest checkpoint.\n";
 constexpr std::string_view kShardSuffix = ".safetensors";
 
 bool is_number(std::string_view text) {
@@ -69,6 +74,12 @@ std::vector<std::string> record_and_report_in(const std::string& folder) {
     return name == final_name ? !is_written_by_run(folder, name) : !is_shard_or_temporary(name);
   });
   return names;
+}
+
+// The content of the file kHostFile after its heading. Empty unless a run has written the file.
+std::string host_note_in(const std::string& folder) {
+  const std::string text = read_regular_file(folder + "/" + kHostFile);
+  return text.starts_with(kHostHeading) ? text.substr(kHostHeading.size()) : "";
 }
 
 // The names that `hemiola export` gives to its files.
@@ -165,6 +176,42 @@ bool has_foreign_launcher_file(const std::string& folder) {
   return !text.empty() && !is_one_path;
 }
 
+void note_checkpoint_host(const std::string& folder, const std::string& host, uint32_t checkpoint,
+                          uint64_t manifest_hash) {
+  const std::string path = folder + "/" + kHostFile;
+  if ((is_there(path) || is_link(path)) && host_note_in(folder).empty()) return;  // the user's file
+  try {
+    publish_file(path, fmt::format("{}{} {} {}\n", kHostHeading, host, checkpoint, manifest_hash));
+  } catch (const Error&) {
+    // The run does not need this machine's disk, and must not fail because of it.
+  }
+}
+
+void remove_checkpoint_host(const std::string& folder) {
+  std::error_code ignored;
+  if (!host_note_in(folder).empty()) std::filesystem::remove(folder + "/" + kHostFile, ignored);
+}
+
+std::string host_with_newer_results(const std::string& folder) {
+  std::istringstream note(host_note_in(folder));
+  std::string host;
+  uint32_t checkpoint = 0;
+  uint64_t manifest_hash = 0;
+  if (!(note >> host >> checkpoint >> manifest_hash)) return "";
+  const std::string path = folder + "/checkpoints/" + checkpoint_name(checkpoint);
+  return hash_of_manifest_in(path) == manifest_hash ? "" : host;
+}
+
+void require_newest_results_in(const std::string& folder) {
+  const std::string host = host_with_newer_results(folder);
+  if (host.empty()) return;
+  throw Error(
+      fmt::format("the newest results of {0} are on the host {1}; run this command there, with {1} "
+                  "as the first "
+                  "of any --hosts, or delete {0}/{2} to use what this machine has",
+                  folder, host, kHostFile));
+}
+
 std::vector<std::string> files_of_run(const std::string& folder) {
   std::vector<std::string> files;
   const auto add = [&](const std::string& name) {
@@ -172,6 +219,7 @@ std::vector<std::string> files_of_run(const std::string& folder) {
   };
   for (const char* name : {"summary.json", "metrics.jsonl"}) add(name);
   if (!has_foreign_launcher_file(folder)) add("launcher");
+  if (!host_note_in(folder).empty()) add(kHostFile);
   for (const std::string& name : record_and_report_in(folder)) add(name);
   if (read_regular_file(folder + "/job.toml").starts_with(kJobHeading)) add("job.toml");
   const Manifest model = manifest_in(folder + "/model");

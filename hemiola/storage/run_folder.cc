@@ -299,7 +299,7 @@ bool has_run(const std::string& folder) {
   std::error_code error;
   const auto epochs = fs::file_size(folder + "/metrics.jsonl", error);
   return (!error && epochs > 0) || is_there(folder + "/summary.json") || has_model(folder) ||
-         has_checkpoint(folder);
+         has_checkpoint(folder) || !host_with_newer_results(folder).empty();
 }
 
 bool is_alive(const std::string& folder) {
@@ -382,9 +382,7 @@ bool has_trained_model(const std::string& folder) {
 }
 
 bool has_checkpoint(const std::string& folder) {
-  const auto places = checkpoints_in(folder + "/checkpoints");
-  return std::any_of(places.begin(), places.end(),
-                     [](const CheckpointPlace& place) { return has_manifest(place.path); });
+  return has_checkpoint_since(folder + "/checkpoints", 0);
 }
 
 }  // namespace hemiola

@@ -77,7 +77,10 @@ int SendingStore::rename(const std::string& from, const std::string& to) const {
   lock.unlock();
   try {
     transfer.send(from, name);
-    return disk().remove(from);
+    const int error = disk().remove(from);
+    // An empty folder would pass for an incomplete checkpoint. create() makes it again if needed.
+    if (name.starts_with("checkpoints/")) ::rmdir(folder_of(to).c_str());
+    return error;
   } catch (const std::runtime_error& error) {
     if (code_of(error) == ErrorCode::disk_full) throw;
     return disk().rename(from, to);

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import signal
 from pathlib import Path
 
@@ -48,6 +49,9 @@ def test_exceptions_end_only_their_own_nodes_and_the_causes_are_reported(solo):
 def test_an_exception_in_all_nodes_fails_the_job():
     job = Job(PROGRAM, "0:2:raise", "1:2:raise", nodes=2)
     assert job.wait() == 1 and not results() and job.events("run_failed")
+    # Each node may have expected the other to continue.
+    [page] = Path("runs").glob("*/1/report.html")
+    assert re.search(r'"state": ?"failed"', page.read_text()) and "planted" in page.read_text()
 
 
 @pytest.mark.parametrize("nodes", [None, 2])

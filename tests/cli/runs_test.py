@@ -225,6 +225,17 @@ def test_files_of_the_user_in_a_run_folder_are_kept(hemiola):
 
 
 @pytest.mark.quick
+def test_the_listing_names_a_linked_job_and_has_one_line_for_each_run(hemiola):
+    hemiola.train()
+    summary = hemiola.run_folder() / "summary.json"
+    summary.write_text(summary.read_text().replace('"rmse"', r'"rmse\n\u001b[2J"'))
+    (hemiola.folder / "elsewhere").mkdir()
+    (hemiola.folder / "runs/linked").symlink_to("../elsewhere")
+    listing = hemiola.succeed("runs").stdout
+    assert [line.split()[0] for line in listing.splitlines()] == ["job/1", "linked"]
+    assert "\x1b" not in listing
+
+
 def test_a_path_that_begins_with_a_dot_selects_the_folder_and_not_the_job_of_that_name(hemiola):
     hemiola.train("--quiet")
     hemiola.train("--quiet", "--out", "job")

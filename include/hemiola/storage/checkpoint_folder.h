@@ -39,6 +39,11 @@ std::string checkpoints_of_run(const std::string& run);
 // Lists the checkpoints in `folder`, oldest first. Damaged ones are included, and symbolic links
 // are not.
 std::vector<CheckpointPlace> checkpoints_in(const std::string& folder);
+// A hash of the manifest of the checkpoint or model at this path. It tells apart checkpoints that
+// have the same path on different machines.
+uint64_t hash_of_manifest_in(const std::string& folder);
+// Whether this folder of checkpoints has a complete one whose number is at least `sequence`.
+bool has_checkpoint_since(const std::string& folder, uint32_t sequence);
 // Returns a number that is higher than that of every existing checkpoint, damaged or not.
 uint32_t next_sequence(const std::string& folder);
 

@@ -4,6 +4,7 @@
 // deletes anything else.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -47,6 +48,19 @@ bool was_run_in(const std::string& folder);
 // Whether the folder has a file named `launcher` that Hemiola has not written. Hemiola's own holds
 // the path of the socket through which nodes are added to the running job and removed from it.
 bool has_foreign_launcher_file(const std::string& folder);
+
+// A run on several hosts may write its checkpoints and its model on a host whose disk the machine
+// that has launched it does not see. The file `checkpoint-host` in that machine's folder of the run
+// then names the host, and the newest checkpoint by its number and hash_of_manifest_in(). Failures
+// to write it are ignored.
+void note_checkpoint_host(const std::string& folder, const std::string& host, uint32_t checkpoint,
+                          uint64_t manifest_hash);
+void remove_checkpoint_host(const std::string& folder);
+// The host in that file. It is empty if there is no such file, or if the folder has that
+// checkpoint, for example because the user has copied the results.
+std::string host_with_newer_results(const std::string& folder);
+// Throws an Error that says what to do if host_with_newer_results() is not empty.
+void require_newest_results_in(const std::string& folder);
 
 // Lists the files that the run and `hemiola export` have written, except for `lock` and the
 // checkpoints.

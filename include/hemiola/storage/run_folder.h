@@ -67,8 +67,8 @@ class RunFolder {
   std::set<std::string> preexisting_;  // files that existed before the run and must be kept
 };
 
-// Whether the folder has results of a run: metrics, the final report summary.json, a model or a
-// checkpoint.
+// Whether the folder has results of a run: metrics, the final report summary.json, a model, a
+// checkpoint, or a note that these are on another host (run_files.h).
 bool has_run(const std::string& folder);
 // Whether a process on any machine that sees the folder is working on the run.
 bool is_alive(const std::string& folder);

@@ -1,0 +1,142 @@
+"""Jobs that the supervisor starts over ssh, on hosts that each have a folder runs/ of their own."""
+
+import json
+import os
+import signal
+import subprocess
+
+import pytest
+from conftest import EVENTS, children, kill_and_wait, wait_until
+
+pytestmark = pytest.mark.slow
+
+JOB = """
+[data]
+kind = "ratings"
+train = "r.txt"
+hold_out = 0.1
+
+[model]
+kind = "mf"
+dim = 4
+"""
+
+# Like ssh, but in place of runs/, each host sees the folder disk-HOST.
+SSH = """#!/bin/sh
+while [ "${1#-}" != "$1" ]; do shift; done
+host=$1
+shift
+echo $$ > "ssh-$host"
+exec unshare -m sh -c "mount --bind disk-$host runs && $*"
+"""
+FIRST, SECOND = "127.0.0.1", "127.0.0.2"
+ON_HOSTS = [f"--hosts={FIRST},{SECOND}", "--ssh=./ssh"]
+ENDLESS = "train.epochs=1000000"
+
+
+class Hosts:
+    """Two hosts. The supervisor runs on a third machine, unless share_disk_of() is called."""
+
+    def __init__(self, hemiola):
+        self.hemiola, self.run = hemiola, None
+        hemiola.write("job.toml", JOB)
+        os.chmod(hemiola.write("ssh", SSH), 0o755)
+        for folder in "runs", f"disk-{FIRST}", f"disk-{SECOND}":
+            (hemiola.folder / folder).mkdir()
+        self.write_ratings()
+
+    def write_ratings(self, users=100, first_item=0, lowest_rating=1):
+        """Each user rates 20 of 50 items. User 0 begins with `first_item`."""
+        lines = (f"{user} {(user + first_item + i) % 50} {lowest_rating + i % 2}\n"
+                 for user in range(users) for i in range(20))
+        self.hemiola.write("r.txt", "".join(lines))
+
+    def share_disk_of(self, host):
+        disk = self.hemiola.folder / f"disk-{host}"
+        disk.rmdir()
+        disk.symlink_to("runs")
+
+    def start(self, *args):
+        # Files, because an endless run would fill a pipe.
+        with open(self.hemiola.folder / "errors", "w") as errors:
+            self.run = self.hemiola.start("train", "job.toml", *ON_HOSTS, ENDLESS, EVENTS, *args,
+                                          stdout=subprocess.DEVNULL, stderr=errors)
+        self.hemiola.wait_for_event(self.run, "epoch_finished")
+
+    def kill(self, *hosts):
+        nodes = [children(int((self.hemiola.folder / f"ssh-{host}").read_text()))[0]
+                 for host in hosts]
+        for number in signal.SIGSTOP, signal.SIGKILL:  # so that none outlives another
+            for node in nodes:
+                os.kill(node, number)
+
+    def stop(self):
+        self.run.send_signal(signal.SIGINT)
+        assert self.run.wait(timeout=60) == 130, (self.hemiola.folder / "errors").read_text()
+
+    def wait_for_note_of(self, host):
+        note = self.hemiola.folder / "runs/job/1/checkpoint-host"
+        wait_until(lambda: note.exists() and host in note.read_text(), while_running=[self.run])
+
+
+@pytest.fixture(name="hosts")
+def two_hosts(hemiola):
+    if subprocess.run(["unshare", "-m", "true"], check=False).returncode != 0:
+        pytest.skip("needs a namespace of mounts")
+    hosts = Hosts(hemiola)
+    yield hosts
+    if hosts.run:
+        kill_and_wait(hosts.run)
+
+
+@pytest.mark.quick
+def test_a_supervisor_that_does_not_see_the_results_says_where_they_are(hemiola, hosts):
+    assert FIRST in hemiola.succeed("train", "job.toml", *ON_HOSTS, "train.epochs=2").stderr
+    assert FIRST in hemiola.succeed("runs").stdout
+    for resume in "--resume", "--resume=auto":
+        assert FIRST in hemiola.refused("train", "job.toml", *ON_HOSTS, resume)
+    assert FIRST in hemiola.refused("predict", "job", "--user=0")
+
+    # A copy of the results makes the note irrelevant.
+    subprocess.run(["cp", "-a", f"disk-{FIRST}/job/1", "runs/job"], cwd=hemiola.folder, check=True)
+    hemiola.succeed("predict", "job", "--user=0")
+    hemiola.succeed("train", "job.toml", "--resume", "train.epochs=3")
+    assert not (hemiola.folder / "runs/job/1/checkpoint-host").exists()
+
+
+def test_a_job_that_loses_all_nodes_restarts_on_the_host_of_its_newest_checkpoint(hemiola, hosts):
+    hosts.start("checkpoint.every=5 epochs", "checkpoint.keep=1000", "--stall-chance=1",
+                "--stall=1ms")
+    hosts.kill(FIRST)
+    hemiola.wait_for_nodes(hosts.run, nodes=2, nodes_lost=1)
+    hosts.wait_for_note_of(SECOND)
+    hosts.kill(FIRST, SECOND)
+    wait_until(lambda: len(hemiola.events("run_started")) == 2, while_running=[hosts.run])
+    hosts.stop()
+    resumed_from = hemiola.events("run_started")[1]["resumed_from"]
+    assert resumed_from.startswith("runs/job/1/checkpoints/")
+    assert (hemiola.folder / resumed_from.replace("runs", f"disk-{SECOND}")).exists()
+
+
+@pytest.mark.parametrize("later_users", [100, 80])
+def test_a_replacement_node_inherits_what_a_resumed_job_knows_of_the_earlier_data(hemiola, hosts,
+                                                                                  later_users):
+    def mean_in(model):
+        return json.loads((model / "manifest.json").read_text())["facts"]["mean"]
+
+    hosts.share_disk_of(FIRST)
+    hemiola.succeed("train", "job.toml", "train.epochs=2")
+    hosts.write_ratings(later_users, first_item=20, lowest_rating=4)
+    hosts.start("--resume")
+    hosts.kill(SECOND)
+    hemiola.wait_for_nodes(hosts.run, nodes=2, nodes_lost=1)
+    hosts.kill(FIRST)  # the replacement becomes the leader, and saves the model
+    hemiola.wait_for_nodes(hosts.run, nodes=2, nodes_lost=2)
+    hosts.stop()
+
+    model = hemiola.folder / f"disk-{SECOND}/job/1/model"
+    assert mean_in(model) == mean_in(hemiola.folder / "runs/job/1/model")
+    answers = hemiola.succeed("predict", str(model), "--user=0", "--top=50", "--json").stdout
+    recommended = {answer["name"] for answer in json.loads(answers)["answers"]}
+    assert recommended == {f"item {item}" for item in range(40, 50)}
+    assert SECOND in hemiola.refused("predict", "job", "--user=0"), "this model is outdated"
