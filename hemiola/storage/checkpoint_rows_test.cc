@@ -105,7 +105,7 @@ TEST_F(CheckpointRowsTest, The_resumed_checkpoint_is_used_until_the_run_has_writ
 }
 
 TEST_F(CheckpointRowsTest, A_node_without_the_folder_does_not_use_an_outdated_resumed_checkpoint) {
-  const std::string resumed = folder_.path("c/ckpt-000001");
+  const std::string resumed = folder_.path("c/ckpt-000002");
   for (const bool may_fall_back : {true, false}) {
     CheckpointRows source(
         folder_.path("elsewhere"), {}, resumed, CheckpointedJob::data(),

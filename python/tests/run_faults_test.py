@@ -49,9 +49,21 @@ def test_exceptions_end_only_their_own_nodes_and_the_causes_are_reported(solo):
 def test_an_exception_in_all_nodes_fails_the_job():
     job = Job(PROGRAM, "0:2:raise", "1:2:raise", nodes=2)
     assert job.wait() == 1 and not results() and job.events("run_failed")
-    # Each node may have expected the other to continue.
-    [page] = Path("runs").glob("*/1/report.html")
-    assert re.search(r'"state": ?"failed"', page.read_text()) and "planted" in page.read_text()
+
+
+def test_a_job_is_reported_as_failed_although_each_node_expects_the_other_to_continue():
+    script = write_script("""
+        import hemiola as hm
+
+        with hm.join() as run:
+            for epoch in run.epochs(4):
+                if epoch == 2:
+                    raise KeyError("planted")
+                run.log(loss=1)
+    """)
+    assert Job(script, nodes=2).wait() == 1
+    page = Path("runs/train/1/report.html").read_text()
+    assert re.search(r'"state": ?"failed"', page) and "planted" in page
 
 
 @pytest.mark.parametrize("nodes", [None, 2])
