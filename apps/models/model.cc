@@ -3,16 +3,25 @@
 #include "hemiola/core/random.h"
 
 namespace hemiola {
+namespace {
+
+constexpr const char* kClassesFact = "classes_hash";
+
+}  // namespace
 
 void record_and_check_classes(std::span<const std::string> classes, const InheritedState& inherited,
                               LoadedTask& loaded) {
-  constexpr const char* kFact = "classes_hash";
   uint64_t hash = classes.size();
   for (const std::string& name : classes) hash = mix(hash, hash_of(name));
-  loaded.facts[kFact] = static_cast<double>(hash >> 24);  // a double holds 40 bits exactly
-  const auto saved = inherited.facts.find(kFact);
-  if (saved != inherited.facts.end() && saved->second != loaded.facts[kFact])
-    refuse_other_classes();
+  loaded.facts[kClassesFact] = static_cast<double>(hash >> 24);  // a double holds 40 bits exactly
+  require_same_classes(inherited.facts, loaded);
+}
+
+void require_same_classes(const std::map<std::string, double>& saved_facts,
+                          const LoadedTask& loaded) {
+  const auto saved = saved_facts.find(kClassesFact), current = loaded.facts.find(kClassesFact);
+  if (saved == saved_facts.end() || current == loaded.facts.end()) return;
+  if (saved->second != current->second) refuse_other_classes();
 }
 
 void refuse_other_classes() {

@@ -178,6 +178,11 @@ class Model {
 void record_and_check_classes(std::span<const std::string> classes, const InheritedState& inherited,
                               LoadedTask& loaded);
 
+// Only the check of that function, for a node that learns of the resumed run after it has loaded
+// its data.
+void require_same_classes(const std::map<std::string, double>& saved_facts,
+                          const LoadedTask& loaded);
+
 // Returns a function from a row's number to its name in `names`, which must outlive the result.
 RowNames names_of(const Dictionary& names);
 

@@ -102,6 +102,7 @@ void require_compatible(const Manifest& manifest, const Job& job) {
 ResumeChoice choose_how_to_resume(const Manifest& checkpoint, bool other_data, const Job& job,
                                   const LoadedTask& loaded, const TrainingPlan& plan) {
   require_same_choices(checkpoint, job, loaded);
+  require_same_classes(checkpoint.facts, loaded);
   const bool has_stopped_improving =
       plan.stops_early && early_stopping_of(checkpoint.epochs).should_stop;
   // The model of the best epoch no longer exists, and further epochs would not improve on it.

@@ -121,10 +121,11 @@ InheritedState decode(std::string_view bytes) {
 
 }  // namespace
 
-SharedInheritance::SharedInheritance(std::shared_ptr<FileExchange> files, bool is_first_node,
+SharedInheritance::SharedInheritance(const Preparation& node,
                                      std::function<InheritedState()> read_from_disk)
-    : files_(std::move(files)),
-      is_first_node_(is_first_node),
+    : files_(node.files),
+      reads_disk_(node.first_node || (node.knows_if_resumed && node.resumed_from.empty())),
+      precedes_job_(node.precedes_job),
       read_from_disk_(std::move(read_from_disk)) {}
 
 SharedInheritance::~SharedInheritance() {
@@ -133,29 +134,30 @@ SharedInheritance::~SharedInheritance() {
 
 InheritedState SharedInheritance::get() {
   if (has_copy_) return decode(text_in(path_of_copy()));
-  InheritedState state = is_first_node_ ? read_from_disk_() : download_or_read();
+  InheritedState state = reads_disk_ ? read_from_disk_() : download();
   keep_copy(state);
   return state;
 }
 
 std::string SharedInheritance::path_for_peers() const {
   if (has_copy_) return path_of_copy();
-  // Only the first node asks a peer to wait, because two others would wait for each other forever.
-  if (is_first_node_) return "";
+  // A node that downloads the state never asks a peer to wait, because two such nodes would wait
+  // for each other forever.
+  if (reads_disk_) return "";
   throw Error("this node has not received it either");
 }
 
-InheritedState SharedInheritance::download_or_read() const {
+InheritedState SharedInheritance::download() const {
   try {
     return decode(files_->read(kName));
   } catch (const Error& error) {
     if (error.code() != ErrorCode::unavailable) throw;
-    InheritedState state = read_from_disk_();
-    if (!state.settings.empty()) return state;  // every checkpoint has settings
-    throw Error(fmt::format("this node cannot see the checkpoint from which the job has resumed, "
-                            "and {}",
-                            error.what()),
-                ErrorCode::unavailable);
+    // This node's disk is no substitute, because it may have the checkpoint but not the saved
+    // model. If node 0 was lost before the job began, the job has to start again.
+    throw Error(
+        fmt::format("cannot get what the job has inherited from the run that it resumes: {}",
+                    error.what()),
+        precedes_job_ ? ErrorCode::state_lost : ErrorCode::unavailable);
   }
 }
 

@@ -38,18 +38,22 @@ InheritedState state_on_disk() {
 
 InheritedState empty_disk() { return {}; }
 
-std::shared_ptr<ExchangeWithPeer> connected_to(const SharedInheritance* peer) {
-  return std::make_shared<ExchangeWithPeer>(peer);
+Preparation first_node() { return {.resumed_from = "checkpoint"}; }
+
+Preparation node_beside(const SharedInheritance* peer) {
+  return {.resumed_from = "checkpoint",
+          .files = std::make_shared<ExchangeWithPeer>(peer),
+          .first_node = false};
 }
 
 TEST(SharedInheritance, A_late_node_gets_the_state_from_a_node_that_has_downloaded_it) {
-  auto first = std::make_unique<SharedInheritance>(connected_to(nullptr), true, state_on_disk);
+  auto first = std::make_unique<SharedInheritance>(first_node(), state_on_disk);
   first->get();
-  SharedInheritance second(connected_to(first.get()), false, empty_disk);
+  SharedInheritance second(node_beside(first.get()), empty_disk);
   second.get();
   first.reset();
 
-  SharedInheritance late(connected_to(&second), false, empty_disk);
+  SharedInheritance late(node_beside(&second), empty_disk);
   for (const InheritedState& state : {late.get(), late.get()}) {
     EXPECT_EQ(state.facts, state_on_disk().facts);
     EXPECT_EQ(state.settings, state_on_disk().settings);
@@ -63,22 +67,39 @@ TEST(SharedInheritance, A_late_node_gets_the_state_from_a_node_that_has_download
 }
 
 TEST(SharedInheritance, Only_the_first_node_asks_its_peers_to_wait) {
-  EXPECT_EQ(SharedInheritance(connected_to(nullptr), true, state_on_disk).path_for_peers(), "");
-  EXPECT_THROW(SharedInheritance(connected_to(nullptr), false, state_on_disk).path_for_peers(),
-               Error);
+  EXPECT_EQ(SharedInheritance(first_node(), state_on_disk).path_for_peers(), "");
+  EXPECT_THROW(SharedInheritance(node_beside(nullptr), state_on_disk).path_for_peers(), Error);
 }
 
-TEST(SharedInheritance, Without_a_peer_a_node_uses_its_disk_or_fails) {
-  EXPECT_EQ(SharedInheritance(connected_to(nullptr), false, state_on_disk).get().pairs.users, 1U);
-  EXPECT_THROW(SharedInheritance(connected_to(nullptr), false, empty_disk).get(), Error);
+TEST(SharedInheritance, Without_a_peer_a_node_does_not_trust_its_disk) {
+  for (const bool precedes_job : {true, false}) {
+    Preparation node = node_beside(nullptr);
+    node.precedes_job = precedes_job;
+    try {
+      SharedInheritance(node, state_on_disk).get();
+      ADD_FAILURE() << "it has used its disk";
+    } catch (const Error& error) {
+      EXPECT_EQ(error.code(), precedes_job ? ErrorCode::state_lost : ErrorCode::unavailable);
+    }
+  }
+}
+
+TEST(SharedInheritance, A_node_without_a_checkpoint_asks_only_if_the_job_may_have_resumed) {
+  SharedInheritance first(first_node(), state_on_disk);
+  first.get();
+  Preparation node = node_beside(&first);
+  node.resumed_from = "";
+  EXPECT_TRUE(SharedInheritance(node, empty_disk).get().facts.empty());
+  node.knows_if_resumed = false;
+  EXPECT_FALSE(SharedInheritance(node, empty_disk).get().facts.empty());
 }
 
 TEST(SharedInheritance, A_damaged_download_is_refused) {
-  SharedInheritance first(connected_to(nullptr), true, state_on_disk);
+  SharedInheritance first(first_node(), state_on_disk);
   first.get();
-  const auto exchange = connected_to(&first);
-  exchange->corrupts = true;
-  EXPECT_THROW(SharedInheritance(exchange, false, empty_disk).get(), Error);
+  const Preparation node = node_beside(&first);
+  static_cast<ExchangeWithPeer&>(*node.files).corrupts = true;
+  EXPECT_THROW(SharedInheritance(node, empty_disk).get(), Error);
 }
 
 }  // namespace

@@ -154,9 +154,9 @@ struct NodeData {
       return read_inherited_state(*initial_job.model, node.resumed_from, node.folder);
     };
     RemoteCache::OtherFiles other_files;
-    if (node.files && !node.on_one_machine && !node.resumed_from.empty()) {
-      const auto shared =
-          std::make_shared<SharedInheritance>(node.files, node.first_node, inherited);
+    // With a store for the membership, a node must load its data before it reaches any peer.
+    if (node.files && !node.on_one_machine && !job.engine.has_external_store()) {
+      const auto shared = std::make_shared<SharedInheritance>(node, inherited);
       inherited = [shared] { return shared->get(); };
       other_files[SharedInheritance::kName] = [shared](const std::string&) {
         return shared->path_for_peers();

@@ -46,6 +46,8 @@ struct Flags {
   std::string refusal;
   ErrorCode refusal_code = ErrorCode::invalid_input;  // the code of that failure
   ResumeFlags resume;
+  // The supervisor does not see the checkpoint, so node 0 must verify it (host_checkpoints.h).
+  bool resume_is_unverified = false;
 
   // What to print, as in the struct Output (hemiola/events.h).
   bool json = false;        // stdout gets only the run's results as JSON, and text goes to stderr

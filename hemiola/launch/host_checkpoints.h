@@ -1,18 +1,22 @@
-// The supervisor of a job on several hosts may not see the checkpoints, because they are written on
-// the host of the leader (the node that coordinates the job), and the hosts need not share a
-// folder. It would then restart the job from an outdated checkpoint or from the beginning, and so
-// would a later `--resume`.
+// The supervisor, the process that starts and restarts the nodes of a job on several hosts, may not
+// see the checkpoints. They are written on the host of the leader (the node that coordinates the
+// job), and the hosts need not share a folder. The supervisor would then restart the job from an
+// outdated checkpoint or from the beginning, and so would a later `--resume`.
 //
-// The leader therefore reports each checkpoint to the supervisor, which keeps the last report in a
-// HostCheckpoints object. If the supervisor does not see that checkpoint, a note in its own folder
-// of the run names the host (note_checkpoint_host() in storage/run_files.h).
+// The leader therefore reports each checkpoint to the supervisor, which keeps the latest reports in
+// a HostCheckpoints object. If the supervisor does not see the newest checkpoint, a note in the
+// run's output folder on its own machine names the host (note_checkpoint_host() in
+// storage/run_files.h).
+//
+// The supervisor cannot check that such a checkpoint is still intact. At a restart, node 0 does
+// that. If it is not, the report is discarded, and the job restarts once more from the one before.
 #pragma once
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "hemiola/config/flags.h"
-#include "hemiola/launch.h"
 
 namespace hemiola {
 
@@ -21,26 +25,34 @@ class HostCheckpoints {
   // `run_folder` and `checkpoint_folder` are the run's folders on the supervisor's machine.
   HostCheckpoints(std::string run_folder, std::string checkpoint_folder);
 
-  // The leader, which runs on `host`, has completed this checkpoint.
+  // The leader, which runs on `host`, has completed a checkpoint. `checkpoint` has its path, its
+  // number and all else that a node needs to resume from it.
   void on_report(const std::string& host, const ResumeFlags& checkpoint);
-  bool has_report() const { return checkpoint_.number > 0; }
+  bool has_report() const { return !reports_.empty(); }
 
-  // For a restart of all nodes. `resume` is the newest checkpoint on the supervisor's machine, and
-  // is replaced if the reported one is newer. The other nodes get the checkpoint from node 0, so
-  // the host that has it moves to the front of `options.hosts`. If `may_reorder` is false, only a
-  // checkpoint on the first host is used.
-  void prepare_restart(ResumeFlags& resume, LaunchOptions& options, bool may_reorder) const;
+  // For a restart of all nodes. `flags.resume` is the checkpoint that the supervisor has found
+  // itself, and is replaced if a newer one was reported. The other nodes get the checkpoint from
+  // node 0, so the host that has it moves to the front of `hosts`. If `may_reorder` is false, only
+  // the reports of the first host count. REQUIRES: `hosts` has all hosts that have reported.
+  void prepare_restart(Flags& flags, std::vector<std::string>& hosts, bool may_reorder) const;
+  // Node 0, on `host`, has found this checkpoint to be damaged or missing.
+  void discard(const std::string& host, const ResumeFlags& checkpoint);
 
   // Tells the user where the results are, unless the supervisor sees them. Call it at the end.
   void print_location() const;
 
  private:
-  bool is_out_of_sight() const;
+  struct Report {
+    std::string host;
+    ResumeFlags checkpoint;
+    bool was_in_sight = false;  // of the supervisor, when it was reported
+  };
+
+  bool is_in_sight(const ResumeFlags& checkpoint) const;
 
   const std::string run_folder_, checkpoint_folder_;
-  uint32_t highest_number_;  // of the checkpoints that were reported, or were here at the start
-  std::string host_;         // these two are from the last report
-  ResumeFlags checkpoint_;
+  uint32_t highest_number_;      // of the checkpoints that were reported, or were here at the start
+  std::vector<Report> reports_;  // the last few of each host, the newest first
 };
 
 }  // namespace hemiola

@@ -7,14 +7,15 @@
 //
 //   'j'                            it joins the job, and must later report an outcome
 //   'c' size checkpoint            it has completed a checkpoint; `size` (four bytes) is the length
-//                                  of its description. Only nodes that run over ssh send this.
+//                                  of the encoded ResumeFlags, which have its path and number.
+//                                  Only nodes that run over ssh send this.
 //   'f'                            the job has ended on this node, which is writing its results
 //   'r' status code size reason    its outcome (NodeOutcome); `status` and `code` take one byte
 //                                  each, and `size` (four bytes) is the length of the text `reason`
 //
 // A node that was started over ssh has no connection back to the supervisor. A wrapper process on
-// the node's host (remote_link.h) then receives the outcome and passes it on as an exit code from a
-// reserved range.
+// the node's host (remote_link.h) then receives these messages instead. It forwards the reports of
+// checkpoints through ssh, and passes the outcome on as an exit code from a reserved range.
 #pragma once
 
 #include <exception>
@@ -33,8 +34,8 @@ inline constexpr char kJoinedMessage = 'j';
 
 struct NodeOutcome {
   // Says that the node has finished the job, has left, was removed or has failed, or that the job
-  // was stopped early, or has failed in a way that a restart may cure. The values are those of
-  // exit_status_for_launcher() in core/exit_status.h.
+  // was stopped on request before its end, or has failed in a way that a restart may cure. The
+  // values are those of exit_status_for_launcher() in core/exit_status.h.
   int status = kFailedStatus;
   ErrorCode code = ErrorCode::job_failed;  // the specific cause, if one is known
   std::string reason;                      // of a failure; it is printed, but never interpreted

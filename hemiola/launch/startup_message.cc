@@ -32,7 +32,7 @@ Bytes encode(const StartupMessage& startup) {
   w.put(static_cast<uint32_t>(startup.settings.size()));
   for (const auto& s : startup.settings) w.put_text(s.key).put_text(s.text).put_text(s.where);
   const Flags& f = startup.flags;
-  w.put_text(encode_run_identity(f));
+  w.put_text(encode_run_identity(f)).put(f.resume_is_unverified);
   w.put(f.json).put(f.quiet).put(f.verbose).put(f.terminal).put(f.colour);
   w.put_text(f.events_file);
   w.put(f.faults);
@@ -56,6 +56,7 @@ StartupMessage decode_startup_message(const Bytes& bytes) {
   }
   Flags& f = startup.flags;
   const bool has_run = decode_run_identity(r.get_text(), f);
+  f.resume_is_unverified = r.get<bool>();
   f.json = r.get<bool>();
   f.quiet = r.get<bool>();
   f.verbose = r.get<bool>();

@@ -62,6 +62,7 @@ class Supervisor {
              StartCounts& starts, const EventListener& listener, HostCheckpoints& host_checkpoints,
              std::function<bool()> has_checkpoint)
       : config_(config),
+        flags_(flags),
         listener_(listener),
         host_checkpoints_(host_checkpoints),
         has_checkpoint_(std::move(has_checkpoint)),
@@ -348,6 +349,9 @@ class Supervisor {
     if (config_.survives() && !is_ending() &&
         (lost ? no_member_runs() : p.reported(ErrorCode::state_lost))) {
       print_notice(p.end_message());
+      if (!lost && p.node() == 0 && flags_.resume_is_unverified && !places_.job_has_begun()) {
+        host_checkpoints_.discard(p.host(), flags_.resume);
+      }
       return abandon_attempt();
     }
     // Without a shared folder, the nodes may lack a checkpoint that we can give them at a restart.
@@ -485,6 +489,7 @@ class Supervisor {
   }
 
   const EngineConfig& config_;
+  const Flags& flags_;
   const EventListener& listener_;
   HostCheckpoints& host_checkpoints_;
   const std::function<bool()> has_checkpoint_;  // whether a restart would find one of this run
@@ -544,10 +549,10 @@ int supervise(const EngineConfig& config, const Flags& flags, const LaunchOption
   StartCounts starts;
   const uint32_t known = next_sequence(checkpoint_folder(config, flags)) - 1;
   LaunchOptions attempt_options = options;
+  ResumeFlags found_here = flags.resume;  // the newest checkpoint that this machine sees
   HostCheckpoints host_checkpoints(flags.run_folder, checkpoint_folder(config, flags));
   const auto has_checkpoint = [&] {
-    return host_checkpoints.has_report() ||
-           newer_checkpoint(newest, known, attempt.resume).number > 0;
+    return host_checkpoints.has_report() || newer_checkpoint(newest, known, found_here).number > 0;
   };
   for (int without_progress = 0;;) {
     const std::optional<int> status = Supervisor(config, attempt, attempt_options, starts, listener,
@@ -558,11 +563,15 @@ int supervise(const EngineConfig& config, const Flags& flags, const LaunchOption
       return *status;
     }
     std::fputs("hemiola: the running nodes no longer have the whole model\n", stderr);
-    ResumeFlags next = newer_checkpoint(newest, known, attempt.resume);
+    const std::string last_path = attempt.resume.path;
+    attempt = flags;
+    attempt.resume = found_here = newer_checkpoint(newest, known, found_here);
+    attempt_options = options;
     // An address for node 0 that the user has chosen ties that node to its host.
-    host_checkpoints.prepare_restart(next, attempt_options, config.connections.rendezvous.empty());
-    without_progress = next.path == attempt.resume.path ? without_progress + 1 : 0;
-    attempt.resume = next;
+    host_checkpoints.prepare_restart(attempt, attempt_options.hosts,
+                                     config.connections.rendezvous.empty());
+    const ResumeFlags& next = attempt.resume;
+    without_progress = next.path == last_path ? without_progress + 1 : 0;
     if (without_progress == kMaxAttemptsWithoutProgress) {
       listener(RunFailed{
           ErrorCode::state_lost,

@@ -241,12 +241,13 @@ void Node::renew(NodeCore& core, ClusterStateMachine& cluster, const Membership&
       // A node that does not see the checkpoints should let the job restart from the newest one.
       // But if it would reset the rows instead, even an old checkpoint is better.
       const auto& store = attachment_.sending_store;
-      const bool may_fall_back = !store || !store->is_remote() || config_.cluster.allow_row_reset;
+      const bool accepts_outdated =
+          !store || !store->is_remote() || config_.cluster.allow_row_reset;
       return std::make_unique<CheckpointRows>(
           checkpoint_folder(config_, flags),
           checkpoints_ ? checkpoints_->begun() : std::vector<uint32_t>(),
           resumed_ ? flags.resume.path : "", declared().job_data(), log_to(*setup_.events),
-          may_fall_back);
+          accepts_outdated);
     };
   }
   cluster.defer_departures(false);

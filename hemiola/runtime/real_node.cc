@@ -132,6 +132,9 @@ void RealNode::read_startup_message(const Config& config) {
   setup_ = setup_of(merged, settings);
   setup_.flags = startup.flags;
   place_ = startup.place;
+  if (place_.precedes_job && place_.self.value == 0 && setup_.flags.resume_is_unverified) {
+    verify_reported_checkpoint(setup_.flags.resume);
+  }
   if (place_.precedes_job) fetch_checkpoint(setup_, place_.self.value == 0);
 }
 
@@ -374,6 +377,7 @@ void RealNode::on_ready(const std::exception* failure) {
 
 void RealNode::report_checkpoint(const std::string& folder) {
   if (!supervisor_ || !supervisor_->startup_message().has_wrapper) return;
+  if (setup_.config.fetch_checkpoint) return;  // the program keeps its checkpoints in another place
   if (const auto checkpoint = describe_new_checkpoint(folder)) supervisor_->report(*checkpoint);
 }
 
@@ -405,13 +409,16 @@ bool RealNode::prepare(const Program& program) {
     if (!has_store) locate_run();
     if (!program.prepare) return true;
     const Flags& flags = has_store ? setup_.flags : located_run_->flags;
+    const bool is_first_node = place_.self.value == 0 && place_.precedes_job;
     const Preparation preparation{has_store ? "" : flags.resume.path,
                                   exchange_,
                                   setup_.events,
-                                  place_.self.value == 0 && !place_.joins_later,
+                                  is_first_node,
                                   !is_alone() && place_.host.empty(),
                                   memory_limit(setup_.engine()),
-                                  flags.run_folder};
+                                  flags.run_folder,
+                                  place_.precedes_job,
+                                  !has_store && (is_first_node || !flags.run_id.empty())};
     const auto work = [prepare = program.prepare, preparation] { prepare(preparation); };
     if (is_alone()) work();
     if (!is_alone() && !run_unless_stopped(work, ended_.get_token())) return false;

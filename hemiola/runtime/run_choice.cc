@@ -17,7 +17,7 @@ namespace {
 namespace fs = std::filesystem;
 
 bool has_checkpoint_anywhere(const std::string& run) {
-  return has_checkpoint(run) || !host_with_newer_results(run).empty();
+  return has_checkpoint(run) || newer_checkpoint_elsewhere(run);
 }
 
 // Returns the path of the run or the checkpoints to resume from. `requested` is the value of
@@ -86,7 +86,7 @@ RunFolder begin_run(NodeSetup& setup, const std::optional<std::string>& resume,
   flags.run_id = folder.run_id();
   if (continues) {
     require_same_checkpoint_folder(setup);
-    remove_checkpoint_host(from);  // the checkpoint that it names is here
+    remove_checkpoint_host(from);  // it is void
   }
   if (resume) flags.resume = checkpoint_to_resume(setup, continues ? "" : from, *setup.events);
   return folder;
@@ -194,6 +194,16 @@ std::optional<ResumeFlags> describe_new_checkpoint(const std::string& checkpoint
     return resume;
   } catch (const Error&) {
     return std::nullopt;
+  }
+}
+
+void verify_reported_checkpoint(const ResumeFlags& resume) {
+  try {
+    if (!sees_checkpoint(resume)) throw Error("this host no longer has it");
+    verify(resume.path, read_manifest(resume.path));
+  } catch (const Error& error) {
+    throw Error(fmt::format("cannot resume from {}: {}", resume.path, error.what()),
+                ErrorCode::state_lost);
   }
 }
 

@@ -42,13 +42,13 @@ bool is_ancestor_of(const Manifest& old, const Manifest& newer) {
 }  // namespace
 
 CheckpointRows::CheckpointRows(std::string folder, std::vector<uint32_t> begun, std::string resumed,
-                               JobData now, Log log, bool may_fall_back)
+                               JobData now, Log log, bool accepts_outdated)
     : folder_(std::move(folder)),
       begun_(std::move(begun)),
       resumed_(std::move(resumed)),
       now_(std::move(now)),
       log_(std::move(log)),
-      may_fall_back_(may_fall_back) {}
+      accepts_outdated_(accepts_outdated) {}
 
 uint32_t CheckpointRows::newest() {
   for (auto number = begun_.rbegin(); number != begun_.rend(); ++number) {
@@ -65,7 +65,9 @@ uint32_t CheckpointRows::newest() {
 // The paths of the checkpoints to try, the newest last.
 std::vector<std::string> CheckpointRows::candidates(uint32_t number) const {
   std::vector<std::string> paths;
-  if (number > 0 && !may_fall_back_) return paths;
+  if (number > 0 && !accepts_outdated_ && !has_manifest(folder_ + "/" + checkpoint_name(number))) {
+    return paths;
+  }
   if (!resumed_.empty()) paths.push_back(resumed_);
   if (number == 0) return paths;
   const auto places = checkpoints_in(folder_);

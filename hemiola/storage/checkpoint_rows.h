@@ -30,12 +30,14 @@ class CheckpointRows final : public RowSource {
   // `begun` has the sequence numbers of the checkpoints that this node began to write
   // (Checkpoints::begun()). `resumed` is the path of the checkpoint that the run has resumed from,
   // or empty. `now` describes the tables of the running job. If it points to names for their rows,
-  // such as words or user ids, those must outlive this object. If `may_fall_back` is false, no
-  // checkpoint is usable once the run has written one. That is for a node that does not see
-  // `folder`, because `resumed` may be far older than the checkpoint from which the other nodes
-  // restore their rows.
+  // such as words or user ids, those must outlive this object.
+  //
+  // A node that does not see `folder` has only `resumed`, which may be far older than the
+  // checkpoint from which the other nodes restore their rows. Such a node can set
+  // `accepts_outdated` to false, and then restores nothing if it does not see the checkpoint with
+  // that `number`.
   CheckpointRows(std::string folder, std::vector<uint32_t> begun, std::string resumed, JobData now,
-                 Log log, bool may_fall_back = true);
+                 Log log, bool accepts_outdated = true);
 
   // Returns the newest number in `begun` whose checkpoint is complete, or 0 if there is none. A
   // checkpoint is complete if it has a manifest (the list of its files).
@@ -46,8 +48,8 @@ class CheckpointRows final : public RowSource {
   // Finishes what prepare() has left to do, and returns a description of the chosen checkpoint for
   // log messages. An empty string means that no checkpoint is usable.
   std::string open(uint32_t number) override;
-  // For a table whose keys are 0 to n - 1: copies one row from the open checkpoint into `row`, and
-  // returns true.
+  // For a table whose keys are 0 to n - 1: copies one row from the open checkpoint into `row`. It
+  // always returns true, unlike other implementations of RowSource.
   bool fill(TableId table, Key key, std::span<float> row) override;
   // For a table whose keys are any 64-bit ids: calls `visit` for each saved row of a partition.
   void each_in_partition(TableId table, uint32_t partition, const Visit& visit) override;
@@ -63,7 +65,7 @@ class CheckpointRows final : public RowSource {
   const std::string resumed_;
   const JobData now_;
   const Log log_;
-  const bool may_fall_back_;
+  const bool accepts_outdated_;
   std::optional<std::vector<std::string>> candidates_;  // set from prepare() until open()
   std::optional<GradualVerifier> verifier_;             // verifies candidates_->back()
   std::optional<CheckpointReader> reader_;

@@ -106,13 +106,16 @@ TEST_F(CheckpointRowsTest, The_resumed_checkpoint_is_used_until_the_run_has_writ
 
 TEST_F(CheckpointRowsTest, A_node_without_the_folder_does_not_use_an_outdated_resumed_checkpoint) {
   const std::string resumed = folder_.path("c/ckpt-000002");
-  for (const bool may_fall_back : {true, false}) {
+  for (const bool accepts_outdated : {true, false}) {
     CheckpointRows source(
         folder_.path("elsewhere"), {}, resumed, CheckpointedJob::data(),
-        [](Level, const std::string&) {}, may_fall_back);
-    EXPECT_EQ(source.open(3).empty(), !may_fall_back);
+        [](Level, const std::string&) {}, accepts_outdated);
+    EXPECT_EQ(source.open(3).empty(), !accepts_outdated);
     EXPECT_FALSE(source.open(0).empty());
   }
+  CheckpointRows with_folder(
+      folder_.path("c"), {}, "", CheckpointedJob::data(), [](Level, const std::string&) {}, false);
+  EXPECT_FALSE(with_folder.open(3).empty());
 }
 
 TEST(CheckpointRows, The_last_complete_checkpoint_is_found_after_many_that_have_failed) {

@@ -22,8 +22,7 @@ namespace {
 
 constexpr std::string_view kJobHeading = "# The job of this run, written by `hemiola train`.\n";
 constexpr const char* kHostFile = "checkpoint-host";
-constexpr std::string_view kHostHeading =
-    "# The host, number and hash of this run's newest checkpoint.\n";
+constexpr std::string_view kHostHeading = "# Where the newest checkpoint of this run is.\n";
 constexpr std::string_view kShardSuffix = ".safetensors";
 
 bool is_number(std::string_view text) {
@@ -176,12 +175,21 @@ bool has_foreign_launcher_file(const std::string& folder) {
   return !text.empty() && !is_one_path;
 }
 
-void note_checkpoint_host(const std::string& folder, const std::string& host, uint32_t checkpoint,
-                          uint64_t manifest_hash) {
+uint64_t hash_of_newest_checkpoint(const std::string& folder) {
+  const std::vector<CheckpointPlace> places = checkpoints_in(folder + "/checkpoints");
+  for (auto place = places.rbegin(); place != places.rend(); ++place) {
+    if (has_manifest(place->path)) return hash_of_manifest_in(place->path);
+  }
+  return 0;
+}
+
+void note_checkpoint_host(const std::string& folder, const RemoteCheckpoint& checkpoint,
+                          uint64_t newest_here) {
   const std::string path = folder + "/" + kHostFile;
   if ((is_there(path) || is_link(path)) && host_note_in(folder).empty()) return;  // the user's file
   try {
-    publish_file(path, fmt::format("{}{} {} {}\n", kHostHeading, host, checkpoint, manifest_hash));
+    publish_file(path, fmt::format("{}{}\n{}\n{}\n", kHostHeading, checkpoint.host, checkpoint.path,
+                                   newest_here));
   } catch (const Error&) {
     // The run does not need this machine's disk, and must not fail because of it.
   }
@@ -192,24 +200,23 @@ void remove_checkpoint_host(const std::string& folder) {
   if (!host_note_in(folder).empty()) std::filesystem::remove(folder + "/" + kHostFile, ignored);
 }
 
-std::string host_with_newer_results(const std::string& folder) {
+std::optional<RemoteCheckpoint> newer_checkpoint_elsewhere(const std::string& folder) {
   std::istringstream note(host_note_in(folder));
-  std::string host;
-  uint32_t checkpoint = 0;
-  uint64_t manifest_hash = 0;
-  if (!(note >> host >> checkpoint >> manifest_hash)) return "";
-  const std::string path = folder + "/checkpoints/" + checkpoint_name(checkpoint);
-  return hash_of_manifest_in(path) == manifest_hash ? "" : host;
+  RemoteCheckpoint checkpoint;
+  uint64_t newest_here = 0;
+  const bool is_valid = std::getline(note, checkpoint.host) &&
+                        std::getline(note, checkpoint.path) && note >> newest_here &&
+                        newest_here == hash_of_newest_checkpoint(folder);
+  return is_valid ? std::optional(checkpoint) : std::nullopt;
 }
 
 void require_newest_results_in(const std::string& folder) {
-  const std::string host = host_with_newer_results(folder);
-  if (host.empty()) return;
-  throw Error(
-      fmt::format("the newest results of {0} are on the host {1}; run this command there, with {1} "
-                  "as the first "
-                  "of any --hosts, or delete {0}/{2} to use what this machine has",
-                  folder, host, kHostFile));
+  const auto newer = newer_checkpoint_elsewhere(folder);
+  if (!newer) return;
+  throw Error(fmt::format(
+      "the newest results of {0} are on the host {1}, beside {2}; use them there, with {1} as the "
+      "first of any --hosts, or delete {0}/{3} to use what this machine has",
+      folder, newer->host, newer->path, kHostFile));
 }
 
 std::vector<std::string> files_of_run(const std::string& folder) {

@@ -299,7 +299,7 @@ bool has_run(const std::string& folder) {
   std::error_code error;
   const auto epochs = fs::file_size(folder + "/metrics.jsonl", error);
   return (!error && epochs > 0) || is_there(folder + "/summary.json") || has_model(folder) ||
-         has_checkpoint(folder) || !host_with_newer_results(folder).empty();
+         has_checkpoint(folder) || newer_checkpoint_elsewhere(folder);
 }
 
 bool is_alive(const std::string& folder) {
@@ -377,6 +377,7 @@ std::string resolve_run(const std::string& name,
 bool has_model(const std::string& folder) { return has_manifest(folder + "/model"); }
 
 bool has_trained_model(const std::string& folder) {
+  if (newer_checkpoint_elsewhere(folder)) return true;
   std::error_code error;
   return has_model(folder) && fs::file_size(folder + "/metrics.jsonl", error) > 0 && !error;
 }

@@ -331,10 +331,15 @@ struct Preparation {
   // Copies files between nodes. It is null in a one-node job and in simulate().
   std::shared_ptr<FileExchange> files;
   std::shared_ptr<EventStream> events;  // as Run::events()
-  bool first_node = true;               // this is node 0, and not a process that joins later
+  bool first_node = true;               // this is node 0, and the job has not begun without it
   bool on_one_machine = false;  // the job has several nodes, and all of them run on this machine
   uint64_t memory_bytes = 0;    // the memory that this node may use
   std::string folder;           // the run's output folder; it may be empty if `resumed_from` is
+  // False if this process is known to join a job that has begun.
+  bool precedes_job = true;
+  // False if the run may have resumed although `resumed_from` is empty. Besides the case above,
+  // that happens if an external launcher has restarted this process while the job was running.
+  bool knows_if_resumed = true;
 };
 
 // A training program in two phases, for run() and simulate().

@@ -37,11 +37,13 @@ class IsolatedNodes:
         for rank in ranks:
             (self.folders[rank] / "r.txt").write_text(text)
 
+    def start_node(self, rank, *args):
+        return self.hemiola.start("train", "job.toml", "--rendezvous", f"tcp:127.0.0.1:{self.port}",
+                                  *args, env={"RANK": str(rank), "WORLD_SIZE": "3"},
+                                  cwd=self.folders[rank])
+
     def start(self, *args):
-        self.nodes = [self.hemiola.start("train", "job.toml", "--rendezvous",
-                                         f"tcp:127.0.0.1:{self.port}", *args,
-                                         env={"RANK": str(rank), "WORLD_SIZE": "3"},
-                                         cwd=self.folders[rank]) for rank in range(3)]
+        self.nodes = [self.start_node(rank, *args) for rank in range(3)]
         return self.nodes
 
     def finish(self, nodes=None):
@@ -98,6 +100,30 @@ def test_with_a_membership_store_nodes_resume_from_the_checkpoint_of_node_0(hemi
     for folder in cluster.folders:
         shutil.rmtree(folder / "run", ignore_errors=True)
     assert train("train.epochs=4") == resumed_loss
+
+
+def test_a_restarted_process_inherits_the_rows_that_a_resumed_job_has_kept(hemiola, cluster):
+    cluster.give_data(0, 1, 2)
+    cluster.start("train.epochs=1")
+    cluster.finish()
+    cluster.give_data(0, 1, 2, users=400)
+    endless = ["--resume", "train.epochs=1000000", "--quiet", f"--events={hemiola.folder}/events"]
+    nodes = cluster.start(*endless)
+    hemiola.wait_for_event(nodes[0], "epoch_finished", file="events")
+    kill_and_wait(nodes[2])
+    hemiola.wait_for_nodes(nodes[0], file="events", nodes=2)
+    nodes[2] = cluster.start_node(2, *endless)
+    # Without the other 100 users, it would be refused for having different data.
+    hemiola.wait_for_nodes(nodes[2], file="events", nodes=3, nodes_lost=1)
+
+
+def test_with_a_membership_store_a_classifier_refuses_other_classes(hemiola):
+    store = f"cluster.membership_dir={hemiola.folder / 'store'}"
+    hemiola.write("t.csv", "size,age,label\n" + "1.5,3,cat\n2.5,4,dog\n" * 300)
+    hemiola.succeed("train", "t.csv", "train.epochs=1")
+    hemiola.write("t.csv", "size,age,label\n" + "1.5,3,fish\n2.5,4,dog\n" * 300)
+    done, _ = hemiola.run_with_events("train", "t.csv", "--resume", "--nodes=2", store)
+    assert done.returncode == 1 and "incompatible" in hemiola.failure_codes()
 
 
 @pytest.mark.quick

@@ -27,6 +27,7 @@ while [ "${1#-}" != "$1" ]; do shift; done
 host=$1
 shift
 echo $$ > "ssh-$host"
+rm "fails-once-$host" 2>/dev/null && exit 255
 exec unshare -m sh -c "mount --bind disk-$host runs && $*"
 """
 FIRST, SECOND = "127.0.0.1", "127.0.0.2"
@@ -63,12 +64,16 @@ class Hosts:
                                           stdout=subprocess.DEVNULL, stderr=errors)
         self.hemiola.wait_for_event(self.run, "epoch_finished")
 
-    def kill(self, *hosts):
+    def send(self, signal_number, *hosts):
+        """Sends a signal to the nodes on these hosts."""
         nodes = [children(int((self.hemiola.folder / f"ssh-{host}").read_text()))[0]
                  for host in hosts]
-        for number in signal.SIGSTOP, signal.SIGKILL:  # so that none outlives another
-            for node in nodes:
-                os.kill(node, number)
+        for node in nodes:
+            os.kill(node, signal_number)
+
+    def kill(self, *hosts):
+        self.send(signal.SIGSTOP, *hosts)  # so that none reacts to the loss of another
+        self.send(signal.SIGKILL, *hosts)
 
     def stop(self):
         self.run.send_signal(signal.SIGINT)
@@ -118,6 +123,32 @@ def test_a_job_that_loses_all_nodes_restarts_on_the_host_of_its_newest_checkpoin
     assert (hemiola.folder / resumed_from.replace("runs", f"disk-{SECOND}")).exists()
 
 
+def test_a_job_does_not_restart_from_damaged_checkpoints_on_a_host(hemiola, hosts):
+    hosts.start("checkpoint.every=5 epochs", "--stall-chance=1", "--stall=1ms")
+    hosts.wait_for_note_of(FIRST)
+    hosts.send(signal.SIGSTOP, FIRST, SECOND)
+    for shard in hemiola.folder.glob(f"disk-{FIRST}/job/1/checkpoints/*/*.safetensors"):
+        shard.write_bytes(shard.read_bytes()[:-4] + b"1234")
+    hosts.send(signal.SIGKILL, FIRST, SECOND)
+    wait_until(lambda: len(hemiola.events("run_started")) == 2, while_running=[hosts.run])
+    hosts.stop()
+    assert hemiola.events("run_started")[1]["resumed_from"] == ""
+
+
+def recommended_to_user_0(hemiola, model):
+    answers = hemiola.succeed("predict", str(model), "--user=0", "--top=50", "--json").stdout
+    return {int(answer["name"].removeprefix("item ")) for answer in json.loads(answers)["answers"]}
+
+
+def test_a_node_0_that_is_started_twice_still_reads_the_earlier_ratings(hemiola, hosts):
+    hosts.share_disk_of(FIRST)
+    hemiola.succeed("train", "job.toml", "train.epochs=2")
+    hosts.write_ratings(first_item=20)
+    hemiola.write(f"fails-once-{FIRST}", "")
+    hemiola.succeed("train", "job.toml", *ON_HOSTS, "--resume", "train.epochs=2")
+    assert recommended_to_user_0(hemiola, "job") == set(range(40, 50))
+
+
 @pytest.mark.parametrize("later_users", [100, 80])
 def test_a_replacement_node_inherits_what_a_resumed_job_knows_of_the_earlier_data(hemiola, hosts,
                                                                                   later_users):
@@ -136,7 +167,5 @@ def test_a_replacement_node_inherits_what_a_resumed_job_knows_of_the_earlier_dat
 
     model = hemiola.folder / f"disk-{SECOND}/job/1/model"
     assert mean_in(model) == mean_in(hemiola.folder / "runs/job/1/model")
-    answers = hemiola.succeed("predict", str(model), "--user=0", "--top=50", "--json").stdout
-    recommended = {answer["name"] for answer in json.loads(answers)["answers"]}
-    assert recommended == {f"item {item}" for item in range(40, 50)}
+    assert recommended_to_user_0(hemiola, model) == set(range(40, 50))
     assert SECOND in hemiola.refused("predict", "job", "--user=0"), "this model is outdated"

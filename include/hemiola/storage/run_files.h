@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -51,19 +52,24 @@ bool has_foreign_launcher_file(const std::string& folder);
 
 // A run on several hosts may write its checkpoints and its model on a host whose disk the machine
 // that has launched it does not see. The file `checkpoint-host` in that machine's folder of the run
-// then names the host, and the newest checkpoint by its number and hash_of_manifest_in(). Failures
-// to write it are ignored.
-void note_checkpoint_host(const std::string& folder, const std::string& host, uint32_t checkpoint,
-                          uint64_t manifest_hash);
+// then notes where the newest checkpoint is. The note is void as soon as another checkpoint has
+// become the newest in this folder, for example because the user has copied the results here.
+struct RemoteCheckpoint {
+  std::string host, path;
+};
+// Identifies the newest complete checkpoint of the run in `folder`. It is 0 if there is none.
+uint64_t hash_of_newest_checkpoint(const std::string& folder);
+// Writes the note, and ignores a failure to do so. `newest_here` is from the function above.
+void note_checkpoint_host(const std::string& folder, const RemoteCheckpoint& checkpoint,
+                          uint64_t newest_here);
 void remove_checkpoint_host(const std::string& folder);
-// The host in that file. It is empty if there is no such file, or if the folder has that
-// checkpoint, for example because the user has copied the results.
-std::string host_with_newer_results(const std::string& folder);
-// Throws an Error that says what to do if host_with_newer_results() is not empty.
+// The content of the note, unless there is none or it is void.
+std::optional<RemoteCheckpoint> newer_checkpoint_elsewhere(const std::string& folder);
+// Throws an Error that says what to do if there is such a note.
 void require_newest_results_in(const std::string& folder);
 
-// Lists the files that the run and `hemiola export` have written, except for `lock` and the
-// checkpoints.
+// Lists the files that the run has written, and those into which `hemiola export` has converted its
+// model, except for `lock` and the checkpoints.
 std::vector<std::string> files_of_run(const std::string& folder);
 
 }  // namespace hemiola

@@ -94,7 +94,8 @@ std::vector<std::string> places_named(const std::string& name);
 std::string resolve_run(const std::string& name,
                         const std::function<bool(const std::string&)>& fits);
 bool has_model(const std::string& folder);
-// Whether the folder has a model that was trained for at least one epoch.
+// Whether the folder has a model that was trained for at least one epoch, or notes that the results
+// are on another host.
 bool has_trained_model(const std::string& folder);
 bool has_checkpoint(const std::string& folder);
 
