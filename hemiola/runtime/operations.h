@@ -58,10 +58,11 @@ class Operations {
     std::string name;
     std::string arguments = {};
     std::vector<double> values = {};
-    WorkerSlot::Attempt work = {};
+    WorkerSlot::Attempt work = {};  // a function, which is called once in each attempt
     bool may_stop = true;
     bool averages = true;
-    // If this is set, `may_stop` applies only if it returns true for the sums of `values`.
+    // Optional: tells from the sums of `values` whether the operation has achieved its purpose. If
+    // it has not, the job does not stop after it, even with `may_stop`.
     std::function<bool(std::span<const double> sums)> has_succeeded = {};
   };
   std::vector<double> run(const Call& call);
@@ -101,15 +102,16 @@ class Operations {
   void skip_recorded_passes(WorkerGeneration& generation, uint32_t end);
 
   // Called when a program that is catching up has skipped ahead to a *restart point*, a snapshot of
-  // its variables at an iteration of one of its loops. Replicas that are not averaged are
-  // synchronised by pushing their changes to a table and reading its values back. This function
+  // its variables at an iteration of one of its loops. Under a parameter-server scheme, replicas
+  // are synchronised by pushing their changes to a table and reading its values back. This function
   // overwrites such replicas with the tables' values, which already contain the changes that the
   // program made before it skipped ahead.
   void after_jump(WorkerGeneration& generation) { rows_.discard_replica_changes(generation); }
 
   // Writes the job's final files (checkpoint, model and summary) and waits for its end. `how` says
-  // whether the job has done all its work or stops early. It always ends by throwing JobEnded, the
-  // exception that also aborts an attempt when the membership changes.
+  // whether the job has done all its work or stops early. It always ends by throwing JobEnded,
+  // which unwinds the worker's stack. Despite its name, the same exception aborts an attempt when
+  // the membership changes, and whoever catches it finds out whether the job continues.
   [[noreturn]] void conclude(WorkerGeneration& generation, Concluded how);
   // Calls conclude() if the job was asked to stop.
   void stop_if_requested(WorkerGeneration& generation);

@@ -60,8 +60,9 @@ struct Description {
   // Set this if the program may stop early. The planned number of epochs is then only an upper
   // limit, so the progress display does not show that number.
   bool stops_early = false;
-  // Set this if the program never calls Run::save(), but may resume a run that has. If it trains
-  // further epochs, Run::finish() then saves the final model in place of the one that was kept.
+  // Set this if the program never calls Run::save(), but may resume a run that has called it, for
+  // example to keep the model of its best epoch. If the program trains further epochs,
+  // Run::finish() then replaces that earlier model with the final one.
   bool saves_only_at_end = false;
 
   // The functions that compute the model's metrics. They are used if a run saves a model that has

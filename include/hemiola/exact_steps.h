@@ -25,10 +25,10 @@
 //
 // A process that joins a running job, or resumes from a checkpoint, *catches up*: it runs the
 // program from the top, but skips what the job has already done (run.h), and steps() jumps to the
-// job's current step. To reach the point in the program at which the model was saved, the process
-// may first have to go through the previous step. There it gets no micro-batches and updates an
-// outdated model with gradients of zero. This has no effect, because ExactModel::load then
-// overwrites the model at that point.
+// job's current step. To reach the point in the program at which another worker has copied its
+// model with ExactModel::save, the process may first have to go through the previous step. There it
+// gets no micro-batches and updates an outdated model with gradients of zero. This has no effect,
+// because ExactModel::load then overwrites the model at that point.
 //
 // The setting sync.scheme can instead select an *averaging scheme*, under which the workers train
 // their models separately and average them from time to time. Examples are "diloco" (local SGD with
@@ -120,7 +120,7 @@ struct ExactModel {
   std::string identity = {};
   std::string state_file = "state.bin";  // the checkpoint file that stores what `save` returns
 
-  AveragedValues averaged = {};  // needed if Run::averages() reports an averaging scheme
+  AveragedValues averaged = {};  // needed under an averaging scheme, if Run::averages() is true
 };
 
 // What one micro-batch adds to a step.

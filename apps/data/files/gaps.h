@@ -32,8 +32,8 @@ struct Gaps {
 
 // Finds the gaps in `text`. `form` describes its format, such as the separator of columns. Leave
 // `form` unset for LIBSVM files, in which any # begins a comment. With a `form`, comment lines
-// count as gaps only if `comments` is true, and the lines with the ascending numbers in
-// `more_comments` (from 1) count too.
+// count as gaps only if `comments` is true, and `more_comments` lists further lines that the caller
+// knows to be comments, by their numbers (from 1) in ascending order. These always count as gaps.
 Gaps gaps_in(std::string_view text, const std::optional<RecordForm>& form, bool comments = true,
              std::span<const uint64_t> more_comments = {});
 
