@@ -105,10 +105,12 @@ class ServiceClient final : public MembershipStore {
   // connects.
   void exchange_frames(int socket) {
     MembershipFrameReader reader;
-    while (!ended_) {
+    for (;;) {
       for (const auto& proposal : take_proposals()) {
         if (!send_membership_frame(socket, proposal)) return;
       }
+      // This must follow take_proposals(), which may have consumed the destructor's wake-up.
+      if (ended_) return;
       std::array<pollfd, 2> fds{{{socket, POLLIN, 0}, {wake_.get(), POLLIN, 0}}};
       ::poll(fds.data(), fds.size(), -1);
       if (fds[0].revents == 0) continue;

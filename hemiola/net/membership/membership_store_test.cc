@@ -7,10 +7,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <condition_variable>
 #include <cstdlib>
 #include <filesystem>
 #include <mutex>
+#include <thread>
 #include <vector>
 
 #include "hemiola/net/membership/membership_frames.h"
@@ -122,6 +124,18 @@ TEST_F(MembershipStoreTest, A_service_that_is_killed_and_started_again_still_kno
   a.store->propose({Generation{1}, single_node_membership(2, 1)});
   ASSERT_TRUE(a.await_generation(2));
   EXPECT_EQ(a.last().members[0].node, NodeId{1});
+}
+
+// The client's thread has just handled a message, and is about to wait again. If it missed the
+// request to end at that moment, this test would hang.
+TEST_F(MembershipStoreTest, A_client_ends_even_right_after_a_message) {
+  start_service();
+  for (int i = 0; i < 2000; ++i) {
+    std::atomic<bool> has_message = false;
+    const auto store = membership_service_at(path());
+    store->start([&](const Event&) { has_message = true; });
+    while (!has_message) std::this_thread::yield();
+  }
 }
 
 TEST_F(MembershipStoreTest, A_missing_service_is_reported_once_and_retried_until_it_starts) {
