@@ -236,6 +236,7 @@ def test_the_listing_names_a_linked_job_and_has_one_line_for_each_run(hemiola):
     assert "\x1b" not in listing
 
 
+@pytest.mark.quick
 def test_a_path_that_begins_with_a_dot_selects_the_folder_and_not_the_job_of_that_name(hemiola):
     hemiola.train("--quiet")
     hemiola.train("--quiet", "--out", "job")
