@@ -409,7 +409,8 @@ bool RealNode::prepare(const Program& program) {
     if (!has_store) locate_run();
     if (!program.prepare) return true;
     const Flags& flags = has_store ? setup_.flags : located_run_->flags;
-    const bool is_first_node = place_.self.value == 0 && place_.precedes_job;
+    const bool precedes_job = is_alone() || place_.precedes_job;
+    const bool is_first_node = place_.self.value == 0 && precedes_job;
     const Preparation preparation{has_store ? "" : flags.resume.path,
                                   exchange_,
                                   setup_.events,
@@ -417,7 +418,7 @@ bool RealNode::prepare(const Program& program) {
                                   !is_alone() && place_.host.empty(),
                                   memory_limit(setup_.engine()),
                                   flags.run_folder,
-                                  place_.precedes_job,
+                                  precedes_job,
                                   !has_store && (is_first_node || !flags.run_id.empty())};
     const auto work = [prepare = program.prepare, preparation] { prepare(preparation); };
     if (is_alone()) work();
