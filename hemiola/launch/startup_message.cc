@@ -12,7 +12,9 @@ namespace hemiola {
 namespace {
 
 constexpr uint32_t kMaxMessageBytes = 1 << 24;
-constexpr const char* kMalformedMessage = "the launcher's start-up message is malformed";
+constexpr const char* kMalformedMessage =
+    "the launcher's start-up message is malformed; the launcher and this program must have the "
+    "same version of Hemiola";
 
 void read_exactly(int fd, void* into, size_t size) {
   char* at = static_cast<char*>(into);
