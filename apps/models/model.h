@@ -178,8 +178,9 @@ class Model {
 void record_and_check_classes(std::span<const std::string> classes, const InheritedState& inherited,
                               LoadedTask& loaded);
 
-// Only the check of that function, for a node that learns of the resumed run after it has loaded
-// its data.
+// Throws Error if `loaded` has another hash of its classes than `saved_facts`. This is the check of
+// record_and_check_classes(), for a node that learns of the resumed run after it has loaded its
+// data.
 void require_same_classes(const std::map<std::string, double>& saved_facts,
                           const LoadedTask& loaded);
 

@@ -22,7 +22,7 @@ HostCheckpoints::HostCheckpoints(std::string run_folder, std::string checkpoint_
       checkpoint_folder_(std::move(checkpoint_folder)),
       highest_number_(next_sequence(checkpoint_folder_) - 1) {}
 
-bool HostCheckpoints::is_in_sight(const ResumeFlags& checkpoint) const {
+bool HostCheckpoints::is_visible(const ResumeFlags& checkpoint) const {
   const std::string path = checkpoint_folder_ + "/" + checkpoint_name(checkpoint.number);
   if (hash_of_manifest_in(path) == checkpoint.manifest_hash) return true;
   // In a shared folder, the checkpoint may have been replaced already by one that was not yet
@@ -35,11 +35,11 @@ void HostCheckpoints::on_report(const std::string& host, const ResumeFlags& chec
   highest_number_ = std::max(highest_number_, checkpoint.number);
   // This comes first, so that the note is void if a shared folder shows the checkpoint only later.
   const uint64_t newest_here = hash_of_newest_checkpoint(run_folder_);
-  reports_.insert(reports_.begin(), {host, checkpoint, is_in_sight(checkpoint)});
+  reports_.insert(reports_.begin(), {host, checkpoint, is_visible(checkpoint)});
   size_t of_host = 0;
   std::erase_if(reports_,
                 [&](const Report& r) { return r.host == host && ++of_host > kReportsPerHost; });
-  if (reports_[0].was_in_sight) {
+  if (reports_[0].was_visible) {
     remove_checkpoint_host(run_folder_);
   } else {
     note_checkpoint_host(run_folder_, {host, checkpoint.path}, newest_here);
@@ -52,7 +52,7 @@ void HostCheckpoints::prepare_restart(Flags& flags, std::vector<std::string>& ho
       reports_, [&](const Report& r) { return may_reorder || r.host == hosts[0]; });
   if (report == reports_.end()) return;
   std::iter_swap(hosts.begin(), std::ranges::find(hosts, report->host));
-  if (report->was_in_sight) return;
+  if (report->was_visible) return;
   flags.resume = report->checkpoint;
   flags.resume_is_unverified = true;
 }

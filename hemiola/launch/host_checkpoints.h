@@ -8,8 +8,9 @@
 // run's output folder on its own machine names the host (note_checkpoint_host() in
 // storage/run_files.h).
 //
-// The supervisor cannot check that such a checkpoint is still intact. At a restart, node 0 does
-// that. If it is not, the report is discarded, and the job restarts once more from the one before.
+// The supervisor cannot check that such a checkpoint is still intact. So at a restart, node 0
+// verifies it. If the checkpoint is damaged or missing, its report is discarded, and the job
+// restarts once more from the previous checkpoint.
 #pragma once
 
 #include <cstdint>
@@ -45,10 +46,10 @@ class HostCheckpoints {
   struct Report {
     std::string host;
     ResumeFlags checkpoint;
-    bool was_in_sight = false;  // of the supervisor, when it was reported
+    bool was_visible = false;  // on the supervisor's machine, when it was reported
   };
 
-  bool is_in_sight(const ResumeFlags& checkpoint) const;
+  bool is_visible(const ResumeFlags& checkpoint) const;
 
   const std::string run_folder_, checkpoint_folder_;
   uint32_t highest_number_;      // of the checkpoints that were reported, or were here at the start

@@ -42,7 +42,7 @@ class HostCheckpointsTest : public testing::Test {
   test::TempFolder run_;
 };
 
-TEST_F(HostCheckpointsTest, A_host_is_noted_only_while_its_checkpoint_is_out_of_sight) {
+TEST_F(HostCheckpointsTest, A_host_is_noted_only_while_its_checkpoint_is_not_visible) {
   HostCheckpoints checkpoints = start();
   checkpoints.on_report("b", written_elsewhere(1));
   EXPECT_EQ(noted_host(), "b");
@@ -50,7 +50,7 @@ TEST_F(HostCheckpointsTest, A_host_is_noted_only_while_its_checkpoint_is_out_of_
   EXPECT_FALSE(run_.has("checkpoint-host"));
 }
 
-TEST_F(HostCheckpointsTest, A_checkpoint_that_was_replaced_before_its_report_arrived_is_in_sight) {
+TEST_F(HostCheckpointsTest, A_checkpoint_that_was_replaced_before_its_report_arrived_is_visible) {
   HostCheckpoints checkpoints = start();
   write_here(3);
   checkpoints.on_report("a", written_elsewhere(1));

@@ -33,7 +33,8 @@ struct ReportedRun {
 };
 
 // Returns "running", "finished", "stopped" (ended early without an error) or "failed" as the record
-// says, or "killed" if it says "running" although no process is left.
+// says. If it says "running" although no process is left, the result is "failed" if the record has
+// the reason for a failure, and otherwise "killed".
 std::string_view state_of(const ReportedRun& run);
 
 // Returns the HTML of the page: the report of a single run, or a comparison of several.
