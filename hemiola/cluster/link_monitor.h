@@ -59,15 +59,17 @@ class LinkMonitor {
   Review review(Instant now);
 
   bool holds_roll_call() const { return roll_call_.has_value(); }
-  // Begins a roll call, or asks all members again in the current one. The question travels in this
-  // node's heartbeats, which are numbered. `heartbeat` is the number of the first heartbeat whose
-  // answers count. `recovered` says that a failed link works again, in which case decide() waits to
-  // see whether others recover too.
+  // Asks all members once, which is one *round* of a roll call, and begins the roll call if none is
+  // in progress. The question travels in this node's heartbeats, which are numbered. `heartbeat` is
+  // the number of the first heartbeat whose answers count. `recovered` says that a failed link
+  // works again, in which case decide() waits to see whether others recover too.
   void begin_round(uint64_t heartbeat, bool recovered, Instant now);
   void end_roll_call();
   // Chooses the nodes that remain members. Returns nullopt while answers are missing, or while the
   // roll call waits to see whether more links fail or recover. `own` is from review(). `has_state`
-  // says that this node has the model, or that training has not begun. REQUIRES: holds_roll_call().
+  // says that training has not begun, or that this node has taken part in it and so holds its share
+  // of the model. Only then does it assume that a member which has never connected has crashed.
+  // REQUIRES: holds_roll_call().
   std::optional<Survivors> decide(const LinkReport& own, bool has_state, Instant now);
   // Returns a log message for each node that `survivors` leaves out, which says why it is removed.
   std::map<NodeId, std::string> reasons_for(const Survivors& survivors,

@@ -31,10 +31,10 @@ class SupervisorLink {
   // cannot be read, for example because an earlier command in the same script has consumed it. It
   // also throws on a second call, because a process takes part in only one job.
   //
-  // The call tells the supervisor that this process joins the job. From then until report(), the
-  // supervisor sends requests on fd() instead of forwarding signals such as SIGINT to the process,
-  // and it treats an exit as a failure, even with code 0. To read the settings without this effect,
-  // use launcher_settings() in hemiola/launch.h.
+  // The call tells the supervisor that this process joins the job. From then until the node reports
+  // its outcome, the supervisor sends requests on fd() instead of forwarding signals such as SIGINT
+  // to the process, and it treats an exit as a failure, even with code 0. To read the settings
+  // without this effect, use launcher_settings() in hemiola/launch.h.
   static SupervisorLink* of_this_process();
 
   SupervisorLink(int fd, StartupMessage startup) : fd_(fd), startup_(std::move(startup)) {}
@@ -49,7 +49,8 @@ class SupervisorLink {
   void report(const JobOver& over);
   // Reports an error that has kept the node from joining the job, or from completing it.
   void report(const std::exception& error);
-  // Reports a checkpoint that this node has completed. It may be called often, and in any thread.
+  // Reports a checkpoint that this node has completed, with the path, epoch and hash that a restart
+  // from it needs. This is not an outcome, and may be called often and in any thread.
   void report(const ResumeFlags& checkpoint);
 
  private:

@@ -10,8 +10,9 @@
 //
 // A *pass* is one collective operation, such as a loop over the data or a sum over all workers.
 // Each is an entry of the progress log, the job's record of completed work (operations.h).
-// *Closing* a pass records its result there. A *run* is one execution of the training job, and the
-// *leader* is the node that coordinates it.
+// *Closing* a pass records its result there. A *run* is one training from start to end, which may
+// be stopped and *resumed* from a checkpoint by new processes. The *leader* is the node that
+// coordinates it.
 #pragma once
 
 #include <atomic>
@@ -71,17 +72,19 @@ class RecordArchive {
 // What the workers of a node share. The model is in `tables`, in `replicas` (complete copies that
 // are averaged), or in the user's program. In the last case, `steps` sums the program's gradients
 // over all nodes (step_loops.h), or Hemiola averages the program's own arrays in place, and calls
-// them `borrowed_replicas`. These can be combined with `steps` or with trained tables.
+// them `borrowed_replicas`. A program with borrowed replicas may also have `steps`, or tables that
+// it updates directly.
 struct NodeGeneration {
   TableSet& tables;
   // If set, these are trained, and the model is copied into the tables only to be saved.
   ReplicaSet* replicas = nullptr;
   ReplicaSet* borrowed_replicas = nullptr;  // arrays of the program (program_replicas.h)
-  steps::NodeSteps* steps = nullptr;  // if set, the program keeps the model, and has no tables
-  uint64_t number = 0;                // of the generation
-  std::string folder = {};            // where the run's results are written
-  uint32_t planned_workers = 1;       // the run's initial worker count, also after a resume
-  StepCost cost = {};                 // a step's time in the simulator, and injected faults
+  // If set, the parameters are in the program's own memory, such as PyTorch tensors.
+  steps::NodeSteps* steps = nullptr;
+  uint64_t number = 0;           // of the generation
+  std::string folder = {};       // where the run's results are written
+  uint32_t planned_workers = 1;  // the worker count at the start, before any resume
+  StepCost cost = {};            // a step's time in the simulator, and injected faults
   // Returns the node's measurements since it started.
   std::function<NodeCounters()> counters = {};
   // The node collects measurements of how its workers spend their time, for the run's performance
@@ -117,7 +120,8 @@ class WorkerGeneration {
                    MeteredWorker& worker_meter);
 
   // Fetches the job's progress log and waits for all other workers. Unless the run's results are
-  // written already, it also checks the node's memory and runs the program's `start` hooks.
+  // written already, it also checks the node's memory and runs the callbacks that the program has
+  // registered for the start of each generation (Hook::When::start).
   void begin();
 
   // This node's id, and the job's numbers of nodes and workers.
@@ -128,10 +132,12 @@ class WorkerGeneration {
   RunReport* report() const { return is_leader() ? node.report : nullptr; }
   // Shows a warning to the user. Only the leader's call has an effect, so all workers may call it.
   void warn(std::string_view line) const;
-  // Tells the report that the job does something that the checkpoint from which it has resumed does
-  // not contain (RunReport::begin_new_work()). As for warn(), all workers may call it.
+  // Tells the report that a resumed job has passed the position of its checkpoint, and now does
+  // work that no earlier execution has saved (RunReport::begin_new_work()). As for warn(), all
+  // workers may call it.
   void begin_new_work() const;
-  // The job has already completed the collective operation that this worker will call next.
+  // The job has already completed the collective operation that this worker will call next, as
+  // happens in a process that has joined late. The worker then gets its result from the log.
   bool catching_up() const { return position_.pass < log().pass(); }
   // The progress log as it was when the generation began.
   const ProgressLog& log() const { return begin_.log; }
@@ -174,7 +180,8 @@ class WorkerGeneration {
   record::ProcessUsage row_reads() const;
   // The time spent in injected stalls (NodeGeneration::cost) and in waiting for other workers.
   Duration blocked() const { return state->stalled() + state->waited() + averaging.waited; }
-  // Takes no virtual time in the simulator, because progress events use it.
+  // Takes no virtual time in the simulator, so that reporting the progress to the user, for which
+  // it is called, does not change the run.
   double seconds_since_begin() { return (port.peek_time() - began_).seconds(); }
 
   WorkerPort& port;  // tells the time, and passes the worker's calls to the node's state machines
@@ -196,8 +203,8 @@ class WorkerGeneration {
     bool is_running = false;
     Duration waited;        // the time spent waiting for averaging
     DelayHistogram delays;  // how many times averaging changed the replica during each step
-    // The number of averaging rounds. The key is a phrase that says why a round ended, such as "all
-    // that had work left were ready".
+    // The number of averaging rounds. The key is a phrase for the final report that says why a
+    // round ended, for example because every worker that still had data had finished its step.
     std::map<std::string, uint64_t> rounds;
   };
   Averaging averaging;

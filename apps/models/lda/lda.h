@@ -39,8 +39,8 @@ class LdaTask final : public Task {
   LdaTask(const DocumentSet& data, const LdaOptions& options);
 
   std::vector<TableSpec> tables() const override { return layout_.tables(); }
-  // For each table, a list of named ranges of rows. The table that has a row per word is a single
-  // range named "word", and the lists of the others are empty.
+  // Says what the rows of each table stand for, so that a resumed run can match them by name. Only
+  // the table with a row per word has such rows, and the lists of the other tables are empty.
   std::vector<std::vector<RowKind>> row_kinds() const override;
   // The list of blocks. The argument, a number of workers, is ignored.
   BlockPlan plan(uint32_t) const override;

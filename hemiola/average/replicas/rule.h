@@ -19,8 +19,8 @@ struct AverageRule {
     diloco,     // like outer, but training continues during the averaging, and the
                 // averaging does not wait for a slow worker
     groups,     // in a group of `members` workers, those that have finished a step (are *ready*)
-                // average once there are `quorum` of them; the groups average with each other
-                // asynchronously (Yan and Shao 2015)
+                // average once there are `quorum` of them; pairs of groups also exchange
+                // their means, without waiting for each other (Yan and Shao 2015)
     gossip,     // each worker averages with a random partner (AD-PSGD, Lian et al. 2018)
     pushsum,    // each worker sends fractions of its parameters and of a normalising scalar to
                 // its neighbours in a directed graph of the workers (SGP, Assran et al. 2019)
