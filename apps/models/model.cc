@@ -9,6 +9,12 @@ constexpr const char* kClassesFact = "classes_hash";
 
 }  // namespace
 
+std::map<std::string, double> LoadedTask::all_facts() const {
+  std::map<std::string, double> all = task->facts();
+  all.insert(facts.begin(), facts.end());
+  return all;
+}
+
 void record_and_check_classes(std::span<const std::string> classes, const InheritedState& inherited,
                               LoadedTask& loaded) {
   uint64_t hash = classes.size();

@@ -93,6 +93,8 @@ struct LoadedTask {
   // with checkpoints and the model as if the user had set them.
   std::map<std::string, std::string> chosen_settings = {};
 
+  // Everything that is saved with the model as named numbers: `facts` and Task::facts().
+  std::map<std::string, double> all_facts() const;
   // Whether the metrics are computed on held-out data.
   bool holds_out() const { return evaluated_on != kTrainingDataText; }
   RowNames row_names(TableId table) const {
@@ -127,6 +129,9 @@ class Model {
   virtual bool chooses_from_data(std::string_view /*key*/) const { return false; }
   // Whether it is a recommender, which needs InheritedState::pairs when it is resumed.
   virtual bool inherits_pairs() const { return false; }
+  // The names of the InheritedState::facts that a resumed run must keep, because the saved
+  // parameters fit only these values. An example is a mean that is subtracted from the labels.
+  virtual std::vector<std::string> inherited_facts() const { return {}; }
   // The default of train.epochs. 0 means early stopping: train until the held-out metric no longer
   // improves. Without held-out data, the trainer then uses a fixed number.
   virtual uint32_t default_epochs() const { return 0; }

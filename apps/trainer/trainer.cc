@@ -57,7 +57,7 @@ Description description_of(const Job& job, const LoadedTask& loaded, const Train
   Description description{
       .kind = job.model_name,
       .settings = loaded.chosen_settings,
-      .facts = task.facts(),
+      .facts = loaded.all_facts(),
       .known = [&task](const auto& write) { task.known(write); },
       .data_digest = loaded.digest,
       .examples = task.plan(job.engine.nodes() * job.engine.workers()).examples(),
@@ -66,7 +66,6 @@ Description description_of(const Job& job, const LoadedTask& loaded, const Train
       .stops_early = plan.stops_early,
       .saves_only_at_end = !plan.stops_early,
       .final_evaluation = evaluation_of(task)};
-  description.facts.insert(loaded.facts.begin(), loaded.facts.end());
   description.evaluated_on = [&job, &loaded, plan](std::span<const EpochRecord> records) {
     const bool test_data_decide = std::ranges::any_of(records, [](const EpochRecord& record) {
       return !record.metrics.empty() && !deciding_metric(record.metrics).name.starts_with("valid_");

@@ -79,6 +79,7 @@ def test_nodes_train_write_checkpoints_survive_a_failure_and_resume(hemiola, clu
     cluster.start("--resume", "train.epochs=63")
     cluster.finish()
     assert len(list((run / "model").glob("factors.*.safetensors"))) == 3
+    assert not list((hemiola.folder / "1").glob("**/*.safetensors")), "a download was left behind"
     done = hemiola.run("predict", str(run), "--user", "3", "--top", "2")
     assert done.returncode == 0 and len(done.stdout.splitlines()) >= 3, done.stderr
 
@@ -123,6 +124,45 @@ def test_with_a_membership_store_a_classifier_refuses_other_classes(hemiola):
     hemiola.succeed("train", "t.csv", "train.epochs=1")
     hemiola.write("t.csv", "size,age,label\n" + "1.5,3,fish\n2.5,4,dog\n" * 300)
     done, _ = hemiola.run_with_events("train", "t.csv", "--resume", "--nodes=2", store)
+    assert done.returncode == 1 and "incompatible" in hemiola.failure_codes()
+
+
+def ratings_around(mean):
+    return "user,item,rating\n" + "".join(f"u{i % 50},i{i % 23},{mean + i % 3}\n" for i in range(900))
+
+
+def prices_around(mean):
+    return "size,age,price\n" + "".join(f"{i % 7},{i % 5},{mean + i / 100}\n" for i in range(900))
+
+
+def clicks_with_step(step):
+    return "user,item\n" + "".join(f"u{i % 50},i{(i // 50 * step + i) % 40}\n" for i in range(900))
+
+
+def documents_with_step(step):
+    return "".join(f"w{i % 9} w{i * step % 9} w{i % 4} w1\n" for i in range(300))
+
+
+@pytest.mark.parametrize("file, text_for, kind", [
+    ("r.csv", ratings_around, "mf"), ("t.csv", prices_around, "linear"),
+    ("c.csv", clicks_with_step, "ranking"), ("d.txt", documents_with_step, "lda")])
+def test_with_a_membership_store_only_the_same_data_are_resumed(hemiola, file, text_for, kind):
+    train = ["train", file, f"model.kind={kind}"]
+    with_store = ["--resume", "--nodes=2", f"cluster.membership_dir={hemiola.folder / 'store'}"]
+    hemiola.write(file, text_for(1))
+    hemiola.succeed(*train, "train.epochs=1")
+    hemiola.succeed(*train, *with_store, "train.epochs=2")
+    hemiola.write(file, text_for(2))
+    done, _ = hemiola.run_with_events(*train, *with_store, "train.epochs=3")
+    assert done.returncode == 1 and "incompatible" in hemiola.failure_codes()
+
+
+def test_with_a_membership_store_a_mean_from_the_data_of_an_earlier_resume_is_not_replaced(hemiola):
+    for epochs, resume in (1, []), (2, ["--resume"]):
+        hemiola.write("r.csv", ratings_around(epochs))
+        hemiola.succeed("train", "r.csv", f"train.epochs={epochs}", *resume)
+    done, _ = hemiola.run_with_events("train", "r.csv", "--resume", "train.epochs=3", "--nodes=2",
+                                      f"cluster.membership_dir={hemiola.folder / 'store'}")
     assert done.returncode == 1 and "incompatible" in hemiola.failure_codes()
 
 

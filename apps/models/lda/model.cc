@@ -53,6 +53,8 @@ class LdaModel final : public Model {
     declare_lookahead(s, options_.lookahead);
   }
 
+  std::vector<std::string> inherited_facts() const override { return {"corpus"}; }
+
   std::vector<SearchRange> search_ranges() const override {
     return {{"model.beta", 0.001, 0.1}, {"model.alpha", 0.01, 1}};
   }

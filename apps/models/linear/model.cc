@@ -67,6 +67,8 @@ class LinearModel final : public Model {
   // Under the softmax loss the learning rate falls to 0 over the run, whose length must be known.
   uint32_t default_epochs() const override { return is_softmax() ? 10 : 0; }
 
+  std::vector<std::string> inherited_facts() const override { return {"mean"}; }
+
   std::vector<SearchRange> search_ranges() const override {
     if (is_softmax()) return {{"model.c", 0.01, 100}};
     return {rates_around(options_.default_rate()), {"model.l2", 1e-7, 1e-2}};
