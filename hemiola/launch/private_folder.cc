@@ -43,8 +43,7 @@ PrivateFolder::PrivateFolder(const std::string& parent) {
   remove_abandoned_folders(parent);
   std::string hidden = parent + "/." + kFolderPrefix + "XXXXXX";
   if (!::mkdtemp(hidden.data())) {
-    throw Error(fmt::format("cannot make a folder in {} for the sockets of the nodes: {}", parent,
-                            errno_text(errno)));
+    throw Error(fmt::format("cannot make a temporary folder in {}: {}", parent, errno_text(errno)));
   }
   lock_fd_ = ::open((hidden + kLockFile).c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
   if (lock_fd_ >= 0) ::flock(lock_fd_, LOCK_EX | LOCK_NB);

@@ -17,6 +17,7 @@ namespace {
 
 // The file in which node 0 describes the run. Other nodes fetch it through the file transfer.
 constexpr const char* kOfferFile = ".offer";
+constexpr const char* kDownloadsFolder = "runs/.packed/received";
 
 bool is_below(const std::string& name, const std::string& folder) {
   return name.starts_with(folder + "/");
@@ -94,9 +95,10 @@ RemoteRun ask_for_run(const EngineConfig& config, const Flags& flags, const Call
   run.sees_folder = false;
   if (!offered.resume) return run;
   // Without a shared folder, the checkpoint to resume from must be downloaded.
-  const std::string folder = "runs/.packed/received/" + offered.run_id + "-" +
-                             std::filesystem::path(offered.resume.path).filename().string();
-  std::filesystem::create_directories(folder);
+  std::filesystem::create_directories(kDownloadsFolder);
+  run.downloads = std::make_unique<PrivateFolder>(kDownloadsFolder);
+  const std::string folder = run.downloads->path() + "/checkpoint";
+  std::filesystem::create_directory(folder);
   download_checkpoint(transfer, offered.resume.path, folder);
   run.flags.resume.path = folder;
   return run;

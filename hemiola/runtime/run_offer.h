@@ -4,10 +4,12 @@
 // results.
 #pragma once
 
+#include <memory>
 #include <string>
 
 #include "hemiola/config/engine_config.h"
 #include "hemiola/config/flags.h"
+#include "hemiola/launch.h"
 #include "hemiola/transfer/file_transfer.h"
 
 namespace hemiola::runtime {
@@ -39,6 +41,8 @@ struct RemoteRun {
   // checkpoint had to be downloaded, its path is that of the local copy.
   Flags flags;
   bool sees_folder = true;  // this node can access node 0's folder of the run
+  // Holds the downloaded checkpoint, if there is one, and deletes it when this is destroyed.
+  std::unique_ptr<PrivateFolder> downloads = nullptr;
 };
 // Asks the job's coordinating node, which at the start is node 0, for its run, and downloads the
 // checkpoint unless both nodes share the run's folder. `config` has the job's settings. `run_call`
