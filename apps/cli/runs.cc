@@ -8,6 +8,7 @@
 #include <optional>
 #include <ostream>
 #include <sstream>
+#include <utility>
 
 #include "data/files/json_lines.h"
 #include "hemiola/core/check.h"
@@ -64,15 +65,19 @@ EpochLine last_epoch(const std::string& run, double lines) {
   return last;
 }
 
-// The loss and the metrics of an epoch or of the final results, as in "loss 0.83, rmse 0.924".
-// JSON has null in place of a number that is not finite, which is shown as "nan".
+// The loss and the metrics of an epoch or of the final results, as in ": loss 0.83, rmse 0.924".
+// JSON has null in place of a number that is not finite, which is shown as "nan". A loss of 0 is
+// left out, because that is what a program without a loss records.
 std::string results_text(const Json& results) {
-  std::string text = fmt::format("loss {:.5g}", number_in(&results, "loss").value_or(NAN));
+  std::string text;
+  const auto append = [&text](std::string_view name, double value) {
+    text += fmt::format("{} {} {:.5g}", text.empty() ? ':' : ',', name, value);
+  };
+  if (const double loss = number_in(&results, "loss").value_or(NAN); loss != 0)
+    append("loss", loss);
   const Json* metrics = results.find("metrics");
   if (!metrics || !metrics->object()) return text;
-  for (const auto& [name, value] : *metrics->object()) {
-    text += fmt::format(", {} {:.5g}", name, value.number().value_or(NAN));
-  }
+  for (const auto& [name, value] : *metrics->object()) append(name, value.number().value_or(NAN));
   return text;
 }
 
@@ -84,7 +89,7 @@ std::string result_epoch(const std::string& run, const std::optional<Json>& summ
   const auto [epoch, damaged] = last_epoch(run, number_in(final_results, "epoch").value_or(0));
   const std::string note = damaged ? "; a line of metrics.jsonl is damaged" : "";
   if (!epoch) return (summary ? "no epoch recorded" : "no epoch yet") + note;
-  return fmt::format("epoch {:.0f}: {}{}", *number_in(&*epoch, "epoch"),
+  return fmt::format("epoch {:.0f}{}{}", *number_in(&*epoch, "epoch"),
                      results_text(final_results ? *final_results : *epoch), note);
 }
 
@@ -129,10 +134,9 @@ void add_rows(const std::string& folder, std::vector<ListedRun>& rows) {
 
 // A run may come from a stranger, whose names of metrics must not control the terminal or add
 // lines.
-std::string without_control_characters(std::string text) {
-  std::ranges::replace_if(
-      text, [](unsigned char c) { return c < 0x20 || c == 0x7F; }, '?');
-  return text;
+std::string as_safe_line(std::string text) {
+  std::ranges::replace(text, '\n', '?');
+  return replace_control_characters(std::move(text));
 }
 
 void write_listing(const std::vector<ListedRun>& rows, std::ostream& out) {
@@ -143,8 +147,8 @@ void write_listing(const std::vector<ListedRun>& rows, std::ostream& out) {
   }
   for (const ListedRun& r : rows) {
     out << r.name << std::string(name_width - r.name.size() + 2, ' ')
-        << std::string(size_width - r.size.size(), ' ') << r.size << "  "
-        << without_control_characters(r.result) << "\n";
+        << std::string(size_width - r.size.size(), ' ') << r.size << "  " << as_safe_line(r.result)
+        << "\n";
   }
 }
 

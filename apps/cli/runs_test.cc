@@ -48,6 +48,14 @@ TEST_F(Runs, Each_run_is_listed_with_its_size_and_its_result) {
             "a/sim/1  38 B  unfinished, epoch 1: loss 1\n");
 }
 
+TEST_F(Runs, A_program_that_logs_no_loss_is_listed_without_one) {
+  create_run("runs/a", R"({"epoch": 3, "loss": 0, "metrics": {"auc": 0.5}})");
+  create_run("runs/b", R"({"epoch": 2, "loss": 0, "metrics": {}})");
+  EXPECT_EQ(output_of(),
+            "a/1  48 B  unfinished, epoch 3: auc 0.5\n"
+            "b/1  38 B  unfinished, epoch 2\n");
+}
+
 TEST_F(Runs, A_damaged_metrics_line_is_noted_and_the_run_is_still_listed) {
   create_run("runs/a", "{\"epoch\": 1, \"loss\": 1}\n{\"epoch\": 2, \"lo");
   create_run("runs/a", "{\"epo");

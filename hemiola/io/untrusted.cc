@@ -72,6 +72,17 @@ std::string read_regular_file(const std::string& path) {
   return is_regular_file(path) ? text_in(path) : "";
 }
 
+std::string replace_control_characters(std::string text) {
+  for (size_t i = 0; i < text.size(); ++i) {
+    const auto byte = static_cast<unsigned char>(text[i]);
+    if (byte == '\n' || byte == '\t') continue;
+    // The C1 controls, U+0080 to U+009F, take two bytes.
+    const bool is_c1 = byte == 0xC2 && static_cast<unsigned char>(text[i + 1]) < 0xA0;
+    if (byte < 0x20 || byte == 0x7F || is_c1) text.replace(i, is_c1 ? 2 : 1, "?");
+  }
+  return text;
+}
+
 void mark_as_made_here(const std::string& folder) {
   publish_file(folder + kAnchorFile, "");
   publish_file(folder + kIdentityFile, identity_of(folder + kAnchorFile));

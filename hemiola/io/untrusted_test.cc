@@ -46,5 +46,10 @@ TEST(Untrusted, The_made_here_marker_survives_a_rename_but_not_a_copy) {
   EXPECT_FALSE(was_made_here(folder.path("copy")));
 }
 
+TEST(Untrusted, Control_characters_are_replaced_and_other_text_is_kept) {
+  EXPECT_EQ(replace_control_characters("\x1b[2J \x7f \u009b2J"), "?[2J ? ?2J");
+  EXPECT_EQ(replace_control_characters("5 \u00b5s\t\u00e9\n"), "5 \u00b5s\t\u00e9\n");
+}
+
 }  // namespace
 }  // namespace hemiola

@@ -177,17 +177,6 @@ Json facts_json(const RunFacts& facts) {
 
 // Reading.
 
-// An untrusted record could otherwise send escape sequences to the terminal that prints its texts.
-std::string replace_control_characters(std::string text) {
-  for (size_t i = 0; i < text.size(); ++i) {
-    const auto byte = static_cast<unsigned char>(text[i]);
-    if (byte == '\n' || byte == '\t') continue;
-    const bool is_c1 = byte == 0xC2 && static_cast<unsigned char>(text[i + 1]) < 0xA0;
-    if (byte < 0x20 || byte == 0x7F || is_c1) text.replace(i, is_c1 ? 2 : 1, "?");
-  }
-  return text;
-}
-
 // The fields of one object. A missing field is zero or empty, and one of the wrong type is an
 // error.
 class Fields {

@@ -26,6 +26,10 @@ int open_regular_file(const std::string& path, int flags);
 // The content of a regular file; empty if `path` is not a regular file or cannot be read.
 std::string read_regular_file(const std::string& path);
 
+// Replaces each control character in UTF-8 `text` with "?", except for tabs and newlines. A text
+// from an untrusted file could otherwise send escape sequences to the terminal that prints it.
+std::string replace_control_characters(std::string text);
+
 // A cache of parsed training data holds arrays of indexes that training uses without checking them,
 // so a cache that was made elsewhere must not be used. mark_as_made_here() creates a file in the
 // cache's `folder`, and records that file's inode number and change time in a second file. The file
