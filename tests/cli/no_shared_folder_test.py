@@ -128,7 +128,8 @@ def test_with_a_membership_store_a_classifier_refuses_other_classes(hemiola):
 
 
 def ratings_around(mean):
-    return "user,item,rating\n" + "".join(f"u{i % 50},i{i % 23},{mean + i % 3}\n" for i in range(900))
+    lines = (f"u{i % 50},i{i % 23},{mean + i % 3}\n" for i in range(900))
+    return "user,item,rating\n" + "".join(lines)
 
 
 def prices_around(mean):
