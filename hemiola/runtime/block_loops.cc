@@ -69,9 +69,10 @@ void BlockLoops::begin_generation(WorkerGeneration& generation) {
   if (!std::exchange(has_had_generation_, true) && !generation.node.first_pass) {
     joined_in_pass_ = generation.log().pass();
   }
-  const uint32_t nodes_lost = generation.log().history().counts().lost;
-  if (std::exchange(nodes_lost_, nodes_lost) != nodes_lost)
-    failed_in_pass_ = generation.log().pass();
+  const History::Counts& counts = generation.log().history().counts();
+  const uint32_t nodes_gone = counts.lost + counts.left;
+  if (std::exchange(nodes_gone_, nodes_gone) != nodes_gone)
+    node_gone_in_pass_ = generation.log().pass();
   if (kind_ != Kind::copying) current_block_.reset();
   if (kind_ != Kind::copying || generation.catching_up()) finished_.clear();
   if (generation.node.first_pass || generation.was_concluded) return;
@@ -154,12 +155,13 @@ std::shared_ptr<const BlockPlan> BlockLoops::plan_for(WorkerGeneration& generati
 }
 
 // A resumed run cannot rely on the stamps of a block that was left half done, because stamps are
-// not restored from checkpoints. The blocks that a failed node may have begun are therefore
-// repeated before the pass is interrupted for a checkpoint.
+// not restored from checkpoints. The blocks that a node may have begun before it failed or left are
+// therefore repeated before the pass is interrupted for a checkpoint.
 uint32_t BlockLoops::urgent_blocks(WorkerGeneration& generation, uint64_t seed) const {
   // A failed leader may have been one pass ahead of what the survivors know.
-  const bool after_failure = failed_in_pass_ && position_.pass <= *failed_in_pass_ + 1;
-  if (!uses_stamps() || !after_failure || generation.was_concluded) return 0;
+  const bool may_have_half_done_blocks =
+      node_gone_in_pass_ && position_.pass <= *node_gone_in_pass_ + 1;
+  if (!uses_stamps() || !may_have_half_done_blocks || generation.was_concluded) return 0;
   const ProgressLog& log = generation.log();
   const auto unfinished = unfinished_blocks(static_cast<uint32_t>(plan_.blocks.size()), seed,
                                             plan_.in_order, position_.pass, log);
@@ -494,7 +496,7 @@ void BlockLoops::add(double value, size_t which) {
 
 void BlockLoops::step(size_t examples) {
   stepped_in_block_ = true;
-  position_.trained_since_commit = true;
+  position_.worked_since_commit = true;
   if (examples == 0)
     examples = current_block_ ? plan_.blocks[current_block_->work.block].examples : 1;
   // An aborted step is not repeated, because clocks and rounds restart in each generation.

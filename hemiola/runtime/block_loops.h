@@ -166,10 +166,10 @@ class BlockLoops {
   // The job's current pass when this process joined, or nothing if the job began with this process.
   std::optional<uint32_t> joined_in_pass_;
   bool has_had_generation_ = false;
-  // How many of the job's nodes have failed, and the job's current pass when this process learnt of
-  // the last failure.
-  uint32_t nodes_lost_ = 0;
-  std::optional<uint32_t> failed_in_pass_;
+  // How many of the job's nodes have failed or left, and the job's current pass when this process
+  // learnt of the last one. In both cases the node abandons the block that it has begun.
+  uint32_t nodes_gone_ = 0;
+  std::optional<uint32_t> node_gone_in_pass_;
   // The number of examples that the job had processed, over all epochs, when the generation began.
   // It is used for the progress display.
   std::optional<double> examples_before_generation_;

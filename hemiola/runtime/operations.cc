@@ -13,11 +13,11 @@ namespace hemiola::runtime {
 namespace {
 
 constexpr std::string_view kDiscardedPass = "a discarded pass";
-// A loop that calls Run::commit() may change the model after both that call and its last collective
-// operation. The job's last checkpoint has these changes, so conclude() adds a pass of this name to
-// the log. A resumed run, which repeats the loop's last iteration, is then still catching up and
-// does not apply them again.
-constexpr std::string_view kEndOfCommitLoop = "the end of a loop with commit()";
+// A program may change the model after both its last restart point and its last collective
+// operation. If the job's last checkpoint has these changes, conclude() adds a pass of this name to
+// the log. A resumed run, which repeats that part of the program, is then still catching up and
+// does not apply them again. The text is stored in checkpoints, so it must not change.
+constexpr std::string_view kLastChanges = "the end of a loop with commit()";
 
 // The hash has only 32 bits, so that its sum over all workers is exact in a double.
 double hash_of_name(std::string_view name) { return static_cast<double>(hash_bytes(name) >> 32); }
@@ -48,6 +48,7 @@ PassTotals Operations::advance(PassTotals totals) {
   position_.unsent_restart_points.clear();
   position_.met_in_generation.reset();
   position_.changed = position_.stepped = false;
+  position_.worked_since_commit = true;
   if (all_have_called(totals.reduced, kDiscardedPass)) {
     position_.counters.blocks_before += static_cast<uint64_t>(totals.reduced.at(2));
   }
@@ -76,7 +77,7 @@ std::optional<PassTotals> Operations::recorded(WorkerGeneration& generation,
       advance(*totals);
       continue;
     }
-    if (totals && all_have_called(totals->reduced, kEndOfCommitLoop)) {
+    if (totals && all_have_called(totals->reduced, kLastChanges)) {
       skip_recorded_passes(generation, position_.pass + 1);
       continue;
     }
@@ -196,6 +197,18 @@ void Operations::end_if_concluded(WorkerGeneration& generation) {
   }
 }
 
+void Operations::record_last_changes(WorkerGeneration& generation) {
+  const bool follows_epochs = position_.ended_epoch_loops > 0 && !position_.epoch;
+  if (!position_.in_commit_loop && !follows_epochs) return;
+  position_.changed = true;  // the next attempt must know this if this one is aborted
+  // A resumed run repeats only what follows the last commit() or the last epoch. If the checkpoint
+  // of that epoch stays the last one, it lacks the changes, and they must be repeated.
+  const bool would_be_applied_twice = position_.in_commit_loop
+                                          ? generation.any(position_.worked_since_commit)
+                                          : files_.needs_last_checkpoint(generation);
+  if (would_be_applied_twice) close(generation, kLastChanges, {});
+}
+
 void Operations::conclude(WorkerGeneration& generation, Concluded how) {
   generation.defer_rebalancing();
   if (!generation.was_concluded) {
@@ -203,11 +216,7 @@ void Operations::conclude(WorkerGeneration& generation, Concluded how) {
     const bool changed =
         synchronise(generation, is_complete ? "finish()" : "the end of a stopped job");
     if (changed) generation.begin_new_work();
-    if (is_complete && changed && position_.in_commit_loop && !generation.node.steps) {
-      position_.changed = true;  // the next attempt must know this if this one is aborted
-      // A resumed run repeats only what follows the last commit().
-      if (generation.any(position_.trained_since_commit)) close(generation, kEndOfCommitLoop, {});
-    }
+    if (is_complete && changed && !generation.node.steps) record_last_changes(generation);
     files_.conclude(generation, how);
   }
   Finish finish;

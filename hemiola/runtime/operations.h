@@ -148,6 +148,9 @@ class Operations {
  private:
   // Moves position_ to the next pass, and removes the hash of the name from the totals.
   PassTotals advance(PassTotals totals);
+  // Called at the end of a program that has changed the model since its last operation. It keeps a
+  // resumed run from applying these changes a second time.
+  void record_last_changes(WorkerGeneration& generation);
   Error mismatch(std::string_view call) const;  // reports that not all workers have called `call`
 
   const uint32_t worker_;

@@ -90,8 +90,9 @@ struct ProgramPosition {
   // Since the last collective operation this worker has changed a row of a parameter table
   // (`changed`), or has taken a training step (`stepped`).
   bool changed = false, stepped = false;
-  // Since its last call of Run::commit(), the program has pushed, edited rows or ended a step.
-  bool trained_since_commit = false;
+  // Since its last call of Run::commit(), the program has pushed, edited rows, ended a step or
+  // completed a collective operation. It has thus not left its loop right after that call.
+  bool worked_since_commit = false;
   // The last collective operation was Run::for_each_block() or Run::evaluate(), which give the
   // program direct (zero-copy) access to the parameter tables and end with all updates applied. If
   // Run::evaluate() or the end of an epoch comes next, it therefore needs no barrier of its own. It

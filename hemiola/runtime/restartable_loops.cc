@@ -112,6 +112,7 @@ std::optional<int> RestartableLoops::first_epoch(int count) {
   LoopState state{.count = wanted};
   const uint32_t loop = loops_entered_++;
   slot_.until_done([&](WorkerGeneration& generation) {
+    if (wanted > 0) generation.has_final_checkpoint = false;
     const auto restored = restore(generation, loop);
     if (!restored) return;
     report_records(generation);
@@ -211,6 +212,7 @@ void RestartableLoops::enter_commit_loop() {
           "checkpoints; if they are meant as one loop, call commit() from one place only",
           kSuspiciousLoops));
     }
+    generation.has_final_checkpoint = false;
     const std::optional<LoopState> restored = restore(generation, loop);
     if (!restored) return skip_rest_of_checkpoint(generation);
     // The point is that of a loop over epochs if this loop had no iteration in the earlier run.
@@ -247,7 +249,7 @@ void RestartableLoops::commit(std::string loop_name) {
     });
   }
   position_.in_restartable_loop = true;
-  position_.trained_since_commit = false;
+  position_.worked_since_commit = false;
   position_.after_zero_copy = false;
   make_restart_point({});
 }

@@ -246,7 +246,7 @@ void RowCopies::check_edit(TableId table) const {
 }
 
 Edited RowCopies::edit(TableId table, const Keys& keys) {
-  position_.trained_since_commit = true;
+  position_.worked_since_commit = true;
   check_edit(table);
   check_keys(declared_.table(table).spec, keys.all);
   const bool allows_races = config_.max_nodes() == 1 && !config_.sync.averages() &&
@@ -460,7 +460,7 @@ void RowCopies::check_push(const Part& part) const {
 void RowCopies::push(std::span<const Part> parts) {
   check_parts(parts);
   for (const Part& part : parts) check_push(part);
-  position_.trained_since_commit = true;
+  position_.worked_since_commit = true;
   steps_.clear();
   for (const Part& part : parts) steps_.push_back(next_step(part.table));
   size_t parts_done = 0;  // a repeated attempt must not add these parts again

@@ -395,15 +395,20 @@ void RunFiles::fail_if_short_of_memory(WorkerGeneration& generation) {
               ErrorCode::out_of_memory);
 }
 
+bool RunFiles::has_only_replayed(const WorkerGeneration& generation) const {
+  return generation.node.first_pass == position_.pass && position_.pass > 0;
+}
+
+bool RunFiles::needs_last_checkpoint(const WorkerGeneration& generation) const {
+  return !generation.has_final_checkpoint && !has_only_replayed(generation);
+}
+
 void RunFiles::conclude(WorkerGeneration& generation, Concluded how) {
   const bool early = how == Concluded::early;
   if (early) fail_if_short_of_memory(generation);
   gather_finite_model(generation);
-  // The checkpoint of the last epoch may be missing because of a node failure. A resumed run that
-  // had nothing left to do needs no new checkpoint.
-  const bool did_nothing = generation.node.first_pass == position_.pass && position_.pass > 0;
-  if (!did_nothing) generation.begin_new_work();
-  if (early || !(generation.has_final_checkpoint || did_nothing)) write_last_checkpoint(generation);
+  if (!has_only_replayed(generation)) generation.begin_new_work();
+  if (early || needs_last_checkpoint(generation)) write_last_checkpoint(generation);
 
   const auto records = position_.complete_records();
   const uint32_t saved_epoch = position_.counters.saved_epoch;

@@ -78,6 +78,10 @@ class RunFiles {
   // early or done all its work. Throws Error in the workers in which writing has failed. A job that
   // has stopped for lack of memory (memory_limit.h) writes only the checkpoint, and throws.
   void conclude(WorkerGeneration& generation, Concluded how);
+  // Whether conclude() writes a checkpoint for a program that has run to its end. It does not if
+  // the last epoch has one and no other loop has followed, or if a resumed run had nothing left to
+  // do.
+  bool needs_last_checkpoint(const WorkerGeneration& generation) const;
 
   // See Description::saves_only_at_end.
   bool saves_only_at_end() const { return declared_.description().saves_only_at_end; }
@@ -98,6 +102,8 @@ class RunFiles {
   std::function<ProgramState()> program_state;
 
  private:
+  // Whether this is a resumed run that has completed no operation beyond those in its checkpoint.
+  bool has_only_replayed(const WorkerGeneration& generation) const;
   bool trains_in_unfinished_pass() const { return loop_examples > 0; }
   // Describes the state to save. `with_blocks` includes the finished blocks of the current pass.
   Checkpoints::Point checkpoint_point(WorkerGeneration& generation, bool with_blocks) const;

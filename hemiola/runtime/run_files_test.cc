@@ -87,6 +87,73 @@ TEST(RunFiles, A_loop_that_ends_right_after_commit_loses_no_changes_when_it_is_r
   }
 }
 
+TEST(RunFiles, A_loop_with_commit_that_follows_the_epochs_gets_a_last_checkpoint) {
+  const test::TempFolder folder;
+  const Config job = in_folder(folder, {.nodes = 2});
+  for (const int iterations : {10, 12}) {
+    const size_t new_data = iterations == 10 ? 1 : 2;
+    simulate(iterations == 10 ? job : resuming(job), [&](hemiola::Run& run) {
+      const Table table = run.table("t", {.rows = 3});
+      int i = 0;
+      run.state("i", i);
+      for ([[maybe_unused]] const int epoch : run.epochs(2))
+        run.once([&] { table.push({0}, {1}); });
+      for (; i < iterations; ++i) {
+        run.commit();
+        run.once([&] { table.push({new_data}, {1}); });
+      }
+    });
+  }
+  EXPECT_EQ(saved_values(folder, "t"), (std::vector<float>{2, 10, 2}));
+}
+
+TEST(RunFiles, A_resumed_run_does_not_repeat_the_changes_that_follow_its_epochs) {
+  for (const char* scheme : {"bsp", "allreduce"}) {
+    for (const int last_epoch : {2, 4}) {
+      SCOPED_TRACE(testing::Message() << scheme << ", last epoch " << last_epoch);
+      const test::TempFolder folder;
+      const Config job = in_folder(folder, {.nodes = 2, .scheme = scheme});
+      for (const Config& config : {job, resuming(job), resuming(job)}) {
+        simulate(config, [&](hemiola::Run& run) {
+          const Table table = run.table("table", {.rows = 1});
+          std::vector<float> replica = {8};
+          run.replica("replica", replica);
+          for (const int epoch : run.epochs(5)) {
+            run.barrier();
+            if (epoch == last_epoch && last_epoch < 4) break;
+          }
+          replica[0] /= 2;
+          table.push({0}, {1});
+          run.finish();
+        });
+        EXPECT_EQ(saved_values(folder, "table").at(0), 2);
+        EXPECT_EQ(saved_values(folder, "replica").at(0), 4);
+      }
+    }
+  }
+}
+
+TEST(RunFiles, A_finished_loop_that_changes_a_replica_without_steps_is_not_repeated) {
+  for (const char* scheme : {"bsp", "allreduce"}) {
+    const test::TempFolder folder;
+    const Config job = in_folder(folder, {.nodes = 2, .scheme = scheme});
+    for (const int iterations : {3, 4, 4}) {
+      simulate(iterations == 3 ? job : resuming(job), [&](hemiola::Run& run) {
+        std::vector<float> replica(1);
+        run.replica("replica", replica);
+        int i = 0;
+        for (run.state("i", i); i < iterations; ++i) {
+          run.commit();
+          const double gradient = run.sum(0.5);
+          replica[0] += static_cast<float>(gradient);
+        }
+        run.finish();
+      });
+      EXPECT_EQ(saved_values(folder, "replica").at(0), iterations) << scheme;
+    }
+  }
+}
+
 TEST(RunFiles, A_warm_start_takes_the_saved_statistics_although_its_first_step_has_changed_them) {
   float result = 0;
   const auto work = [&](hemiola::Run& run) {

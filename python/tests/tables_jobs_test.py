@@ -280,3 +280,32 @@ def test_a_resumed_run_continues_in_the_second_of_two_calls_of_a_function_with_c
     assert Job(script, 4, nodes=1).wait() == 0
     assert Job(script, 6, nodes=1, options=["--resume"]).wait() == 0
     assert hemiola.load("train").vectors()[1].ravel().tolist() == [3, 6]
+
+
+def test_an_exact_table_stays_exact_if_the_job_is_stopped_after_a_node_has_left_in_a_block():
+    script = write_script("""
+        import os, signal, time, hemiola, numpy as np
+        run = hemiola.join()
+        table = run.table("counts", exact=True)
+        for block in run.blocks(30, 1):
+            table.push([block.start], [[1]])
+            run.step()
+            if not os.path.exists("may-continue"):
+                table.pull([block.start])  # so the push has arrived
+                open(f"begun-{run.id}", "w").close()
+                if run.id == 1:
+                    while not all(os.path.exists(f"begun-{other}") for other in (0, 2)):
+                        time.sleep(0.01)
+                    os.kill(os.getpid(), signal.SIGTERM)
+                while not os.path.exists("may-continue"):
+                    run.step()
+                    time.sleep(0.01)
+    """)
+    job = Job(script, nodes=3, options=["--out", "run", "sync.scheme=async"])
+    job.wait_for("nodes_changed", nodes=2)
+    job.signal(signal.SIGINT)
+    job.wait_for("stop_requested")
+    Path("may-continue").touch()
+    assert job.wait() == 130
+    assert Job(script, nodes=2, options=["--out", "run", "--resume", "run"]).wait() == 0
+    assert hemiola.load("run").table("counts").pull(np.arange(30)).ravel().tolist() == [1] * 30
