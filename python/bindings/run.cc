@@ -71,7 +71,9 @@ nb::list history_of(Self self) {
     fields["elapsed"] = record.elapsed;
     fields["loss"] = record.loss;
     fields["samples"] = record.samples;
-    for (const Metric& metric : record.metrics) fields[metric.name.c_str()] = metric.value;
+    for (const Metric& metric : record.metrics) {
+      if (!fields.contains(metric.name.c_str())) fields[metric.name.c_str()] = metric.value;
+    }
     records.append(fields);
   }
   return records;

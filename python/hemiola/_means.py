@@ -1,4 +1,4 @@
-"""Means of numbers and of dicts, for Run.mean().
+"""Means of numbers and of dicts for Run.mean(), and sums of dicts for Run.sum().
 
 The engine only adds up vectors of floats. A worker that has had no batch, or that replays a mean
 which the job has completed, gets nothing but those sums, and must still return a dict with the
@@ -11,6 +11,7 @@ Dividing by the first sum, which counts the values, gives the keys back.
 
 import json
 import math
+import reprlib
 import zlib
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
@@ -67,6 +68,21 @@ def mean_of(sums: Sequence[float]) -> float | dict[str, float]:
         raise Error(UNEQUAL_KEYS)
     keys, means = json.loads(text), [total / weight for total in sums[end_of_keys:]]
     return means[0] if keys is None else dict(zip(keys, means))
+
+
+def sum_of_dicts(own: Mapping[Any, Any],
+                 sum_over_workers: Callable[[list[float]], list[float]]) -> dict[Any, float]:
+    """Adds up the workers' dicts. Raises Error in all workers unless they have the same keys."""
+    keys = sorted(own)
+    # n numbers are equal if n times the sum of their squares is the square of their sum. With 20
+    # bits, these sums are exact for up to 8,192 workers.
+    key_hash = checksum(json.dumps([str(key) for key in keys]).encode()) % 2**20
+    workers, hashes, squares, *sums = sum_over_workers(
+        [1, key_hash, key_hash**2, *(number(own[key]) for key in keys)])
+    if int(workers) * int(squares) != int(hashes)**2:
+        raise Error("the dicts given to sum() must have the same keys in all workers, but not all "
+                    f"have this worker's {reprlib.repr(keys)}; give missing keys the value 0")
+    return dict(zip(keys, sums))
 
 
 class Sums:

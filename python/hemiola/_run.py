@@ -336,12 +336,10 @@ class Run:
         """The sum of a number, an array or a dict of numbers over the workers, in float64.
 
         Only the workers that are members at that time count, so use mean() over a shard for results
-        that must not depend on failures.
+        that must not depend on failures. Dicts must have the same keys in all workers.
         """
         if isinstance(value, Mapping):
-            keys = sorted(value)
-            sums = self._engine.call("sum", [_means.number(value[key]) for key in keys])
-            return dict(zip(keys, sums))
+            return _means.sum_of_dicts(value, lambda terms: self._engine.call("sum", terms))
         array = np.asarray(value.tolist() if hasattr(value, "tolist") else value, dtype=np.float64)
         sums = self._engine.call("sum", array.ravel().tolist())
         return np.reshape(sums, array.shape) if array.ndim else sums[0]
@@ -473,7 +471,10 @@ class Run:
 
     @property
     def history(self) -> list[dict[str, float]]:
-        """For each epoch so far: epoch (from 1), seconds, elapsed, loss, samples and metrics."""
+        """For each epoch so far: epoch (from 1), seconds, elapsed, loss, samples and metrics.
+
+        A metric that has the name of one of these fields is left out.
+        """
         return self._engine.history()
 
     @property

@@ -86,7 +86,8 @@ class RunRecord:
         """A pandas frame with a row for each epoch so far."""
         epochs = self._epochs()
         for epoch in epochs:
-            epoch.update(epoch.pop("metrics", {}))
+            for name, value in epoch.pop("metrics", {}).items():
+                epoch.setdefault(name, value)
         return import_optional("pandas", "history").DataFrame(epochs)
 
     def plot(self) -> Any:

@@ -17,6 +17,9 @@ import numpy as np
 from ._core import Error
 from ._optional import import_optional
 
+# A defaultdict with one of these factories is restored as such, and any other as a plain dict.
+_FACTORIES = {factory.__name__: factory for factory in (int, float, str, list, set, dict)}
+
 
 def of(value: Any, name: str = "") -> Any:
     """The state of a registered object."""
@@ -45,6 +48,9 @@ def _base64(data: bytes) -> str:
 
 
 def _to_json(value: Any, where: str) -> Any:
+    if isinstance(value, np.ma.MaskedArray):
+        raise Error(f"state `{where}` is a masked array, which cannot be saved; use its data and "
+                    "its mask as two entries")
     if isinstance(value, np.ndarray | np.generic) and value.dtype.kind in "biufcSU":
         kind = "array" if isinstance(value, np.ndarray) else "scalar"
         return {kind: [value.dtype.str, value.shape, _base64(value.tobytes())]}
@@ -53,9 +59,13 @@ def _to_json(value: Any, where: str) -> Any:
     if isinstance(value, bytes):
         return {"bytes": _base64(value)}
     if isinstance(value, Mapping):
-        kind = "counter" if isinstance(value, collections.Counter) else "dict"
-        return {kind: [[_to_json(key, where), _to_json(entry, f"{where}.{key}")]
-                       for key, entry in value.items()]}
+        pairs = [[_to_json(key, where), _to_json(entry, f"{where}.{key}")]
+                 for key, entry in value.items()]
+        if isinstance(value, collections.defaultdict):
+            for name, factory in _FACTORIES.items():
+                if value.default_factory is factory:
+                    return {"defaultdict": [name, pairs]}
+        return {"counter" if isinstance(value, collections.Counter) else "dict": pairs}
     if isinstance(value, list | tuple | set):
         entries = [_to_json(entry, where) for entry in value]
         if isinstance(value, set):
@@ -82,6 +92,7 @@ def _tensor(dtype: str, shape: list[int], text: str) -> Any:
 
 _DECODERS: dict[str, Any] = {
     "dict": dict, "counter": lambda pairs: collections.Counter(dict(pairs)), "tuple": tuple,
+    "defaultdict": lambda fields: collections.defaultdict(_FACTORIES[fields[0]], fields[1]),
     "set": set, "bytes": base64.b64decode, "array": lambda fields: _array(*fields),
     "scalar": lambda fields: _array(*fields)[()], "tensor": lambda fields: _tensor(*fields)}
 

@@ -102,10 +102,10 @@ def test_entries_that_would_be_saved_under_one_key_are_refused(state):
 def test_state_keeps_its_types_and_is_never_pickled():
     state = {1: (2.5, -math.inf, None), "set": {1, 2}, "bytes": b"\0\xff", "list": [True, 2**70],
              "counter": collections.Counter({3: 1}), "scalar": np.float32(0.1),
-             "array": np.eye(2, dtype=np.int16)}
+             "array": np.eye(2, dtype=np.int16), "seen": collections.defaultdict(list, {"a": [1]})}
     assert repr(_state.decode(_state.encode(state, "state"))) == repr(state)
     with hemiola.join(quiet=True) as run:
-        for wrong in (3, {"function": print}):
+        for wrong in (3, {"function": print}, {"masked": np.ma.array([1, 2], mask=[0, 1])}):
             with pytest.raises(hemiola.Error):
                 run.state("wrong", wrong)
 
@@ -167,6 +167,28 @@ def test_a_metric_may_be_named_self():
             run.plot(self=1)
             run.log(self=2)
     assert run.history[0]["self"] == 2
+
+
+def test_a_metric_does_not_replace_a_field_of_the_history():
+    with hemiola.join(quiet=True) as run:
+        for epoch in run.epochs(2):
+            run.log(epoch=epoch, accuracy=1)
+    assert [record["epoch"] for record in run.history] == [1, 2]
+    assert hemiola.load(run.finish().folder).history.epoch.tolist() == [1, 2]
+
+
+def test_a_sum_of_dicts_with_different_keys_is_an_error_in_all_workers():
+    job = Job(write_script("""
+        import hemiola
+        run = hemiola.join()
+        assert run.sum({"dog": 1, "cat": 2}) == {"cat": 4, "dog": 2}
+        try:
+            run.sum({"dog": 1, ["cat", "fox"][run.id]: 2})
+        except hemiola.Error:
+            open(f"refused-{run.id}", "w").close()
+    """), nodes=2)
+    assert job.wait() == 0
+    assert len(list(Path().glob("refused-*"))) == 2
 
 
 def test_a_signal_stops_a_script_with_threads_and_keeps_a_checkpoint():
