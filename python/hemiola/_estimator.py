@@ -132,6 +132,8 @@ class Estimator:
 
     _KINDS: ClassVar[tuple[str, ...]]
     _ROLES: ClassVar[tuple[str, ...]]
+    # The settings that a warm start takes from the current model, unless the user gives others.
+    _KEPT_SETTINGS: ClassVar[tuple[str, ...]] = SHAPE_SETTINGS
     _KEYS: ClassVar[dict[str, str]] = {
         "epochs": "train.epochs", "learning_rate": "train.learning_rate", "nodes": "cluster.nodes",
         "workers": "cluster.workers", "random_state": "job.seed"}
@@ -243,7 +245,9 @@ class Estimator:
         defaults = defaults | {"job.name": type(self).__name__}
         if self._starts_warm():
             earlier = self.run_.settings
-            defaults |= {key: earlier[key] for key in SHAPE_SETTINGS if key in earlier}
+            is_same_kind = defaults.get("model.kind", self.run_._kind) == self.run_._kind
+            kept = self._KEPT_SETTINGS if is_same_kind else SHAPE_SETTINGS
+            defaults |= {key: earlier[key] for key in kept if key in earlier}
             # The model may have learnt the rows that would be held out, so they cannot tell when
             # to stop.
             defaults.setdefault("train.epochs", self.run_.result.get("epoch", 0))
@@ -387,11 +391,21 @@ class Estimator:
         named = {role: self.run_.settings.get(f"data.columns.{role}") for role in self._ROLES}
         return {role: name for role, name in named.items() if name}
 
+    def _warn_if_numbered_columns_are_ignored(self):
+        """The column numbers of a table in memory are not among the settings that read a file."""
+        columns = self._metadata.get("columns") or []
+        are_numbers = all(isinstance(column, int) for column in columns)
+        if are_numbers and columns != list(range(len(columns))) and not self._selected_columns:
+            warnings.warn(f"columns={columns} of fit() does not apply to a text file, whose "
+                          f"columns are found by their names or taken as {', '.join(self._ROLES)}; "
+                          "pass an array to use those numbers", stacklevel=2)
+
     @contextlib.contextmanager
     def _in_training_format(self, data, ids):
         """Yields the path of a file of these data, with the same columns as the training file."""
         if is_text_file(data):
             self._require_names_as_in_a_file()
+            self._warn_if_numbered_columns_are_ignored()
             yield os.path.expanduser(data)
             return
         training_columns = self._metadata.get("columns")

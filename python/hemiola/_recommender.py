@@ -74,6 +74,8 @@ def weighted_clicks(events, ids, columns, weights):
     if not is_collection(weights):
         return select_columns(events, ("user", "item"), ids, columns, extra=weights)
     weights = np.asarray(weights)
+    if hasattr(events, "tocoo") and weights.shape == (events.nnz,):
+        weights = weights[events.tocoo(copy=False).data != 0]  # stored zeros are no events
     names, parts = select_columns(events, ("user", "item", "rating"), ids, columns)
 
     def with_weights():
@@ -103,6 +105,7 @@ class Recommender(Estimator):
 
     _KINDS = ("mf", "ranking")
     _ROLES = ("user", "item", "rating")
+    _KEPT_SETTINGS = (*Estimator._KEPT_SETTINGS, "model.loss", "model.bias")
     _KEYS = Estimator._KEYS | {"factors": "model.dim", "regularization": "model.l2",
                                "loss": "model.loss"}
 
@@ -116,6 +119,7 @@ class Recommender(Estimator):
         With `weights` the events are clicks, each of which counts as often as its weight says.
         `weights` is the name or number of a column, or an array with a number for each row.
         """
+        columns = None if columns is None else list(columns)
         if weights is not None and columns is not None and len(columns) != 2:
             raise Error("`weights` are for clicks, so `columns` must name only user and item")
         if is_text_file(events):

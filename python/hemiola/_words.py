@@ -54,6 +54,7 @@ class Word2Vec(Estimator):
     sample: float | None = None
 
     _KINDS = ("word2vec",)
+    _KEPT_SETTINGS = (*Estimator._KEPT_SETTINGS, "data.words")
     _KEYS = Estimator._KEYS | {
         "vector_size": "model.dim", "window": "model.window", "min_count": "data.min_count",
         "negative": "model.negatives", "sample": "model.subsample"}
@@ -78,6 +79,11 @@ class Word2Vec(Estimator):
                 file.writelines(lines_of(sentences, ids))
             (job := path.with_name("job.toml")).touch()
             return self._train(job, defaults | {"data.train": path}, {"ids": [vars(ids)]}, on_event)
+
+    def _needs_file(self):
+        """Only the reader of files converts words to lower case."""
+        converts_words = self._starts_warm() and self.run_.settings.get("data.words") == "plain"
+        return converts_words or super()._needs_file()
 
     def most_similar(self, positive: Any, negative: Any = None,
                      topn: int = 10) -> list[tuple[Any, float]]:

@@ -11,6 +11,7 @@ import subprocess
 import sys
 import tempfile
 import uuid
+import warnings
 import zlib
 from pathlib import Path
 
@@ -392,3 +393,42 @@ def test_weights_count_together_with_selected_columns(nodes):
     typical = RATINGS.rename(columns={"who": "user", "what": "item"})
     assert factors(RATINGS, ["who", "what"]) == pytest.approx(factors(typical, ["user", "item"]),
                                                               abs=1e-4)
+
+
+def test_fold_in_rejects_a_rating_that_is_far_outside_the_range_of_the_model():
+    model = Recommender(epochs=1).fit(RATINGS)
+    with pytest.raises(hm.Error):
+        model.fold_in([("u5", 7777, 45000)])
+    assert 7777 not in model.items_
+    assert 7777 in model.fold_in([("u5", 7777, 6)]).items_
+
+
+def test_stored_zeros_of_a_sparse_matrix_are_no_events_and_need_a_weight_all_the_same():
+    matrix = scipy.sparse.csc_array((np.ones(len(CLICKS)), (CLICKS.who, CLICKS.what)))
+    matrix.data[::7] = 0
+    with_zeros = Recommender(epochs=2, random_state=1).fit(matrix, weights=matrix.data)
+    matrix.eliminate_zeros()
+    without = Recommender(epochs=2, random_state=1).fit(matrix, weights=matrix.data)
+    assert (with_zeros.user_factors_ == without.user_factors_).all()
+
+
+def test_a_text_file_gets_a_warning_if_the_column_numbers_of_the_fit_do_not_apply_to_it():
+    rows = CLICKS[["what", "who"]].to_numpy()
+    np.savetxt("c.csv", rows, "%d", ",")
+    with pytest.warns(UserWarning, match="does not apply"):
+        Recommender(epochs=1).fit(rows, columns=[1, 0]).predict("c.csv")
+    with warnings.catch_warnings(action="error"):
+        Recommender(epochs=1).fit("c.csv", columns=[1, 0]).predict("c.csv")
+        Recommender(epochs=1).fit(rows).predict("c.csv")
+
+
+def test_columns_may_be_those_of_a_data_frame():
+    assert Recommender(epochs=1).fit(RATINGS, columns=RATINGS.columns[:2]).run_._kind == "ranking"
+
+
+@pytest.mark.parametrize("events, key, value", [(CLICKS, "model.loss", "bpr"),
+                                                (RATINGS, "model.bias", "false")])
+def test_a_warm_start_continues_the_kind_of_model_that_the_command_has_trained(events, key, value):
+    command("train", in_file("e.csv", events.to_csv), "train.epochs=1", f"{key}={value}")
+    model = Recommender.load("e").set_params(warm_start=True).fit(events)
+    assert model.run_.settings[key] == value

@@ -10,6 +10,7 @@ import pandas as pd
 import polars as pl
 import pyarrow as pa
 import pytest
+from conftest import command
 
 RNG = np.random.default_rng(0)
 SENTENCES = [[f"{topic}{n}" for n in RNG.integers(10, size=8)] for topic in "Abc" * 700]
@@ -72,3 +73,12 @@ def test_a_graph_model_evaluates_the_same_after_its_training_file_is_deleted():
     Path("facts.tsv").unlink()
     assert len(model.predict(facts)) == 60
     assert model.evaluate(facts[:9], known=[]) == before
+
+
+def test_a_warm_start_spells_words_as_the_command_did_that_trained_the_model():
+    Path("w.txt").write_text("The Cat sat, on the Mat.\n" * 100)
+    command("train", "w.txt", "model.kind=word2vec", "model.dim=4", "train.epochs=1")
+    model = hm.Word2Vec.load("w").set_params(warm_start=True)
+    words = set(model.words_)
+    assert set(model.fit("w.txt").words_) == words
+    assert set(model.fit([["The", "Mat."]] * 100).words_) == words

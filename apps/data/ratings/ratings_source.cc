@@ -29,7 +29,6 @@ RatingsSplit take_memory_ratings(MemoryData& memory) {
 // and an outlier so large that its squared error would dominate the loss.
 void require_plausible(const Ratings& ratings) {
   constexpr size_t kSampleSize = 10'000;
-  constexpr float kMaxTimesTypical = 1000;
   std::vector<float> magnitudes;  // of a sample of the ratings that are not 0
   for (size_t i = 0; i < ratings.size(); i += 1 + ratings.size() / kSampleSize) {
     if (ratings.value[i] != 0) magnitudes.push_back(std::abs(ratings.value[i]));
@@ -42,7 +41,7 @@ void require_plausible(const Ratings& ratings) {
   }
   const float typical = magnitudes[(magnitudes.size() - 1) * 99 / 100];
   for (size_t i = 0; i < ratings.size(); ++i) {
-    if (std::abs(ratings.value[i]) / kMaxTimesTypical <= typical) continue;
+    if (std::abs(ratings.value[i]) / kMaxTimesTypicalRating <= typical) continue;
     throw Error(fmt::format(
         "rating number {} is {}, but nearly all others are at most {} in magnitude; correct "
         "or remove it, or take the logarithm of counts",

@@ -14,6 +14,9 @@
 
 namespace hemiola {
 
+// A rating is rejected as a mistake if its magnitude is more than so many times that of the others.
+inline constexpr float kMaxTimesTypicalRating = 1000;
+
 // The settings for reading a file, and those for generating ratings.
 struct RatingsSource {
   RatingsOptions file;

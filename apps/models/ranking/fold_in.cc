@@ -1,11 +1,14 @@
 #include "models/ranking/fold_in.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cmath>
 #include <numeric>
 #include <set>
 #include <utility>
 
+#include "data/ratings/ratings_source.h"
 #include "hemiola/core/check.h"
 #include "hemiola/core/random.h"
 #include "hemiola/core/text/number_text.h"
@@ -50,6 +53,7 @@ class ExtendedModel {
       if (!is_ranking_ && !std::isfinite(value)) {
         throw Error("this model was trained on ratings, so new events need a rating too");
       }
+      if (!is_ranking_) require_plausible(value);
       if (value < min_rating) continue;
       lowest_ = std::min<double>(lowest_, value), highest_ = std::max<double>(highest_, value);
       const bool both_old = is_fitted_[user] && is_fitted_[item];
@@ -117,6 +121,19 @@ class ExtendedModel {
   }
 
  private:
+  // An item that is fitted to a huge rating would become the first recommendation for most users.
+  void require_plausible(float rating) const {
+    const double lowest = fact_or(model_, kLowestRating, 0);
+    const double highest = fact_or(model_, kHighestRating, 0);
+    const double magnitude = std::max(std::abs(lowest), std::abs(highest));  // 0 in old models
+    if (magnitude == 0 || std::abs(rating) <= kMaxTimesTypicalRating * magnitude) return;
+    throw Error(
+        fmt::format("a new event has the rating {}, but the model's ratings range from {:g} to "
+                    "{:g}; correct or "
+                    "remove it",
+                    number_text(rating), lowest, highest));
+  }
+
   struct Event {
     uint32_t other;  // the row of the item for a user, and of the user for an item
     float value;
