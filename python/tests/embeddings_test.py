@@ -256,6 +256,31 @@ def test_an_id_gets_its_row_when_enough_steps_have_used_it(join):
     assert torch.equal(model(torch.arange(5)), expected)
 
 
+def test_load_model_is_not_mistaken_for_a_warm_start(join):
+    model = Embedding("e", 2)
+    run = join(model)
+    model.table.push(IDS, np.ones((len(IDS), 2)))
+    trained, folder = rows_of(model), run.finish().folder
+    hemiola.torch.load_model(model, folder)
+    with pytest.raises(hemiola.Error, match="resume="):
+        join(model)
+    join(model, resume=folder + "/model")
+    with pytest.raises(hemiola.Error, match="resume="):
+        hemiola.torch.load_model(model, folder)
+    assert torch.equal(rows_of(model), trained)
+    hemiola.torch.load_model(copy.deepcopy(model), folder)
+
+
+def test_ids_that_the_program_changes_in_place_are_not_pulled_as_they_were(join):
+    model = Embedding("e", 2, rows=4)
+    run = join(model)
+    for step in run.loader(torch.arange(100, 140), 8):
+        for ids in step:
+            ids %= 4
+            model(ids).sum().backward()
+    assert run.steps_done == 5
+
+
 def test_wrong_arguments_of_a_look_up_raise_an_error(join):
     model = nn.ModuleList([Embedding("e", 2, rows=5), EmbeddingBag("s", 2, "sum"),
                            EmbeddingBag("m", 2, "mean")])

@@ -3,8 +3,10 @@
 To fetch the rows of all tables together, and those of later steps early, we must know the ids
 before the forward pass asks for them. Most models pass a tensor of the batch to an embedding, or
 some of its columns. Such a view is recognised by its address, and the same view of another batch
-then predicts that batch's ids. The forward pass compares its ids with the predicted ones, so a
-wrong prediction only costs time.
+then predicts that batch's ids. The forward pass compares its ids with the predicted ones, so it
+always gets the right rows. But pulling a wrong id can create a row, or fail if the table has no
+such row. A tensor that the program has changed in place, as in `ids %= 1000`, is therefore not
+recognised.
 """
 
 from collections.abc import Iterator, Mapping
@@ -39,11 +41,17 @@ def _tensors_in(value: Any) -> Iterator[torch.Tensor]:
             yield from _tensors_in(item)
 
 
+def _version_of(tensor: torch.Tensor) -> int:
+    """A number that PyTorch raises whenever it changes the tensor in place."""
+    return 0 if tensor.is_inference() else tensor._version
+
+
 class BatchIds:
     """The tensors of one micro-batch, which may be nested in lists, tuples and dicts."""
 
     def __init__(self, batch: Any) -> None:
         self._tensors = list(_tensors_in(batch))
+        self._versions = [_version_of(tensor) for tensor in self._tensors]
 
     def place_of(self, ids: torch.Tensor) -> IdPlace | None:
         """Returns where the ids are in this batch, or None if they are not a recognised view."""
@@ -52,6 +60,8 @@ class BatchIds:
             if not (0 <= offset < tensor.numel() and ids.dtype == tensor.dtype
                     and tensor.is_contiguous()):
                 continue
+            if _version_of(tensor) != self._versions[number]:
+                return None
             if offset == 0 and ids.numel() == tensor.numel() and ids.is_contiguous():
                 return IdPlace(number, ids.dtype, None)
             if not (ids.ndim and tensor.ndim and len(ids) == len(tensor)):

@@ -73,6 +73,7 @@ class JobTables:
     """The RowSource of a job. The loader tells it where micro-batches and steps begin and end."""
 
     def __init__(self, run: Run, declarations: Mapping[str, Mapping[str, Any]]) -> None:
+        self._run = run
         self._calls = _TableCalls(run, declarations)
         self._batch: BatchIds | None = None  # None outside a micro-batch
         # The table and the place of each look-up in the last micro-batch whose ids were a view of
@@ -82,6 +83,10 @@ class JobTables:
         self._look_ups: list[_LookUp] = []  # of the current micro-batch
         self._weighted: list[tuple[_LookUp, float]] = []  # of the step's earlier micro-batches
         self._gradients: dict[str, np.ndarray] = {}  # by table; scratch memory that push() reuses
+
+    @property
+    def run_is_open(self) -> bool:
+        return self._run._engine.is_open
 
     def table(self, name: str) -> Table:
         return self._calls.tables[name]

@@ -10,7 +10,8 @@ from ..._core import Error
 from ..._publish import write_atomically
 from .. import _replica as replica
 from .._buffers import persistent_buffers
-from .._embeddings.modules import connect, declarations_in
+from .._embeddings.modules import connect, declarations_in, embeddings_in
+from .._embeddings.saved_rows import SavedRows
 from .._embeddings.tables import JobTables
 from .._loader import Loader, LoaderOptions
 from .._run import Run
@@ -30,6 +31,11 @@ class TableRun(Run):
         if any(isinstance(thing, torch.amp.GradScaler) and thing.is_enabled() for thing in objects):
             raise Error("a GradScaler cannot be used with embeddings, because their gradients "
                         "would be pushed scaled; use bfloat16, which needs none")
+        for module in embeddings_in(model):
+            if isinstance(module.source, SavedRows) and not options.get("resume"):
+                raise Error(f"the embedding `{module.name}` has its rows from load_model(), but "
+                            "training would begin with new ones; to start from the saved model, "
+                            "pass its folder as join(resume=...)")
         dense = replica.Replica(model)
         dense.check_optimizers(optimizers)
         node_state = NodeState(model, optimizers, objects, lambda: {

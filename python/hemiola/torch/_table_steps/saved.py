@@ -15,8 +15,9 @@ from ..._core import Error
 from ..._parameter_server import model_writer
 from ..._runs import load
 from .. import _replica as replica
-from .._embeddings.modules import connect, declarations_in
+from .._embeddings.modules import connect, declarations_in, embeddings_in
 from .._embeddings.saved_rows import SavedRows
+from .._embeddings.tables import JobTables
 from . import progress
 
 _REPLICA_ROW = 256  # floats, as in Run.replica()
@@ -34,6 +35,11 @@ def load_model(model: torch.nn.Module, run: str | os.PathLike) -> None:
         model: a new instance of the class that was trained, with the same arguments.
         run: what hemiola.load() takes, such as a run's folder, its `model` folder or a job's name.
     """
+    for module in embeddings_in(model):
+        if isinstance(module.source, JobTables) and module.source.run_is_open:
+            raise Error(f"the embedding `{module.name}` is being trained, and load_model() would "
+                        "disconnect it from its table; load into a new instance of the model, or "
+                        "start from a saved model with join(resume=...)")
     record = load(run)
     rows = SavedRows(record, declarations_in(model))
     values = np.empty(0, np.float32)
