@@ -118,7 +118,7 @@ ResumeChoice choose_how_to_resume(const Manifest& checkpoint, bool other_data, c
   if (job.engine.has_external_store() &&
       !fits_without_inheritance(checkpoint, other_data, *job.model, loaded)) {
     throw Error(
-        "the saved model has learnt from other data, which a job with cluster.etcd or "
+        "the resumed model may have learnt from other data, which a job with cluster.etcd or "
         "cluster.membership_dir cannot take into account; resume without that setting, or start "
         "without --resume",
         ErrorCode::incompatible);

@@ -18,6 +18,9 @@ constexpr std::string_view kDiscardedPass = "a discarded pass";
 // the log. A resumed run, which repeats that part of the program, is then still catching up and
 // does not apply them again. The text is stored in checkpoints, so it must not change.
 constexpr std::string_view kLastChanges = "the end of a loop with commit()";
+// The same for a program that has left its loop right after Run::commit(). Its changes precede that
+// call, so a resumed run is no longer catching up once it has reached it.
+constexpr std::string_view kChangesBeforeCommit = "the changes before the last commit()";
 
 // The hash has only 32 bits, so that its sum over all workers is exact in a double.
 double hash_of_name(std::string_view name) { return static_cast<double>(hash_bytes(name) >> 32); }
@@ -68,6 +71,23 @@ void Operations::skip_recorded_passes(WorkerGeneration& generation, uint32_t end
   rows_.refresh_replicas(generation);
 }
 
+bool Operations::skip_if_next(WorkerGeneration& generation, std::string_view name) {
+  const PassTotals* totals =
+      generation.catching_up() ? generation.log().totals(position_.pass) : nullptr;
+  if (!totals || !all_have_called(totals->reduced, name)) return false;
+  skip_recorded_passes(generation, position_.pass + 1);
+  return true;
+}
+
+void Operations::after_jump_to_commit(WorkerGeneration& generation) {
+  skip_if_next(generation, kChangesBeforeCommit);
+}
+
+void Operations::before_new_loop(WorkerGeneration& generation) {
+  while (skip_if_next(generation, kLastChanges) || skip_if_next(generation, kChangesBeforeCommit)) {
+  }
+}
+
 std::optional<PassTotals> Operations::recorded(WorkerGeneration& generation,
                                                std::string_view name) {
   replicas_.resume_exchanges(generation);
@@ -77,10 +97,8 @@ std::optional<PassTotals> Operations::recorded(WorkerGeneration& generation,
       advance(*totals);
       continue;
     }
-    if (totals && all_have_called(totals->reduced, kLastChanges)) {
-      skip_recorded_passes(generation, position_.pass + 1);
+    if (skip_if_next(generation, kLastChanges) || skip_if_next(generation, kChangesBeforeCommit))
       continue;
-    }
     if (totals && all_have_called(totals->reduced, name)) {
       rows_.push_changes(generation);
       PassTotals replayed = advance(*totals);
@@ -201,12 +219,14 @@ void Operations::record_last_changes(WorkerGeneration& generation) {
   const bool follows_epochs = position_.ended_epoch_loops > 0 && !position_.epoch;
   if (!position_.in_commit_loop && !follows_epochs) return;
   position_.changed = true;  // the next attempt must know this if this one is aborted
-  // A resumed run repeats only what follows the last commit() or the last epoch. If the checkpoint
-  // of that epoch stays the last one, it lacks the changes, and they must be repeated.
-  const bool would_be_applied_twice = position_.in_commit_loop
-                                          ? generation.any(position_.worked_since_commit)
-                                          : files_.needs_last_checkpoint(generation);
-  if (would_be_applied_twice) close(generation, kLastChanges, {});
+  if (position_.in_commit_loop) {
+    const bool follow_commit = generation.any(position_.worked_since_commit);
+    close(generation, follow_commit ? kLastChanges : kChangesBeforeCommit, {});
+  } else if (files_.needs_last_checkpoint(generation)) {
+    // Otherwise the last checkpoint is that of the last epoch. It lacks the changes, so a resumed
+    // run must repeat them.
+    close(generation, kLastChanges, {});
+  }
 }
 
 void Operations::conclude(WorkerGeneration& generation, Concluded how) {

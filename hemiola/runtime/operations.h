@@ -107,6 +107,12 @@ class Operations {
   // overwrites such replicas with the tables' values, which already contain the changes that the
   // program made before it skipped ahead.
   void after_jump(WorkerGeneration& generation) { rows_.discard_replica_changes(generation); }
+  // A resumed run drops the changes that the finished run had made after its last operation. These
+  // two end that where the program begins work that the finished run has not done. The first is
+  // called when the program has jumped to a restart point of Run::commit(), and the second when it
+  // enters a loop over epochs that has no restart point.
+  void after_jump_to_commit(WorkerGeneration& generation);
+  void before_new_loop(WorkerGeneration& generation);
 
   // Writes the job's final files (checkpoint, model and summary) and waits for its end. `how` says
   // whether the job has done all its work or stops early. It always ends by throwing JobEnded,
@@ -151,6 +157,8 @@ class Operations {
   // Called at the end of a program that has changed the model since its last operation. It keeps a
   // resumed run from applying these changes a second time.
   void record_last_changes(WorkerGeneration& generation);
+  // Skips the next pass if the job has recorded it under this name, and returns whether it has.
+  bool skip_if_next(WorkerGeneration& generation, std::string_view name);
   Error mismatch(std::string_view call) const;  // reports that not all workers have called `call`
 
   const uint32_t worker_;

@@ -114,7 +114,7 @@ std::optional<int> RestartableLoops::first_epoch(int count) {
   slot_.until_done([&](WorkerGeneration& generation) {
     if (wanted > 0) generation.has_final_checkpoint = false;
     const auto restored = restore(generation, loop);
-    if (!restored) return;
+    if (!restored) return operations_.before_new_loop(generation);
     report_records(generation);
     state.iteration = restored->iteration;
     // A loop that has ended continues only if the program now asks for another number of epochs,
@@ -217,6 +217,7 @@ void RestartableLoops::enter_commit_loop() {
     if (!restored) return skip_rest_of_checkpoint(generation);
     // The point is that of a loop over epochs if this loop had no iteration in the earlier run.
     if (restored->count > 0 || restored->left) throw_loop_had_ended();
+    operations_.after_jump_to_commit(generation);
   });
   position_.after_replay();
   position_.in_commit_loop = true;

@@ -133,6 +133,48 @@ TEST(RunFiles, A_resumed_run_does_not_repeat_the_changes_that_follow_its_epochs)
   }
 }
 
+TEST(RunFiles, A_loop_that_is_added_after_a_break_loses_no_push) {
+  const test::TempFolder folder;
+  const Config job = in_folder(folder, {.nodes = 2});
+  for (const bool resumes : {false, true}) {
+    simulate(resumes ? resuming(job) : job, [&](hemiola::Run& run) {
+      const Table table = run.table("t", {.rows = 2});
+      for (const int epoch : run.epochs(5)) {
+        table.push({0}, {1});
+        if (epoch == 1) break;
+      }
+      if (!resumes) return;
+      for ([[maybe_unused]] const int epoch : run.epochs(3)) table.push({1}, {1});
+    });
+  }
+  EXPECT_EQ(saved_values(folder, "t"), (std::vector<float>{4, 6}));
+}
+
+TEST(RunFiles, The_pushes_before_a_loop_without_collective_operations_are_not_repeated) {
+  for (const int epochs : {0, 2}) {
+    const test::TempFolder folder;
+    Config job = in_folder(folder, {.nodes = 2});
+    for (const int iterations : {0, 0, 3, 3, 4, 4}) {
+      SCOPED_TRACE(testing::Message() << epochs << " epochs, " << iterations << " iterations");
+      simulate(job, [&](hemiola::Run& run) {
+        const Table table = run.table("t", {.rows = 2});
+        int i = 0;
+        run.state("i", i);
+        for ([[maybe_unused]] const int epoch : run.epochs(epochs)) run.barrier();
+        table.push({0}, {1});
+        for (;; ++i) {
+          run.commit();
+          if (i == iterations) break;
+          table.push({1}, {1});
+        }
+      });
+      EXPECT_EQ(saved_values(folder, "t"),
+                (std::vector{2.F, 2.F * static_cast<float>(iterations)}));
+      job = resuming(job);
+    }
+  }
+}
+
 TEST(RunFiles, A_finished_loop_that_changes_a_replica_without_steps_is_not_repeated) {
   for (const char* scheme : {"bsp", "allreduce"}) {
     const test::TempFolder folder;

@@ -79,7 +79,8 @@ def sum_of_dicts(own: Mapping[Any, Any],
     key_hash = checksum(json.dumps([str(key) for key in keys]).encode()) % 2**20
     workers, hashes, squares, *sums = sum_over_workers(
         [1, key_hash, key_hash**2, *(number(own[key]) for key in keys)])
-    if int(workers) * int(squares) != int(hashes)**2:
+    are_equal = int(workers) * int(squares) == int(hashes)**2
+    if not are_equal or hashes != workers * key_hash:  # a replayed sum may have had other keys
         raise Error("the dicts given to sum() must have the same keys in all workers, but not all "
                     f"have this worker's {reprlib.repr(keys)}; give missing keys the value 0")
     return dict(zip(keys, sums))

@@ -77,9 +77,11 @@ class RunRecord:
     def result(self) -> dict[str, float]:
         """The number, loss and metrics of the epoch whose model is kept, or else of the latest."""
         epochs = self._epochs()[:self.summary.get("final", {}).get("epoch")]
-        return {key: value for e in epochs[-1:] for key, value in
-                {"epoch": e["epoch"], "loss": e["loss"], **e.get("metrics", {})}.items()
-                if value is not None}
+        if not epochs:
+            return {}
+        own = {"epoch": epochs[-1]["epoch"], "loss": epochs[-1]["loss"]}
+        values = own | epochs[-1].get("metrics", {}) | own  # no metric replaces these two
+        return {key: value for key, value in values.items() if value is not None}
 
     @property
     def history(self) -> Any:

@@ -18,7 +18,8 @@ from ._core import Error
 from ._optional import import_optional
 
 # A defaultdict with one of these factories is restored as such, and any other as a plain dict.
-_FACTORIES = {factory.__name__: factory for factory in (int, float, str, list, set, dict)}
+_FACTORIES = {factory.__name__: factory
+              for factory in (bool, int, float, str, bytes, list, tuple, set, dict)}
 
 
 def of(value: Any, name: str = "") -> Any:

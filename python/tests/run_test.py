@@ -174,7 +174,8 @@ def test_a_metric_does_not_replace_a_field_of_the_history():
         for epoch in run.epochs(2):
             run.log(epoch=epoch, accuracy=1)
     assert [record["epoch"] for record in run.history] == [1, 2]
-    assert hemiola.load(run.finish().folder).history.epoch.tolist() == [1, 2]
+    record = hemiola.load(run.finish().folder)
+    assert record.history.epoch.tolist() == [1, 2] and record.result["epoch"] == 2
 
 
 def test_a_sum_of_dicts_with_different_keys_is_an_error_in_all_workers():
