@@ -334,7 +334,8 @@ class Supervisor {
 
   void on_end(NodeProcess& p) {
     const int signal = p.exit_code() - 128;  // a shell reports its command's signal in this way
-    if (signal > 0 && signal < NSIG) listener_(NodeKilled{p.node(), signal});
+    if (signal > 0 && signal < NSIG && !p.ended_gracefully())
+      listener_(NodeKilled{p.node(), signal});
     if (result_.user_program && handle_program_end(p)) return;
     if (p.ended_as(kLeftStatus)) return on_left(p);
     if (p.ended_gracefully()) return on_job_done(p.ended_as(kStoppedEarlyStatus));
