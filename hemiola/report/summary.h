@@ -58,7 +58,8 @@ struct WorkerTotals {
 };
 
 // For a run that has ended early: the work that it did after its last complete epoch. It also
-// describes the saved model of a run in which a failure has lost rows after the last evaluation.
+// describes the saved model of a run in which a failure has lost rows after the last evaluation, or
+// which was resumed in the middle of an epoch that it did not complete.
 struct PartialEpoch {
   // The fraction of the next epoch that was trained.
   double share = 0;

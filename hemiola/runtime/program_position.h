@@ -83,6 +83,9 @@ struct ProgramPosition {
   bool in_restartable_loop = false;  // inside a loop that makes restart points
   bool in_commit_loop = false;       // the latest such loop is one that calls Run::commit()
   uint32_t ended_epoch_loops = 0;    // how many epochs() loops the worker has left or skipped
+  // The run has resumed in the middle of an epoch that it no longer asks for. The model has the
+  // updates of that part, but the records do not.
+  bool has_abandoned_epoch = false;
 
   // How many of the samples in records.back() come from steps without a finite loss.
   uint64_t samples_without_loss = 0;

@@ -135,7 +135,11 @@ std::optional<int> RestartableLoops::first_epoch(int count) {
                       "resume with the same number, or start from the saved model",
                       restored->count));
     }
-    position_.pass = generation.log().pass();
+    const ProgressLog& log = generation.log();
+    if (!restored->left && (position_.pass < log.pass() || !log.done().empty())) {
+      position_.has_abandoned_epoch = true;
+    }
+    position_.pass = log.pass();
   });
   position_.after_replay();
   has_had_epochs_ = true;

@@ -291,7 +291,7 @@ std::optional<Error> RunFiles::try_to_save(WorkerGeneration& generation, uint32_
   ModelSaver& saver = *generation.node.saver;
   RunReport* report = generation.report();
   const bool writes = generation.is_first_of_node();
-  if (writes && epoch > 0) saver.set_epoch(epoch);
+  if (writes) saver.set_epoch(epoch);
   generation.state->copy_model_to_tables();
   const auto shards =
       tables_at_rest(generation.node.tables, generation.port, generation.sum_function());
@@ -403,6 +403,17 @@ bool RunFiles::needs_last_checkpoint(const WorkerGeneration& generation) const {
   return !generation.has_final_checkpoint && !has_only_replayed(generation);
 }
 
+void RunFiles::warn_of_outdated_model(const WorkerGeneration& generation) const {
+  const NodeGeneration& node = generation.node;
+  if (node.saver || node.folder.empty() || has_only_replayed(generation)) return;
+  if (const std::string model = node.folder + "/model"; has_manifest(model)) {
+    generation.warn(fmt::format(
+        "this run saves no model, so {} is still the one from before it was resumed, to which the "
+        "reported metrics do not apply; resume it again with saving enabled to replace that",
+        model));
+  }
+}
+
 void RunFiles::conclude(WorkerGeneration& generation, Concluded how) {
   const bool early = how == Concluded::early;
   if (early) fail_if_short_of_memory(generation);
@@ -418,9 +429,12 @@ void RunFiles::conclude(WorkerGeneration& generation, Concluded how) {
         "the model that was kept in epoch {} is not in the run's folder, so the last one is saved",
         saved_epoch));
   }
-  // Rows may have been lost since the last evaluation.
+  warn_of_outdated_model(generation);
+  // Since the last evaluation, rows may have been lost, or a part of an epoch may have been
+  // trained.
   const bool stale =
-      !generation.model_is_evaluated && generation.log().history().counts().rows.lost() > 0;
+      !generation.model_is_evaluated && (generation.log().history().counts().rows.lost() > 0 ||
+                                         generation.any(position_.has_abandoned_epoch));
   const PartialEpoch partial =
       early || stale ? describe_partial_epoch(generation, saves && generation.node.saver)
                      : PartialEpoch{};
@@ -431,7 +445,8 @@ void RunFiles::conclude(WorkerGeneration& generation, Concluded how) {
     totals.ns_per_example = median_block_cost();
     report->finished(records, std::move(totals), position_.counters.last_pass_ended, saved_epoch);
   }
-  const auto epoch = static_cast<uint32_t>(saved_epoch > 0 ? records.size() : 0);
+  // A resumed run would take a model with the number of an epoch for that epoch's result.
+  const auto epoch = static_cast<uint32_t>(saved_epoch > 0 && !partial.saved ? records.size() : 0);
   if (saves && !retry_on_all_workers(generation, [&] { return try_to_save(generation, epoch); }))
     return;
   wait_for_checkpoint(generation);

@@ -109,6 +109,8 @@ class RunFiles {
   Checkpoints::Point checkpoint_point(WorkerGeneration& generation, bool with_blocks) const;
   void write_checkpoint(WorkerGeneration& generation, const Checkpoints::Point& point);
   void write_last_checkpoint(WorkerGeneration& generation);
+  // Warns if a resumed run that saves no model leaves an earlier one in its folder.
+  void warn_of_outdated_model(const WorkerGeneration& generation) const;
   void fail_if_short_of_memory(WorkerGeneration& generation);
   // Whether take_snapshot() has kept a copy for the current pass.
   bool uses_snapshot(const WorkerGeneration& generation) const;

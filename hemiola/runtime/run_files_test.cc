@@ -133,6 +133,37 @@ TEST(RunFiles, A_resumed_run_does_not_repeat_the_changes_that_follow_its_epochs)
   }
 }
 
+TEST(RunFiles, A_model_from_the_middle_of_an_epoch_is_not_taken_for_the_one_that_was_kept) {
+  const test::TempFolder first, second;
+  const auto run_until_stopped = [](Config job) {
+    std::stop_source stop;
+    job.stop = stop.get_token();
+    job.simulation.ns_per_example = 1e7;
+    expect_error(ErrorCode::interrupted, [&] {
+      simulate(job, [&](hemiola::Run& run) {
+        const Table table = run.table("t", {.rows = 1});
+        for (const int epoch : run.epochs(2)) {
+          for ([[maybe_unused]] const Examples block : run.blocks(200, 1)) {
+            table.push({0}, {1});
+            run.step(1);
+            if (epoch == 1) stop.request_stop();
+          }
+          run.save();
+        }
+      });
+    });
+  };
+  run_until_stopped(in_folder(first));
+  EXPECT_EQ(saved_values(first, "t").at(0), 200);
+  Config moved = in_folder(second);  // which lacks the model that was kept
+  moved.resume = in_folder(first).folder;
+  run_until_stopped(moved);
+  const float in_second_epoch = saved_values(second, "t").at(0);
+  EXPECT_GT(in_second_epoch, 200);
+  run_until_stopped(resuming(in_folder(second)));
+  EXPECT_GT(saved_values(second, "t").at(0), in_second_epoch);
+}
+
 TEST(RunFiles, A_loop_that_is_added_after_a_break_loses_no_push) {
   const test::TempFolder folder;
   const Config job = in_folder(folder, {.nodes = 2});

@@ -39,7 +39,8 @@ ModelSaver::ModelSaver(std::string folder, Manifest base_manifest, JobData data,
 
 void ModelSaver::set_epoch(uint32_t epoch) {
   epoch_ = epoch;
-  manifest_.facts["epoch"] = epoch;
+  manifest_.facts.erase("epoch");
+  if (epoch > 0) manifest_.facts["epoch"] = epoch;
 }
 
 uint32_t ModelSaver::epoch_in_folder() const {

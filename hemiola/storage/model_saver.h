@@ -49,7 +49,8 @@ class ModelSaver {
              KnownText known = {}, const FileStore& store = disk());
 
   // Adds the epoch to the shards' file names, for models that are replaced during the run, so that
-  // a complete model exists at all times. Call it on all nodes before the first step.
+  // a complete model exists at all times. Call it on all nodes before the first step. 0 says that
+  // the model belongs to no particular epoch.
   void set_epoch(uint32_t epoch);
   // On node 0: returns the set_epoch() value of the model in the folder, or 0 if there is none.
   uint32_t epoch_in_folder() const;

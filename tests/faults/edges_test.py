@@ -124,6 +124,24 @@ def test_the_result_of_an_interrupted_run_is_that_of_the_saved_model(hemiola):
     epochs_left = 4 - len(summary["epochs"]) - summary["share_of_next_epoch"]
     assert missing == round(2 * 40_000 * epochs_left)  # an example counts in two tables
     assert [e["metrics"]["missing"] for e in hemiola.events("run_finished")] == [missing]
+    assert not hemiola.events("node_killed")
+
+
+def test_a_stopped_run_that_is_resumed_as_complete_reports_the_metrics_of_its_model(hemiola):
+    args = [*COUNT, *four_workers(2)]
+    interrupt_run(hemiola, args, 0.15)
+    stopped = hemiola.summary()
+    assert stopped["share_of_next_epoch"] > 0
+    hemiola.train(*args, "--resume", f"train.epochs={len(stopped['epochs'])}")
+    # The additions of the unfinished epoch are now more than were asked for.
+    repeated = hemiola.summary()["final"]["metrics"]["repeated"]
+    assert repeated == round(2 * 40_000 * stopped["share_of_next_epoch"])
+
+
+def test_a_resumed_run_that_saves_no_model_warns_of_the_earlier_one(hemiola):
+    hemiola.train("train.epochs=1")
+    assert "1/model" not in hemiola.train("train.epochs=1", "--resume", "train.save=false").stderr
+    assert "1/model" in hemiola.train("train.epochs=2", "--resume", "train.save=false").stderr
 
 
 @pytest.mark.parametrize("nodes", [1, 2])
