@@ -220,11 +220,11 @@ void Operations::record_last_changes(WorkerGeneration& generation) {
   if (!position_.in_commit_loop && !follows_epochs) return;
   position_.changed = true;  // the next attempt must know this if this one is aborted
   if (position_.in_commit_loop) {
-    const bool follow_commit = generation.any(position_.worked_since_commit);
-    close(generation, follow_commit ? kLastChanges : kChangesBeforeCommit, {});
+    const bool changes_follow_commit = generation.any(position_.worked_since_commit);
+    close(generation, changes_follow_commit ? kLastChanges : kChangesBeforeCommit, {});
   } else if (files_.needs_last_checkpoint(generation)) {
-    // Otherwise the last checkpoint is that of the last epoch. It lacks the changes, so a resumed
-    // run must repeat them.
+    // Without a new checkpoint, a run would resume from that of the last epoch. That one lacks the
+    // changes, so the resumed run has to repeat them.
     close(generation, kLastChanges, {});
   }
 }

@@ -247,17 +247,11 @@ TEST(RunFiles, A_warm_start_takes_the_saved_statistics_although_its_first_step_h
   EXPECT_EQ(result, 0.125);
 }
 
-TEST(RunFiles, A_loop_with_commit_is_finished_for_good_although_a_node_fails_at_its_end) {
+// Kills a node just after `train` has returned, and checks that a resume leaves the model as it is.
+void expect_finished_for_good(const std::function<void(hemiola::Run&, const Table&)>& train) {
   double loop_ended = 0;
   const auto work = [&](hemiola::Run& run) {
-    const Table table = run.table("t", {.rows = 1});
-    int i = 0;
-    for (run.state("i", i); i < 3; ++i) {
-      run.commit();
-      run.barrier();
-      table.push({0}, {1});
-      run.step(1);
-    }
+    train(run, run.table("t", {.rows = 1}));
     loop_ended = run.now();
   };
   uint64_t jobs_with_a_failure = 0;
@@ -273,6 +267,32 @@ TEST(RunFiles, A_loop_with_commit_is_finished_for_good_although_a_node_fails_at_
     EXPECT_EQ(saved_values(folder, "t"), values);
   });
   EXPECT_GT(jobs_with_a_failure, 0U);
+}
+
+TEST(RunFiles, A_loop_with_commit_is_finished_for_good_although_a_node_fails_at_its_end) {
+  for (const bool ends_at_commit : {false, true}) {
+    expect_finished_for_good([&](hemiola::Run& run, const Table& table) {
+      int i = 0;
+      for (run.state("i", i); i < 3; ++i) {
+        run.commit();
+        if (ends_at_commit && i == 2) break;
+        run.barrier();
+        table.push({0}, {1});
+        run.step(1);
+      }
+    });
+  }
+}
+
+TEST(RunFiles, The_code_after_the_epochs_is_finished_for_good_although_a_node_fails_at_its_end) {
+  expect_finished_for_good([](hemiola::Run& run, const Table& table) {
+    for (const int epoch : run.epochs(5)) {
+      run.barrier();
+      if (epoch == 2) break;
+    }
+    table.push({0}, {1});
+    run.step(1);
+  });
 }
 
 TEST(RunFiles, A_job_that_is_asked_to_stop_still_gets_the_keys_that_it_is_asking_for) {
