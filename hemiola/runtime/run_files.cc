@@ -414,6 +414,14 @@ void RunFiles::warn_of_outdated_model(const WorkerGeneration& generation) const 
   }
 }
 
+bool RunFiles::has_outdated_metrics(WorkerGeneration& generation) const {
+  if (generation.model_is_evaluated) return false;
+  if (generation.log().history().counts().rows.lost() > 0) return true;
+  // A program without a final evaluation keeps the metrics that it has logged, because it may have
+  // computed them after the resume.
+  return declared_.description().final_evaluation && generation.any(position_.has_abandoned_epoch);
+}
+
 void RunFiles::conclude(WorkerGeneration& generation, Concluded how) {
   const bool early = how == Concluded::early;
   if (early) fail_if_short_of_memory(generation);
@@ -430,11 +438,7 @@ void RunFiles::conclude(WorkerGeneration& generation, Concluded how) {
         saved_epoch));
   }
   warn_of_outdated_model(generation);
-  // Since the last evaluation, rows may have been lost, or a part of an epoch may have been
-  // trained.
-  const bool stale =
-      !generation.model_is_evaluated && (generation.log().history().counts().rows.lost() > 0 ||
-                                         generation.any(position_.has_abandoned_epoch));
+  const bool stale = has_outdated_metrics(generation);
   const PartialEpoch partial =
       early || stale ? describe_partial_epoch(generation, saves && generation.node.saver)
                      : PartialEpoch{};

@@ -109,6 +109,9 @@ class RunFiles {
   Checkpoints::Point checkpoint_point(WorkerGeneration& generation, bool with_blocks) const;
   void write_checkpoint(WorkerGeneration& generation, const Checkpoints::Point& point);
   void write_last_checkpoint(WorkerGeneration& generation);
+  // Whether rows may have been lost since the last evaluation, or the model has a part of an epoch
+  // that the run has not completed. All workers must call it.
+  bool has_outdated_metrics(WorkerGeneration& generation) const;
   // Warns if a resumed run that saves no model leaves an earlier one in its folder.
   void warn_of_outdated_model(const WorkerGeneration& generation) const;
   void fail_if_short_of_memory(WorkerGeneration& generation);

@@ -164,6 +164,25 @@ TEST(RunFiles, A_model_from_the_middle_of_an_epoch_is_not_taken_for_the_one_that
   EXPECT_GT(saved_values(second, "t").at(0), in_second_epoch);
 }
 
+TEST(RunFiles, A_run_that_gives_up_its_unfinished_epoch_keeps_the_metrics_that_it_logs) {
+  const test::TempFolder folder;
+  Config job = in_folder(folder);
+  const auto work = [&](hemiola::Run& run) {
+    run.table("t", {.rows = 1});
+    for (const int epoch : run.epochs(job.resume ? 1 : 2)) {
+      run.checkpoint();
+      if (epoch == 1) throw Error("enough");
+    }
+    run.log({{"accuracy", 0.5}});
+  };
+  expect_error("enough", [&] { simulate(job, work); });
+  std::vector<RunFinished> finished;
+  collect(job = resuming(job), finished);
+  simulate(job, work);
+  ASSERT_EQ(finished.size(), 1U);
+  EXPECT_EQ(finished[0].metrics.size(), 1U);
+}
+
 TEST(RunFiles, A_loop_that_is_added_after_a_break_loses_no_push) {
   const test::TempFolder folder;
   const Config job = in_folder(folder, {.nodes = 2});
