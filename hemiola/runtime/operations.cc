@@ -79,13 +79,12 @@ bool Operations::skip_if_next(WorkerGeneration& generation, std::string_view nam
   return true;
 }
 
-void Operations::after_jump_to_commit(WorkerGeneration& generation) {
+void Operations::skip_changes_before_commit(WorkerGeneration& generation) {
   skip_if_next(generation, kChangesBeforeCommit);
 }
 
-void Operations::before_new_loop(WorkerGeneration& generation) {
-  while (skip_if_next(generation, kLastChanges) || skip_if_next(generation, kChangesBeforeCommit)) {
-  }
+bool Operations::skip_last_changes(WorkerGeneration& generation) {
+  return skip_if_next(generation, kLastChanges) || skip_if_next(generation, kChangesBeforeCommit);
 }
 
 std::optional<PassTotals> Operations::recorded(WorkerGeneration& generation,
@@ -97,8 +96,7 @@ std::optional<PassTotals> Operations::recorded(WorkerGeneration& generation,
       advance(*totals);
       continue;
     }
-    if (skip_if_next(generation, kLastChanges) || skip_if_next(generation, kChangesBeforeCommit))
-      continue;
+    if (skip_last_changes(generation)) continue;
     if (totals && all_have_called(totals->reduced, name)) {
       rows_.push_changes(generation);
       PassTotals replayed = advance(*totals);

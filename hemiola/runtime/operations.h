@@ -107,12 +107,14 @@ class Operations {
   // overwrites such replicas with the tables' values, which already contain the changes that the
   // program made before it skipped ahead.
   void after_jump(WorkerGeneration& generation) { rows_.discard_replica_changes(generation); }
-  // A resumed run drops the changes that the finished run had made after its last operation. These
-  // two end that where the program begins work that the finished run has not done. The first is
-  // called when the program has jumped to a restart point of Run::commit(), and the second when it
-  // enters a loop over epochs that has no restart point.
-  void after_jump_to_commit(WorkerGeneration& generation);
-  void before_new_loop(WorkerGeneration& generation);
+
+  // A finished run may have recorded a pass that stands for its last changes to the model
+  // (record_last_changes()). Until a resumed run has skipped that pass, it is catching up and drops
+  // its own changes. This skips the next pass if it is of that kind, and returns whether it was.
+  bool skip_last_changes(WorkerGeneration& generation);
+  // Skips such a pass only if its changes were made before the finished run's last Run::commit().
+  // Called when the program has jumped to that call, because the changes after it are new.
+  void skip_changes_before_commit(WorkerGeneration& generation);
 
   // Writes the job's final files (checkpoint, model and summary) and waits for its end. `how` says
   // whether the job has done all its work or stops early. It always ends by throwing JobEnded,

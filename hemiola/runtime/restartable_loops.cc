@@ -114,7 +114,10 @@ std::optional<int> RestartableLoops::first_epoch(int count) {
   slot_.until_done([&](WorkerGeneration& generation) {
     if (wanted > 0) generation.has_final_checkpoint = false;
     const auto restored = restore(generation, loop);
-    if (!restored) return operations_.before_new_loop(generation);
+    if (!restored) {  // the loop is new work, so its changes must not be dropped
+      while (operations_.skip_last_changes(generation)) continue;
+      return;
+    }
     report_records(generation);
     state.iteration = restored->iteration;
     // A loop that has ended continues only if the program now asks for another number of epochs,
@@ -221,7 +224,7 @@ void RestartableLoops::enter_commit_loop() {
     if (!restored) return skip_rest_of_checkpoint(generation);
     // The point is that of a loop over epochs if this loop had no iteration in the earlier run.
     if (restored->count > 0 || restored->left) throw_loop_had_ended();
-    operations_.after_jump_to_commit(generation);
+    operations_.skip_changes_before_commit(generation);
   });
   position_.after_replay();
   position_.in_commit_loop = true;

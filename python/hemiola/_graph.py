@@ -41,7 +41,8 @@ class KnowledgeGraph(Estimator):
 
         `columns` has the names or numbers (from 0) of the columns for head, relation and tail.
         """
-        defaults, columns = {"data.kind": "triples"}, None if columns is None else list(columns)
+        columns = None if columns is None else list(columns)
+        defaults = {"data.kind": "triples"}
         if is_text_file(triples):
             defaults |= self._columns_of_file(columns)
             return self._train_on_file(triples, defaults, {"columns": columns}, on_event)

@@ -70,17 +70,21 @@ def mean_of(sums: Sequence[float]) -> float | dict[str, float]:
     return means[0] if keys is None else dict(zip(keys, means))
 
 
+def are_all_equal(count: float, total: float, squares: float) -> bool:
+    """Whether `count` whole numbers are equal, given their sum and the sum of their squares."""
+    return int(count) * int(squares) == int(total)**2
+
+
 def sum_of_dicts(own: Mapping[Any, Any],
                  sum_over_workers: Callable[[list[float]], list[float]]) -> dict[Any, float]:
     """Adds up the workers' dicts. Raises Error in all workers unless they have the same keys."""
     keys = sorted(own)
-    # n numbers are equal if n times the sum of their squares is the square of their sum. With 20
-    # bits, these sums are exact for up to 8,192 workers.
+    # With 20 bits, the sum of the hashes' squares is exact for up to 8,192 workers.
     key_hash = checksum(json.dumps([str(key) for key in keys]).encode()) % 2**20
     workers, hashes, squares, *sums = sum_over_workers(
         [1, key_hash, key_hash**2, *(number(own[key]) for key in keys)])
-    are_equal = int(workers) * int(squares) == int(hashes)**2
-    if not are_equal or hashes != workers * key_hash:  # a replayed sum may have had other keys
+    # The second condition is for a replayed sum, which does not include this worker's hash.
+    if not are_all_equal(workers, hashes, squares) or hashes != workers * key_hash:
         raise Error("the dicts given to sum() must have the same keys in all workers, but not all "
                     f"have this worker's {reprlib.repr(keys)}; give missing keys the value 0")
     return dict(zip(keys, sums))
@@ -102,7 +106,7 @@ class Sums:
         # A worker without values first learns from the others how many terms there are.
         size = len(self.terms)
         workers, sizes, squares = sum_over_workers([min(size, 1), size, size**2])
-        if squares * workers != sizes**2:
+        if not are_all_equal(workers, sizes, squares):
             raise Error(UNEQUAL_KEYS)
         if workers == 0:
             return math.nan

@@ -22,6 +22,12 @@ def keyed_vectors(names, values):
     return vectors
 
 
+def _add_metrics(fields: dict[str, Any], metrics: dict[str, float]) -> None:
+    """Leaves out a metric that has the name of one of the fields, such as `epoch`."""
+    for name, value in metrics.items():
+        fields.setdefault(name, value)
+
+
 class RunRecord:
     """The folder of a run, with its history, its summary and its model."""
 
@@ -79,8 +85,8 @@ class RunRecord:
         epochs = self._epochs()[:self.summary.get("final", {}).get("epoch")]
         if not epochs:
             return {}
-        own = {"epoch": epochs[-1]["epoch"], "loss": epochs[-1]["loss"]}
-        values = own | epochs[-1].get("metrics", {}) | own  # no metric replaces these two
+        values = {"epoch": epochs[-1]["epoch"], "loss": epochs[-1]["loss"]}
+        _add_metrics(values, epochs[-1].get("metrics", {}))
         return {key: value for key, value in values.items() if value is not None}
 
     @property
@@ -88,8 +94,7 @@ class RunRecord:
         """A pandas frame with a row for each epoch so far."""
         epochs = self._epochs()
         for epoch in epochs:
-            for name, value in epoch.pop("metrics", {}).items():
-                epoch.setdefault(name, value)
+            _add_metrics(epoch, epoch.pop("metrics", {}))
         return import_optional("pandas", "history").DataFrame(epochs)
 
     def plot(self) -> Any:

@@ -50,10 +50,7 @@ class ExtendedModel {
     for (size_t i = 0; i < events.train.size(); ++i) {
       const uint32_t user = users[events.train.user[i]], item = items[events.train.item[i]];
       const float value = events.train.value[i];
-      if (!is_ranking_ && !std::isfinite(value)) {
-        throw Error("this model was trained on ratings, so new events need a rating too");
-      }
-      if (!is_ranking_) require_plausible(value);
+      if (!is_ranking_) require_valid_rating(value);
       if (value < min_rating) continue;
       lowest_ = std::min<double>(lowest_, value), highest_ = std::max<double>(highest_, value);
       const bool both_old = is_fitted_[user] && is_fitted_[item];
@@ -121,17 +118,17 @@ class ExtendedModel {
   }
 
  private:
-  // An item that is fitted to a huge rating would become the first recommendation for most users.
-  void require_plausible(float rating) const {
-    const double lowest = fact_or(model_, kLowestRating, 0);
-    const double highest = fact_or(model_, kHighestRating, 0);
-    const double magnitude = std::max(std::abs(lowest), std::abs(highest));  // 0 in old models
+  void require_valid_rating(float rating) const {
+    if (!std::isfinite(rating)) {
+      throw Error("this model was trained on ratings, so new events need a rating too");
+    }
+    // An item that is fitted to a huge rating would become the first recommendation for most users.
+    const double magnitude = std::max(std::abs(old_lowest_), std::abs(old_highest_));
     if (magnitude == 0 || std::abs(rating) <= kMaxTimesTypicalRating * magnitude) return;
-    throw Error(
-        fmt::format("a new event has the rating {}, but the model's ratings range from {:g} to "
-                    "{:g}; correct or "
-                    "remove it",
-                    number_text(rating), lowest, highest));
+    throw Error(fmt::format(
+        "a new event has the rating {}, but the model's ratings range from {:g} to {:g}; "
+        "correct or remove it",
+        number_text(rating), old_lowest_, old_highest_));
   }
 
   struct Event {
@@ -267,8 +264,10 @@ class ExtendedModel {
   const bool is_ranking_, is_bpr_;
   const float l2_;
   const uint32_t negatives_, old_users_, old_items_;
-  double lowest_ = fact_or(model_, kLowestRating, 0);  // of old and new ratings
-  double highest_ = fact_or(model_, kHighestRating, 0);
+  // The range of the model's ratings. Both are 0 if an earlier version has saved it without one.
+  const double old_lowest_ = fact_or(model_, kLowestRating, 0);
+  const double old_highest_ = fact_or(model_, kHighestRating, 0);
+  double lowest_ = old_lowest_, highest_ = old_highest_;  // of old and new ratings
   uint32_t users_ = 0;
   Dictionary names_;  // of rows: old users, new users, old items, new items
   Matrix rows_;
