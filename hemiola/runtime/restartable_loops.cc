@@ -112,6 +112,7 @@ std::optional<int> RestartableLoops::first_epoch(int count) {
   LoopState state{.count = wanted};
   const uint32_t loop = loops_entered_++;
   slot_.until_done([&](WorkerGeneration& generation) {
+    // The checkpoint at the end of an earlier loop will lack the work of this one.
     if (wanted > 0) generation.has_final_checkpoint = false;
     const auto restored = restore(generation, loop);
     if (!restored) {  // the loop is new work, so its changes must not be dropped
@@ -219,7 +220,7 @@ void RestartableLoops::enter_commit_loop() {
           "checkpoints; if they are meant as one loop, call commit() from one place only",
           kSuspiciousLoops));
     }
-    generation.has_final_checkpoint = false;
+    generation.has_final_checkpoint = false;  // for the same reason as in first_epoch()
     const std::optional<LoopState> restored = restore(generation, loop);
     if (!restored) return skip_rest_of_checkpoint(generation);
     // The point is that of a loop over epochs if this loop had no iteration in the earlier run.

@@ -449,7 +449,8 @@ void RunFiles::conclude(WorkerGeneration& generation, Concluded how) {
     totals.ns_per_example = median_block_cost();
     report->finished(records, std::move(totals), position_.counters.last_pass_ended, saved_epoch);
   }
-  // A resumed run would take a model with the number of an epoch for that epoch's result.
+  // A model that has changed since the last complete epoch gets no epoch number, because a resumed
+  // run would otherwise report that epoch's metrics for it.
   const auto epoch = static_cast<uint32_t>(saved_epoch > 0 && !partial.saved ? records.size() : 0);
   if (saves && !retry_on_all_workers(generation, [&] { return try_to_save(generation, epoch); }))
     return;

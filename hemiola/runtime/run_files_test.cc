@@ -109,8 +109,8 @@ TEST(RunFiles, A_loop_with_commit_that_follows_the_epochs_gets_a_last_checkpoint
 
 TEST(RunFiles, A_resumed_run_does_not_repeat_the_changes_that_follow_its_epochs) {
   for (const char* scheme : {"bsp", "allreduce"}) {
-    for (const int last_epoch : {2, 4}) {
-      SCOPED_TRACE(testing::Message() << scheme << ", last epoch " << last_epoch);
+    for (const bool breaks : {true, false}) {
+      SCOPED_TRACE(testing::Message() << scheme << (breaks ? " with a break" : ""));
       const test::TempFolder folder;
       const Config job = in_folder(folder, {.nodes = 2, .scheme = scheme});
       for (const Config& config : {job, resuming(job), resuming(job)}) {
@@ -120,7 +120,7 @@ TEST(RunFiles, A_resumed_run_does_not_repeat_the_changes_that_follow_its_epochs)
           run.replica("replica", replica);
           for (const int epoch : run.epochs(5)) {
             run.barrier();
-            if (epoch == last_epoch && last_epoch < 4) break;
+            if (breaks && epoch == 2) break;
           }
           replica[0] /= 2;
           table.push({0}, {1});

@@ -44,9 +44,8 @@ inline constexpr ErrorCode kLastErrorCode = ErrorCode::out_of_memory;
 std::string_view to_string(ErrorCode code);
 
 // The exit status of a process whose job has ended for this reason:
-//   75   for disk_full, unavailable, cut_off, state_lost, rows_lost and removed, after which a
-//   retry
-//        may help (EX_TEMPFAIL);
+//   75   for disk_full, unavailable, cut_off, state_lost, rows_lost and removed,
+//        after which a retry may help (EX_TEMPFAIL);
 //   130  for interrupted and left: the job is unfinished because somebody asked it to stop;
 //   0    only for job_over, because the job's work is complete;
 //   1    for everything else, where another attempt cannot help.

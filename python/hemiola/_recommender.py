@@ -75,7 +75,7 @@ def weighted_clicks(events, ids, columns, weights):
         return select_columns(events, ("user", "item"), ids, columns, extra=weights)
     weights = np.asarray(weights)
     if hasattr(events, "tocoo") and weights.shape == (events.nnz,):
-        weights = weights[events.tocoo(copy=False).data != 0]  # stored zeros are no events
+        weights = weights[events.tocoo(copy=False).data != 0]  # stored zeros are not events
     names, parts = select_columns(events, ("user", "item", "rating"), ids, columns)
 
     def with_weights():

@@ -14,7 +14,8 @@
 
 namespace hemiola {
 
-// A rating is rejected as a mistake if its magnitude is more than so many times that of the others.
+// A rating is rejected as a mistake if its magnitude exceeds a typical one by more than this
+// factor.
 inline constexpr float kMaxTimesTypicalRating = 1000;
 
 // The settings for reading a file, and those for generating ratings.
