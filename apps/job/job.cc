@@ -75,6 +75,10 @@ void complete(Settings& settings, Model& model, Job& job, bool replicas_fit) {
                        .replicas_fit = replicas_fit});
   model.check(parallelism_of(job));
   if (job.train.epochs == 0) job.train.epochs = model.default_epochs();
+  // Some models plan ahead, as the lasso does with its penalty, so they must know this number.
+  if (job.train.epochs == 0 && job.train.evaluate_every == 0) {
+    job.train.epochs = kEpochsWithoutEvaluation;
+  }
 }
 
 std::string non_default_settings_text(Settings& settings, const Job& job) {

@@ -25,9 +25,12 @@ namespace hemiola {
 
 class JobText;
 
+// The default number of epochs of a job that has no metric by which it could stop early.
+inline constexpr uint32_t kEpochsWithoutEvaluation = 10;
+
 struct TrainOptions {
   // If this is 0, make_job() sets it to the model's default. If that is 0 too, training stops when
-  // the held-out metric no longer improves, or after a fixed number of epochs without such a
+  // the held-out metric no longer improves, or after kEpochsWithoutEvaluation if there is no such
   // metric.
   uint32_t epochs = 0;
   uint32_t evaluate_every = 1;  // epochs between evaluations; 0: only after the last

@@ -20,8 +20,8 @@
 namespace hemiola {
 namespace {
 
-// The number of epochs if train.epochs is not set, with and without early stopping.
-constexpr uint32_t kMaxEpochs = 300, kEpochsWithoutEvaluation = 10;
+// The most epochs of a job with early stopping.
+constexpr uint32_t kMaxEpochs = 300;
 
 // Tells the user which scheme was chosen, unless the user has set it, and how the batch size and
 // the learning rate were scaled.

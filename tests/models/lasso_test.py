@@ -70,6 +70,17 @@ def test_the_saved_model_meets_the_optimality_conditions(hemiola, place):
             assert correlation == pytest.approx(L1 if weight > 0 else -L1, abs=1e-4)
 
 
+def test_the_penalty_reaches_its_final_value_in_a_run_without_evaluations(hemiola):
+    """The first column is so large that the path of penalties is as long as it can be."""
+    rng = random.Random(1)
+    rows = [(rng.gauss(0, 1e5), rng.gauss(0, 1)) for _ in range(300)]
+    hemiola.write("data.csv", "a,b,y\n" + "".join(f"{a},{b},{a + 2 * b}\n" for a, b in rows))
+    done = hemiola.run("train", "data.csv", "model.kind=lasso", "model.l1=0.1", "--workers=1",
+                       "train.evaluate_every=0", "--json")
+    assert done.returncode == 0, done.stderr
+    assert json.loads(done.stdout)["final"]["metrics"]["nonzeros"] == 2
+
+
 @pytest.mark.parametrize("words", [
     *([f"sync.scheme={scheme}"] for scheme in ("bsp", "bsp strict", "ssp(3)", "essp(3)", "async")),
     *([f"sync.placement={way}"] for way in ("relocate", "replicate", "nups", "intent")),
