@@ -156,6 +156,13 @@ def test_priors_are_learnt_unless_they_are_set(hemiola):
     assert len(set(alpha)) > 1 and max(alpha) < 0.1 and beta == 0.25
 
 
+def test_priors_that_are_set_replace_those_of_the_model_from_which_a_run_starts(hemiola):
+    hemiola.train("--workers=1")
+    model = hemiola.run_folder("runs/job").resolve() / "model"
+    hemiola.train("--workers=1", "--resume", str(model), "model.alpha=0.5", "model.beta=0.25")
+    assert saved(hemiola, "priors") == [[0.5] * TOPICS + [0.25]]
+
+
 @pytest.mark.quick
 def test_topic_shares_and_perplexity_match_a_reference_implementation(hemiola):
     hemiola.train("--nodes=2")

@@ -169,13 +169,18 @@ void LdaTask::run_hook(const Hook& hook, Parameters& params) const {
   }
 }
 
-// Initialises the priors if their row is new or was lost.
+// Initialises the priors if their row is new or was lost. A prior that the user has set also
+// replaces that of a saved model from which the run starts.
 void LdaTask::repair_priors(LdaCounts& counts) const {
-  const LdaPriors priors = counts.priors();
-  if (priors.beta > 0 && std::ranges::min(priors.alpha) > 0) return;
-  const float alpha = std::min(0.1F, 10 / static_cast<float>(layout_.topics()));
-  counts.set_priors({std::vector(layout_.topics(), options_.alpha > 0 ? options_.alpha : alpha),
-                     options_.beta > 0 ? options_.beta : 0.01F});
+  const LdaPriors stored = counts.priors();
+  LdaPriors priors = stored;
+  if (stored.beta <= 0 || std::ranges::min(stored.alpha) <= 0) {
+    const float alpha = std::min(0.1F, 10 / static_cast<float>(layout_.topics()));
+    priors = {std::vector(layout_.topics(), alpha), 0.01F};
+  }
+  if (options_.alpha > 0) priors.alpha.assign(layout_.topics(), options_.alpha);
+  if (options_.beta > 0) priors.beta = options_.beta;
+  if (priors.alpha != stored.alpha || priors.beta != stored.beta) counts.set_priors(priors);
 }
 
 // Assigns a topic to each token that has none, because the run is new or its row was lost.
