@@ -1,18 +1,25 @@
 """Writes a file so that it appears completely or not at all."""
 
 import contextlib
+import glob
 import os
 import secrets
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Any, BinaryIO
 
+from ._core import Error
 from ._optional import import_optional
+
+_DRAFT_DIGITS = 8  # the length of the random hexadecimal number in the name of a draft
 
 
 @contextlib.contextmanager
-def open_atomically(path: str | os.PathLike) -> Iterator[BinaryIO]:
-    """An open file, which appears at a local path or an fsspec URL unless the block raises."""
+def open_atomically(path: str | os.PathLike, *, supersede: bool = False) -> Iterator[BinaryIO]:
+    """An open file, which appears at a local path or an fsspec URL unless the block raises.
+
+    With `supersede`, any writer that has begun the same local file earlier can no longer finish.
+    """
     if "://" in os.fspath(path):
         # A transaction covers all files of a file system object, so this one must not be shared
         # with the thread that uploads checkpoints.
@@ -25,13 +32,21 @@ def open_atomically(path: str | os.PathLike) -> Iterator[BinaryIO]:
         path = name
     target = Path(path)
     target.parent.mkdir(parents=True, exist_ok=True)
-    draft = target.with_name(f".{target.name}.{secrets.token_hex(4)}")
+    if supersede:
+        for earlier in target.parent.glob(f".{glob.escape(target.name)}."
+                                          + "[0-9a-f]" * _DRAFT_DIGITS):
+            earlier.unlink(missing_ok=True)
+    draft = target.with_name(f".{target.name}.{secrets.token_hex(_DRAFT_DIGITS // 2)}")
     try:
         with open(draft, "wb") as file:
             yield file
             file.flush()
             os.fsync(file.fileno())
-        draft.replace(target)
+        try:
+            draft.replace(target)
+        except FileNotFoundError:
+            raise Error(f"{target} was not written, because another process has begun to write it "
+                        "in the meantime, or has removed its folder") from None
     finally:
         draft.unlink(missing_ok=True)
 
@@ -40,4 +55,15 @@ def write_atomically(path: str | os.PathLike, parts: Iterable[Any]) -> None:
     """Writes the buffers one after the other."""
     with open_atomically(path) as file:
         for part in parts:
+            file.write(part)
+
+
+def save_model_file(path: str | os.PathLike, make_parts: Callable[[], Iterable[Any]]) -> None:
+    """Writes a model for the node that leads the job.
+
+    An earlier leader may have been suspended while it wrote an older model to the same path. When
+    it wakes up, it must not replace this one.
+    """
+    with open_atomically(path, supersede=True) as file:
+        for part in make_parts():
             file.write(part)

@@ -32,7 +32,7 @@ from ._exact_steps import AveragedValues, ExactSteps
 from ._parameter_server.declarations import RowOptimizer
 from ._parameter_server.table import (KeySampler, Table, declare_replica, number_of,
                                       prefetch_tables, pull_tables, push_tables)
-from ._publish import write_atomically
+from ._publish import save_model_file
 from ._report import notebook_html
 
 Stateful = TypeVar("Stateful")
@@ -401,7 +401,7 @@ class Run:
         elif path is None:
             raise Error("save() needs a path, because this run has no tables")
         else:
-            self.once(lambda: write_atomically(path, self._model_file()))
+            self.once(lambda: save_model_file(path, self._model_file))
         self._engine.flush_events()
 
     def _model_file(self) -> Sequence[Any]:

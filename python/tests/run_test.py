@@ -9,7 +9,7 @@ from pathlib import Path
 import hemiola
 import numpy as np
 import pytest
-from hemiola import _state
+from hemiola import _publish, _state
 from jobs import Job, write_script
 
 
@@ -97,6 +97,17 @@ def test_entries_that_would_be_saved_under_one_key_are_refused(state):
         run.state("m", state)
         run.save("model.safetensors")
     assert not Path("model.safetensors").exists()
+
+
+def test_a_suspended_writer_cannot_replace_a_model_that_was_saved_after_it_began():
+    def old_model():
+        _publish.save_model_file("model[1]", lambda: [b"new"])  # as if by the next leader
+        return [b"old"]
+
+    with pytest.raises(hemiola.Error, match="another process"):
+        _publish.save_model_file("model[1]", old_model)
+    assert [(path.name, path.read_bytes()) for path in Path().glob("*model*")] == [
+        ("model[1]", b"new")]
 
 
 def test_state_keeps_its_types_and_is_never_pickled():

@@ -7,7 +7,7 @@ from typing import Any
 import torch
 
 from ..._core import Error
-from ..._publish import write_atomically
+from ..._publish import save_model_file
 from .. import _replica as replica
 from .._buffers import persistent_buffers
 from .._embeddings.modules import connect, declarations_in, embeddings_in
@@ -68,7 +68,7 @@ class TableRun(Run):
         """
         super().save()
         if path is not None:
-            self.once(lambda: write_atomically(path, self._model_file()))
+            self.once(lambda: save_model_file(path, self._model_file))
 
     @property
     def steps_done(self) -> int:
