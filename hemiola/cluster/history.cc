@@ -44,13 +44,14 @@ void History::merge(const History& other) {
 }
 
 void History::encode(Writer& out) const {
-  out.put_all(std::span(working_)).put(counts_).put(resumed_at);
+  out.put_all(std::span(working_)).put(counts_).put(first_pass_after_loss_).put(resumed_at);
 }
 
 History History::decode(Reader& in) {
   History history;
   history.working_ = in.get_all<Process>();
   history.counts_ = in.get<Counts>();
+  history.first_pass_after_loss_ = in.get<uint32_t>();
   history.resumed_at = in.get<Duration>();
   return history;
 }

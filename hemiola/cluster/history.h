@@ -47,6 +47,12 @@ class History {
   // left before the work first began.
   void add_departures_before_work(uint32_t lost, uint32_t left);
 
+  // Records that rows have lost updates while `pass` was the current one (progress_log.h).
+  void record_lost_rows(uint32_t pass) { first_pass_after_loss_ = pass + 1; }
+  // Whether rows have lost updates during `pass` or a later one. Losses before the job resumed from
+  // a checkpoint do not count.
+  bool has_lost_rows_since(uint32_t pass) const { return pass < first_pass_after_loss_; }
+
   // Sets the counts of the rows that were recovered before the job resumed from a checkpoint.
   void resume_with(const RowsRecovered& rows) { counts_.rows = rows; }
 
@@ -75,6 +81,7 @@ class History {
   // The members when work last began. An `instance` tells a restarted process from its predecessor.
   std::vector<Process> working_;
   Counts counts_;
+  uint32_t first_pass_after_loss_ = 0;  // 0 if no rows have lost updates
 };
 
 }  // namespace hemiola

@@ -70,6 +70,7 @@ void WorkCoordinator::start(Instant now) {
   // A leader that assigned the blocks itself also knows those of the nodes that have failed.
   log_.history().begun(membership_, (now - *interrupted_since_).seconds(),
                        std::max(unfinished_reported_, unfinished_assigned_), rows_recovered_);
+  if (rows_recovered_.lost() > 0) log_.history().record_lost_rows(log_.pass());
   interrupted_since_.reset();
   unfinished_assigned_ = 0;
 }

@@ -321,7 +321,11 @@ std::optional<PassTotals> BlockLoops::try_to_close(WorkerGeneration& generation)
                                   {trains_ ? 1.0 : 0.0, spread.distance2, spread.mean2},
                                   generation.blocks.all_finished());
   finished_.clear();
-  if (totals && kind_ == Kind::evaluation) generation.model_is_evaluated = true;
+  if (totals && kind_ == Kind::evaluation) {
+    // Parts that were evaluated before rows were lost say nothing about the present model.
+    const uint32_t closed_pass = position_.pass - 1;
+    generation.model_is_evaluated = !generation.log().history().has_lost_rows_since(closed_pass);
+  }
   return totals;
 }
 
@@ -334,7 +338,10 @@ void BlockLoops::end_loop(WorkerGeneration& generation, const PassTotals& totals
   std::vector<double> blocks = totals.blocks;
   blocks.resize(std::max(blocks.size(), kFirstSumInBlock));
   totals_ = {blocks[kExamplesInBlock], {blocks.begin() + kFirstSumInBlock, blocks.end()}};
-  if (kind_ == Kind::evaluation) return;
+  if (kind_ == Kind::evaluation) {
+    position_.last_evaluation = position_.pass - 1;
+    return;
+  }
   ++position_.counters.block_loops;
   position_.counters.blocks_before += plan_.blocks.size();
   if (totals.reduced[0] == 0 || !position_.epoch) return;

@@ -86,6 +86,7 @@ struct ProgramPosition {
   // The run has resumed in the middle of an epoch that it no longer asks for. The model has the
   // updates of that part, but the records do not.
   bool has_abandoned_epoch = false;
+  std::optional<uint32_t> last_evaluation;  // the pass of the latest Run::evaluate()
 
   // How many of the samples in records.back() come from steps without a finite loss.
   uint64_t samples_without_loss = 0;

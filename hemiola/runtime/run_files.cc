@@ -314,6 +314,15 @@ std::optional<Error> RunFiles::try_to_save(WorkerGeneration& generation, uint32_
 }
 
 void RunFiles::save_model(WorkerGeneration& generation, uint32_t epoch) {
+  // The program has chosen to save the model that it had when it called save(), or that it has
+  // evaluated just before.
+  const bool follows_evaluation = position_.last_evaluation == position_.pass - 1;
+  const uint32_t chosen_in_pass = position_.pass - (follows_evaluation ? 1 : 0);
+  if (generation.log().history().has_lost_rows_since(chosen_in_pass)) {
+    return generation.warn(fmt::format(
+        "rows were lost before the model of epoch {} was safely saved, so it is not saved again",
+        epoch));
+  }
   generation.defer_rebalancing();
   gather_finite_model(generation);
   const std::optional<Error> error = try_to_save(generation, epoch);

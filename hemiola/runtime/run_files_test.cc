@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <numeric>
 #include <set>
 
 #include "hemiola/runtime/programs_for_test.h"
@@ -620,6 +621,50 @@ TEST(RunFiles, A_job_that_loses_rows_of_an_exact_table_ends_and_is_exact_after_a
     Counting continued;
     simulate(tolerant, std::ref(continued));
     EXPECT_NE(continued.exact, resumed.exact) << "negative control: a job that continues is wrong";
+  }
+}
+
+// Each epoch adds 1 to every row, and the only metric is the sum of all rows.
+void train_and_evaluate(hemiola::Run& run, bool saves_each_epoch) {
+  constexpr uint32_t kRows = 12;
+  const Table table = run.table("t", {.rows = kRows});
+  const Evaluation evaluation{
+      .parts = kRows,
+      .evaluate =
+          [](uint32_t part, Parameters& rows, std::span<double> sums) {
+            float* row = nullptr;
+            rows.rows(TableId{0}, std::vector{Key{part}}, Access::read, {&row, 1});
+            sums[0] += *row;
+          },
+      .metrics =
+          [](std::span<const double> sums) {
+            return std::vector<Metric>{{"sum", sums[0]}};
+          }};
+  run.describe({.final_evaluation = evaluation});
+  for ([[maybe_unused]] const int epoch : run.epochs(2)) {
+    for (const Examples block : run.blocks(kRows, 1)) table.push(block, {1});
+    run.log(run.evaluate(evaluation));
+    if (saves_each_epoch) run.save();
+  }
+}
+
+TEST(RunFiles, The_reported_metrics_are_those_of_the_saved_model_whenever_rows_are_lost) {
+  for (const bool saves_each_epoch : {false, true}) {
+    const auto program = [=](hemiola::Run& run) { train_and_evaluate(run, saves_each_epoch); };
+    const Config job{.nodes = 3, .settings = {"sync.copies=1", "cluster.allow_row_reset=true"}};
+    const double duration = simulate(silent(job), program).seconds;
+    for (double kill_at = duration / 2; kill_at < 1.5 * duration; kill_at += duration / 60) {
+      SCOPED_TRACE(testing::Message() << "saves: " << saves_each_epoch << ", kill at " << kill_at);
+      const test::TempFolder folder;
+      Config config = in_folder(folder, job);
+      config.simulation.checkpoints = false;
+      config.simulation.kills = {{1, kill_at}};
+      std::vector<RunFinished> results;
+      collect(config, results);
+      simulate(config, program);
+      const std::vector<float> saved = saved_values(folder, "t");
+      ASSERT_EQ(results.back().metrics.at(0).value, std::reduce(saved.begin(), saved.end()));
+    }
   }
 }
 
