@@ -70,6 +70,7 @@ void ProgressLog::add(const RestartPoint& point) {
 
 void ProgressLog::merge(const ProgressLog& other) {
   history_.merge(other.history_);
+  add(other.concluded_);
   if (other.pass_ < pass_) return;
   if (other.pass_ == pass_) return done_.insert(other.done_.begin(), other.done_.end());
   pass_ = other.pass_;
@@ -115,7 +116,7 @@ void ProgressLog::start_over() {
 }
 
 void ProgressLog::encode(Writer& out) const {
-  out.put(pass_).put(last_pass_ended_).put(ends_at_checkpoint_);
+  out.put(pass_).put(last_pass_ended_).put(ends_at_checkpoint_).put(concluded_);
   out.put(static_cast<uint32_t>(totals_.size()));
   for (const auto& [pass, totals] : totals_) encode_sums(out.put(pass), totals);
   out.put(static_cast<uint32_t>(restart_points_.size()));
@@ -130,6 +131,8 @@ ProgressLog ProgressLog::decode(Reader& in) {
   log.pass_ = in.get<uint32_t>();
   log.last_pass_ended_ = in.get<double>();
   log.ends_at_checkpoint_ = in.get<bool>();
+  log.concluded_ = in.get<Concluded>();
+  if (log.concluded_ > Concluded::complete) in.fail();
   const auto count = in.get<uint32_t>();
   for (uint32_t i = 0; i < count && in.ok(); ++i) {
     const auto pass = in.get<uint32_t>();

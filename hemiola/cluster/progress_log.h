@@ -61,6 +61,10 @@ struct PassTotals {
   std::vector<RestartPoint> restart_points;
 };
 
+// Whether the job's results, such as the model and the summary, are on disk, and if so whether the
+// job stopped early or did all its work.
+enum class Concluded : uint8_t { not_yet, early, complete };
+
 class ProgressLog {
  public:
   ProgressLog() = default;
@@ -82,6 +86,7 @@ class ProgressLog {
   // The finished blocks of the current pass, and their values.
   const std::map<uint32_t, std::vector<double>>& done() const { return done_; }
   bool has(uint32_t block) const { return done_.contains(block); }
+  Concluded concluded() const { return concluded_; }
   // The counts of failures and of other changes in the set of nodes.
   History& history() { return history_; }
   const History& history() const { return history_; }
@@ -98,6 +103,8 @@ class ProgressLog {
   // old.records in front of its own. For the passes in [old.pass, point.pass), the log then forgets
   // the totals and, if this loop is an outer one, the restart points of inner loops.
   void add(const RestartPoint& point);
+  // Records that the job's results are on disk. Concluded::not_yet changes nothing.
+  void add(Concluded how) { concluded_ = std::max(concluded_, how); }
   // Adds what another node knows. If the logs are at different passes, the one that is further
   // ahead is kept; if both are at the same pass, the result has the finished blocks of both.
   void merge(const ProgressLog& other);
@@ -123,6 +130,7 @@ class ProgressLog {
   uint32_t pass_ = 0;
   double last_pass_ended_ = 0;
   bool ends_at_checkpoint_ = false;
+  Concluded concluded_ = Concluded::not_yet;
   std::map<uint32_t, PassTotals> totals_;
   std::map<uint32_t, RestartPoint> restart_points_;
   std::map<uint32_t, std::vector<double>> done_;

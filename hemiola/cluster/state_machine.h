@@ -115,6 +115,10 @@ class ClusterStateMachine : public StateMachine {
   bool is_shutting_down() const { return coordinates() && coordinator_->is_shutting_down(); }
   // While this is set on the leader, nodes that ask to leave have to wait.
   void defer_departures(bool defers) { defers_departures_ = defers; }
+  // Records that the job's results are on disk. Call it after each change of the membership, before
+  // the node is ready. All members then learn of it with the progress log, even if this node
+  // leaves.
+  void record_conclusion(Concluded how) { calls_.record_conclusion(how); }
   // Sets how to find out whether this node has joined a running job and still waits for the model.
   // If such a node runs a roll call, it waits before it proposes a membership, so that a node that
   // has the model can propose one first (roll_call.h).

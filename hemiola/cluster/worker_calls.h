@@ -41,6 +41,8 @@ class WorkerCalls {
 
   // Sets the log of a job that is resumed from a checkpoint.
   void resume_from(ProgressLog log);
+  // Records in the log that the job's results are on disk.
+  void record_conclusion(Concluded how) { log_.add(how); }
   // Call this after the membership has been replaced.
   void on_membership_changed();
   // Call this when the workers start under the current membership. It merges the leader's `log`

@@ -40,8 +40,11 @@ WorkerGeneration::WorkerGeneration(WorkerPort& worker_port, NodeGeneration& node
 void WorkerGeneration::begin() {
   port.call(begin_);
   require_same_start();
-  was_concluded = !node.first_pass && learn_whether_concluded();
-  if (was_concluded) return;
+  was_concluded = log().concluded() != Concluded::not_yet;
+  if (was_concluded) {
+    if (is_first_of_node()) node.concluded = log().concluded();
+    return;
+  }
   stop_if_short_of_memory();
   if (node.memory && !node.first_pass) check_memory_for_new_share();
   if (!node.has_initial_values) reseed_samplers();
@@ -67,16 +70,6 @@ void WorkerGeneration::require_same_start() const {
                   "{}, another at the end of epoch {}; start all nodes with --resume or all "
                   "without, and make sure that they see the same folder",
                   node.first_epoch, records_in(log()).size()));
-}
-
-bool WorkerGeneration::learn_whether_concluded() {
-  const auto knows = [&](Concluded how) {
-    return is_first_of_node() && node.concluded == how ? 1.0 : 0.0;
-  };
-  const auto sums = sum({knows(Concluded::early), knows(Concluded::complete)});
-  if (sums[0] + sums[1] == 0) return false;
-  if (is_first_of_node()) node.concluded = sums[1] > 0 ? Concluded::complete : Concluded::early;
-  return true;
 }
 
 // Sparse tables may grow at any time, so they are always checked. A node's share of dense tables

@@ -42,10 +42,6 @@ namespace hemiola::runtime {
 class MemoryWatch;
 class RunReport;
 
-// Whether the run's results, such as the model and the final report, are on disk, and if so whether
-// the run stopped early or did all its work.
-enum class Concluded : uint8_t { not_yet, early, complete };
-
 // A node's measurements outside of its workers. The run's final report, summary.json, has their sum
 // over all nodes.
 struct NodeCounters {
@@ -227,8 +223,6 @@ class WorkerGeneration {
   void reseed_samplers();
   // Throws Error unless all nodes resume from the same checkpoint.
   void require_same_start() const;
-  // Whether any node knows that the run's results have been written. All workers call it.
-  bool learn_whether_concluded();
   // `incoming_bytes` is the size of the rows that this node has yet to receive.
   void stop_if_short_of_memory(uint64_t incoming_bytes = 0);
   // Checks that this node has the memory for its share of the rows under the new membership.

@@ -254,6 +254,7 @@ void Node::renew(NodeCore& core, ClusterStateMachine& cluster, const Membership&
   state_->renew(core, membership, storage,
                 {[&cluster] { return cluster.is_shutting_down(); },
                  [&cluster](bool defers) { cluster.defer_departures(defers); }});
+  cluster.record_conclusion(state_->concluded());
   if (NodeGeneration* generation = state_->generation())
     configure_generation(*generation, membership);
 }

@@ -209,7 +209,7 @@ void Operations::stop_if_requested(WorkerGeneration& generation) {
 
 void Operations::end_if_concluded(WorkerGeneration& generation) {
   if (generation.was_concluded && !generation.catching_up()) {
-    conclude(generation, generation.node.concluded);
+    conclude(generation, generation.log().concluded());
   }
 }
 

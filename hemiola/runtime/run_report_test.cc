@@ -84,6 +84,43 @@ TEST(RunReport, A_leader_that_freezes_over_the_summary_leaves_the_result_to_the_
   }
 }
 
+// The leader of two nodes asks to leave, and its departure takes effect shortly before, while or
+// after it writes the summary, depending on how many milliseconds the program computes.
+TEST(RunReport, The_result_is_reported_once_if_the_leader_leaves_at_the_end) {
+  int departures_after_result = 0;
+  for (size_t computing_ms = 0; computing_ms < 400; computing_ms += 4) {
+    SCOPED_TRACE(testing::Message() << computing_ms << " ms");
+    const test::TempFolder folder;
+    Config config = in_folder(folder, {.nodes = 2, .saves_model = false});
+    config.simulation = {.ns_per_example = 1e6};
+    std::vector<RunFinished> results;
+    collect(config, results);
+    const NodeSetup setup = setup_of(config);
+    std::deque<SimulatedNode> nodes;
+    sim::WorldOptions options{.membership_store = true};
+    options.network.latency = milliseconds(5);
+    sim::World world(std::move(options));
+    const auto program = [&](hemiola::Run& run) {
+      run.barrier();
+      if (run.id() == 0) world.inject(sim::leave(world.now(), NodeId{0}));
+      run.step(computing_ms);
+    };
+    for (NodeId id{0}; id.value < 2; ++id.value) {
+      SimulatedNode& node = nodes.emplace_back(
+          setup, program,
+          SimulatedNode::Options{.cluster = simulated_cluster(setup.engine(), id, id.value + 1),
+                                 .attachment = {.flags = setup.flags}});
+      world.add_node(node.take_core(), [&node](WorkerPort& port) { node.serve(port); });
+    }
+    ASSERT_TRUE(world.run().finished);
+    ASSERT_EQ(results.size(), 1u);
+    EXPECT_EQ(folder.read("run/summary.json"), to_json(*results[0].summary));
+    const bool has_left = !world.membership_in_store().rank_of(NodeId{0});
+    departures_after_result += has_left && nodes[0].node().outcome({}).ok;
+  }
+  EXPECT_GT(departures_after_result, 0);
+}
+
 TEST(RunReport, Each_epoch_is_reported_once_with_what_was_logged) {
   const test::TempFolder folder;
   Config config = in_folder(folder, {.nodes = 2, .workers = 2});

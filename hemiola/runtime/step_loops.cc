@@ -85,7 +85,7 @@ void StepLoops::fetch_state(WorkerGeneration& generation) {
   node_ = generation.node.steps;
   // If the job has concluded, no other program will reach a position at which it could send its
   // state.
-  if (generation.was_concluded) operations_.conclude(generation, generation.node.concluded);
+  if (generation.was_concluded) operations_.conclude(generation, generation.log().concluded());
   steps::FetchState fetch;
   call_steps(generation, fetch);
   if (!fetch.snapshot) return;
@@ -195,7 +195,7 @@ bool StepLoops::meet(WorkerGeneration& generation) {
   if (position_.met_in_generation == generation.node.number) return true;
   // The job has concluded in an earlier generation without this program noticing, so no other
   // worker will arrive.
-  if (generation.was_concluded) operations_.conclude(generation, generation.node.concluded);
+  if (generation.was_concluded) operations_.conclude(generation, generation.log().concluded());
   if (pending_) load_pending_state(generation);
   // Without this, other workers could be left waiting for this one in an averaging round.
   replicas_.end_exchanges(generation);
@@ -390,7 +390,7 @@ std::optional<uint32_t> StepLoops::first_micro_batch(uint32_t count) {
 void StepLoops::begin_local_step() {
   has_compared_model_ = true;  // from now on the models differ
   slot_.until_done([&](WorkerGeneration& generation) {
-    if (generation.was_concluded) operations_.conclude(generation, generation.node.concluded);
+    if (generation.was_concluded) operations_.conclude(generation, generation.log().concluded());
     if (pending_) load_pending_state(generation);
     steps::TakeShare take;
     take.begun = {steps_done(), micro_batches_,
