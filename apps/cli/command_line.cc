@@ -4,6 +4,7 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <cmath>
 #include <filesystem>
 #include <iterator>
 #include <set>
@@ -295,6 +296,7 @@ std::vector<std::string> parse_hosts(const std::string& list,
 
 void apply_faults(Faults& faults, const RawArguments& raw) {
   if (!raw.stall.empty()) faults.stall_seconds = parse_duration(raw.stall, "--stall").seconds();
+  if (std::isnan(faults.stall_chance)) throw Error("--stall-chance must be a number from 0 to 1");
   if ((!raw.stall.empty() || faults.stalling_node) && faults.stall_chance == 0) {
     throw Error(
         fmt::format("{} has no effect unless steps stall; add for example --stall-chance 0.1",

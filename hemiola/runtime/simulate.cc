@@ -285,15 +285,25 @@ class Simulator {
     if (outcome.over.ok && throwing_node_is_member) warn_of_unreached_throw(setup_);
   }
 
+  bool is_any_node_alive() const {
+    for (NodeId node{0}; node.value < world_->nodes(); ++node.value) {
+      if (world_->alive(node)) return true;
+    }
+    return false;
+  }
+
   Result conclude(const sim::Outcome& outcome) {
     JobOver over = outcome.over;
     const double power_cut = setup_.config.simulation.power_cut_at;
     if (!outcome.finished && power_cut > 0) {
       over = {.reason = "all nodes lost power", .code = ErrorCode::unavailable};
-    } else if (!outcome.finished) {
+    } else if (!outcome.finished && is_any_node_alive()) {
       over = {.reason = "the simulation is stuck: " + outcome.stuck_reason};
-    } else if (!over.ok && over.reason.empty()) {
-      over = {.reason = "all nodes were killed", .code = ErrorCode::state_lost};
+    } else if (!outcome.finished || (!over.ok && over.reason.empty())) {
+      over = {.reason =
+                  "all nodes were killed, which ends a simulation even if one would be "
+                  "restarted later; let at least one node run at all times",
+              .code = ErrorCode::state_lost};
     }
     ended_at_ = world_->now();
     world_.reset();
