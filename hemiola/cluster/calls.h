@@ -92,6 +92,8 @@ struct Reduce : ClusterCall {
   // and only those of the job's first worker are sent to other nodes, because all workers make the
   // same ones.
   std::vector<RestartPoint> restart_points;
+  // The size of these points. Every worker sets it, so that all nodes know what is on its way.
+  uint64_t restart_point_bytes = 0;
 
   PassTotals totals;  // out, if a pass is closed
   // Out, the same for all workers: the job is shutting down, so no further pass may begin.

@@ -138,6 +138,7 @@ std::optional<PassTotals> WorkerGeneration::close_pass(std::vector<double> value
   reduce_.done = std::move(done);
   reduce_.blocks_withheld = blocks.take_was_refused();
   if (is_leader()) reduce_.restart_points = position_.unsent_restart_points;
+  reduce_.restart_point_bytes = position_.unsent_state_bytes();
   sum(std::move(values));
   reduce_.blocks_withheld = false;
   reduce_.done.clear();

@@ -8,6 +8,7 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/core/hash.h"
+#include "hemiola/core/text/human.h"
 
 namespace hemiola::runtime {
 namespace {
@@ -156,11 +157,22 @@ std::optional<PassTotals> Operations::close(WorkerGeneration& generation, std::s
   // Once the pass is closed, a faster worker may push with its next step. The replicas are read
   // before that, so that all workers leave the operation with the same values.
   if (rows_.shares_replicas_through_tables()) rows_.refresh_replicas(generation);
+  warn_of_large_state(generation);
   values.insert(values.begin(), {1, hash_of_name(name)});
   auto totals = generation.close_pass(std::move(values), std::move(done));
   if (!totals) return std::nullopt;
   if (!all_have_called(totals->reduced, name)) throw mismatch(name);
   return advance(std::move(*totals));
+}
+
+void Operations::warn_of_large_state(const WorkerGeneration& generation) {
+  constexpr uint64_t kLargeStateBytes = 16 << 20;
+  const uint64_t bytes = position_.unsent_state_bytes();
+  if (bytes < kLargeStateBytes || std::exchange(warned_of_large_state_, true)) return;
+  generation.warn(fmt::format(
+      "the objects of state() take {}, and are sent to all nodes in every epoch or commit(), which "
+      "is slow; keep large arrays in a table or a replica instead",
+      human_bytes(bytes)));
 }
 
 void Operations::discard_pass(WorkerGeneration& generation) {

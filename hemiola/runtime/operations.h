@@ -161,6 +161,7 @@ class Operations {
   void record_last_changes(WorkerGeneration& generation);
   // Skips the next pass if the job has recorded it under this name, and returns whether it has.
   bool skip_if_next(WorkerGeneration& generation, std::string_view name);
+  void warn_of_large_state(const WorkerGeneration& generation);
   Error mismatch(std::string_view call) const;  // reports that not all workers have called `call`
 
   const uint32_t worker_;
@@ -172,6 +173,7 @@ class Operations {
   ProgramReplicas& replicas_;  // averages the replicas in the program's memory
   RunFiles& files_;            // writes checkpoints and the final files
   ExpirySchedule& expiry_;     // removes expired rows
+  bool warned_of_large_state_ = false;
 };
 
 }  // namespace hemiola::runtime

@@ -20,6 +20,12 @@ void require_intact(const Reader& in) {
 
 }  // namespace
 
+uint64_t ProgramPosition::unsent_state_bytes() const {
+  uint64_t bytes = 0;
+  for (const RestartPoint& point : unsent_restart_points) bytes += point.state.size();
+  return bytes;
+}
+
 void ProgramPosition::record_steps(uint64_t examples, uint64_t with_loss, double loss) {
   EpochRecord& record = records.back();
   const bool had_loss = record.samples > samples_without_loss;

@@ -109,6 +109,9 @@ struct ProgramPosition {
   // becomes the epoch's loss until a step has a finite one, so that a diverged run does not show 0.
   void record_steps(uint64_t examples, uint64_t with_loss, double loss);
 
+  // The size of the program's variables in `unsent_restart_points`.
+  uint64_t unsent_state_bytes() const;
+
   std::span<const EpochRecord> complete_records() const {
     return std::span(records).first(records.size() - (epoch ? 1 : 0));
   }

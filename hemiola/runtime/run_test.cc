@@ -251,6 +251,28 @@ TEST(UserProgram, The_error_for_an_invalid_fault_names_the_field_of_the_config) 
   expect_rejected("faults.throwing_node names node 9999", throws);
 }
 
+TEST(UserProgram, A_simulation_in_which_all_nodes_are_killed_says_so) {
+  const Simulation simulation{
+      .ns_per_example = 1e6, .kills = {{0, 0.01}, {1, 0.01}}, .restarts = {{0, 0.02}}};
+  expect_error("all nodes were killed",
+               [&] { simulate(silent({.nodes = 2, .simulation = simulation}), Counting()); });
+}
+
+TEST(UserProgram, A_large_state_causes_one_warning) {
+  for (const size_t megabytes : {1, 17}) {
+    Config config = silent();
+    std::vector<LogMessage> messages;
+    collect(config, messages);
+    simulate(config, [&](hemiola::Run& run) {
+      run.state(
+          "zeros", [&] { return std::string(megabytes << 20, '\0'); }, [](auto) {});
+      for ([[maybe_unused]] const int epoch : run.epochs(2)) run.barrier();
+    });
+    const auto warnings = std::ranges::count(messages, Level::warning, &LogMessage::level);
+    EXPECT_EQ(warnings, megabytes > 16 ? 1 : 0);
+  }
+}
+
 TEST(UserProgram, Equal_configurations_give_equal_runs) {
   const auto time = [](uint64_t seed) {
     Config config = with_a_kill(3, "ssp(1)");

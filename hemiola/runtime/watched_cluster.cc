@@ -3,19 +3,40 @@
 #include <utility>
 
 namespace hemiola::runtime {
+namespace {
+
+// The size of the restart points that a worker's call announces, or 0 for any other event.
+uint64_t restart_point_bytes_in(const Event& event) {
+  const auto* posted = std::get_if<CallPosted>(&event);
+  if (!posted || static_cast<const ClusterCall*>(posted->call)->op != ClusterOp::reduce) return 0;
+  return static_cast<const Reduce*>(posted->call)->restart_point_bytes;
+}
+
+}  // namespace
 
 void WatchedCluster::on(Event& event, Instant now, Outbox& out) {
   if (std::holds_alternative<TimerFired>(event)) sample_waits(now);
   if (const auto* prepared = std::get_if<Prepared>(&event); prepared && prepared->error.empty()) {
-    // An averaging scheme copies or compresses a whole replica in one event, and meanwhile the node
-    // sends no heartbeat. This rate allows for memory that is touched for the first time.
-    constexpr uint64_t kValuesPerSecond = 16 << 20;
-    set_busy_allowance(seconds(static_cast<double>(averaged_values / kValuesPerSecond)));
+    update_busy_allowance();
+  }
+  if (const uint64_t bytes = restart_point_bytes_in(event); bytes > largest_restart_points_) {
+    largest_restart_points_ = bytes;
+    update_busy_allowance();
   }
   const bool asked_to_stop = std::holds_alternative<LeaveAsked>(event);
   ClusterStateMachine::on(event, now, out);
   if (asked_to_stop && std::exchange(reports_stop_request, false)) events_.emit(StopRequested{});
   if (auto blocked = take_blocked_job(); blocked && on_blocked) on_blocked(std::move(*blocked));
+}
+
+// A node sends no heartbeat while it handles an event. An averaging scheme copies or compresses a
+// whole replica in one event, and the program's state is copied several times on its way into the
+// progress log. These rates allow for memory that is touched for the first time.
+void WatchedCluster::update_busy_allowance() {
+  constexpr uint64_t kValuesPerSecond = 16 << 20, kStateBytesPerSecond = 8 << 20;
+  const uint64_t whole_seconds =
+      averaged_values / kValuesPerSecond + largest_restart_points_ / kStateBytesPerSecond;
+  set_busy_allowance(seconds(static_cast<double>(whole_seconds)));
 }
 
 void WatchedCluster::sample_waits(Instant now) {

@@ -53,11 +53,13 @@ class WatchedCluster final : public ClusterStateMachine {
   bool reports_stop_request = false;
 
  private:
+  void update_busy_allowance();
   void sample_waits(Instant now);
 
   const Duration heartbeat_;  // the time between two heartbeats
   EventStream& events_;
   const record::NodeRecorder& recorder_;
+  uint64_t largest_restart_points_ = 0;  // in bytes; see Reduce::restart_point_bytes
   Instant last_sample_;
   Duration last_mean_;  // the total wait up to the last sample, averaged over this node's workers
   Duration counted_;    // the same, without the periods in which this process was suspended
