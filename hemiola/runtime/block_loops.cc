@@ -175,6 +175,7 @@ uint32_t BlockLoops::urgent_blocks(WorkerGeneration& generation, uint64_t seed) 
 }
 
 void BlockLoops::open_pass(WorkerGeneration& generation) {
+  rows_.abandon_average();
   generation.begin_new_work();
   const bool evaluates = kind_ == Kind::evaluation;
   const bool rotates = generation.node.tables.rotated() && generation.place().nodes > 1;
@@ -303,7 +304,7 @@ std::optional<PassTotals> BlockLoops::try_to_close(WorkerGeneration& generation)
   if (kind_ == Kind::copying) {
     trains_ = operations_.synchronise(generation, loop_name()) || trains_;
   } else if (kind_ == Kind::zero_copy) {
-    rows_.push_changes(generation);
+    rows_.push_changes_together(generation);
     replicas_.end_exchanges(generation);
     state.end_pass();
     replicas_.average(generation);

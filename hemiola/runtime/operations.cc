@@ -119,15 +119,7 @@ std::optional<PassTotals> Operations::recorded(WorkerGeneration& generation,
 // Every operation begins with the same barriers and sum. Workers that are in different operations
 // therefore meet here, and detect the mismatch.
 bool Operations::synchronise(WorkerGeneration& generation, const std::string& call, bool averages) {
-  // A worker that has just started, or has replayed the previous operation, may not have read its
-  // replicas yet. It must not see this worker's changes then. Otherwise a change that all workers
-  // make, such as halving the weights, would be applied to values that already contain a part of
-  // it. If the previous pass was closed in this generation, close() has prevented that.
-  if (rows_.shares_replicas_through_tables() && !generation.closed_last_pass) {
-    rows_.push_edits(generation);
-    generation.state->barrier();
-  }
-  rows_.push_changes(generation);
+  rows_.push_changes_together(generation);
   replicas_.end_exchanges(generation);
   generation.state->barrier();
   std::vector<double> sums = {1, hash_of_name(call), position_.changed ? 1.0 : 0.0};

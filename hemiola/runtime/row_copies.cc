@@ -515,8 +515,76 @@ void RowCopies::push_changes(WorkerGeneration& generation) {
 
 void RowCopies::push_changes_for_step(WorkerGeneration& generation) {
   if (is_alone()) return push_edits(generation);
+  if (!generation.catching_up()) ++steps_since_average_;
   for (Replica& replica : replicas_) set_statistics_aside(replica);
   push_changes(generation);
+}
+
+void RowCopies::push_changes_together(WorkerGeneration& generation) {
+  if (!shares_replicas_through_tables()) return push_changes(generation);
+  push_edits(generation);
+  // After this barrier the tables have all steps, and every worker has read its replicas. One that
+  // has just started could otherwise halve weights that the others have already halved.
+  generation.state->barrier();
+  const auto steps = static_cast<double>(steps_since_average_);
+  const std::vector<double> sums =
+      generation.sum({has_changed_replicas() ? 1.0 : 0.0, steps, is_averaging_ ? 1.0 : 0.0,
+                      is_averaging_ ? steps : 0});
+  const bool is_repeated = sums[2] > 0;
+  if (sums[0] == 0 && !is_repeated) {
+    for (Replica& replica : replicas_) replica.is_pushed = true;
+    return;
+  }
+  // A worker that was not in the first attempt may have computed its values from a partial mean.
+  const bool contributes = !is_repeated || is_averaging_;
+  for (Replica& replica : replicas_) rebase(generation, replica, /*keeps_values=*/is_averaging_);
+  is_averaging_ = contributes;
+  generation.state->barrier();  // nobody may push while others read
+  const double contributors = is_repeated ? sums[2] : generation.place().workers();
+  const double all_steps = is_repeated ? sums[3] : sums[1];
+  for (Replica& replica : replicas_) {
+    if (contributes) {
+      push_share(generation, replica, 1 / contributors,
+                 all_steps > 0 ? steps / all_steps : 1 / contributors);
+    }
+    replica.is_pushed = true;
+  }
+}
+
+bool RowCopies::has_changed_replicas() const {
+  return std::ranges::any_of(replicas_, [this](const Replica& replica) {
+    return (replica.statistics > 0 && steps_since_average_ > 0) || differs_from_base(replica);
+  });
+}
+
+bool RowCopies::differs_from_base(const Replica& replica) {
+  return std::memcmp(replica.values.data(), replica.base.data(), replica.values.size_bytes()) != 0;
+}
+
+void RowCopies::rebase(WorkerGeneration& generation, Replica& replica, bool keeps_values) {
+  locate(for_reading(generation), replica.table, replica.keys, Access::read);
+  const size_t length = declared_.table(replica.table).length;
+  const size_t moved = keeps_values ? 0 : replica.values.size() - replica.statistics;
+  for (size_t row = 0, i = 0; row < rows_.size(); ++row) {
+    for (size_t column = 0; column < length && i < replica.values.size(); ++column, ++i) {
+      const float current = rows_[row][column];
+      if (i < moved && current != replica.base[i]) {
+        replica.values[i] = current + (replica.values[i] - replica.base[i]);
+      }
+      replica.base[i] = current;
+    }
+  }
+}
+
+void RowCopies::push_share(WorkerGeneration& generation, Replica& replica, double of_trained_values,
+                           double of_statistics) {
+  // One push has one factor, so the statistics get theirs through their distance from the base.
+  const auto ratio = static_cast<float>(of_statistics / of_trained_values);
+  for (size_t i = replica.values.size() - replica.statistics; i < replica.values.size(); ++i) {
+    replica.base[i] = replica.values[i] - ratio * (replica.values[i] - replica.base[i]);
+  }
+  add(generation, replica.table, replica.keys, replica.values, replica.base.data(),
+      static_cast<float>(of_trained_values));
 }
 
 // The program may have changed the statistics before its first call. The worker keeps these
@@ -543,8 +611,7 @@ void RowCopies::push_replica(WorkerGeneration& generation, Replica& replica) {
     std::ranges::copy(replica.values, rows.direct(replica.table)->base);
   };
   if (replica.refreshed_from) return overwrite(*replica.refreshed_from);
-  if (std::memcmp(replica.values.data(), replica.base.data(), replica.values.size_bytes()) == 0)
-    return;
+  if (!differs_from_base(replica)) return;
   Parameters& training = generation.state->training();
   if (is_alone() && replica.was_ever_refreshed && training.direct(replica.table)) {
     // The values are overwritten, because adding the difference would round them.
@@ -572,6 +639,7 @@ void RowCopies::refresh_replicas(WorkerGeneration& generation) {
     replica.own_statistics.clear();
     replica.is_pushed = false;
     replica.was_ever_refreshed = true;
+    if (std::exchange(is_averaging_, false)) steps_since_average_ = 0;
   }
 }
 

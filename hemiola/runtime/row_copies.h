@@ -113,6 +113,18 @@ class RowCopies {
   bool shares_replicas_through_tables() const {
     return !replicas_.empty() && !is_alone() && !config_.sync.averages();
   }
+  // Does what push_changes() does, as part of a collective operation, so all workers must call it.
+  // Replicas that are shared through tables then have the mean of the workers' values there, once
+  // all workers have passed a barrier.
+  //
+  // If the membership changes meanwhile, the tables have only some workers' shares of that mean.
+  // The workers therefore do not push their changes as such, but the difference between their
+  // values and what the tables have now. A repeated call then completes the mean over the workers
+  // that remain, and a change that all of them have made counts exactly once.
+  void push_changes_together(WorkerGeneration& generation);
+  // Call this if the workers go on training instead of repeating an aborted
+  // push_changes_together(). A later call must not return the tables to the values of that one.
+  void abandon_average() { is_averaging_ = false; }
   // Called in the program's first call to the engine. It gives the replicas the values of the
   // checkpoint or of the running job.
   void start(WorkerGeneration& generation);
@@ -143,8 +155,9 @@ class RowCopies {
     std::span<float> values;
     // This many values at the end are statistics, such as the running variance of batch
     // normalisation. Adding changes that were computed from stale values could make a variance
-    // negative. Statistics are therefore pushed only in collective operations, where all workers'
-    // changes have the same base, so that the result is the mean of their values.
+    // negative. Statistics are therefore pushed only in collective operations, which compute the
+    // mean of the workers' values. Each worker counts in proportion to its steps, so that one that
+    // has just joined does not bring outdated values back.
     size_t statistics = 0;
     std::vector<Key> keys = {};  // of all rows of `table`
     // A copy of the values of the last refresh, from which the program's changes are computed. It
@@ -211,7 +224,16 @@ class RowCopies {
   void add(WorkerGeneration& generation, TableId table, std::span<const Key> keys,
            std::span<const float> values, float* base, float factor = 1);
   static void set_statistics_aside(Replica& replica);  // into Replica::own_statistics
+  static bool differs_from_base(const Replica& replica);
   void push_replica(WorkerGeneration& generation, Replica& replica);
+  // Whether this worker has anything to contribute to the mean of the replicas.
+  bool has_changed_replicas() const;
+  // Sets Replica::base to the table's current values. With `keeps_values` false, the trained values
+  // move along with it, so that their difference from the base stays the same.
+  void rebase(WorkerGeneration& generation, Replica& replica, bool keeps_values);
+  // Pushes these fractions of the differences between the replica and its base.
+  void push_share(WorkerGeneration& generation, Replica& replica, double of_trained_values,
+                  double of_statistics);
   std::vector<TableId> tables_with_adam() const;
   // Records the current push in a row's stamps. Returns false if the row contains it already.
   bool stamp(std::span<float> stamps);
@@ -227,6 +249,10 @@ class RowCopies {
   // view of it.
   std::vector<std::vector<std::shared_ptr<Copies>>> copies_;
   std::vector<Replica> replicas_;
+  // The replicas hold this worker's contribution to a mean that push_changes_together() has begun.
+  // This lasts until they are refreshed.
+  bool is_averaging_ = false;
+  uint64_t steps_since_average_ = 0;
   std::deque<OptimizerProgress> progress_;  // by table
   std::set<uint32_t> pushed_with_adam_;     // Adam tables pushed to since share_adam_counts()
   std::optional<uint64_t> block_;           // from begin_block(); empty outside a block

@@ -216,6 +216,51 @@ TEST(UserProgram, Averaging_leaves_constant_statistics_of_a_replica_unchanged) {
   });
 }
 
+// Runs `program` many times, and each time kills a node at another time. Every other node that is
+// killed is restarted.
+void with_kills_at_all_times(const std::function<void(hemiola::Run&)>& program) {
+  constexpr uint32_t kRuns = 300;
+  Config config = silent({.nodes = 3, .scheme = "ssp(3)", .simulation = {.ns_per_example = 1e5}});
+  const double duration = simulate(config, program).seconds;
+  for (uint32_t i = 0; i < kRuns && !testing::Test::HasFailure(); ++i) {
+    const double at = duration * i / kRuns;
+    SCOPED_TRACE(testing::Message() << "node " << i % 3 << " is killed at " << at);
+    config.simulation.kills = {{i % 3, at}};
+    config.simulation.restarts.clear();
+    if (i % 2 == 0) config.simulation.restarts = {{i % 3, at + 1e-4}};
+    simulate(config, program);
+  }
+}
+
+TEST(UserProgram, A_change_that_all_workers_make_to_a_replica_counts_once_whenever_a_node_fails) {
+  const auto program = [](hemiola::Run& run) {
+    std::vector<float> x = {8};
+    run.replica("x", x);
+    run.barrier();
+    run.spend(3e-4 * run.id());  // the workers arrive one after the other
+    x[0] /= 2;
+    run.barrier();
+    EXPECT_NEAR(x[0], 4, 1e-5);
+    run.finish();
+  };
+  with_kills_at_all_times(program);
+}
+
+// Every step sets the statistic to the same value. A replacement may take no step at all.
+TEST(UserProgram, The_statistics_of_a_replica_are_those_of_the_workers_that_have_trained) {
+  const auto program = [](hemiola::Run& run) {
+    std::vector<float> x = {0, 1};
+    run.replica("x", x, 1);
+    for (const Examples block : run.blocks(12, 2)) {
+      x[1] = 0.03F;
+      run.step(block.size() * (1 + 5 * static_cast<size_t>(run.id())));
+    }
+    EXPECT_NEAR(x[1], 0.03, 1e-5);
+    run.finish();
+  };
+  with_kills_at_all_times(program);
+}
+
 // A node that is killed very early is restarted. The new process either arrives before training
 // begins, or joins afterwards.
 TEST(UserProgram, A_node_that_fails_before_training_begins_counts_as_lost) {

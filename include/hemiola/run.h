@@ -108,6 +108,8 @@ class Run {
   // server, and use the scheme "async", in which workers do not wait for each other. The last
   // `statistics` values are not trained (an example is the running variance of batch
   // normalisation). They are averaged only in collective operations, also under other schemes.
+  // Under the schemes of a parameter server, each worker counts in proportion to its steps since
+  // the last average.
   //
   // The averaging scheme "merge" is an exception to the previous paragraph. Under it, each node
   // trains one copy of all tables and replicas, and the nodes combine their changes.
