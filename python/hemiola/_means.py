@@ -103,12 +103,13 @@ class Sums:
         self.terms = [a + b for a, b in zip(self.terms, new)] if self.terms else new
 
     def mean_over_workers(self, sum_over_workers: Callable[[list[float]], list[float]]) -> Any:
+        """Returns None if no worker has a value."""
         # A worker without values first learns from the others how many terms there are.
         size = len(self.terms)
         workers, sizes, squares = sum_over_workers([min(size, 1), size, size**2])
         if not are_all_equal(workers, sizes, squares):
             raise Error(UNEQUAL_KEYS)
         if workers == 0:
-            return math.nan
+            return None
         agreed = int(sizes / workers)
         return mean_of(sum_over_workers(self.terms if size == agreed else [0] * agreed))

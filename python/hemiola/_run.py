@@ -14,6 +14,7 @@ their recorded results at once. docs/python/run.md is the guide.
 
 import collections
 import contextlib
+import math
 import os
 import re
 import sys
@@ -330,7 +331,12 @@ class Run:
                         "each shard")
         if loops:
             return _means.mean_of(self._engine.call("block_totals")[_means.FIRST_BLOCK_SUM:])
-        return outside_blocks.mean_over_workers(lambda terms: self._engine.call("sum", terms))
+        mean = self._mean_over_workers(outside_blocks)
+        return math.nan if mean is None else mean
+
+    def _mean_over_workers(self, own: _means.Sums) -> Any:
+        """The mean of all workers' values, or None if there are none."""
+        return own.mean_over_workers(lambda terms: self._engine.call("sum", terms))
 
     def sum(self, value: Any) -> Any:
         """The sum of a number, an array or a dict of numbers over the workers, in float64.

@@ -18,6 +18,7 @@ import pytest
 import safetensors.torch
 import torch
 from conftest import ROOT
+from hemiola import _means
 from hemiola.torch._prefetch import Prefetcher
 from hemiola.torch._state import TrainingState
 from torch import nn
@@ -474,6 +475,21 @@ def test_the_validation_loss_of_the_transformer_example_is_the_mean_over_tokens(
     (folder,) = Path("runs").glob("*/1")
     last = json.loads((folder / "metrics.jsonl").read_text().splitlines()[-1])
     assert (last | last.get("metrics", {}))["validation_loss"] == pytest.approx(expected, rel=1e-4)
+
+
+def test_a_value_from_an_outdated_model_counts_in_a_mean_only_if_there_is_no_other(join,
+                                                                                   monkeypatch):
+    with join(nn.Linear(1, 1)) as run:
+        monkeypatch.setattr(type(run), "is_up_to_date", False)
+        assert run.mean(7.0) == 7.0
+
+        # Imitates a second worker, which is up to date and passes 1.0.
+        terms = _means.terms(1.0, 1)
+        contributions = iter([[1, len(terms), len(terms)**2], terms])
+        with monkeypatch.context() as patch:
+            patch.setattr(run._engine, "call", lambda _, own: [
+                a + b for a, b in zip(own, next(contributions), strict=True)])
+            assert run.mean(7.0) == 1.0
 
 
 def test_the_seed_among_the_settings_decides_the_order_of_the_data(join):
