@@ -50,7 +50,9 @@ struct LoadedClasses {
 
 class ExampleSource {
  public:
-  // `use` is the kind of model, which decides how the columns of tabular data become features.
+  // `use` decides how the numeric columns of tabular data become features: `plain` gives each
+  // column one feature, and `linear` several, with which a linear model can fit a piecewise linear
+  // curve.
   explicit ExampleSource(TableUse use = TableUse::linear) : use_(use) {}
 
   // Tells `s`, the parser of the user's configuration, which settings exist for the file format or
