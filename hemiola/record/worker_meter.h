@@ -45,18 +45,18 @@ class WorkerMeter {
     // An estimate of which rows, at most 8, have blocked the worker longest.
     std::vector<BlockingRow> hot_rows;
     double fetch_seconds = 0;  // the time for which any row has blocked it, in hot_rows or not
-    Duration blocked;          // the time spent communicating and waiting
+    Duration blocked;  // the time spent communicating and waiting, for rows or anything else
   };
 
   // The first use of this method starts the measurement. Returns the previous activity.
   Activity switch_to(Activity activity, Instant now);
 
   // These mark the beginning and the end of a call. The answer to a call results from a chain of
-  // messages. `cause` says when and on which node a call, possibly another worker's, began that
-  // chain. The time before then counts as waiting for that node, and the rest as communicating.
-  // end_call() returns how long the worker was blocked. A call while the worker is saving, or
-  // paused because the set of nodes is changing, counts as that activity, and end_call() then
-  // returns 0.
+  // messages. `cause` says when and on which node a call began that chain. That may be another
+  // worker's call, such as the last arrival at a barrier. The time before then counts as waiting
+  // for that node, and the rest as communicating. end_call() returns how long the worker was
+  // blocked. A call while the worker is saving, or paused because the set of nodes is changing,
+  // counts as that activity, and end_call() then returns 0.
   void begin_call(Instant now);
   Duration end_call(Instant now, const std::optional<Cause>& cause);
   // The call has ended without an answer, because the set of nodes changes.
@@ -120,8 +120,8 @@ class WorkerMeter {
   // Keeps the time per example of up to 64 evenly spaced steps.
   void sample_step(double seconds_per_example);
 
-  // See set_resolution(). The default is the length of the shortest intervals into which record.h
-  // divides a run.
+  // See set_resolution(). A run's performance record (record.h) divides time into intervals, which
+  // become longer as the run goes on. The default is their initial length.
   std::atomic<int64_t> resolution_ns_ = seconds(interval_seconds_at(0)).ns;
   std::mutex mutex_;  // guards all that follows
   bool is_running_ = false;

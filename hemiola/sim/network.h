@@ -56,8 +56,8 @@ struct Link {
   uint32_t generation = 0;
   uint32_t ended = 0;             // how often the sending end has closed its connection
   bool open = false;              // the sending end has a connection
-  bool connecting = false;        // a connection is being set up
-  bool dialled = false;           // the sending end has asked to connect; messages queue meanwhile
+  bool connecting = false;        // an attempt to set up a connection is under way
+  bool dialled = false;           // the sending end wants a connection; messages queue until then
   bool was_open = false;          // there has been a connection before
   bool is_half_open = false;      // the sending end has not noticed yet that its connection is gone
   std::vector<uint32_t> waiting;  // slots of messages that wait for the connection, in order

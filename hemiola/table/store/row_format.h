@@ -53,7 +53,8 @@ class RowFormat {
   uint32_t length() const { return spec_.row_length; }
   uint32_t values() const { return spec_.values(); }
   // The table has neither an optimizer nor GrowthLimits, so updates are simply added to rows.
-  // Several updates may then be summed into one, and workers may write to rows directly.
+  // Several updates may then be summed into one, and a worker may change a row, or its node's copy
+  // of it, in place instead of pushing an update.
   bool adds() const { return adds_; }
   // A *sparse* table accepts any 64-bit key, and a *dense* one the keys 0 to rows - 1.
   bool is_valid(Key key) const { return spec_.sparse() || key.value < spec_.rows; }
