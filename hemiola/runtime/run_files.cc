@@ -314,13 +314,14 @@ std::optional<Error> RunFiles::try_to_save(WorkerGeneration& generation, uint32_
 }
 
 void RunFiles::save_model(WorkerGeneration& generation, uint32_t epoch) {
-  // The program has chosen to save the model that it had when it called save(), or that it has
-  // evaluated just before.
-  const bool follows_evaluation = position_.last_evaluation == position_.pass - 1;
-  const uint32_t chosen_in_pass = position_.pass - (follows_evaluation ? 1 : 0);
-  if (generation.log().history().has_lost_rows_since(chosen_in_pass)) {
+  // The metrics of an evaluation just before would be reported for this model. If it is not saved,
+  // conclude() notices that, unless an earlier model has been saved under the same epoch.
+  const uint32_t previous_pass = position_.pass - 1;
+  if (position_.last_evaluation == previous_pass && position_.counters.saved_epoch != epoch &&
+      generation.log().history().has_lost_rows_since(previous_pass)) {
     return generation.warn(fmt::format(
-        "rows were lost before the model of epoch {} was safely saved, so it is not saved again",
+        "rows were lost since the evaluation of epoch {} began, so the damaged model is not saved "
+        "under its metrics",
         epoch));
   }
   generation.defer_rebalancing();

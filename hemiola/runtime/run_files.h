@@ -71,7 +71,7 @@ class RunFiles {
   void checkpoint_now(WorkerGeneration& generation);
 
   // Saves the current model, with `epoch` in the names of its files. A disk error here does not end
-  // the run. Nothing is saved if a failure has just cost the model some of its updates.
+  // the run. Nothing is saved if rows were lost during or after an evaluation just before.
   void save_model(WorkerGeneration& generation, uint32_t epoch);
 
   // Writes the last checkpoint, the model and the summary. `how` says whether the run has stopped

@@ -668,6 +668,24 @@ TEST(RunFiles, The_reported_metrics_are_those_of_the_saved_model_whenever_rows_a
   }
 }
 
+TEST(RunFiles, A_model_is_saved_as_it_is_if_rows_were_lost_some_time_before) {
+  const test::TempFolder folder;
+  Config config = in_folder(
+      folder, {.nodes = 3, .settings = {"sync.copies=1", "cluster.allow_row_reset=true"}});
+  config.simulation.kills = {{2, 1.5}};
+  std::vector<float> values;
+  simulate(config, [&](hemiola::Run& run) {
+    const Table table = run.table("t", {.rows = 6});
+    for (int round = 0; round < 2; ++round) {
+      run.spend(1);
+      table.push({0, 1, 2, 3, 4, 5}, {1, 1, 1, 1, 1, 1});
+      run.save();
+    }
+    run.once([&] { values = table.values(); });
+  });
+  EXPECT_EQ(saved_values(folder, "t"), values);
+}
+
 TEST(RunFiles, An_exact_table_resumes_on_another_number_of_nodes) {
   for (const auto& [nodes_before, nodes_after] : {std::pair(1, 3), {3, 1}, {3, 2}, {2, 4}}) {
     SCOPED_TRACE(testing::Message() << nodes_before << " nodes, then " << nodes_after);

@@ -255,8 +255,9 @@ class Run {
   // that setting is "none", it only warns.
   void checkpoint();
   // Saves the tables as the run's model now, in place of an earlier one. finish() then keeps this
-  // model, so calling it after each improvement keeps the best. If writing fails, or rows are
-  // lost with a node meanwhile, training continues, and finish() saves the final model instead.
+  // model, so calling it after each improvement keeps the best. If writing fails, or a node has
+  // lost rows during or after an evaluate() just before, training continues, and finish() saves the
+  // final model instead.
   void save();
   // Waits for all workers, checks that the model has no NaN or infinite values, and saves it
   // together with summary.json, the file with the run's results.
