@@ -526,29 +526,49 @@ void RowCopies::push_changes_together(WorkerGeneration& generation) {
   // After this barrier the tables have all steps, and every worker has read its replicas. One that
   // has just started could otherwise halve weights that the others have already halved.
   generation.state->barrier();
-  const auto steps = static_cast<double>(steps_since_average_);
-  const std::vector<double> sums =
-      generation.sum({has_changed_replicas() ? 1.0 : 0.0, steps, is_averaging_ ? 1.0 : 0.0,
-                      is_averaging_ ? steps : 0});
-  const bool is_repeated = sums[2] > 0;
-  if (sums[0] == 0 && !is_repeated) {
-    for (Replica& replica : replicas_) replica.is_pushed = true;
-    return;
-  }
-  // A worker that was not in the first attempt may have computed its values from a partial mean.
-  const bool contributes = !is_repeated || is_averaging_;
-  for (Replica& replica : replicas_) rebase(generation, replica, /*keeps_values=*/is_averaging_);
-  is_averaging_ = contributes;
-  generation.state->barrier();  // nobody may push while others read
-  const double contributors = is_repeated ? sums[2] : generation.place().workers();
-  const double all_steps = is_repeated ? sums[3] : sums[1];
-  for (Replica& replica : replicas_) {
-    if (contributes) {
-      push_share(generation, replica, 1 / contributors,
-                 all_steps > 0 ? steps / all_steps : 1 / contributors);
+  if (std::exchange(average_pass_, position_.pass) != position_.pass) abandon_average();
+  const AverageStage earlier = average_stage_;
+  const bool took_part = earlier != AverageStage::none;
+  if (!took_part) average_stage_ = AverageStage::entered;
+
+  enum Sum : uint8_t {
+    changed,
+    steps,
+    earlier_workers,
+    steps_of_earlier_workers,
+    rebased,
+    complete
+  };
+  const auto count = [](bool holds) { return holds ? 1.0 : 0.0; };
+  const auto own_steps = static_cast<double>(steps_since_average_);
+  const std::vector<double> sums = generation.sum(
+      {count(has_changed_replicas()), own_steps, count(took_part), count(took_part) * own_steps,
+       count(earlier == AverageStage::rebased), count(earlier == AverageStage::complete)});
+  const bool is_repeated = sums[rebased] > 0;
+  if (sums[complete] > 0) {
+    complete_average();
+  } else if (sums[changed] > 0 || is_repeated) {
+    // A worker that was not in the first attempt may have computed its values from a partial mean.
+    const bool contributes = !is_repeated || took_part;
+    if (!contributes) abandon_average();
+    for (Replica& replica : replicas_) {
+      rebase(generation, replica, /*keeps_values=*/earlier == AverageStage::rebased);
     }
-    replica.is_pushed = true;
+    if (contributes) average_stage_ = AverageStage::rebased;
+    generation.state->barrier();  // nobody may push while others read
+    const double share = 1 / (is_repeated ? sums[earlier_workers] : generation.place().workers());
+    const double all_steps = sums[is_repeated ? steps_of_earlier_workers : steps];
+    for (Replica& replica : replicas_) {
+      if (contributes)
+        push_share(generation, replica, share, all_steps > 0 ? own_steps / all_steps : share);
+    }
   }
+  for (Replica& replica : replicas_) replica.is_pushed = true;
+}
+
+void RowCopies::complete_average() {
+  average_stage_ = AverageStage::complete;
+  steps_since_average_ = 0;
 }
 
 bool RowCopies::has_changed_replicas() const {
@@ -628,6 +648,8 @@ void RowCopies::push_replica(WorkerGeneration& generation, Replica& replica) {
 void RowCopies::refresh_replicas(WorkerGeneration& generation) {
   for (Replica& replica : replicas_) {
     if (!replica.is_pushed) continue;
+    // A collective operation refreshes the replicas only after all workers have pushed.
+    if (average_stage_ == AverageStage::rebased) complete_average();
     read(for_reading(generation), replica.table, replica.keys, replica.values);
     replica.refreshed_from =
         declared_.averages_tables() && position_.changed ? &generation.state->training() : nullptr;
@@ -639,7 +661,6 @@ void RowCopies::refresh_replicas(WorkerGeneration& generation) {
     replica.own_statistics.clear();
     replica.is_pushed = false;
     replica.was_ever_refreshed = true;
-    if (std::exchange(is_averaging_, false)) steps_since_average_ = 0;
   }
 }
 

@@ -124,7 +124,7 @@ class RowCopies {
   void push_changes_together(WorkerGeneration& generation);
   // Call this if the workers go on training instead of repeating an aborted
   // push_changes_together(). A later call must not return the tables to the values of that one.
-  void abandon_average() { is_averaging_ = false; }
+  void abandon_average() { average_stage_ = AverageStage::none; }
   // Called in the program's first call to the engine. It gives the replicas the values of the
   // checkpoint or of the running job.
   void start(WorkerGeneration& generation);
@@ -173,6 +173,15 @@ class RowCopies {
     std::vector<float> own_statistics = {};
     bool is_pushed = false;  // its changes are in the engine, and it was not refreshed since
     bool was_ever_refreshed = false;
+  };
+
+  // How far this worker has come with the mean of push_changes_together(). A change of the
+  // membership may interrupt the workers at different stages.
+  enum class AverageStage : uint8_t {
+    none,
+    entered,   // it takes part, but its replicas do not have the tables' values as their base yet
+    rebased,   // its replicas hold its contribution; once all workers are here, they push
+    complete,  // all workers have pushed
   };
 
   // Whether the job can never have another worker.
@@ -226,6 +235,7 @@ class RowCopies {
   static void set_statistics_aside(Replica& replica);  // into Replica::own_statistics
   static bool differs_from_base(const Replica& replica);
   void push_replica(WorkerGeneration& generation, Replica& replica);
+  void complete_average();
   // Whether this worker has anything to contribute to the mean of the replicas.
   bool has_changed_replicas() const;
   // Sets Replica::base to the table's current values. With `keeps_values` false, the trained values
@@ -249,9 +259,8 @@ class RowCopies {
   // view of it.
   std::vector<std::vector<std::shared_ptr<Copies>>> copies_;
   std::vector<Replica> replicas_;
-  // The replicas hold this worker's contribution to a mean that push_changes_together() has begun.
-  // This lasts until they are refreshed.
-  bool is_averaging_ = false;
+  AverageStage average_stage_ = AverageStage::none;
+  uint32_t average_pass_ = 0;  // the collective operation to which that stage applies
   uint64_t steps_since_average_ = 0;
   std::deque<OptimizerProgress> progress_;  // by table
   std::set<uint32_t> pushed_with_adam_;     // Adam tables pushed to since share_adam_counts()

@@ -246,6 +246,25 @@ TEST(UserProgram, A_change_that_all_workers_make_to_a_replica_counts_once_whenev
   with_kills_at_all_times(program);
 }
 
+// The mean of the changes of any two or three workers is between -1.5 and 1.5. The replica has rows
+// on all nodes.
+TEST(UserProgram, The_change_of_every_surviving_worker_counts_in_the_mean_of_a_replica) {
+  const auto program = [](hemiola::Run& run) {
+    std::vector<float> x(100'000);
+    run.replica("x", x);
+    run.barrier();
+    const std::array<float, 3> changes = {3, -3, 0};
+    std::ranges::fill(x, changes.at(static_cast<size_t>(run.id())));
+    if (run.workers() < 3) std::ranges::fill(x, 0);  // a node has failed already
+    run.barrier();
+    const auto [lowest, highest] = std::ranges::minmax(x);
+    EXPECT_NEAR(lowest, highest, 1e-5);
+    EXPECT_LT(std::abs(highest), 1.6) << "3 or -3 is the change of a single worker";
+    run.finish();
+  };
+  with_kills_at_all_times(program);
+}
+
 // Every step sets the statistic to the same value. A replacement may take no step at all.
 TEST(UserProgram, The_statistics_of_a_replica_are_those_of_the_workers_that_have_trained) {
   const auto program = [](hemiola::Run& run) {
