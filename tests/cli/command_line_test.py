@@ -435,7 +435,7 @@ def test_a_simulated_node_can_be_killed_and_restarted(hemiola):
     assert "the nodes are 0 to 2" in hemiola.refused(*sim, "--kill=3:1s")
     assert "already running at that time" in hemiola.refused(*sim, "--kill=1:2s", "--restart=1:1s")
     assert "such as 3:2s" in hemiola.run(*sim, "--kill=1").stderr
-    assert hemiola.run(*sim, *(f"--kill={node}:1s" for node in range(3))).returncode == 1
+    assert hemiola.run(*sim, *(f"--kill={node}:1s" for node in range(3))).returncode == 75
 
 
 SIM = ["sim", "--nodes=3", "--workers=1", "--cost-per-example=50us"]
