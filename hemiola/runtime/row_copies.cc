@@ -36,6 +36,8 @@ void prefetch_row_ahead(std::span<float* const> rows, size_t i, size_t length) {
     __builtin_prefetch(rows[i + kRowPrefetchDistance] + c);
 }
 
+double one_if(bool holds) { return holds ? 1 : 0; }
+
 }  // namespace
 
 void RowCopies::add_replica(TableId table, std::span<float> values, size_t statistics) {
@@ -528,42 +530,43 @@ void RowCopies::push_changes_together(WorkerGeneration& generation) {
   generation.state->barrier();
   if (std::exchange(average_pass_, position_.pass) != position_.pass) abandon_average();
   const AverageStage earlier = average_stage_;
-  const bool took_part = earlier != AverageStage::none;
-  if (!took_part) average_stage_ = AverageStage::entered;
+  average_stage_ = std::max(earlier, AverageStage::entered);
 
-  enum Sum : uint8_t {
-    changed,
-    steps,
-    earlier_workers,
-    steps_of_earlier_workers,
-    rebased,
-    complete
-  };
-  const auto count = [](bool holds) { return holds ? 1.0 : 0.0; };
-  const auto own_steps = static_cast<double>(steps_since_average_);
-  const std::vector<double> sums = generation.sum(
-      {count(has_changed_replicas()), own_steps, count(took_part), count(took_part) * own_steps,
-       count(earlier == AverageStage::rebased), count(earlier == AverageStage::complete)});
-  const bool is_repeated = sums[rebased] > 0;
-  if (sums[complete] > 0) {
+  enum Count : uint8_t { changed, rebased, pushing, complete };
+  const std::vector<double> counts = generation.sum(
+      {one_if(has_changed_replicas()), one_if(earlier >= AverageStage::rebased),
+       one_if(earlier == AverageStage::pushing), one_if(earlier == AverageStage::complete)});
+  if (counts[complete] > 0) {
     complete_average();
-  } else if (sums[changed] > 0 || is_repeated) {
+  } else if (counts[changed] > 0 || counts[rebased] > 0) {
     // A worker that was not in the first attempt may have computed its values from a partial mean.
-    const bool contributes = !is_repeated || took_part;
-    if (!contributes) abandon_average();
-    for (Replica& replica : replicas_) {
-      rebase(generation, replica, /*keeps_values=*/earlier == AverageStage::rebased);
-    }
-    if (contributes) average_stage_ = AverageStage::rebased;
-    generation.state->barrier();  // nobody may push while others read
-    const double share = 1 / (is_repeated ? sums[earlier_workers] : generation.place().workers());
-    const double all_steps = sums[is_repeated ? steps_of_earlier_workers : steps];
-    for (Replica& replica : replicas_) {
-      if (contributes)
-        push_share(generation, replica, share, all_steps > 0 ? own_steps / all_steps : share);
-    }
+    // If any worker has begun to push, all workers of that attempt have rebased.
+    const AverageStage required = counts[pushing] > 0   ? AverageStage::rebased
+                                  : counts[rebased] > 0 ? AverageStage::entered
+                                                        : AverageStage::none;
+    push_mean(generation, /*contributes=*/earlier >= required);
   }
   for (Replica& replica : replicas_) replica.is_pushed = true;
+}
+
+void RowCopies::push_mean(WorkerGeneration& generation, bool contributes) {
+  if (contributes) {
+    const bool keeps_values = average_stage_ >= AverageStage::rebased;
+    for (Replica& replica : replicas_) rebase(generation, replica, keeps_values);
+    average_stage_ = std::max(average_stage_, AverageStage::rebased);
+  } else {
+    abandon_average();
+    steps_since_average_ = 0;
+  }
+  // This sum is also a barrier, so that nobody pushes while others read.
+  const auto steps = static_cast<double>(steps_since_average_);
+  const std::vector<double> sums = generation.sum({one_if(contributes), steps});
+  if (!contributes) return;
+  average_stage_ = AverageStage::pushing;
+  const double share = 1 / sums[0], all_steps = sums[1];
+  for (Replica& replica : replicas_) {
+    push_share(generation, replica, share, all_steps > 0 ? steps / all_steps : share);
+  }
 }
 
 void RowCopies::complete_average() {
@@ -649,7 +652,7 @@ void RowCopies::refresh_replicas(WorkerGeneration& generation) {
   for (Replica& replica : replicas_) {
     if (!replica.is_pushed) continue;
     // A collective operation refreshes the replicas only after all workers have pushed.
-    if (average_stage_ == AverageStage::rebased) complete_average();
+    if (average_stage_ == AverageStage::pushing) complete_average();
     read(for_reading(generation), replica.table, replica.keys, replica.values);
     replica.refreshed_from =
         declared_.averages_tables() && position_.changed ? &generation.state->training() : nullptr;

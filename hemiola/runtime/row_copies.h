@@ -120,10 +120,13 @@ class RowCopies {
   // If the membership changes meanwhile, the tables have only some workers' shares of that mean.
   // The workers therefore do not push their changes as such, but the difference between their
   // values and what the tables have now. A repeated call then completes the mean over the workers
-  // that remain, and a change that all of them have made counts exactly once.
+  // that remain, and a change that all of them have made counts exactly once. It also undoes the
+  // steps that a new worker has taken in between.
   void push_changes_together(WorkerGeneration& generation);
-  // Call this if the workers go on training instead of repeating an aborted
-  // push_changes_together(). A later call must not return the tables to the values of that one.
+  // Call this if the workers may go on training instead of repeating an aborted
+  // push_changes_together(), as they do in a loop over blocks. A later call must not return the
+  // tables to the values of that one. Changes to trained values since the last step() then stay
+  // incomplete.
   void abandon_average() { average_stage_ = AverageStage::none; }
   // Called in the program's first call to the engine. It gives the replicas the values of the
   // checkpoint or of the running job.
@@ -180,7 +183,8 @@ class RowCopies {
   enum class AverageStage : uint8_t {
     none,
     entered,   // it takes part, but its replicas do not have the tables' values as their base yet
-    rebased,   // its replicas hold its contribution; once all workers are here, they push
+    rebased,   // its replicas hold its contribution
+    pushing,   // all contributing workers have rebased, so this one may push its share
     complete,  // all workers have pushed
   };
 
@@ -235,6 +239,8 @@ class RowCopies {
   static void set_statistics_aside(Replica& replica);  // into Replica::own_statistics
   static bool differs_from_base(const Replica& replica);
   void push_replica(WorkerGeneration& generation, Replica& replica);
+  // The part of push_changes_together() that changes the tables. All workers must call it.
+  void push_mean(WorkerGeneration& generation, bool contributes);
   void complete_average();
   // Whether this worker has anything to contribute to the mean of the replicas.
   bool has_changed_replicas() const;
