@@ -51,18 +51,12 @@ def open_atomically(path: str | os.PathLike, *, supersede: bool = False) -> Iter
         draft.unlink(missing_ok=True)
 
 
-def write_atomically(path: str | os.PathLike, parts: Iterable[Any]) -> None:
-    """Writes the buffers one after the other."""
-    with open_atomically(path) as file:
-        for part in parts:
-            file.write(part)
-
-
 def save_model_file(path: str | os.PathLike, make_parts: Callable[[], Iterable[Any]]) -> None:
     """Writes a model for the node that leads the job.
 
     An earlier leader may have been suspended while it wrote an older model to the same path. When
-    it wakes up, it must not replace this one.
+    it wakes up, it must not replace this one. The file is opened before `make_parts` serialises the
+    model, so that this also holds for a leader that was suspended during the serialisation.
     """
     with open_atomically(path, supersede=True) as file:
         for part in make_parts():

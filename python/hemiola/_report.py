@@ -12,7 +12,7 @@ from typing import Any
 
 from . import _core
 from ._core import Error
-from ._publish import write_atomically
+from ._publish import open_atomically
 
 FRAME_HEIGHT_PIXELS = 720
 
@@ -59,7 +59,8 @@ class Report:
 
     def save(self, path: str | os.PathLike) -> None:
         """Writes the page to a file or an fsspec URL."""
-        write_atomically(path, [self.html.encode()])
+        with open_atomically(path) as file:
+            file.write(self.html.encode())
 
 
 def _name_and_folder(run: Any) -> tuple[str, str]:
