@@ -532,6 +532,7 @@ void RowCopies::push_changes_together(WorkerGeneration& generation) {
   const AverageStage earlier = average_stage_;
   average_stage_ = std::max(earlier, AverageStage::entered);
 
+  // Counts the workers that have changes, and those that an aborted attempt has left at each stage.
   enum Count : uint8_t { changed, rebased, pushing, complete };
   const std::vector<double> counts = generation.sum(
       {one_if(has_changed_replicas()), one_if(earlier >= AverageStage::rebased),
@@ -587,11 +588,11 @@ bool RowCopies::differs_from_base(const Replica& replica) {
 void RowCopies::rebase(WorkerGeneration& generation, Replica& replica, bool keeps_values) {
   locate(for_reading(generation), replica.table, replica.keys, Access::read);
   const size_t length = declared_.table(replica.table).length;
-  const size_t moved = keeps_values ? 0 : replica.values.size() - replica.statistics;
+  const size_t values_to_shift = keeps_values ? 0 : replica.values.size() - replica.statistics;
   for (size_t row = 0, i = 0; row < rows_.size(); ++row) {
     for (size_t column = 0; column < length && i < replica.values.size(); ++column, ++i) {
       const float current = rows_[row][column];
-      if (i < moved && current != replica.base[i]) {
+      if (i < values_to_shift && current != replica.base[i]) {
         replica.values[i] = current + (replica.values[i] - replica.base[i]);
       }
       replica.base[i] = current;
@@ -601,7 +602,8 @@ void RowCopies::rebase(WorkerGeneration& generation, Replica& replica, bool keep
 
 void RowCopies::push_share(WorkerGeneration& generation, Replica& replica, double of_trained_values,
                            double of_statistics) {
-  // One push has one factor, so the statistics get theirs through their distance from the base.
+  // add() takes a single factor, which is that of the trained values. The statistics need another
+  // one, so their distance from the base is scaled by the ratio of the two factors.
   const auto ratio = static_cast<float>(of_statistics / of_trained_values);
   for (size_t i = replica.values.size() - replica.statistics; i < replica.values.size(); ++i) {
     replica.base[i] = replica.values[i] - ratio * (replica.values[i] - replica.base[i]);

@@ -314,8 +314,10 @@ std::optional<Error> RunFiles::try_to_save(WorkerGeneration& generation, uint32_
 }
 
 void RunFiles::save_model(WorkerGeneration& generation, uint32_t epoch) {
-  // The metrics of an evaluation just before would be reported for this model. If it is not saved,
-  // conclude() notices that, unless an earlier model has been saved under the same epoch.
+  // A model that has lost rows since its evaluation is not saved, because the run would report the
+  // evaluation's metrics for it. conclude() then finds no model of this epoch, and saves the final
+  // one. That fails if an earlier save() had the same epoch number, so in that case the model is
+  // saved anyway.
   const uint32_t previous_pass = position_.pass - 1;
   if (position_.last_evaluation == previous_pass && position_.counters.saved_epoch != epoch &&
       generation.log().history().has_lost_rows_since(previous_pass)) {

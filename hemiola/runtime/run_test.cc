@@ -216,8 +216,8 @@ TEST(UserProgram, Averaging_leaves_constant_statistics_of_a_replica_unchanged) {
   });
 }
 
-// Runs `program` many times, and each time kills a node at another time. Every other node that is
-// killed is restarted.
+// Runs `program` many times, and kills one node in each run, at times that cover the whole job. In
+// every second run, the node is restarted.
 void with_kills_at_all_times(const std::function<void(hemiola::Run&)>& program) {
   constexpr uint32_t kRuns = 300;
   Config config = silent({.nodes = 3, .scheme = "ssp(3)", .simulation = {.ns_per_example = 1e5}});
