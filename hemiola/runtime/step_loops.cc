@@ -91,6 +91,7 @@ void StepLoops::fetch_state(WorkerGeneration& generation) {
   if (!fetch.snapshot) return;
   pending_ = {std::move(fetch.snapshot->state), decode_state_note(fetch.snapshot->note),
               fetch.snapshot->is_checkpoint};
+  is_new_process_ = !pending_->is_checkpoint;
   position_.inherited_restart_points = pending_->note.restart_points;
   load_state_if_reached();
 }
@@ -173,11 +174,20 @@ uint64_t StepLoops::model_hash() const {
   return hash;
 }
 
+std::optional<steps::HashPurpose> StepLoops::hash_purpose() const {
+  using enum steps::HashPurpose;
+  // In local steps the models differ anyway, so a new process cannot be checked against the others.
+  if (is_new_process_ && !is_local()) return new_process;
+  const bool check_is_due = micro_batches_ > 0 && steps_done() % model_.check_every == 0;
+  if (check_is_due || !has_compared_model_) return drift_check;
+  if (is_reference_for_new_processes_ && !is_local()) return reference;
+  return std::nullopt;
+}
+
 steps::Arrival StepLoops::arrival(WorkerGeneration& generation) const {
   steps::Arrival arrival{position_.pass, steps_done(), micro_batches_};
-  const bool check_is_due = arrival.is_step() && steps_done() % model_.check_every == 0;
-  if (generation.place().nodes > 1 && (check_is_due || !has_compared_model_)) {
-    arrival.model_hash = model_hash();
+  if (const auto purpose = hash_purpose(); purpose && generation.place().nodes > 1) {
+    arrival.model_hash = {model_hash(), *purpose};
   }
   arrival.wants_pause = checkpoint_is_overdue(generation);
   return arrival;
@@ -199,6 +209,11 @@ bool StepLoops::meet(WorkerGeneration& generation) {
   if (pending_) load_pending_state(generation);
   // Without this, other workers could be left waiting for this one in an averaging round.
   replicas_.end_exchanges(generation);
+  const bool is_step = micro_batches_ > 0;
+  // The models are always compared at the first step, so no reference is needed before it.
+  if (!is_step && steps_done() > 0 && stepped_in_generation_ != generation.node.number) {
+    is_reference_for_new_processes_ = true;
+  }
   steps::Arrive arrive;
   arrive.arrival = arrival(generation);
   position_.met_in_generation = generation.node.number;
@@ -210,6 +225,7 @@ bool StepLoops::meet(WorkerGeneration& generation) {
     if (arrive.answer == Answer::load_state) model_.load(arrive.snapshot->state.span());
   }
   has_compared_model_ = true;
+  if (is_step) stepped_in_generation_ = generation.node.number;
   return true;
 }
 
@@ -432,6 +448,7 @@ std::optional<uint32_t> StepLoops::next_micro_batch() {
       return;
     }
     end_step(node_->committed);
+    is_new_process_ = is_reference_for_new_processes_ = false;
     generation.has_final_checkpoint = false;
     generation.node.first_pass.reset();  // the model is no longer the one that the job began with
     report_progress(generation);

@@ -19,6 +19,11 @@
 // checkpoint holds the state either at the beginning of a step or collective operation, or directly
 // after a collective operation.
 //
+// A new process that loads the state at a collective operation may spoil it again, for example if
+// the program restores weights that it had copied before an evaluation. Its model is therefore
+// compared with the others' at each later operation and at the next step, and replaced if it
+// differs.
+//
 // Under a synchronisation method that averages models, such as gossip or DiLoCo, the steps are
 // *local*: each worker updates its own copy of the model without waiting for a sum (local_steps.h).
 // DiLoCo first makes some exact steps, its *warm start*. During local steps the programs may be at
@@ -139,6 +144,8 @@ class StepLoops {
   // change of the set of nodes (steps/meeting.h). Returns false if the position is a step which the
   // job has committed already.
   bool meet(WorkerGeneration& generation);
+  // Why this program announces the hash of its model at this position, if it does.
+  std::optional<steps::HashPurpose> hash_purpose() const;
   // The message by which meet() announces this position.
   steps::Arrival arrival(WorkerGeneration& generation) const;
   // Sends this program's state to the nodes that need it.
@@ -161,6 +168,13 @@ class StepLoops {
   // False while the next meet() has to compare model_hash() with those of the other nodes, as in a
   // new process.
   bool has_compared_model_ = false;
+  // This process has got its state from a running program, and has not completed a step since.
+  bool is_new_process_ = false;
+  // The last generation in which this program was allowed to compute a step. Processes that have
+  // joined in a later one may get their state at a collective operation.
+  std::optional<uint64_t> stepped_in_generation_;
+  // This program has been in such an operation, and has not completed a step since.
+  bool is_reference_for_new_processes_ = false;
   double last_pause_ = 0;  // the time of the last pause, in seconds since the job began
 
   // A new process skips the loops that the job has finished. This flag says that the last

@@ -55,28 +55,46 @@ void Meeting::request_transfer(NodeId donor, Outbox& out) {
 // The model that most nodes have wins, and a tie goes to the node with the lowest rank. Before the
 // first step that node always wins, because it may be the only one that has loaded pretrained
 // weights.
-void Meeting::compare_models(Outbox& out) {
+std::optional<NodeId> Meeting::elect_model() const {
+  const auto is_established = [](const std::optional<ModelHash>& hash) {
+    return hash && hash->purpose != HashPurpose::new_process;
+  };
+  const bool all_are_new = std::ranges::none_of(hashes_, is_established);
+  std::vector<NodeId> voters;
   std::map<uint64_t, size_t> votes;
-  for (const auto& hash : hashes_) {
-    if (hash) votes[*hash] = position_->steps_done == 0 ? 1 : votes[*hash] + 1;
-  }
-  if (votes.size() <= 1) return;
-  const auto winner = std::ranges::max_element(
-      hashes_, {}, [&](const auto& hash) { return hash ? votes[*hash] : 0; });
-  const NodeId donor{static_cast<uint32_t>(winner - hashes_.begin())};
   for (NodeId node{0}; node.value < hashes_.size(); ++node.value) {
-    if (hashes_[node.value] && hashes_[node.value] != *winner) need_state_.insert(node);
+    const auto& hash = hashes_[node.value];
+    if (!hash || !(all_are_new || is_established(hash))) continue;
+    voters.push_back(node);
+    ++votes[hash->value];
   }
+  if (voters.empty()) return std::nullopt;
+  if (position_->steps_done == 0) return voters.front();
+  return std::ranges::max(voters, {},
+                          [&](NodeId node) { return votes[hashes_[node.value]->value]; });
+}
+
+void Meeting::compare_models(Outbox& out) {
+  const std::optional<NodeId> donor = elect_model();
+  if (!donor) return;
+  std::optional<NodeId> drifted;
+  for (NodeId node{0}; node.value < hashes_.size(); ++node.value) {
+    const auto& hash = hashes_[node.value];
+    if (!hash || hash->value == hashes_[donor->value]->value) continue;
+    if (hash->purpose != HashPurpose::reference) need_state_.insert(node);
+    if (hash->purpose == HashPurpose::drift_check && !drifted) drifted = node;
+  }
+  if (need_state_.empty()) return;
   // Before the first step, models differ simply because their initial values were random.
-  if (position_->steps_done > 0 && !std::exchange(has_warned_of_drift_, true)) {
+  if (drifted && position_->steps_done > 0 && !std::exchange(has_warned_of_drift_, true)) {
     out.log(Level::warning,
             fmt::format("after {} steps the model of node {} differs from that of node {} and is "
                         "replaced by it; machines with different processors or libraries round "
                         "differently, so this run is not bitwise reproducible",
-                        position_->steps_done, names_[need_state_.begin()->value].value,
-                        names_[donor.value].value));
+                        position_->steps_done, names_[drifted->value].value,
+                        names_[donor->value].value));
   }
-  request_transfer(donor, out);
+  request_transfer(*donor, out);
 }
 
 std::vector<NodeId> Meeting::take_released(Outbox& out) {

@@ -15,6 +15,7 @@
 //   the step or operation at that position until the new program has arrived.
 // - If the programs announce hashes of their models, all nodes get the model with the most common
 //   hash. Before the first step, they get that of the first node in the list of nodes instead.
+//   HashPurpose (messages.h) describes the exceptions that apply after a process has joined.
 //
 // At a step, a program that has sent no hash and does not have to send its state may proceed at
 // once, so a fast node does not wait for a slow one to finish its optimizer update. Otherwise a
@@ -60,6 +61,8 @@ class Meeting {
   void end();
 
  private:
+  // The node whose model counts as the right one, if any node has announced a hash.
+  std::optional<NodeId> elect_model() const;
   void compare_models(Outbox& out);
   void request_transfer(NodeId donor, Outbox& out);
 
@@ -72,8 +75,8 @@ class Meeting {
   // At the current position.
   std::optional<Arrival> position_;
   NodeId first_to_arrive_;
-  std::vector<std::optional<uint64_t>> hashes_;  // of the nodes' models, by rank
-  std::vector<NodeId> waiting_;                  // they have arrived, and may not proceed yet
+  std::vector<std::optional<ModelHash>> hashes_;  // of the nodes' models, by rank
+  std::vector<NodeId> waiting_;                   // they have arrived, and may not proceed yet
   // The number of programs that were allowed to proceed.
   size_t released_ = 0;
   bool has_compared_ = false;  // compare_models() has compared `hashes_`

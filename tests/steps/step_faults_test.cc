@@ -65,6 +65,7 @@ class FaultyJob {
     const bool model_is_lost = !any_member_has_model();
     world_.reset();
     for (Process& process : processes_) process.node.reset();
+    if (has_lost_swapped_weights_) return ++tally.model_lost, "";
 
     bool finished = false;
     for (const Process& process : processes_) {
@@ -135,7 +136,10 @@ class FaultyJob {
     options.hashes_messages = false;
     options.membership_store = true;
     options.create_process = [this](NodeId node) { return start_process(node); };
-    options.after_event = [this] { kill_if_due(); };
+    options.after_event = [this] {
+      kill_if_due();
+      notice_loss_of_swapped_weights();
+    };
     if (!verbose_) return options;
     for (const sim::Fault& fault : options.faults) std::puts(to_string(fault).c_str());
     options.log = [](Instant now, NodeId node, Level, std::string_view line) {
@@ -188,13 +192,29 @@ class FaultyJob {
     return {process.node->take_core(), [&process](WorkerPort& port) { process.node->serve(port); }};
   }
 
+  // A process that joins while the weights are swapped gets the real ones only by its first step.
+  bool has_model(const Process& process) const {
+    if (!training_.swaps_weights) return process.seen.has_model;
+    return process.seen.has_stepped;
+  }
+
+  void notice_loss_of_swapped_weights() {
+    if (!training_.swaps_weights || any_member_has_model()) return;
+    bool has_begun = false, has_ended = false;
+    for (const Process& process : processes_) {
+      has_begun |= process.seen.has_stepped;
+      has_ended |= process.seen.hashes.contains("the end");
+    }
+    has_lost_swapped_weights_ |= has_begun && !has_ended;
+  }
+
   bool any_member_has_model(std::optional<NodeId> except = {}) const {
     const Membership& membership = world_->membership_in_store();
     return std::ranges::any_of(processes_, [&](const Process& process) {
       const auto is_later = [&](const Process& other) {
         return other.id == process.id && other.instance > process.instance;
       };
-      return process.id != except && process.seen.has_model && membership.rank_of(process.id) &&
+      return process.id != except && has_model(process) && membership.rank_of(process.id) &&
              membership.has(process.id, process.instance) && world_->alive(process.id) &&
              std::ranges::none_of(processes_, is_later);
     });
@@ -227,6 +247,7 @@ class FaultyJob {
   Duration time_between_assignments_ = steps::Tuning{}.time_between_assignments;
   uint64_t kills_ = 0;
   bool was_stopped_ = false;  // because its last node was asked to leave
+  bool has_lost_swapped_weights_ = false;
   std::list<Process> processes_;
   std::optional<sim::World> world_;  // declared last, so it is destroyed before the processes
 };
@@ -263,6 +284,19 @@ TEST(StepFaults, A_failure_at_the_end_of_a_stopped_job_leaves_no_node_waiting_in
   EXPECT_EQ(FaultyJob(1658, Sabotage::none, false).run(train_alone({}), tally), "");
   EXPECT_EQ(tally.stopped, 1u) << "this seed no longer stops the job";
   EXPECT_GT(tally.kills, 0u);
+}
+
+TEST(StepFaults, A_process_that_joins_while_the_weights_are_swapped_trains_on_the_real_ones) {
+  const Training training{.swaps_weights = true};
+  const Observations expected = train_alone(training);
+  const Seeds all_seeds = seeds(100, 400);
+  Tally tally;
+  for (const uint64_t seed : all_seeds) {
+    const std::string replay_hint = replay(seed);
+    FaultyJob job(seed, Sabotage::none, all_seeds.size() == 1, training);
+    ASSERT_EQ(job.run(expected, tally), "") << replay_hint;
+  }
+  EXPECT_GE(tally.finished, all_seeds.size() * 95 / 100);
 }
 
 TEST(StepFaults, Each_deliberate_defect_is_caught) {

@@ -147,6 +147,7 @@ class Trainer {
     } else if (counts.empty() || !std::ranges::all_of(counts, [](float n) { return n == 1; })) {
       seen_.violation = fmt::format("a micro-batch of step {} did not count exactly once", step);
     }
+    seen_.has_stepped = exact_.is_up_to_date();
     update(exact_.result(kDense));
     const auto rare = exact_.result(kRare);
     for (size_t i = 0; i < rare.size(); ++i) model_.rare[i] += 1 + rare[i];
@@ -156,6 +157,14 @@ class Trainer {
   }
 
   void evaluate() {
+    if (!training_.swaps_weights) return evaluate_current_weights();
+    const auto own_weights = model_.weights;
+    for (float& weight : model_.weights) weight *= 0.9F;
+    evaluate_current_weights();
+    model_.weights = own_weights;
+  }
+
+  void evaluate_current_weights() {
     for (const Examples block : run_.blocks(kWeights, 10)) {
       observe(fmt::format("the model that is evaluated after {} steps", exact_.steps_done()),
               hash_of_common_state());

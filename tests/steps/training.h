@@ -31,6 +31,9 @@ struct Training {
   SumPrecision precision = SumPrecision::fixed64;
   bool checkpoints_in_epoch = false;  // it also asks for checkpoints in the middle of epochs
   int stops_early_in_epoch = -1;      // the epoch in which it leaves the loop of epochs; -1: none
+  // It evaluates other weights, as programs do with a moving average, and then restores its own
+  // from a copy of which Hemiola does not know.
+  bool swaps_weights = false;
   // The averaging scheme, or empty for exact steps. The test that starts the job must also put it
   // into the job's configuration.
   std::string scheme = {};
@@ -47,7 +50,8 @@ struct Training {
 // not up to date until it has reached the others' position in the program and received the model
 // from another node.
 struct Observations {
-  bool has_model = false;  // its model has been up to date at some point
+  bool has_model = false;    // its model has been up to date at some point
+  bool has_stepped = false;  // it has completed an exact step with that model
   // Hashes of the program's training state, such as its weights and learning rate, and of the
   // results of evaluations. The key is the position in the program, such as "step 3".
   std::map<std::string, uint64_t> hashes;
