@@ -58,7 +58,7 @@ class Operations {
     std::string name;
     std::string arguments = {};
     std::vector<double> values = {};
-    WorkerSlot::Attempt work = {};  // a function, which is called once in each attempt
+    WorkerSlot::Attempt work = {};  // called once in each attempt, before `values` is read
     bool may_stop = true;
     bool averages = true;
     // Optional: tells from the sums of `values` whether the operation has achieved its purpose. If

@@ -32,7 +32,9 @@ struct ProgramCounters {
   // The number of complete loops over blocks (parts of the data), not counting Run::evaluate(). It
   // seeds the order of the blocks in the next loop.
   uint32_t block_loops = 0;
-  uint32_t saved_epoch = 0;  // the epoch, from 1, in which Run::save() last saved the model; or 0
+  // The epoch, from 1, of the last call of Run::save(). It is 0 if there was none, or if that call
+  // could not write the model.
+  uint32_t saved_epoch = 0;
   // The total number of blocks in all earlier loops, which gives each block of the job a unique
   // number. A call of Run::once(), which has one worker run a function, needs such a number too, so
   // it adds 1 here. It does not change `block_loops`.

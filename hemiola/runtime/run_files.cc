@@ -313,7 +313,7 @@ std::optional<Error> RunFiles::try_to_save(WorkerGeneration& generation, uint32_
   return error;
 }
 
-void RunFiles::save_model(WorkerGeneration& generation, uint32_t epoch) {
+bool RunFiles::save_model(WorkerGeneration& generation, uint32_t epoch) {
   // A model that has lost rows since its evaluation is not saved, because the run would report the
   // evaluation's metrics for it. conclude() then finds no model of this epoch, and saves the final
   // one. That fails if an earlier save() had the same epoch number, so in that case the model is
@@ -321,19 +321,23 @@ void RunFiles::save_model(WorkerGeneration& generation, uint32_t epoch) {
   const uint32_t previous_pass = position_.pass - 1;
   if (position_.last_evaluation == previous_pass && position_.counters.saved_epoch != epoch &&
       generation.log().history().has_lost_rows_since(previous_pass)) {
-    return generation.warn(fmt::format(
+    generation.warn(fmt::format(
         "rows were lost since the evaluation of epoch {} began, so the damaged model is not saved "
         "under its metrics",
         epoch));
+    return true;
   }
   generation.defer_rebalancing();
   gather_finite_model(generation);
   const std::optional<Error> error = try_to_save(generation, epoch);
-  if (generation.node.saver && generation.any(error.has_value())) {
+  const bool has_failed = generation.node.saver && generation.any(error.has_value());
+  if (has_failed) {
     generation.warn(error ? error->what()
                           : "the model was not saved: another node could not write its part");
+    generation.warn("unless a later attempt succeeds, the run will save its final model instead");
   }
   generation.allow_rebalancing();
+  return !has_failed;
 }
 
 // If a disk is full, this frees space or waits for space. Other failures are retried once, because

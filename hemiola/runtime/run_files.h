@@ -72,7 +72,8 @@ class RunFiles {
 
   // Saves the current model, with `epoch` in the names of its files. A disk error here does not end
   // the run. Nothing is saved if rows were lost during or after an evaluation just before.
-  void save_model(WorkerGeneration& generation, uint32_t epoch);
+  // Returns false in all workers if there was an error in writing.
+  bool save_model(WorkerGeneration& generation, uint32_t epoch);
 
   // Writes the last checkpoint, the model and the summary. `how` says whether the run has stopped
   // early or done all its work. Throws Error in the workers in which writing has failed. A job that

@@ -6,6 +6,7 @@
 #include <numeric>
 #include <set>
 
+#include "hemiola/io/file_size_limit_for_test.h"
 #include "hemiola/runtime/programs_for_test.h"
 
 namespace hemiola::runtime {
@@ -919,8 +920,21 @@ TEST(RunFiles, A_save_that_fails_causes_a_warning) {
     run.save();
     std::filesystem::remove(folder.path("run/model"));
   };
-  // The second warning says that finish() has saved the last model instead.
+  // The second warning says that finish() will save the last model instead.
   EXPECT_EQ(count_warnings(in_folder(folder), work), 2U);
+}
+
+TEST(RunFiles, Finish_does_not_keep_an_earlier_model_in_place_of_one_that_could_not_be_written) {
+  const test::TempFolder folder;
+  simulate(in_folder(folder), [](hemiola::Run& run) {
+    const Table table = run.table("t", {.rows = 100'000});
+    table.push({0}, {1});
+    run.save();
+    table.push({0}, {10});
+    const test::FileSizeLimit full_disk(100'000);
+    run.save();
+  });
+  EXPECT_EQ(saved_values(folder, "t").at(0), 11);
 }
 
 TEST(RunFiles, Asking_for_checkpoints_while_they_are_turned_off_causes_one_warning) {
