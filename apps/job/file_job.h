@@ -12,7 +12,8 @@
 
 namespace hemiola {
 
-// Whether `path` is a job file and not a data file, judged by its name or its first line.
+// Whether `path` is a job file and not a data file: its name ends in .toml, or its first line that
+// is neither blank nor a comment is a section header such as [train].
 bool is_job_file(const std::string& path);
 
 // The inferred settings, with two texts to show to the user.

@@ -71,15 +71,16 @@ std::string data_settings(const Job& job);
 //
 // Parsed data are cached on disk. The job's settings determine the cache's folder, how much of it
 // may be in memory at a time, and which cache is used (data_settings()). The remaining options come
-// from `cache`. One of them is the input size below which nothing is cached. With several nodes it
-// is at most 4 MiB, because the nodes on one machine share a cache instead of each parsing the
-// data.
+// from `cache`. Inputs smaller than `cache.min_bytes` are not cached. With several nodes, this
+// threshold is lowered to 4 MiB if it is higher: the nodes on one machine share a cache instead of
+// each parsing the data, so caching pays off for smaller inputs.
 LoadedTask load_task(const Job& job, const Runner& run, CacheOptions cache = {},
                      InheritedState inherited = {});
 
-// Throws Error if the training files include a file to evaluate on, unless all of them are such
-// files. load_task() checks this too, but cannot notice it once the files have been copied to
-// another machine. Missing files are ignored.
+// Throws Error if a file of the test or validation set is also a training file. A set that has at
+// least as many files as the training set is not checked, so that a user can deliberately evaluate
+// on all training data. load_task() checks this too, but cannot notice the overlap once the files
+// have been copied to another machine. Missing files are ignored.
 void require_separate_evaluation_files(const DataOptions& data);
 
 // Returns all settings that a job with this model has, each with its key, its allowed values and a

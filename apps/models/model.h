@@ -36,7 +36,8 @@ struct EarlierPairs {
   Dictionary names;    // of the saved model's rows: the users, followed by the items
   uint32_t users = 0;  // how many of these rows are users
   std::string known;   // the pairs as text (known_items.h); empty if there are none
-  // Whether that model has also kept rows from a still earlier one, whose pairs it did not have.
+  // Whether that model also has rows whose pairs `known` may lack, because they come from a still
+  // earlier model or were added after training.
   bool has_kept_rows = false;
 };
 

@@ -40,10 +40,11 @@ struct StepScaling {
 };
 
 // The factor on AdaGrad's initial sum of squared gradients. Each of n replicas sums the squared
-// gradients of only its share of the examples, so the factor is 1 / n up to n = 4. For more
-// replicas it is n / 16, but at most 1, so that with up to 16 replicas the first update is at most
-// 4 times as large as in one process. It is 1 without averaging, under `merge` and outer(H), and if
-// scaling is turned off.
+// gradients of only its share of the examples, so the factor is 1 / n up to n = 4. The learning
+// rate is also multiplied by sqrt(n), so a replica's first update is up to sqrt(n / factor) times
+// as large as in one process. To hold that ratio at 4, which is a heuristic limit, the factor is
+// n / 16 for 4 to 16 replicas. The factor is 1 for more replicas, without averaging, under `merge`
+// and outer(H), and if scaling is turned off.
 float adagrad_initial_sum_factor(const Parallelism& parallelism);
 
 // For dense models, which change all parameters by the mean gradient of a batch. `batch` is the

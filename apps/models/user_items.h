@@ -36,12 +36,14 @@ inline constexpr const char* kHighestRating = "highest_rating";
 uint32_t users_of(const ModelReader& model);
 KnownItems known_items_of(const ModelReader& model);
 
-// Whether all values are 0, as in the row of a user or item that fold_in() could not fit.
+// Whether all values are 0, as in the row of a user or item that was added after training
+// (ranking/fold_in.h) and could not be fitted.
 bool is_zero(std::span<const float> row);
 
 // Returns for each of the model's `rows` whether anything was learnt about its user or item: in the
 // training run that saved the model, in an earlier run from whose model it started, or afterwards
-// (ranking/fold_in.h). If the model was saved without known items, all rows count as learnt.
+// (ranking/fold_in.h). If the model was saved without `known`, the items that each user rated or
+// clicked, all rows count as learnt.
 std::vector<bool> learnt_rows(const ModelReader& model, const Matrix& rows,
                               const KnownItems& known);
 
@@ -141,7 +143,8 @@ class UserItems : public Predictor {
   // for every name that is not a number.
   bool is_same_person(const std::string& name);
   // Guesses whether a numeric name, such as "7", means the same person as a user and as an item. It
-  // assumes so if users chose the item with their own number far less often than by chance.
+  // assumes so if chance would have more than 5 of the first 10,000 users choose the item with
+  // their own number, and fewer than a tenth as many did.
   bool users_are_items() const;
   // The length of a row without its bias.
   size_t factors() const { return rows_.columns - (rating_scale_ && rating_scale_->biases); }

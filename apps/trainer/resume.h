@@ -25,11 +25,11 @@ void require_compatible(const Manifest& manifest, const Job& job);
 // `loaded` holds the model's training code and its data, and `plan` says how long to train.
 //
 // Throws Error if a setting whose value was chosen automatically from the data differs from the
-// checkpoint's, if a classifier's classes do, or if the data fit the checkpoint only with an
-// InheritedState, such as the earlier mean rating. That can happen only when the nodes keep their
-// membership in etcd or in a shared folder, where a node loads its data before it knows the
-// checkpoint. Also throws if early stopping is to continue a run that had a fixed number of epochs
-// and has already stopped improving.
+// checkpoint's, if a classifier's classes do, or if the data would have had to be loaded with the
+// result of read_inherited_state(), for example because their mean rating has changed. The last can
+// happen only when the list of the job's nodes is kept in etcd or in a shared folder, where a node
+// loads its data before it knows the checkpoint. Also throws if early stopping is to continue a run
+// that had a fixed number of epochs on the same data, and would already have stopped that run.
 ResumeChoice choose_how_to_resume(const Manifest& checkpoint, bool other_data, const Job& job,
                                   const LoadedTask& loaded, const TrainingPlan& plan);
 

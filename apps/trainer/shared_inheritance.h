@@ -33,8 +33,9 @@ class SharedInheritance {
   // The name under which nodes request the state from each other.
   static constexpr const char* kName = "inherited-state";
 
-  // `read_from_disk` returns the state from this node's own disk. Only the first node calls it, and
-  // nodes that know that the job has not resumed, for which the state is empty.
+  // `node` describes this process, and lets it exchange files with other nodes. `read_from_disk`
+  // returns the state from this node's own disk. Only the first node calls it, and nodes that know
+  // that the job has not resumed, for which the state is empty.
   SharedInheritance(const Preparation& node, std::function<InheritedState()> read_from_disk);
   ~SharedInheritance();
 
@@ -51,6 +52,7 @@ class SharedInheritance {
   std::string path_of_copy() const;
 
   const std::shared_ptr<FileExchange> files_;
+  // Whether this node calls read_from_disk_, and whether it may have started before the job began.
   const bool reads_disk_, precedes_job_;
   const std::function<InheritedState()> read_from_disk_;
   int copy_ = -1;                      // the file descriptor of the copy

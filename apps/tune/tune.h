@@ -41,13 +41,14 @@ using BudgetFractionUsed = std::function<double()>;
 
 // `text` describes the training job as the user wrote it, as a list of settings. This searches the
 // settings that the user has not set. Trials run in this process, even if the job is configured for
-// several nodes. They write no files, except for the cache of large data files (data.cache). Each
-// trial emits a TrialFinished event to `events`, and each new best result prints a line. Throws
-// Error if there is nothing to search, no held-out data, or no trial that succeeded.
+// several nodes. They write no files, except for the disk cache of parsed data (the setting
+// data.cache). Each trial emits a TrialFinished event to `events`, and each new best result prints
+// a line. Throws Error if there is nothing to search, no held-out data, or no trial that succeeded.
 TuningResult tune(const JobText& text, const BudgetFractionUsed& budget_used, EventStream& events);
 
 // The job that `text` describes, with the settings of the best trial added. If it has both
-// validation and test data, train.evaluate_on becomes "both", unless the user has set it.
+// validation and test data, it is evaluated on both, unless the user has given the setting
+// train.evaluate_on.
 Job tuned_job(JobText text, const TuningResult& tuned);
 
 std::string result_text(const TuningResult& tuned);  // for people: "result:  rmse 0.88 on ..."

@@ -51,8 +51,9 @@ struct NextBlock : ClusterCall {
   // from the calls of its own workers.
   std::shared_ptr<const BlockPlan> plan;
   uint32_t unfinished = 0;  // how many blocks of the pass the worker has but has not finished
-  // The largest number of blocks that the worker takes at once. With
-  // BlockPlan::workers_reserve_columns it may get more.
+  // The largest number of blocks that the worker takes at once. It may get more if blocks need
+  // exclusive use of parts of the model and the workers arrange among themselves who uses which
+  // part when (BlockPlan::workers_reserve_columns).
   uint32_t max_blocks = 1;
   // The blocks that the worker has finished since its last call, each with its results, such as the
   // training loss on that block.

@@ -48,7 +48,8 @@ struct SilenceVerdict {
 // peer's heartbeats, but at least 2 s and at most `options.silence_limit`. It thus adapts to the
 // load of machines and links, and needs no tuning. With OnSilence::end, under which a silent peer
 // ends the job, the limit is always `options.silence_limit`. With OnSilence::wait there are only
-// warnings. All limits are extended by `options.busy_allowance`.
+// warnings. All limits are extended by `options.busy_allowance`, the time for which a healthy node
+// may be too busy to send heartbeats.
 SilenceVerdict judge_silence(NodeId peer, const PeerHistory& history, Instant now,
                              const ClusterOptions& options);
 

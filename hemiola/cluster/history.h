@@ -47,7 +47,8 @@ class History {
   // left before the work first began.
   void add_departures_before_work(uint32_t lost, uint32_t left);
 
-  // Records that rows have lost updates while `pass` was the current one (progress_log.h).
+  // Records that rows may have lost updates (see merge()) during `pass`. Passes are the numbered
+  // loops over the data and other operations that all workers perform together (progress_log.h).
   void record_lost_rows(uint32_t pass) { first_pass_after_loss_ = pass + 1; }
   // Whether rows have lost updates during `pass` or a later one. Losses before the job resumed from
   // a checkpoint do not count.

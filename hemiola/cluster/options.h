@@ -79,7 +79,7 @@ struct ClusterOptions {
   OnSilence on_silence = OnSilence::wait;
   // Under OnSilence::end, the job ends after a silence of this length. Under OnSilence::remove, the
   // peer is removed then, or sooner if the silence has lasted 2 s and also four times the longest
-  // recent gap between its heartbeats.
+  // gap between its heartbeats (a maximum that decays by 2 % with each heartbeat).
   Duration silence_limit = seconds(30);
   // For how long a healthy node may be too busy to send heartbeats, for example in a loop over all
   // parameters of a large model. This time is subtracted from a silence before the limits above

@@ -6,9 +6,9 @@
 // default, above eight nodes; see heartbeat_plan.h), they connect only to the *leader*, the node
 // that coordinates the job. The other links are *unopened* until they are needed. Either end opens
 // such a link when it has a first message for the other (core/unopened_links.h). All links are
-// opened when a node that should be heard stays silent for three heartbeat periods or somewhat
-// longer, or when the leader has failed. The state of all links is thus available for deciding
-// which unreachable nodes to remove from the job (roll_call.h).
+// opened when a node from which a heartbeat or an answer is expected stays silent for three
+// heartbeat periods or somewhat longer, or when the leader has failed. The state of all links is
+// thus available for deciding which unreachable nodes to remove from the job (roll_call.h).
 //
 // An attempt that fails is repeated after a pause, which doubles each time, up to 500 ms. This
 // class only tracks the attempts and asks the network layer, real or simulated, to *dial*, which

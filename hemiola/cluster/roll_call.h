@@ -15,9 +15,9 @@
 //    call) discards earlier answers.
 //  - The caller decides at once only if nobody, itself included, hears from the nodes to be
 //    removed. If some members cannot tell yet, because they are still opening their link to such a
-//    node (large jobs open links on demand), a member besides the caller must also have lost
-//    contact with that node. If these conditions do not hold, the caller waits until no link has
-//    failed or recovered for the time ClusterOptions::link_recovery_timeout.
+//    node (by default, jobs of more than 8 nodes open links on demand), a member besides the caller
+//    must also have lost contact with that node. If these conditions do not hold, the caller waits
+//    until no link has failed or recovered for the time ClusterOptions::link_recovery_timeout.
 //  - Each node's share of the model is backed up on the next node in the membership, so removing
 //    two *neighbours* in that list loses parameters. The caller therefore also waits for that time
 //    before it removes a node whose neighbour has left the membership since the nodes last trained.

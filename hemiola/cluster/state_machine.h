@@ -116,15 +116,16 @@ class ClusterStateMachine : public StateMachine {
   // While this is set on the leader, nodes that ask to leave have to wait.
   void defer_departures(bool defers) { defers_departures_ = defers; }
   // Records that the job's results are on disk. Call it after each change of the membership, before
-  // the node is ready. All members then learn of it with the progress log, even if this node
-  // leaves.
+  // the node is ready. All members then learn of it with the record of finished work, even if this
+  // node leaves.
   void record_conclusion(Concluded how) { calls_.record_conclusion(how); }
   // Sets how to find out whether this node has joined a running job and still waits for the model.
   // If such a node runs a roll call, it waits before it proposes a membership, so that a node that
   // has the model can propose one first (roll_call.h).
   void set_model_check(std::function<bool()> lacks_model) { lacks_model_ = std::move(lacks_model); }
-  // Sets ClusterOptions::needs_every_update, which is known only when the program has declared its
-  // tables. Call it before the first event.
+  // Sets whether the job must end if a failure may have lost updates of its tables
+  // (ClusterOptions::needs_every_update). That is known only when the training program has declared
+  // its tables. Call it before the first event.
   void set_needs_every_update(bool needs) { options_.needs_every_update = needs; }
   // Sets the record of finished work from which the job resumes. Call it before the first event. If
   // the node has other state machines that hold model parameters, such as that of the parameter
@@ -201,8 +202,8 @@ class ClusterStateMachine : public StateMachine {
   // Whether this node now exchanges heartbeats with all others. That is always so, except in a
   // *large* job: one that survives failures and has more than
   // ClusterOptions::max_nodes_always_alert nodes. There, nodes other than the leader do it only
-  // outside the phase `running`, or while some link has failed or is overdue
-  // (FailureDetector::is_overdue).
+  // outside the phase `running`, or while some link has failed or has been unexpectedly silent for
+  // about three heartbeat periods (FailureDetector::is_overdue).
   bool is_on_alert(Instant now) const;
   // Tells the failure detector from whom to expect heartbeats, and returns those peers.
   std::vector<NodeId> choose_heartbeat_peers(Instant now);
@@ -225,7 +226,8 @@ class ClusterStateMachine : public StateMachine {
   void send_ready_if_due(Outbox& out);
   void start(const Start& start, Instant now, Outbox& out);
   void rebalance_if_due(Instant now, Outbox& out);
-  bool is_own_run(const std::string& run) const;  // `run` is as in Membership::run
+  // `run` identifies one execution of the job, as in Membership::run.
+  bool is_own_run(const std::string& run) const;
   // Handles an answer of the membership store.
   void on_stored(const Membership& membership, Instant now, Outbox& out);
   void form_first_membership(Instant now, Outbox& out);

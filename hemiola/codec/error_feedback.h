@@ -21,7 +21,7 @@ namespace hemiola {
 class ErrorFeedback {
  public:
   // `codec` must outlive this. Unbiased codecs do not need error feedback, and it amplifies the
-  // noise of one whose error is as large as its input, such as quantise(2).
+  // noise of one whose error is as large as its input, such as random rounding to 2 bits.
   explicit ErrorFeedback(const Codec& codec) : codec_(&codec) {}
 
   // Encodes x plus the residual into `out`, like Codec::encode, and keeps the error as the new

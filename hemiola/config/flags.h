@@ -46,7 +46,8 @@ struct Flags {
   std::string refusal;
   ErrorCode refusal_code = ErrorCode::invalid_input;  // the code of that failure
   ResumeFlags resume;
-  // The supervisor does not see the checkpoint, so node 0 must verify it (host_checkpoints.h).
+  // The supervisor has no access to the checkpoint's files, so node 0 must check that they are
+  // intact (host_checkpoints.h).
   bool resume_is_unverified = false;
 
   // What to print, as in the struct Output (hemiola/events.h).

@@ -36,8 +36,8 @@ class ControlSocket {
 };
 
 // The client side: sends `request` and returns the response. Returns nothing if no supervisor runs
-// a job in this folder, or if that job cannot change its nodes (EngineConfig::survives() is false).
-// Throws Error if the supervisor does not answer.
+// a job in this folder, or if that job cannot change its nodes because it is limited to one node or
+// is not configured to survive failures. Throws Error if the supervisor does not answer.
 std::optional<ControlResponse> ask_supervisor(const std::string& run_folder,
                                               const ControlRequest& request);
 

@@ -1,16 +1,18 @@
 // The supervisor, the process that starts and restarts the nodes of a job on several hosts, may not
-// see the checkpoints. They are written on the host of the leader (the node that coordinates the
-// job), and the hosts need not share a folder. The supervisor would then restart the job from an
-// outdated checkpoint or from the beginning, and so would a later `--resume`.
+// *see* the checkpoints, that is, find them in the file system of its own machine. They are written
+// on the host of the leader (the node that coordinates the job), and the hosts need not share a
+// folder. The supervisor would then restart the job from an outdated checkpoint or from the
+// beginning, and so would a later `--resume`.
 //
 // The leader therefore reports each checkpoint to the supervisor, which keeps the latest reports in
 // a HostCheckpoints object. If the supervisor does not see the newest checkpoint, a note in the
 // run's output folder on its own machine names the host (note_checkpoint_host() in
 // storage/run_files.h).
 //
-// The supervisor cannot check that such a checkpoint is still intact. So at a restart, node 0
-// verifies it. If the checkpoint is damaged or missing, its report is discarded, and the job
-// restarts once more from the previous checkpoint.
+// The supervisor cannot check that a checkpoint which it does not see is still intact. So at a
+// restart it starts node 0 on the host that has the checkpoint, and that node verifies it. If the
+// checkpoint is damaged or missing, its report is discarded, and the job restarts once more from
+// the previous checkpoint.
 #pragma once
 
 #include <cstdint>

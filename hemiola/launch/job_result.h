@@ -26,9 +26,10 @@ struct JobResult {
   const NodeProcess* first_failed = nullptr;  // the first process whose failure ended the job
 };
 
-// True if the process was killed or was removed from the job, or has reported a temporary failure,
-// such as lost contact with the other nodes or a full disk. The job's program and settings may then
-// be correct, so that another attempt can succeed.
+// True if the process was killed by a signal (for a user's program, only SIGKILL and SIGTERM
+// count), has lost its ssh connection, was removed from the job, or has reported a temporary
+// failure, such as lost contact with the other nodes or a full disk. The job's program and settings
+// may then be correct, so that another attempt can succeed.
 bool failed_transiently(const NodeProcess& process);
 
 // Returns the job's exit code (core/exit_status.h). If the job has failed, `on_failure` gets a

@@ -7,8 +7,10 @@
 //
 //   'j'                            it joins the job, and must later report an outcome
 //   'c' size checkpoint            it has completed a checkpoint; `size` (four bytes) is the length
-//                                  of the encoded ResumeFlags, which have its path and number.
-//                                  Only nodes that run over ssh send this.
+//                                  of `checkpoint`, a serialised ResumeFlags struct with the
+//                                  checkpoint's path and sequence number.
+//                                  Only nodes that were started over ssh send this (see below),
+//                                  because the supervisor may have no access to their disks.
 //   'f'                            the job has ended on this node, which is writing its results
 //   'r' status code size reason    its outcome (NodeOutcome); `status` and `code` take one byte
 //                                  each, and `size` (four bytes) is the length of the text `reason`
@@ -33,9 +35,11 @@ namespace hemiola {
 inline constexpr char kJoinedMessage = 'j';
 
 struct NodeOutcome {
-  // Says that the node has finished the job, has left, was removed or has failed, or that the job
-  // was stopped on request before its end, or has failed in a way that a restart may cure. The
-  // values are those of exit_status_for_launcher() in core/exit_status.h.
+  // Says either how the whole job has ended, or why only this node has. The job may have finished,
+  // been stopped early, failed for good (kFailedStatus), or failed because of a machine, a
+  // connection or a disk, so that a restart may help. The node alone may have left, been removed by
+  // the others, or had a failure in one of its training threads. The values are those of
+  // exit_status_for_launcher() in core/exit_status.h.
   int status = kFailedStatus;
   ErrorCode code = ErrorCode::job_failed;  // the specific cause, if one is known
   std::string reason;                      // of a failure; it is printed, but never interpreted
@@ -77,7 +81,9 @@ class NodeReports {
 // The remote wrapper's exit codes from this value up to 254 are reserved for outcomes.
 inline constexpr int kFirstWrapperCode = 240;
 // ssh exits with this code if its connection fails or if a signal has ended the remote program. The
-// wrapper also exits with it if the node's process counts as killed (node_process.h).
+// wrapper also exits with it if a signal has ended the node's process. For a user's training
+// program, that holds only for SIGKILL and SIGTERM (or a shell's exit codes for them, 137 and 143),
+// and only if the program has reported no outcome.
 inline constexpr int kLostOverSsh = 255;
 
 // These convert an outcome to the wrapper's exit code and back, and keep the status. They drop the

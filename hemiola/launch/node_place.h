@@ -26,7 +26,8 @@ struct NodePlace {
   std::string store_socket;  // socket of the supervisor's membership store; empty: there is none
   bool joins_later = false;  // it is a replacement, or was added to a running job
   // Whether this process was started before the job began, as far as its launcher knows. That may
-  // also be true of a replacement. Such a process cannot get the job's state from the other nodes.
+  // also be true of a replacement. Such a process cannot get the model and the training progress
+  // from the other nodes.
   bool precedes_job = false;
   uint64_t instance = 0;  // distinguishes successive processes of one node; 0: not assigned
 };

@@ -119,7 +119,9 @@ class NodeProcess {
   // ---- REQUIRES for all below: the process has ended.
 
   bool killed_by_supervisor() const { return killed_by_supervisor_; }
-  bool killed() const;    // by a signal, or because ssh has lost its connection
+  // By a signal (for a user's program, only SIGKILL or SIGTERM before it has reported an outcome),
+  // or because ssh has lost its connection.
+  bool killed() const;
   int exit_code() const;  // as a shell shows it: 128 plus the number for a signal
   // How the node has ended, as one of the exit codes in core/exit_status.h; -1 if it was killed.
   int status() const;

@@ -16,11 +16,12 @@
 //   - The job has finished or has shut down on request: the supervisor waits for the other
 //     processes, and kills those that are not in the membership.
 //   - The node has left on request: the supervisor does nothing.
-//   - The process was killed, or the other nodes have removed it from the membership: the
-//     supervisor starts a replacement, unless three successive processes of the node have each
-//     ended within 2 seconds of starting. But if no other process in the membership is still
-//     running, it restarts all nodes from the newest checkpoint instead, and gives up when that
-//     has been necessary three times without a new checkpoint in between.
+//   - The process was killed by a signal (for a user's program, only SIGKILL or SIGTERM), its ssh
+//     connection was lost, or the other nodes have removed it from the membership: the supervisor
+//     starts a replacement, unless three successive processes of the node have each ended within 2
+//     seconds of starting. But if no other process in the membership is still running, it restarts
+//     all nodes from the newest checkpoint instead, and gives up when that has been necessary three
+//     times without a new checkpoint in between.
 //   - The nodes have lost rows of the model, and have no checkpoint of them: if the supervisor has
 //     a checkpoint itself, or knows of one on a host (host_checkpoints.h), it restarts all nodes in
 //     the same way.

@@ -52,10 +52,10 @@ class LeaveRequests {
     launcher
   };
 
-  // `control` is a file descriptor to which the launcher writes 'l' (leave as soon as at least
-  // `cluster.min_nodes` other nodes would remain), 'p' (leave in any case, because the machine is
-  // being preempted) or 'e' (end the job). End of file means that the launcher is gone, and this
-  // process ends at once. Pass -1 if there is no launcher.
+  // `control` is a file descriptor to which the launcher writes 'l' (leave as soon as the other
+  // nodes number at least the setting `cluster.min_nodes`), 'p' (leave in any case, because the
+  // machine is being preempted) or 'e' (end the job). End of file means that the launcher is gone,
+  // and this process ends at once. Pass -1 if there is no launcher.
   explicit LeaveRequests(StartedBy started_by, int control = -1);
   ~LeaveRequests();
   LeaveRequests(const LeaveRequests&) = delete;

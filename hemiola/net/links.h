@@ -1,6 +1,6 @@
 // Manages all connections of one node: its listener, outgoing connection attempts, incoming
-// connections that are not yet authenticated ("strangers"), and one link (an authenticated
-// connection) to each peer.
+// connections whose authentication handshake is not yet complete ("strangers"), and one link (an
+// authenticated connection) to each peer.
 //
 // Until a connection has proved that it knows the job's secret (a password that all its nodes
 // share), it costs only a file descriptor and a few hundred bytes, for at most `hello_ms`. There is

@@ -59,10 +59,10 @@ class NodeRecorder {
   // Adds the record of another process, which may be one that ran before the run was resumed.
   void merge(ProcessRecord process);
   // Like merge(), but `update` has only the process's latest intervals. The earlier intervals are
-  // kept, and so are the known incidents if `update` has none. `update` is ignored unless this
-  // node already has a record of that process which has intervals of the same length, ends no later
-  // than `update`, and covers only that process (one record can cover several successive processes
-  // of a node).
+  // kept, and so are the known incidents if `update` has none. `update` is ignored if this node has
+  // no record of that process, or one that ends later than `update`. It is also ignored if the two
+  // no longer match: to bound the size of the record, intervals are made longer as a run goes on,
+  // and a node's oldest processes are summed into one ProcessRecord.
   void merge_update(ProcessRecord update);
   // The records of all processes that this node knows, with its own as of the last measure().
   std::vector<ProcessRecord> processes();

@@ -8,8 +8,9 @@
 //
 // Two things are known only afterwards: whether a blocked worker was waiting for another worker or
 // for messages, and whether a step has *stalled*, that is, has taken longer than 4 times its usual
-// time plus 20 ms. Time that was already reported to the event loop is then corrected by a further
-// span, in which one activity has a negative time.
+// time plus 20 ms. The usual time is the step's number of examples times a running estimate of the
+// time per example. Time that was already reported to the event loop is corrected afterwards by a
+// further span, in which one activity has a negative time.
 #pragma once
 
 #include <atomic>

@@ -68,8 +68,8 @@ struct PartialEpoch {
   bool is_repeated_on_resume = false;
   // The saved model includes this work.
   bool saved = false;
-  // If `saved`, the metrics of that model. Empty if the program has declared no final evaluation,
-  // or if that was given up after 3 seconds.
+  // If `saved`, the metrics of that model. Empty if the program has supplied no functions to
+  // compute them (`final_evaluation`), or if their computation was given up after 3 seconds.
   std::vector<Metric> metrics;
 };
 
@@ -173,7 +173,7 @@ std::string to_json_line(const EpochRecord& epoch);  // one line with its line b
                                                   const Summary& summary);
 
 // The summary.json that a run's folder has when the run is resumed. It describes the folder only
-// until the run does new work.
+// until the run does work beyond its checkpoint.
 class EarlierSummary {
  public:
   explicit EarlierSummary(const std::string& folder);

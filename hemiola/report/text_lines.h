@@ -26,8 +26,8 @@ std::string fitted(std::string line, size_t columns);
 std::string epoch_line(const EpochRecord& epoch, uint32_t epochs);
 
 // The last lines of a run, made from its final results (`summary`). They give the kind of model
-// (such as "mf") or else the job's name, the loss, the metrics, the totals of examples, time and
-// traffic, any changes of the set of nodes, and the path of summary.json in `folder`. They omit
+// (such as "word2vec") or else the job's name, the loss, the metrics, the totals of examples, time
+// and traffic, any changes of the set of nodes, and the path of summary.json in `folder`. They omit
 // what the run does not have.
 std::string result_lines(const Summary& summary, const std::string& folder);
 

@@ -107,7 +107,8 @@ class BlockLoops {
   // (see BlockPlan), such as whether a block should go to the same node in every pass.
   std::shared_ptr<const BlockPlan> plan_for(WorkerGeneration& generation) const;
   // How many blocks the scheduler must assign in this generation before the pass may pause for a
-  // checkpoint or stop. `seed` determines the order of the blocks.
+  // checkpoint or stop. It is 0 unless uses_stamps(), and then covers the blocks that a node which
+  // has failed or left may have begun. `seed` determines the order of the blocks.
   uint32_t urgent_blocks(WorkerGeneration& generation, uint64_t seed) const;
   // Restarts the pass if the run has resumed from a checkpoint in the middle of it, and the data
   // are now cut into different blocks.

@@ -100,6 +100,7 @@ struct NodeGeneration {
   uint32_t first_epoch = 0;
   // The job begins in this generation, and not from a checkpoint or a saved model.
   bool has_initial_values = false;
+  // Whether the run's results are on disk, and if so whether the job stopped early.
   Concluded concluded = Concluded::not_yet;  // written by the node's first worker
   // For each worker of this node, its times and counters in earlier generations.
   std::vector<WorkerTotals> earlier_totals = {};

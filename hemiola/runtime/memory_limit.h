@@ -60,7 +60,8 @@ struct TableLoad {
   std::string advice() const;
 };
 
-// Decides whether one node is short of memory. Thread-safe.
+// Decides whether one node is *short of memory*: its rows, with those that it is about to receive,
+// exceed room(), or leave less free memory than the reserve that is described there. Thread-safe.
 class MemoryWatch {
  public:
   // `bytes` is the memory that the kernel can still give to this process, out of `limit`, the total

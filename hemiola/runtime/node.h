@@ -69,7 +69,7 @@ class Node {
     // coordinating node). It is null if all nodes run on this machine.
     std::shared_ptr<SendingStore> sending_store = nullptr;
     bool sees_run_folder = true;  // this node can access the run's folder on node 0's machine
-    // Called when the node has its first membership, and has entered the folder of that run.
+    // Called when the node has its first membership, and has begun to use the folder of that run.
     std::function<void()> after_joining_run = {};
     // Called before the run's results are written to summary.json.
     std::function<void()> before_summary = {};
@@ -107,8 +107,9 @@ class Node {
   // Saves this node's part of the training state when the job cannot continue, for example because
   // some nodes are lost and the service that stores the membership, such as etcd, is unreachable
   // too. `blocked` holds the membership, and says which nodes are lost and which work was finished.
-  // It does nothing if the job writes no checkpoints, or if the program keeps parameters in its own
-  // memory (borrowed replicas or exact steps; see declarations.h).
+  // It does nothing if the job writes no checkpoints, if the program keeps parameters in its own
+  // memory, or if a table's rows record which updates they contain, in order to skip repeated ones
+  // (TableShape::exact).
   void write_emergency_checkpoint(BlockedJob blocked);
 
   // Returns how the job has ended. It combines `over`, which the ClusterStateMachine has reported,

@@ -112,8 +112,9 @@ class Operations {
   // (record_last_changes()). Until a resumed run has skipped that pass, it is catching up and drops
   // its own changes. This skips the next pass if it is of that kind, and returns whether it was.
   bool skip_last_changes(WorkerGeneration& generation);
-  // Skips such a pass only if its changes were made before the finished run's last Run::commit().
-  // Called when the program has jumped to that call, because the changes after it are new.
+  // Skips such a pass only if its changes were made before the finished run's last Run::commit(),
+  // the call with which a program records a restart point. Called when the program has jumped to
+  // that call, because the changes after it are new.
   void skip_changes_before_commit(WorkerGeneration& generation);
 
   // Writes the job's final files (checkpoint, model and summary) and waits for its end. `how` says

@@ -85,18 +85,18 @@ struct ProgramPosition {
   bool in_restartable_loop = false;  // inside a loop that makes restart points
   bool in_commit_loop = false;       // the latest such loop is one that calls Run::commit()
   uint32_t ended_epoch_loops = 0;    // how many epochs() loops the worker has left or skipped
-  // The run has resumed in the middle of an epoch that it no longer asks for. The model has the
-  // updates of that part, but the records do not.
+  // The run has resumed in the middle of an epoch, but with a lower number of epochs that excludes
+  // this one. The model has that epoch's updates so far, but the records do not.
   bool has_abandoned_epoch = false;
   std::optional<uint32_t> last_evaluation;  // the pass of the latest Run::evaluate()
 
-  // How many of the samples in records.back() come from steps without a finite loss.
+  // How many of the training examples in records.back() come from steps without a finite loss.
   uint64_t samples_without_loss = 0;
 
   // Since the last collective operation this worker has changed a row of a parameter table
   // (`changed`), or has taken a training step (`stepped`).
   bool changed = false, stepped = false;
-  // Since its last call of Run::commit(), the program has pushed, edited rows, ended a step or
+  // Since its last call of Run::commit(), the program has updated rows of a table, ended a step or
   // completed a collective operation. It has thus not left its loop right after that call.
   bool worked_since_commit = false;
   // The last collective operation was Run::for_each_block() or Run::evaluate(), which give the

@@ -5,9 +5,9 @@
 //
 // The leader, the node that coordinates the job, writes both with the measurements that it has
 // collected from all nodes (record/state_machine.h). While the job runs, a background thread
-// replaces record.json about once a second (a large record every 10 s at the slowest), so that a
-// run can be watched and a killed one leaves its record. A run never fails because these files
-// cannot be written.
+// replaces record.json about once a second (as rarely as every 10 s if it is slow to serialise), so
+// that a run can be watched and a killed one leaves its record. A run never fails because these
+// files cannot be written.
 //
 // A leader that the other nodes have declared failed may merely have been suspended, and wake up.
 // The record therefore contains the *generation*, a number that grows whenever the set of nodes
@@ -41,8 +41,8 @@ class RecordFiles {
               record::NodeRecorder& recorder, double unix_time);
 
   void set_generation(Generation generation) { generation_ = generation.value; }
-  // While `keeps` is true, nothing is written if the folder has the record and the report of an
-  // attempt in which this run has finished.
+  // While `keeps` is true, nothing is written if the folder already had a report, and a record that
+  // shows this run as finished, when this object was created.
   void keep_finished_record(bool keeps) { keeps_record_ = keeps && has_finished_record_; }
   // Starts to write the record if the next periodic write is due. It does not block.
   void write_soon();
@@ -63,8 +63,8 @@ class RecordFiles {
   void close();
 
  private:
-  // Writes the record and returns it. Returns nullopt if the file is kept or has a higher
-  // generation. Throws Error.
+  // Writes the record and returns it. Returns nullopt if keep_finished_record() prevents that, or
+  // if the file has a higher generation. Throws Error.
   // REQUIRES: mutex_ is held.
   std::optional<record::RunRecord> write_record();
   // Writes both files for the last time. `describe_end` stores how the run or this node has ended.

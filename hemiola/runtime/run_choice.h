@@ -48,8 +48,9 @@ ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from
 // folder. Returns nothing if the checkpoint cannot be read.
 std::optional<ResumeFlags> describe_new_checkpoint(const std::string& checkpoint);
 
-// For node 0, if the supervisor knows the checkpoint only from a report. Throws Error with
-// ErrorCode::state_lost if it is damaged or missing, which makes the supervisor choose another.
+// Node 0 calls this if Hemiola's launcher has chosen a checkpoint that a node has told it about,
+// but whose files the launcher cannot see. Throws Error with ErrorCode::state_lost if the
+// checkpoint is damaged or missing, which makes the launcher choose another.
 void verify_reported_checkpoint(const ResumeFlags& resume);
 
 // Whether `resume.path` leads, on this machine, to the checkpoint that was chosen for the run.

@@ -71,7 +71,8 @@ class RunFiles {
   void checkpoint_now(WorkerGeneration& generation);
 
   // Saves the current model, with `epoch` in the names of its files. A disk error here does not end
-  // the run. Nothing is saved if rows were lost during or after an evaluation just before.
+  // the run. Nothing is saved if the previous pass was an evaluation and rows of parameters have
+  // been lost with failed nodes since it began, unless the previous save had the same `epoch`.
   // Returns false in all workers if there was an error in writing.
   bool save_model(WorkerGeneration& generation, uint32_t epoch);
 
@@ -84,7 +85,8 @@ class RunFiles {
   // do.
   bool needs_last_checkpoint(const WorkerGeneration& generation) const;
 
-  // See Description::saves_only_at_end.
+  // Whether the program has declared that it never calls Run::save(), so that its model is saved
+  // only at the end of the run.
   bool saves_only_at_end() const { return declared_.description().saves_only_at_end; }
 
   // Records the computing time per example of a block, for the summary.

@@ -4,9 +4,10 @@
 // results in summary.json. Both files are in the run's output folder. A node makes its RunReport
 // when it first becomes the leader.
 //
-// A resumed run finds the summary of its earlier attempt. That file is deleted as soon as the run
-// does new work, because it would claim a result even if the run then failed. If the run had
-// finished and has nothing to do, the file stays as it is, because it describes the training.
+// A resumed run finds the summary of its earlier *attempt*, the execution that it continues. That
+// file is deleted as soon as the run does *new work*, which is work beyond its checkpoint, because
+// the file would claim a result even if the run then failed. If the run had finished and has
+// nothing to do, the file stays as it is, because it describes the training.
 #pragma once
 
 #include <functional>

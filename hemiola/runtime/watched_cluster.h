@@ -59,7 +59,9 @@ class WatchedCluster final : public ClusterStateMachine {
   const Duration heartbeat_;  // the time between two heartbeats
   EventStream& events_;
   const record::NodeRecorder& recorder_;
-  uint64_t largest_restart_points_ = 0;  // in bytes; see Reduce::restart_point_bytes
+  // The largest size so far, in bytes, of the saved state from which a replacement process would
+  // continue the training program's loops. A node may be silent for one more second per 8 MiB.
+  uint64_t largest_restart_points_ = 0;
   Instant last_sample_;
   Duration last_mean_;  // the total wait up to the last sample, averaged over this node's workers
   Duration counted_;    // the same, without the periods in which this process was suspended

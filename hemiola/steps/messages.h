@@ -34,8 +34,8 @@ inline constexpr NodeId kLeader{0};
 // committed.
 struct OpenStep {
   uint64_t step = 0;
-  // How often the step was repeated because a gradient overflowed or lost too much precision in
-  // fixed point.
+  // How often the step was repeated because a gradient overflowed in fixed point, or a tensor's
+  // largest value kept fewer than 28 bits (Range::kMinBits).
   uint32_t repeats = 0;
   std::vector<Range> ranges;  // by tensor: the scale of its fixed-point numbers (fixed_point.h)
 
@@ -45,7 +45,7 @@ struct OpenStep {
 
 // Describes a micro-batch that a node has added to its sum. `largest` has, for each tensor, the
 // floating-point exponent of the largest absolute value that was added, which includes the factor
-// `weight` if the tensor is averaged.
+// `weight` if the step computes the tensor's weighted mean and not its plain sum.
 struct MicroBatchReport {
   uint32_t index = 0;
   uint64_t examples = 0;

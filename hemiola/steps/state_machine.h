@@ -13,8 +13,8 @@
 //   2. A slow node's micro-batch may also be given to a second node, but a gradient cannot be
 //      removed from a sum. So a node *claims* a micro-batch, by asking the leader for permission,
 //      before it adds the gradient to its own sum, the *accumulator* (accumulator.h). If claims
-//      would come too often (with many nodes or short micro-batches), the leader gives that
-//      permission for several micro-batches in advance, as a *lease* (lease.h).
+//      would overload the leader (with many nodes or short micro-batches), it gives that permission
+//      for several micro-batches in advance, as a *lease* (lease.h).
 //   3. When all micro-batches are added, the leader checks that the gradients fit the ranges of the
 //      fixed-point numbers in which they are summed (fixed_point.h). The nodes then add up their
 //      sums (chunked_sum.h).

@@ -26,7 +26,7 @@ CheckpointEvery parse_every(std::string_view text);
 
 struct CheckpointOptions {
   CheckpointEvery every{.seconds = 600};
-  std::string folder;  // where checkpoints are written; each node must see it or upload to it
+  std::string folder;  // where checkpoints are written; each node must access it or upload to it
   uint32_t keep = 2;   // how many of the newest checkpoints are kept
   // Checkpoints are numbered, and `resumed` is the one that this run resumed from.
   // `newest_at_resume` is the newest one that existed then. Checkpoints with resumed < number <=

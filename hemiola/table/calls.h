@@ -97,7 +97,8 @@ struct TablePush {
 
 // Done when the updates have been applied to this node's cached copies and are on their way to the
 // owners. For *backpressure*, it also waits while more than 24 MiB of the updates that this node
-// has sent for one table are unconfirmed. Tables with bitwise reproducible training are exempt.
+// has sent for one table are not yet known to be in the rows' backups or, without backups, to have
+// been applied. Tables with bitwise reproducible training are exempt.
 struct PushCall : TableCall {
   PushCall() : TableCall(Operation::push) {}
 

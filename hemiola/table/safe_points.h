@@ -34,7 +34,9 @@ class SafePoints {
 
   // A commit for which a worker waits also pings the node that keeps the backups of this node's
   // rows, and cannot end before the answer (the *pong*), which shows that all earlier messages have
-  // arrived there. Call this for each pong.
+  // arrived there. Updates do not need this, so other commits send no ping. It lets a waiting
+  // worker on the job's coordinating node know that its reports of finished blocks have reached a
+  // second node too. Call this for each pong.
   void on_pong() { ++pongs_; }
   // Begins a commit if one is due. Call it before TableService::poll(), in which each table sends
   // its pending messages.

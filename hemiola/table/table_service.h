@@ -37,8 +37,8 @@ class TableService {
   virtual bool hand_over(LostRows& lost_rows) = 0;
   // Called when all nodes have their partitions.
   virtual void start() = 0;
-  // Whether this node's workers may train. If the table is so large that copying it would hold them
-  // up for long, they may do so while its backups are still being rebuilt.
+  // Whether this node's workers may train. If the table exceeds a size limit
+  // (TableOptions::large_bytes), they may do so while its backups are still being rebuilt.
   virtual bool is_ready_for_workers() const = 0;
   // The partitions that this node owns have exactly the backups (copies on other nodes) that they
   // should have: none is missing, and none is superfluous.

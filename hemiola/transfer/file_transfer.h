@@ -30,8 +30,8 @@ inline constexpr uint32_t kFileChunk = 1 << 20;
 // Thread safety: each object is for one thread, but several objects may be used concurrently.
 class FileTransfer {
  public:
-  // `server` is the node that runs the FileServer, or kCurrentLeader (calls.h). `store` is the
-  // local file system, which tests replace.
+  // `server` is the node that runs the FileServer, or kCurrentLeader (calls.h) for whichever node
+  // coordinates the job at the time. `store` is the local file system, which tests replace.
   FileTransfer(CallRunner run_call, NodeId server, const FileStore& store = disk())
       : run_call_(std::move(run_call)), server_(server), store_(store) {}
 

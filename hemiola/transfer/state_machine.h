@@ -42,6 +42,8 @@ class FileStateMachine : public StateMachine {
   template <class Which>
   void fail_requests(const Which& which, Outbox& out);
   // Whether the job is known not to have this node or, for kCurrentLeader, any node but this one.
+  // kCurrentLeader is a destination that stands for the leader (the coordinating node), or for any
+  // connected node if this node is the leader or knows of none.
   bool is_outside_job(NodeId node) const;
   // If the leader has changed, this resends the pending requests to kCurrentLeader.
   void set_leader(NodeId leader, Outbox& out);

@@ -70,9 +70,10 @@ class Block {
   const Work& work() const { return work_; }
 
   // Gives pointers to the rows of any table, prefetches rows, and draws random keys such as
-  // negative samples. Do not write to an exact table (TableShape::exact) through them, because a
-  // repeated block would count twice. Under the scheme "rotate" on several nodes, a key stands for
-  // a whole partition, so use partition() or Table::pull().
+  // negative samples. Do not write through them to a table that must apply each update exactly once
+  // (TableShape::exact), because a repeated block would count twice. When partitions move between
+  // several nodes (the synchronisation scheme "rotate"), a key stands for a whole partition, so use
+  // partition() or Table::pull().
   Parameters& parameters() const { return parameters_; }
   // Returns this block's partition of `table`, for writing. The plan must come from Run::grid(),
   // which makes blocks that each use one partition of each of two tables.

@@ -186,7 +186,8 @@ struct RunFinished {
 };
 
 // The run has failed, or could not start. The command `hemiola`, the supervisor and Python's
-// train() emit this event. A program that calls join() or run() gets an exception instead.
+// train() emit this event. A program that starts training with the C++ function hemiola::join() or
+// hemiola::run() gets an exception instead.
 struct RunFailed {
   ErrorCode code = ErrorCode::job_failed;
   std::string text;

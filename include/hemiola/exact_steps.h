@@ -176,8 +176,8 @@ class ExactSteps {
   std::span<float> result(size_t tensor) const;
   const StepTotals& totals() const;
   // Whether the current step is a local one. Under "diloco", training begins with exact steps; the
-  // setting sync.warm_start gives their number as a fraction of all planned steps, and
-  // sync.warm_start_limit caps it.
+  // setting sync.warm_start gives their number as a fraction of the `count` of steps() (times the
+  // number of epochs, inside Run::epochs()), and sync.warm_start_limit caps it.
   bool is_local() const;
 
   // The micro-batches that this worker will probably get next, in order, so that it can prefetch

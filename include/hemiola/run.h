@@ -255,18 +255,18 @@ class Run {
   // that setting is "none", it only warns.
   void checkpoint();
   // Saves the tables as the run's model now, in place of an earlier one. finish() then keeps this
-  // model, so calling it after each improvement keeps the best. If writing fails, or a node has
-  // lost rows during or after an evaluate() just before, training continues, and finish() saves the
-  // final model instead.
+  // model, so calling it after each improvement keeps the best. If writing fails, or a node's
+  // failure may have lost updates of the tables since the start of an evaluate() that directly
+  // precedes this call, training continues, and finish() saves the final model instead.
   void save();
   // Waits for all workers, checks that the model has no NaN or infinite values, and saves it
   // together with summary.json, the file with the run's results.
   Result finish();
   // Ends this worker's part in the job with a failure, and tells the other nodes what `error` says.
   // An Error fails the whole job. After any other exception only this node leaves, if the others
-  // can continue. They cannot, for example, if the setting cluster.on_loss is "end" or fewer than
-  // cluster.min_nodes nodes would remain. Only a program that uses join() needs to call this,
-  // because run() does the same when `work` throws.
+  // can continue. They cannot, for example, if the setting cluster.on_loss (what to do when a node
+  // fails) is "end" or fewer than cluster.min_nodes nodes would remain. Only a program that uses
+  // join() needs to call this, because run() does the same when `work` throws.
   void fail(const std::exception& error);
 
   // Reporting.

@@ -63,7 +63,7 @@ struct CountHooks {
   // Compares a row with the ledger.
   std::function<void(Key, const float* row)> check_row;
   // Whether the rows can still be expected to agree with the ledger. It is false once a failure has
-  // destroyed rows, or this process is no longer part of the job.
+  // destroyed all copies of some row, or this process is no longer part of the job.
   std::function<bool()> trusts_rows;
 };
 

@@ -47,8 +47,9 @@ class RemoteCache final : public CachePeers {
   // `build_cache` is called in the exchange's thread, and must load the data again with
   // `min_bytes = 0` and `peers = this`.
   //
-  // An exchange has only one locator, which this object sets. So it also offers `other_files`,
-  // which are not part of the cache, by their names.
+  // An exchange has only one *locator*, the function that maps a requested file's name to its local
+  // path. This object sets it, and therefore also offers `other_files`, which are not part of the
+  // cache, by their names.
   RemoteCache(std::shared_ptr<FileExchange> exchange, const DataOptions& data,
               std::function<void()> build_cache, OtherFiles other_files = {});
   ~RemoteCache() override;

@@ -22,8 +22,10 @@ struct DetectedFormat {
   // three columns of numbers may be ratings or triples, and two columns of ids may be clicks or a
   // table.
   bool ambiguous = false;
-  Columns columns;    // the separator, and which column holds what; not for libsvm or text
-  ColumnNames named;  // as in data.columns; empty if the reader finds these columns by itself
+  Columns columns;  // the separator, and which column holds what; not for libsvm or text
+  // The same choice of columns as a value for the setting data.columns, which maps roles such as
+  // "rating" to columns. Empty if the code that reads the file finds these columns by itself.
+  ColumnNames named;
   // For clicks in a file that also has a numeric column: why that column was not taken for ratings,
   // as part of a message to the user, such as "is always 1".
   std::string why_not_ratings;

@@ -66,8 +66,8 @@ struct Columns {
 // `earlier` gives the columns of the previous file of the same data set, if there is one. If they
 // come from a header, a column of the same name keeps its role and takes no other, and a file
 // without a header that has equally many columns is taken to have them in the same order. Such a
-// further file may be the continuation of the previous one, so an unusual first line alone does not
-// count as a header.
+// further file may be the continuation of the previous one, so its first line is not taken for a
+// header merely because its values do not recur in later lines.
 //
 // `header_is_certain` says that the first line is known to be a header, as it is for JSON Lines,
 // which are read as a CSV file with the keys in its first line.
@@ -109,8 +109,9 @@ bool is_number(std::string_view text);
 // starts with `#` or `%`, followed by a space, a tab, `#`, `%` or nothing, so `#1,text` is not one.
 bool next_record(RecordReader& reader);
 
-// Whether the record `first` has a word in some column in which the records that follow it have
-// only numbers.
+// Whether the record `first` has a value in some column in which the next 100 records have only
+// numbers, and at least one. Missing values, such as "" and "NA", are ignored. The function does
+// not check that the value in `first` is not a number itself.
 bool has_word_above_numbers(const std::vector<std::string>& first, RecordReader& following);
 
 }  // namespace hemiola

@@ -55,8 +55,8 @@ struct PartLines {
   uint64_t skipped = 0;            // malformed lines that were skipped
   std::optional<LineError> first_skipped;
   Gaps gaps;  // where empty lines and comments are; filled only if SkippedLines::gaps is set
-  // The numbers of lines such as "#note", which begin like a record with the name "#note", and
-  // which the parser took for comments because they are not valid records.
+  // The numbers of lines such as "#note", which could be data whose first column begins with # or
+  // %, but which the parser took for comments because they are not valid data.
   std::vector<uint64_t> more_comments;
 
   // Records a malformed line. If `skips_bad` is set, the line counts as skipped. Otherwise it

@@ -2,8 +2,9 @@
 //
 // The files may be CSV, TSV or similar (files/records.h), and files/columns.h decides which columns
 // are read. The file identifies users and items by arbitrary strings, their *names*. Empty lines
-// and comments are skipped. A comment begins with # or %, but a line such as `#1,dune,5` is read as
-// a rating. The same pair of user and item may occur more than once.
+// and comments are skipped. A comment begins with # or %, followed by a space, a tab, #, % or
+// nothing, so a line such as `#1,dune,5` is read as a rating. The same pair of user and item may
+// occur more than once.
 #pragma once
 
 #include <cstdint>

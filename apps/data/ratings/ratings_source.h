@@ -14,8 +14,8 @@
 
 namespace hemiola {
 
-// A rating is rejected as a mistake if its magnitude exceeds a typical one by more than this
-// factor.
+// A rating is rejected as a mistake if its magnitude exceeds this factor times the 99th percentile
+// of the magnitudes in a sample of the nonzero ratings.
 inline constexpr float kMaxTimesTypicalRating = 1000;
 
 // The settings for reading a file, and those for generating ratings.

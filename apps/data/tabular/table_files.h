@@ -32,8 +32,8 @@ struct TableSample {
 // Samples a table in one file. `head` is the beginning of the file, and `path` is used in errors.
 // Throws Error if the file is empty.
 TableSample sample_table(std::string_view head, const std::string& path);
-// Samples the table that consists of `first` and the files with the paths `further`. Throws Error
-// if their headers do not match.
+// Samples the table that consists of the file that `first` reads and the files with the paths
+// `further`. Throws Error if their headers do not match.
 TableSample sample_table(Chunks& first, std::span<const std::string> further);
 
 // The names of the columns with this header. A repeated name gets apostrophes, as in x, x' and x''.

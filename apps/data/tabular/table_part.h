@@ -48,8 +48,9 @@ struct TablePart : PartLines {
   // not marked as missing, and the first of them in the form "column=text".
   uint64_t unreadable = 0;
   std::string first_unreadable;
-  // For each numeric encoding, at the index of its first feature: how many values lie outside the
-  // range of its knots.
+  // A number may be encoded by interpolating between a few fixed values, each of which has a
+  // feature (table_plan.h). At the index of the first such feature, this counts the numbers that
+  // lie outside the range of those values.
   std::vector<uint64_t> clamped;
 
   void clear() {

@@ -106,8 +106,8 @@ TablePlan plan_table(const std::string& path, const ColumnNames& asked, TableUse
 TablePlan plan_from_saved_model(const ExamplesForm& form, const Dictionary& features, TableUse use);
 
 // Makes `plan` use the knots of an earlier run. `features` has that run's feature names, which
-// contain the knots. Where many numbers lie outside the range of these knots, the plan also keeps
-// its own.
+// contain the knots. The plan also keeps its own knots below the range of the earlier ones if there
+// are at least two, and likewise those above it.
 void reuse_encoding(const Dictionary& features, TablePlan& plan);
 
 }  // namespace hemiola

@@ -23,7 +23,7 @@ class KgeOwnTrainer : public KgeTrainer {
   // asks for: the tail (index 0) or the head (index 1).
   struct Places {
     float* entity[2] = {};              // of head and tail
-    float* relation[2] = {};            // by side; equal unless reciprocal relations are used
+    float* relation[2] = {};            // by side; equal unless inverse relations have own rows
     float* const* negatives = nullptr;  // for the question about the tail, then for the head
   };
 

@@ -23,13 +23,13 @@ struct LassoOptions {
   double l2 = 0;
   // The fraction of the way to its optimum that a weight moves in one update. 0 chooses it
   // automatically. It then starts at 1, is halved after an epoch in which the objective rose, and
-  // otherwise slowly returns to 1. It never falls below 1 / number of blocks.
+  // otherwise grows by about 5 % per epoch, up to 1. It never falls below 1 / number of blocks.
   double rate = 0;
   // The number of features in a block. 0 puts all in one block if there is one worker. With several
   // workers it aims at two blocks for each, but chooses at least 256 features per block.
   uint32_t batch = 0;
   uint32_t workers = 1;  // of the whole job
-  uint32_t epochs = 0;   // how long training lasts; 0: until it has converged
+  uint32_t epochs = 0;   // how long training lasts; 0: until to_gain (below) is at most 1e-10
 };
 
 class LassoTask : public Task {

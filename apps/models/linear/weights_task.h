@@ -52,7 +52,7 @@ class WeightsTask : public Task {
   // sqrt(uses / kUsesForOneMerge). `examples` is how many examples a node must process between two
   // merges for the cost of merging to be negligible.
   static MergePlan adagrad_merge_plan(float rate, std::vector<float> uses) {
-    constexpr float kUsesForOneMerge = 5;  // at 50, the model is 3 % worse on 16 nodes
+    constexpr float kUsesForOneMerge = 5;  // merging less often gives a worse model
     return {.rule = MergePlan::Rule::adagrad,
             .rate = rate,
             .examples = 32768,

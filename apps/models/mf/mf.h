@@ -72,8 +72,9 @@ struct MfData {
   uint32_t users = 0;
   uint32_t items = 0;
   // The trained model's recommendations for a user leave out the items that this user has already
-  // rated.
-  bool knows_test = false;           // whether pairs of `test` count too (see TrainedIds)
+  // rated. A pair of `test` can count only if its user and its item each occur in `train` or
+  // `known`.
+  bool knows_test = false;           // whether pairs of `test` count as already rated
   std::vector<UserItem> known = {};  // further pairs that count as already rated
 };
 

@@ -42,9 +42,9 @@ struct Word2VecOptions {
   uint32_t negatives = 5;  // for each pair of words, or each centre word (see Sharing)
   Sharing sharing = Sharing::own;
   float power = 0.75f;  // words are drawn as negatives in proportion to count ^ power
-  // The threshold for subsampling, as a share of the text. In a small text it is raised to 100
-  // occurrences. Occurrences of words that are over 2.6 times as frequent as the threshold are
-  // skipped at random. With 0, nothing is skipped.
+  // The threshold for subsampling, as a share of the text. If that is fewer than 100 occurrences,
+  // it is raised to 100. Occurrences of words that are over 2.6 times as frequent as the threshold
+  // are skipped at random. With 0, nothing is skipped.
   float subsample = 1e-4f;
   // The values of input rows begin within +- init_scale / dim. The original word2vec program uses
   // 0.5, and gensim uses 1; docs/models/word2vec.md compares them.

@@ -3,6 +3,8 @@
 // such averaging is a *round*. All nodes (processes) must use the same settings. rule.h lists the
 // schemes, of which these occur below:
 //
+//   allreduce       all workers compute their exact mean after every step
+//   local           the same after a set number of steps (local SGD)
 //   gossip          a worker proposes to average with one partner, which answers with its values
 //   pushsum         workers send parts of their values and of a weight (the *mass*) to neighbours
 //   consensus       a worker averages with all its neighbours in the communication graph
@@ -10,7 +12,7 @@
 //   groups          a small group averages once a set number of members are ready; groups also
 //                   average with each other
 //   outer           local SGD in which a second (outer) optimiser applies the workers' mean change
-//   diloco          like outer, but nobody waits for slow workers or for the exchange
+//   diloco          like outer, but slow workers take fewer steps, and training overlaps the round
 //   merge           local SGD in which frequently used parameters are synchronised more often
 //
 // A worker is *ready* when it has finished its training step.

@@ -9,7 +9,7 @@
 // which adds weight * (theirs - sent) to its own values for each partner, where `theirs` is the
 // partner's chunk. For each chunk that it has mixed, it sends a further one. With compression,
 // `theirs` and `sent` are the approximations of each side's values that both sides hold, and the
-// weight is reduced if they are poor, as link_copies.h describes.
+// weight is reduced according to how much the compression has lost, as link_copies.h describes.
 //
 // Invariants:
 // - If a worker and its partner use the same weight, one gains exactly what the other loses,

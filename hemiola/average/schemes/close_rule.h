@@ -7,9 +7,10 @@
 // (neighbour_rounds.h). Closing early avoids waiting for stragglers, but the copies converge only
 // if information keeps flowing between all workers. Rounds are therefore grouped into cycles, and a
 // cycle ends when every edge of a spanning tree has been *used*, that is, its two ends have
-// averaged with each other. A round closes as soon as a tree edge that is still unused in the cycle
-// has both ends ready. With n workers a cycle lasts at most n - 1 rounds, and a worker is left out
-// of at most 2 n - 4 consecutive rounds.
+// averaged with each other. A worker closes the round as soon as it knows that both ends of one of
+// its tree edges are ready, if that edge is still unused in the cycle. It tells its neighbours,
+// which tell theirs, until all workers know. With n workers a cycle lasts at most n - 1 rounds, and
+// a worker is left out of at most 2 n - 4 consecutive rounds.
 //
 // This is a decentralised form of DTUR, the distributed threshold-based update rule (Xiong, Yan,
 // Singh, Li, arXiv 2102.06280, 2021). Each worker has its own TreeRule and knows only when its own

@@ -8,14 +8,14 @@
 // al.: DiLoCo, 2023). The values travel in pieces called *chunks*, and the mean of each chunk is
 // computed by one node, its *owner*. Three additions adapt the method to real machines:
 //
-// - Nobody waits for a slow worker. A round opens when the fastest worker has taken H steps. Each
-//   other worker contributes when its current step ends, however few steps it has taken, and its
-//   change is weighted by the number of examples that it was trained on. The round waits for about
-//   five steps of the fastest worker, namely for min(5/H, 3/4) times the interval between the last
-//   two openings. A worker that is later leaves its change for the next round.
-// - Nobody waits for the network. The workers continue while the chunks of a round travel, and
-//   apply the means that have arrived whenever a step ends (as in Streaming DiLoCo, 2025). A worker
-//   waits only if the next round is due before the last one is complete.
+// - A slow worker need not take H steps. A round opens when the fastest worker has taken H steps.
+//   Each other worker contributes when its current step ends, however few steps it has taken, and
+//   its change is weighted by the number of examples that it was trained on. The round waits for
+//   about five steps of the fastest worker, namely for min(5/H, 3/4) times the interval between the
+//   last two openings. A worker that is later leaves its change for the next round.
+// - Communication overlaps with training. The workers continue while the chunks of a round travel,
+//   and apply the means that have arrived whenever a step ends (as in Streaming DiLoCo, 2025). A
+//   worker waits only if the next round is due before the last one is complete.
 // - Changes are compressed, by default to 4 bits per value.
 //
 // When the mean of a chunk has arrived, a worker computes

@@ -13,10 +13,10 @@
 // first membership.
 //
 // Values are signed with the job's secret, a password that its nodes share (membership_signer.h). A
-// value that is not authentic is treated like a missing key, because whoever can write the key can
-// also delete it. In both cases the store reports that it holds no membership, and the node that
-// coordinates the job stores it again (ClusterStateMachine::restore_membership). That repair is a
-// compare-and-swap like any other proposal of a membership, so only one of several competing
+// value without a valid signature is treated like a missing key, because whoever can write the key
+// can also delete it. In both cases the store reports that it holds no membership, and the node
+// that coordinates the job stores it again (ClusterStateMachine::restore_membership). That repair
+// is a compare-and-swap like any other proposal of a membership, so only one of several competing
 // repairs and proposals succeeds.
 //
 // A process may have missed a change of the membership, for example while it was suspended. Such a
@@ -53,7 +53,7 @@ inline constexpr int kMembershipLeaseSeconds = 40;
 std::unique_ptr<MembershipStore> external_membership_store(const ExternalStorePlace& place);
 
 // Reads the key once. Returns nullopt if the store does not answer, and a membership whose
-// generation (sequence number) is 0 if there is no authentic one.
+// generation (sequence number) is 0 if there is none with a valid signature.
 std::optional<Membership> membership_stored_in(const ExternalStorePlace& place);
 
 // Waits until the store answers. Returns an error message if it does not within `within_s` seconds.

@@ -1,9 +1,9 @@
 // Authenticates the membership (the list of a job's nodes), which the job stores as the value of
 // one key in etcd or in a shared folder.
 //
-// Processes outside the job may be able to write to that key, and a forged membership could end the
-// job or remove its nodes. Each value therefore begins with an HMAC-SHA256 that only processes with
-// the job's secret (a password that its nodes share) can compute.
+// Processes outside the job may be able to write to that key, and a membership that they write
+// could end the job or remove its nodes. Each value therefore begins with an HMAC-SHA256 that only
+// processes with the job's secret (a password that its nodes share) can compute.
 //
 // An HMAC of the content alone would still let an attacker write back an authentic old value, such
 // as "the job is over" from an earlier run (execution) of the same job. So the HMAC also covers the
@@ -43,7 +43,7 @@ class MembershipSigner {
   // key's current value and revision numbers. REQUIRES: the key exists, because the revision that
   // will create a missing key cannot be known in advance.
   std::string sign(const std::string& content, const KeyEntry& replaced) const;
-  // The content of the entry, or nothing if its value is not authentic.
+  // The content of the entry, or nothing if its value lacks the correct HMAC.
   std::optional<std::string> verify(const KeyEntry& entry) const;
 
  private:

@@ -23,7 +23,9 @@ namespace hemiola::net {
 // A node's connection to the store. It reports the event MembershipStored, which has the stored
 // membership, when it connects, whenever the membership changes, and after a proposal, whether or
 // not that has succeeded. It reports StoreLost when the store does not answer, and keeps trying to
-// reconnect. With etcd or a folder, it also reports StoreLost if the value is deleted or forged.
+// reconnect. With etcd or a folder, it also reports StoreLost if a stored membership that includes
+// this process is deleted, or if the stored value lacks a valid signature, which is made with a
+// secret that the job's nodes share.
 class MembershipStore {
  public:
   virtual ~MembershipStore() = default;
@@ -36,9 +38,10 @@ class MembershipStore {
   // the store cannot be reached.
   virtual void propose(Outbox::Proposal proposal) = 0;
   // Every node calls this when it exits because the job has ended without an error. With etcd or a
-  // folder, the call blocks for at most 2 seconds. The node that leads the job exits last, and
-  // records in the store that the job is over (Membership::over) and whether it has `finished` all
-  // its work. With the launcher's service, the call does nothing.
+  // folder, the call waits at most 2 seconds for the store, and the node that leads the job, which
+  // exits last, records in the store that the job is over (Membership::over) and the argument
+  // `finished`, which is false if the job was stopped before it had done all its work. With the
+  // launcher's service, the call does nothing.
   virtual void job_over(bool /*finished*/) {}
 };
 

@@ -74,7 +74,8 @@ class RowAccess final : public TableAccess {
   // fresher.
   bool copies_while_finding() const { return table_.is_local && table_.options.spec.sparse(); }
   // Looks the keys up among this node's own rows, and fills own_. With `creates` it also creates
-  // missing rows (RowFinder::find_or_create()), unless own rows are used through the cache.
+  // missing rows (RowFinder::find_or_create()), unless the table must be bitwise reproducible and
+  // is not local. Even own rows are then used through the cache.
   void find_own(std::span<const Key> keys, bool creates);
   // Fills remote_keys_ and remote_positions_, and lists in `fetch_` the own rows that are leased
   // out (see missing_rows()).

@@ -3,13 +3,15 @@
 // row is its *owner*. A *slot* is the position of a copy in the cache.
 //
 // A *temporary* copy, which the owner does not update, is dropped after the training steps for
-// which it was fetched, unless CachePolicy::lifetime_of_temporary() is 0. A *subscription* is a
-// copy that the owner keeps fresh. If CachePolicy::follows_intents(), it is dropped when no worker
-// is expected to use the row any more (WantedRows). Otherwise a prefetched subscription is dropped
-// after 4 consecutive refreshes without a read (6 with lossy compression), unless the node keeps
-// copies of all rows. When the cache exceeds its capacity, the CLOCK (second chance) algorithm
-// evicts copies that were not used lately. A copy's unsent changes go to the owner first, so
-// dropping it costs only a later fetch.
+// which it was fetched, unless the table's policy is to keep it until it is evicted
+// (CachePolicy::lifetime_of_temporary() is 0). A *subscription* is a copy that the owner keeps
+// fresh. If the table's policy ties subscriptions to the workers' announcements of the rows that
+// they will use (CachePolicy::follows_intents()), it is dropped when no worker is expected to use
+// the row any more (WantedRows). Otherwise a prefetched subscription is dropped after 4 consecutive
+// refreshes without a read (6 with lossy compression), unless the node keeps copies of all rows.
+// When the cache exceeds its capacity, the CLOCK (second chance) algorithm evicts copies that were
+// not used lately. A copy's unsent changes go to the owner first, so dropping it costs only a later
+// fetch.
 //
 // Time is counted in ticks (ends of steps, and barriers), summed over all workers that use the
 // cache.

@@ -21,8 +21,7 @@ class WantedRows {
  public:
   // `policy` says how the table is cached. At most half of the `cache_capacity` rows may be hot.
   // `placement.hot` is the number of hot rows, or Placement::kByThreshold to choose those whose
-  // uses per training step reach a fixed threshold. With Placement::kAll, all rows are copied and
-  // none is hot.
+  // uses per training step reach 0.02. With Placement::kAll, all rows are copied and none is hot.
   WantedRows(const CachePolicy& policy, const Placement& placement, size_t cache_capacity)
       : shares_(policy.shares_wanted_rows()) {
     if (policy.has_hot_rows()) hot_rows.emplace(placement.hot, cache_capacity / 2);

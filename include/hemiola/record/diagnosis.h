@@ -11,7 +11,8 @@
 //   const record::Finding& first = diagnosis.findings[0];
 //   if (first.cause == record::Bottleneck::slow_node) replace(*first.node);  // your function
 //
-// docs/guides/reports.md lists the thresholds.
+// A step is *unusually long* if it takes over 20 ms plus four times what the worker's recent speed
+// predicts. docs/guides/reports.md lists all thresholds.
 #pragma once
 
 #include <optional>

@@ -41,7 +41,8 @@ inline constexpr size_t kMaxMetrics = 64;          // different metric names in 
 // In each process. At this limit, the incidents that record old checkpoints are dropped first.
 inline constexpr size_t kMaxIncidents = 512;
 
-// At any time a worker does exactly one of these.
+// At any time a worker does exactly one of these. The *usual time* of a step is its number of
+// examples times a running estimate of the worker's time per example.
 enum class Activity : uint8_t {
   computing,
   evaluating,

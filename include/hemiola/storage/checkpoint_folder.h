@@ -42,7 +42,7 @@ std::vector<CheckpointPlace> checkpoints_in(const std::string& folder);
 // A hash of the manifest of the checkpoint or model at this path. It tells apart checkpoints that
 // have the same path on different machines.
 uint64_t hash_of_manifest_in(const std::string& folder);
-// Whether this folder of checkpoints has a complete one whose number is at least `sequence`.
+// Whether this folder of checkpoints has one with a manifest and a number of at least `sequence`.
 bool has_checkpoint_since(const std::string& folder, uint32_t sequence);
 // Returns a number that is higher than that of every existing checkpoint, damaged or not.
 uint32_t next_sequence(const std::string& folder);

@@ -57,7 +57,8 @@ bool has_foreign_launcher_file(const std::string& folder);
 struct RemoteCheckpoint {
   std::string host, path;
 };
-// Identifies the newest complete checkpoint of the run in `folder`. It is 0 if there is none.
+// Identifies the newest checkpoint of the run in `folder` that has a manifest (the file that lists
+// its contents), by a hash of that file. It is 0 if there is none.
 uint64_t hash_of_newest_checkpoint(const std::string& folder);
 // Writes the note, and ignores a failure to do so. `newest_here` is from the function above.
 void note_checkpoint_host(const std::string& folder, const RemoteCheckpoint& checkpoint,

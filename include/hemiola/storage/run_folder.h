@@ -9,7 +9,7 @@
 //
 // Every process of a run holds a shared lock on the file `lock` in the folder for as long as it
 // lives. The file contains the run's id, which consists of eight random hexadecimal digits, and the
-// path of the folder, by which a copy is recognised.
+// path of the folder, which tells the original folder from a copy of it.
 //
 // Machines without a common file system may have different runs under the same number, and the run
 // id tells these apart.
