@@ -208,16 +208,20 @@ std::string data_settings(const Job& job) {
 
 void require_separate_evaluation_files(const DataOptions& data) try {
   if (data.train.empty() || (data.test.empty() && data.valid.empty())) return;
-  std::set<std::filesystem::path> training;
   std::error_code ignored;
-  for (const std::string& file : listed_files(data.train)) {
-    training.insert(std::filesystem::weakly_canonical(file, ignored));
-  }
+  const auto canonical_paths = [&](const std::vector<std::string>& files) {
+    std::set<std::filesystem::path> paths;
+    for (const std::string& file : files) {
+      paths.insert(std::filesystem::weakly_canonical(file, ignored));
+    }
+    return paths;
+  };
+  const auto training = canonical_paths(listed_files(data.train));
   for (const auto& [key, list] : {std::pair("data.test", data.test), {"data.valid", data.valid}}) {
     if (list.empty()) continue;
     const std::vector<std::string> files = listed_files(list);
     // Evaluating on all of the training data is deliberate.
-    if (files.size() >= training.size()) continue;
+    if (std::ranges::includes(canonical_paths(files), training)) continue;
     for (const std::string& file : files) {
       if (!training.contains(std::filesystem::weakly_canonical(file, ignored))) continue;
       throw Error(

@@ -77,9 +77,9 @@ std::string data_settings(const Job& job);
 LoadedTask load_task(const Job& job, const Runner& run, CacheOptions cache = {},
                      InheritedState inherited = {});
 
-// Throws Error if a file of the test or validation set is also a training file. A set that has at
-// least as many files as the training set is not checked, so that a user can deliberately evaluate
-// on all training data. load_task() checks this too, but cannot notice the overlap once the files
+// Throws Error if a file of the test or validation set is also a training file. A set that
+// includes all training files is allowed, because evaluating on all of the training data is
+// deliberate. load_task() checks this too, but cannot notice the overlap once the files
 // have been copied to another machine. Missing files are ignored.
 void require_separate_evaluation_files(const DataOptions& data);
 
