@@ -32,9 +32,7 @@ struct ProgramCounters {
   // The number of complete loops over blocks (parts of the data), not counting Run::evaluate(). It
   // seeds the order of the blocks in the next loop.
   uint32_t block_loops = 0;
-  // The epoch, from 1, of the last call of Run::save(). It is 0 if there was none, or if that call
-  // could not write the model.
-  uint32_t saved_epoch = 0;
+  uint32_t saved_epoch = 0;  // the epoch, from 1, of the last call of Run::save(); or 0
   // The total number of blocks in all earlier loops, which gives each block of the job a unique
   // number. A call of Run::once(), which has one worker run a function, needs such a number too, so
   // it adds 1 here. It does not change `block_loops`.
@@ -47,14 +45,17 @@ struct ProgramCounters {
   uint64_t steps = 0;       // steps that are complete on all nodes
   uint32_t step_loops = 0;  // loops over steps that have begun
 
-  // The next two are flags. They are not bool, so that the encoding has no padding.
+  // The rest are flags. They are not bool, so that the encoding has no padding.
 
   // Before the next step, all workers must pause for a collective operation, for example because a
   // checkpoint is due or the job has been asked to stop.
   uint16_t pause_is_due = 0;
   // The job has switched from exact steps to local steps, in which each node trains its own copy of
   // the model (local_steps.h).
-  uint16_t steps_are_local = 0;
+  uint8_t steps_are_local = 0;
+  // The last call of Run::save() saved nothing, and an earlier call had the same `saved_epoch`. A
+  // saved model of that epoch may therefore be an older one than the program has asked for.
+  uint8_t saved_model_is_outdated = 0;
 };
 
 struct ProgramPosition {

@@ -315,17 +315,15 @@ std::optional<Error> RunFiles::try_to_save(WorkerGeneration& generation, uint32_
 
 bool RunFiles::save_model(WorkerGeneration& generation, uint32_t epoch) {
   // A model that has lost rows since its evaluation is not saved, because the run would report the
-  // evaluation's metrics for it. conclude() then finds no model of this epoch, and saves the final
-  // one. That fails if an earlier save() had the same epoch number, so in that case the model is
-  // saved anyway.
+  // evaluation's metrics for it. conclude() then saves and evaluates the final model.
   const uint32_t previous_pass = position_.pass - 1;
-  if (position_.last_evaluation == previous_pass && position_.counters.saved_epoch != epoch &&
+  if (position_.last_evaluation == previous_pass &&
       generation.log().history().has_lost_rows_since(previous_pass)) {
     generation.warn(fmt::format(
         "rows were lost since the evaluation of epoch {} began, so the damaged model is not saved "
         "under its metrics",
         epoch));
-    return true;
+    return false;
   }
   generation.defer_rebalancing();
   gather_finite_model(generation);
@@ -334,7 +332,6 @@ bool RunFiles::save_model(WorkerGeneration& generation, uint32_t epoch) {
   if (has_failed) {
     generation.warn(error ? error->what()
                           : "the model was not saved: another node could not write its part");
-    generation.warn("unless a later attempt succeeds, the run will save its final model instead");
   }
   generation.allow_rebalancing();
   return !has_failed;
@@ -447,7 +444,8 @@ void RunFiles::conclude(WorkerGeneration& generation, Concluded how) {
 
   const auto records = position_.complete_records();
   const uint32_t saved_epoch = position_.counters.saved_epoch;
-  const bool saves = !folder_has_model_of(generation, saved_epoch);
+  const bool saves =
+      position_.counters.saved_model_is_outdated || !folder_has_model_of(generation, saved_epoch);
   if (saves && saved_epoch > 0 && generation.node.saver) {
     generation.warn(fmt::format(
         "the model that was kept in epoch {} is not in the run's folder, so the last one is saved",

@@ -72,8 +72,7 @@ class RunFiles {
 
   // Saves the current model, with `epoch` in the names of its files. A disk error here does not end
   // the run. Nothing is saved if the previous pass was an evaluation and rows of parameters have
-  // been lost with failed nodes since it began, unless the previous save had the same `epoch`.
-  // Returns false in all workers if there was an error in writing.
+  // been lost with failed nodes since it began. In both cases it returns false in all workers.
   bool save_model(WorkerGeneration& generation, uint32_t epoch);
 
   // Writes the last checkpoint, the model and the summary. `how` says whether the run has stopped

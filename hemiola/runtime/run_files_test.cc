@@ -920,7 +920,7 @@ TEST(RunFiles, A_save_that_fails_causes_a_warning) {
     run.save();
     std::filesystem::remove(folder.path("run/model"));
   };
-  // The second warning says that finish() will save the last model instead.
+  // The second warning says that finish() has saved the last model instead.
   EXPECT_EQ(count_warnings(in_folder(folder), work), 2U);
 }
 
@@ -935,6 +935,23 @@ TEST(RunFiles, Finish_does_not_keep_an_earlier_model_in_place_of_one_that_could_
     run.save();
   });
   EXPECT_EQ(saved_values(folder, "t").at(0), 11);
+}
+
+TEST(RunFiles, Finish_keeps_a_saved_model_if_only_the_repetition_of_its_save_fails) {
+  const test::TempFolder folder;
+  const auto work = [](hemiola::Run& run, bool is_resumed) {
+    const Table table = run.table("t", {.rows = 100'000});
+    table.push({0}, {1});
+    run.checkpoint();
+    std::optional<test::FileSizeLimit> full_disk;
+    if (is_resumed) full_disk.emplace(100'000);
+    run.save();
+    if (!is_resumed) throw Error("a crash");
+    table.push({0}, {10});
+  };
+  EXPECT_THROW(simulate(in_folder(folder), [&](hemiola::Run& run) { work(run, false); }), Error);
+  simulate(resuming(in_folder(folder)), [&](hemiola::Run& run) { work(run, true); });
+  EXPECT_EQ(saved_values(folder, "t").at(0), 1);
 }
 
 TEST(RunFiles, Asking_for_checkpoints_while_they_are_turned_off_causes_one_warning) {

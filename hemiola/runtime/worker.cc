@@ -204,7 +204,8 @@ void Worker::save() {
     const std::vector<double> failures = operations.run(call);
     has_failed = !failures.empty() && failures[0] > 0;  // older checkpoints have no result
   }
-  position.counters.saved_epoch = has_failed ? 0 : epoch;
+  position.counters.saved_model_is_outdated = has_failed && position.counters.saved_epoch == epoch;
+  position.counters.saved_epoch = epoch;
 }
 
 }  // namespace hemiola::runtime
