@@ -37,6 +37,10 @@ constexpr uint32_t kMaxMicroBatches = 1 << 20;
   throw JobEnded(fail.text);
 }
 
+uint32_t joins_so_far(const WorkerGeneration& generation) {
+  return generation.log().history().counts().joined;
+}
+
 void call_steps(WorkerGeneration& generation, steps::StepCall& call) {
   const Instant start = generation.port.now();
   try {
@@ -83,6 +87,7 @@ StepLoops::StepLoops(ExactModel model, const SyncOptions& sync, WorkerSlot& slot
 
 void StepLoops::fetch_state(WorkerGeneration& generation) {
   node_ = generation.node.steps;
+  joins_before_step_ = joins_so_far(generation);
   // If the job has concluded, no other program will reach a position at which it could send its
   // state.
   if (generation.was_concluded) operations_.conclude(generation, generation.log().concluded());
@@ -211,7 +216,7 @@ bool StepLoops::meet(WorkerGeneration& generation) {
   replicas_.end_exchanges(generation);
   const bool is_step = micro_batches_ > 0;
   // The models are always compared at the first step, so no reference is needed before it.
-  if (!is_step && steps_done() > 0 && stepped_in_generation_ != generation.node.number) {
+  if (!is_step && steps_done() > 0 && joins_before_step_ != joins_so_far(generation)) {
     is_reference_for_new_processes_ = true;
   }
   steps::Arrive arrive;
@@ -225,7 +230,7 @@ bool StepLoops::meet(WorkerGeneration& generation) {
     if (arrive.answer == Answer::load_state) model_.load(arrive.snapshot->state.span());
   }
   has_compared_model_ = true;
-  if (is_step) stepped_in_generation_ = generation.node.number;
+  if (is_step) joins_before_step_ = joins_so_far(generation);
   return true;
 }
 

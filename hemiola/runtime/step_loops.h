@@ -170,9 +170,9 @@ class StepLoops {
   bool has_compared_model_ = false;
   // This process has got its state from a running program, and has not completed a step since.
   bool is_new_process_ = false;
-  // The last generation in which this program was allowed to compute a step. Processes that have
-  // joined in a later one may get their state at a collective operation.
-  std::optional<uint64_t> stepped_in_generation_;
+  // How many processes had joined the job when this program last began a step. Those that join
+  // later may get their state at a collective operation.
+  uint32_t joins_before_step_ = 0;
   // This program has been in such an operation, and has not completed a step since.
   bool is_reference_for_new_processes_ = false;
   double last_pause_ = 0;  // the time of the last pause, in seconds since the job began

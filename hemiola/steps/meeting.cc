@@ -60,17 +60,17 @@ std::optional<NodeId> Meeting::elect_model() const {
     return hash && hash->purpose != HashPurpose::new_process;
   };
   const bool all_are_new = std::ranges::none_of(hashes_, is_established);
-  std::vector<NodeId> voters;
+  std::vector<NodeId> candidates;
   std::map<uint64_t, size_t> votes;
   for (NodeId node{0}; node.value < hashes_.size(); ++node.value) {
     const auto& hash = hashes_[node.value];
-    if (!hash || !(all_are_new || is_established(hash))) continue;
-    voters.push_back(node);
+    if (!hash) continue;
+    if (all_are_new || is_established(hash)) candidates.push_back(node);
     ++votes[hash->value];
   }
-  if (voters.empty()) return std::nullopt;
-  if (position_->steps_done == 0) return voters.front();
-  return std::ranges::max(voters, {},
+  if (candidates.empty()) return std::nullopt;
+  if (position_->steps_done == 0) return candidates.front();
+  return std::ranges::max(candidates, {},
                           [&](NodeId node) { return votes[hashes_[node.value]->value]; });
 }
 

@@ -93,7 +93,7 @@ enum class HashPurpose : uint8_t {
   // program gets another model if it is outvoted.
   drift_check,
   // The process has joined the job and has not completed a step yet. It gets the others' model if
-  // its own differs, and it votes only if nobody else does.
+  // its own differs, and its vote counts only for a model that an older process has too.
   new_process,
   // For comparison with new processes. The hash counts as a vote, but the program keeps its model,
   // because the models may differ on purpose between two steps.
