@@ -370,6 +370,26 @@ def test_a_changed_frozen_parameter_is_sent_and_the_hashes_still_agree():
     assert models[1].bias == models[0].bias and receiver.hash() == sender.hash() == before
 
 
+def test_training_continues_from_a_state_that_was_loaded_in_inference_mode():
+    model = nn.Linear(1, 1)
+    optimizer = torch.optim.Adam(model.parameters())
+    state = TrainingState(model, [optimizer], [])
+    for _ in range(2):
+        model(torch.ones(1)).backward()
+        optimizer.step()
+        with torch.inference_mode():
+            state.load(memoryview(b"".join(state.save())))
+    assert optimizer.state[model.bias]["step"] == 2
+
+
+def test_a_model_can_be_hashed_after_the_script_has_removed_a_buffer():
+    model = prune.identity(nn.Linear(2, 2), "weight")
+    state = TrainingState(model, [torch.optim.SGD(model.parameters())], [])
+    with_mask = state.hash()
+    prune.remove(model, "weight")
+    assert state.hash() != with_mask
+
+
 def test_a_saved_model_with_tied_and_frozen_weights_loads_with_safetensors(join):
     def make():
         model = nn.Sequential(nn.Embedding(5, 3), nn.BatchNorm1d(3).requires_grad_(False),

@@ -93,8 +93,9 @@ class Buffers:
         self.declarations = [(buffer.name, buffer.before.numel(), False) for buffer in self._summed]
 
     def by_name(self) -> dict[str, torch.Tensor]:
-        """Returns the buffers as they are now."""
-        return {buffer.name: buffer.tensor for buffer in self._buffers}
+        """Returns the buffers as they are now. After training, a script may have removed some."""
+        return {buffer.name: buffer.tensor for buffer in self._buffers
+                if buffer.attribute in buffer.module._buffers}
 
     def count_calls(self) -> list[RemovableHandle]:
         """Adds the hooks that take() needs, which the caller removes after the micro-batches."""

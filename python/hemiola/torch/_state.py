@@ -79,6 +79,9 @@ class TrainingState:
         structure = json.dumps(self._encode_structure(tensors) | plain, separators=(",", ":"))
         return _safetensors.file_parts(tensors, {"format": "pt", "structure": structure})
 
+    # The state may arrive during an evaluation, and tensors that were created in inference mode
+    # could not be updated by the optimizer afterwards.
+    @torch.inference_mode(False)
     @torch.no_grad()
     def load(self, file: memoryview) -> None:
         """Replaces the state by what save() has returned on another node or for a checkpoint."""
