@@ -24,12 +24,14 @@ void require_compatible(const Manifest& manifest, const Job& job);
 // Description::on_resume. `other_data` says that the data differ from those of the checkpoint,
 // `loaded` holds the model's training code and its data, and `plan` says how long to train.
 //
-// Throws Error if a setting whose value was chosen automatically from the data differs from the
-// checkpoint's, if a classifier's classes do, or if the data would have had to be loaded with the
-// result of read_inherited_state(), for example because their mean rating has changed. The last can
-// happen only when the list of the job's nodes is kept in etcd or in a shared folder, where a node
-// loads its data before it knows the checkpoint. Also throws if early stopping is to continue a run
-// that had a fixed number of epochs on the same data, and would already have stopped that run.
+// Throws Error in these cases:
+// - A setting that was chosen automatically from the data, or a classifier's set of classes,
+//   differs from the checkpoint's.
+// - The data need the result of read_inherited_state(), for example because their mean rating has
+//   changed, but were loaded without it. This happens only if the list of nodes is kept in etcd or
+//   a shared folder, because a node then loads its data before it knows the checkpoint.
+// - A run with a fixed number of epochs is resumed on the same data with early stopping, but has
+//   already stopped improving.
 ResumeChoice choose_how_to_resume(const Manifest& checkpoint, bool other_data, const Job& job,
                                   const LoadedTask& loaded, const TrainingPlan& plan);
 
@@ -38,6 +40,8 @@ ResumeChoice choose_how_to_resume(const Manifest& checkpoint, bool other_data, c
 // saved about its data (such as the mean rating), and the settings. If `model` is a recommender, it
 // also reads from the earlier saved model which items each user has rated. The result is empty if
 // there is no checkpoint. `own_folder` is the output folder of the training that is about to start.
+// The saved model is looked for there if the checkpoint belongs to that folder's run but is stored
+// elsewhere (checkpoint.dir).
 InheritedState read_inherited_state(const Model& model, const std::string& checkpoint,
                                     const std::string& own_folder);
 

@@ -34,8 +34,8 @@ class SharedInheritance {
   static constexpr const char* kName = "inherited-state";
 
   // `node` describes this process, and lets it exchange files with other nodes. `read_from_disk`
-  // returns the state from this node's own disk. Only the first node calls it, and nodes that know
-  // that the job has not resumed, for which the state is empty.
+  // returns the state from this node's own disk. The first node calls it. Another node calls it
+  // only if it knows that the job has not resumed, in which case the state is empty.
   SharedInheritance(const Preparation& node, std::function<InheritedState()> read_from_disk);
   ~SharedInheritance();
 
@@ -52,7 +52,8 @@ class SharedInheritance {
   std::string path_of_copy() const;
 
   const std::shared_ptr<FileExchange> files_;
-  // Whether this node calls read_from_disk_, and whether it may have started before the job began.
+  // reads_disk_: this node calls read_from_disk_ instead of downloading the state.
+  // precedes_job_: the job may not have begun yet, so it must restart if no peer has the state.
   const bool reads_disk_, precedes_job_;
   const std::function<InheritedState()> read_from_disk_;
   int copy_ = -1;                      // the file descriptor of the copy

@@ -24,8 +24,9 @@ namespace hemiola::runtime {
 // If Config::resume names the folder of a run, that run continues in its own folder, unless
 // Config::folder names another one. In that case, or if Config::resume names a single checkpoint or
 // a model that a run has saved as its result, a new run begins with the state that Config::resume
-// names. An empty Config::resume stands for the run in Config::folder, or else for the job's newest
-// run with a checkpoint. kResumeIfAny does the same, but starts afresh if there is no checkpoint.
+// names. If Config::resume is unset, nothing is resumed. An empty string stands for the run in
+// Config::folder, or else for the job's newest run with a checkpoint. kResumeIfAny does the same,
+// but starts afresh if there is no checkpoint.
 std::optional<RunFolder> choose_run(NodeSetup& setup, bool simulated = false);
 // Calls Config::fetch_checkpoint, the user's function that copies a checkpoint from external
 // storage, unless the run has a checkpoint to resume from already. `decides` is true on the one
@@ -48,8 +49,8 @@ ResumeFlags checkpoint_to_resume(const NodeSetup& setup, const std::string& from
 // folder. Returns nothing if the checkpoint cannot be read.
 std::optional<ResumeFlags> describe_new_checkpoint(const std::string& checkpoint);
 
-// Node 0 calls this if Hemiola's launcher has chosen a checkpoint that a node has told it about,
-// but whose files the launcher cannot see. Throws Error with ErrorCode::state_lost if the
+// Node 0 calls this if Hemiola's launcher has chosen a checkpoint from a node's report, without
+// being able to see the checkpoint's files. Throws Error with ErrorCode::state_lost if the
 // checkpoint is damaged or missing, which makes the launcher choose another.
 void verify_reported_checkpoint(const ResumeFlags& resume);
 

@@ -7,7 +7,7 @@
 // meet for a collective operation. A slow node keeps up by passing through some steps with an empty
 // share, which takes no time.
 //
-// Each node reports when it begins a step. When the first node begins step s, the planner decides
+// Each node reports when it begins a step. As soon as any node begins step s, the planner decides
 // the shares of step s + kLookAhead, so a node knows its work in time even if messages are slow.
 // The micro-batches are divided equally, except that a node gets none while it has kMaxBacklog
 // shares that it has not begun. The micro-batches that it would have got, and the remainder of the

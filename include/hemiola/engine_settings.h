@@ -70,9 +70,10 @@ class EngineSettings {
   //
   // The default scheme is "shared" if max_nodes() is 1; the workers then update the same rows in
   // memory. Otherwise it is "ssp(3)": stale synchronous parallel, with rows that are at most 3
-  // steps stale. The default of sync.updates is "exact": threads do not overwrite each other's
-  // updates to tables. It is "lockfree", as in Hogwild, under schemes that average replicas and
-  // under "rotate", which moves partitions to the node that works on them.
+  // steps stale. Under both, sync.updates defaults to "exact": threads do not overwrite each
+  // other's updates to tables (this is not TableShape::exact). It defaults to "lockfree", as in
+  // Hogwild, under schemes that average replicas and under "rotate", which moves partitions to the
+  // node that works on them.
   static EngineSettings parse(const std::vector<NamedSetting>& written);
 
   // The four steps for an application with settings of its own, in this order.

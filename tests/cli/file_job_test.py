@@ -189,9 +189,10 @@ def test_a_folder_with_subfolders_or_a_test_file_is_not_silently_trained_on(hemi
 
 
 def test_test_files_may_include_all_training_files_but_not_only_some(hemiola):
+    lines = [f"u{user},i{item},{1 + (user + item) % 5}\n"
+             for user in range(10) for item in range(10)]
     for name in "abc":
-        hemiola.write(f"{name}.csv", "user,item,rating\n" + "".join(
-            f"u{user},i{item},{1 + (user + item) % 5}\n" for user in range(10) for item in range(10)))
+        hemiola.write(f"{name}.csv", "user,item,rating\n" + "".join(lines))
     training = ["train", "a.csv", "b.csv", "train.epochs=1"]
     hemiola.succeed(*training, "data.test=b.csv,a.csv")
     assert "b.csv" in hemiola.refused(*training, "data.test=b.csv,c.csv")

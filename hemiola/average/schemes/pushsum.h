@@ -32,19 +32,20 @@
 //
 // No deadlock. Let s be the earliest step such that somebody waits for a message of step s. Workers
 // that still compute wait for nothing earlier, so they will push s. Let R be the idle workers that
-// have not pushed s. If the message's sender is in R, an edge leaves R in the graph of step s. Each
-// worker's in-degree equals its out-degree, so as many edges enter R as leave it, and a worker in R
-// receives a message of step s from outside. It then pushes s too, since it waits for nothing
-// earlier. R thus shrinks until the message is sent.
+// have not pushed s. If the message's sender is in R, an edge leaves R in the graph of step s.
+// Unlike the preservation of the sums, this proof needs each worker's in-degree to equal its
+// out-degree, as it does in all supported graphs. Then as many edges enter R as leave it, and a
+// worker in R receives a message of step s from outside. It then pushes s too, since it waits for
+// nothing earlier. R thus shrinks until the message is sent.
 //
 // Termination. If a message makes an idle worker push, the worker acknowledges it only after its
 // own pushes have been acknowledged (Dijkstra, Scholten: Termination Detection for Diffusing
 // Computations, 1980). When no worker waits for an acknowledgement, nothing is in flight.
 //
 // Compression. With a codec (lossy compression), both ends of a link keep an approximate copy c of
-// the sender's model x / w (link_copies.h), and the sender transmits the difference x / w - c. If
-// the encoded chunk removes the fraction f of the squared norm of that difference, let m be f^2
-// times the mass that an uncompressed share would carry. Both ends add the decoded difference to c.
+// the sender's model x / w (link_copies.h), and the sender transmits the difference x / w - c. Both
+// ends add the decoded difference to c, which shrinks the squared norm of x / w - c by a fraction
+// f. Let m be f^2 times the mass of an uncompressed share, so a poor encoding moves little mass.
 // Mass m and values m * c then move to the receiver. Both sums are preserved, and the codec's error
 // stays with the sender.
 #pragma once

@@ -38,10 +38,10 @@ class MembershipStore {
   // the store cannot be reached.
   virtual void propose(Outbox::Proposal proposal) = 0;
   // Every node calls this when it exits because the job has ended without an error. With etcd or a
-  // folder, the call waits at most 2 seconds for the store, and the node that leads the job, which
-  // exits last, records in the store that the job is over (Membership::over) and the argument
-  // `finished`, which is false if the job was stopped before it had done all its work. With the
-  // launcher's service, the call does nothing.
+  // folder, the call waits at most 2 seconds for the store. Only the job's leader, which exits
+  // last, records there that the job is over (Membership::over). It also stores `finished`, which
+  // is false if the job was stopped before it had done all its work. With the launcher's service,
+  // the call does nothing.
   virtual void job_over(bool /*finished*/) {}
 };
 

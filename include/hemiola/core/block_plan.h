@@ -65,7 +65,8 @@ struct BlockPlan {
   std::vector<uint32_t> homes;
   // The cost, expressed in examples, of moving a row group's partition to another node to balance
   // the load. Between passes, for example, the scheduler moves a partition only if the examples of
-  // its row group in 16 passes add up to at least this number.
+  // its row group in 16 passes add up to at least this number. Several passes count because the
+  // move is paid for once and helps in every later pass; 16 is a heuristic (kPassesPerMove).
   uint32_t min_examples_to_move = 0;
 
   uint64_t examples() const {

@@ -80,9 +80,10 @@ class Parameters {
   // taking steps, such as an evaluation, calls this between its batches.
   virtual void release_rows() {}
 
-  // Copies the first `columns` floats of each key's row to `out`, one row after the other. Unlike
-  // rows(), this does not keep the rows on this node until the next step, so it suits a scan of a
-  // table that is larger than the node's memory. REQUIRES: `out` has keys.size() * columns floats.
+  // Copies the first `columns` floats of each key's row to `out`, one row after the other. The
+  // default implementation calls rows(). The override for distributed tables does not keep the rows
+  // on this node until the next step, so it suits a scan of a table that is larger than the node's
+  // memory. REQUIRES: `out` has keys.size() * columns floats.
   virtual void copy_rows(TableId table, std::span<const Key> keys, size_t columns,
                          std::span<float> out) {
     std::vector<float*> found(keys.size());

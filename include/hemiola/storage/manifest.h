@@ -40,7 +40,7 @@ inline constexpr std::string_view kManifestFile = "manifest.json";
 inline constexpr std::string_view kKnownFile = "known.txt";
 
 // Whether the folder holds a complete checkpoint or model. The manifest is written last, so it is
-// enough to look for that file. False if `folder` is empty.
+// enough to look for that file. False if `folder` is an empty string.
 bool has_manifest(const std::string& folder);
 
 // A file of the folder. Its size and checksum are verified before it is used.
@@ -74,7 +74,8 @@ struct StoredTable {
   // In an `exact` table, each row records which updates it contains, so that work which is repeated
   // after a failure does not count twice. These records, the *stamps*, take the last
   // `stamp_columns` of the state columns. A table that delays the creation of rows or removes
-  // unused ones has one such column too, for the age of the row (JobTable in row_names.h).
+  // unused ones has a column for the row's age, which is not a stamp but also counts in
+  // `stamp_columns` (JobTable in row_names.h).
   bool exact = false;
   uint32_t stamp_columns = 0;
   // With Run::replica(), a program declares a flat array of parameters of which each worker has a

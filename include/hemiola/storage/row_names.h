@@ -42,8 +42,8 @@ struct JobTable {
   // be zero.
   //
   // A table that limits its growth, by creating rows only for ids that are updated repeatedly or by
-  // removing unused rows, ends each row with one float of bookkeeping. `stamp_columns` includes
-  // that float.
+  // removing unused rows, ends each row with one float for its age. That float is not a stamp, but
+  // `stamp_columns` counts it, so `stamp_columns` can be nonzero although `exact` is false.
   bool exact = false;
   uint32_t stamp_columns = 0;
   // A program can have an array of its own averaged among the workers (Run::replica()), which is
