@@ -53,9 +53,9 @@ struct ProgramCounters {
   // The job has switched from exact steps to local steps, in which each node trains its own copy of
   // the model (local_steps.h).
   uint8_t steps_are_local = 0;
-  // The last call of Run::save() saved nothing, and an earlier call had the same `saved_epoch`. A
-  // saved model of that epoch may therefore be an older one than the program has asked for.
-  uint8_t saved_model_is_outdated = 0;
+  // The last call of Run::save() saved nothing. If the run's folder has a model of `saved_epoch`,
+  // it may be a different one, from an earlier call or from before the run was resumed.
+  uint8_t last_save_has_failed = 0;
 };
 
 struct ProgramPosition {

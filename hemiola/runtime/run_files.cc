@@ -445,7 +445,7 @@ void RunFiles::conclude(WorkerGeneration& generation, Concluded how) {
   const auto records = position_.complete_records();
   const uint32_t saved_epoch = position_.counters.saved_epoch;
   const bool saves =
-      position_.counters.saved_model_is_outdated || !folder_has_model_of(generation, saved_epoch);
+      position_.counters.last_save_has_failed || !folder_has_model_of(generation, saved_epoch);
   if (saves && saved_epoch > 0 && generation.node.saver) {
     generation.warn(fmt::format(
         "the model that was kept in epoch {} is not in the run's folder, so the last one is saved",

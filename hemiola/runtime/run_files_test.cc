@@ -937,12 +937,13 @@ TEST(RunFiles, Finish_does_not_keep_an_earlier_model_in_place_of_one_that_could_
   EXPECT_EQ(saved_values(folder, "t").at(0), 11);
 }
 
-TEST(RunFiles, Finish_keeps_a_saved_model_if_only_the_repetition_of_its_save_fails) {
+TEST(RunFiles, A_model_from_before_a_resume_does_not_stand_in_for_one_that_could_not_be_written) {
   const test::TempFolder folder;
   const auto work = [](hemiola::Run& run, bool is_resumed) {
     const Table table = run.table("t", {.rows = 100'000});
     table.push({0}, {1});
     run.checkpoint();
+    table.push({0}, {is_resumed ? 200.0F : 100.0F});  // repeated training may end differently
     std::optional<test::FileSizeLimit> full_disk;
     if (is_resumed) full_disk.emplace(100'000);
     run.save();
@@ -951,7 +952,7 @@ TEST(RunFiles, Finish_keeps_a_saved_model_if_only_the_repetition_of_its_save_fai
   };
   EXPECT_THROW(simulate(in_folder(folder), [&](hemiola::Run& run) { work(run, false); }), Error);
   simulate(resuming(in_folder(folder)), [&](hemiola::Run& run) { work(run, true); });
-  EXPECT_EQ(saved_values(folder, "t").at(0), 1);
+  EXPECT_EQ(saved_values(folder, "t").at(0), 211);
 }
 
 TEST(RunFiles, Asking_for_checkpoints_while_they_are_turned_off_causes_one_warning) {

@@ -194,17 +194,16 @@ void Worker::save() {
   // A model that is saved before the first epoch has a record counts as the model of epoch 1,
   // because 0 means that no model was saved.
   const auto epoch = static_cast<uint32_t>(std::max<size_t>(position.records.size(), 1));
-  bool has_failed = false;
   if (setup.config.saves_model) {
-    // A failure is recorded as the operation's result, so that processes which replay it know too.
+    // The operation's result says whether any attempt has saved the model, so that processes which
+    // replay it know that too. Older checkpoints have no such result.
     Operations::Call call{.name = "save()", .values = {0}, .may_stop = false};
     call.work = [&](WorkerGeneration& generation) {
-      call.values[0] = files.save_model(generation, epoch) ? 0 : 1;
+      if (files.save_model(generation, epoch)) call.values[0] = 1;
     };
-    const std::vector<double> failures = operations.run(call);
-    has_failed = !failures.empty() && failures[0] > 0;  // older checkpoints have no result
+    const std::vector<double> successes = operations.run(call);
+    position.counters.last_save_has_failed = !successes.empty() && successes[0] == 0;
   }
-  position.counters.saved_model_is_outdated = has_failed && position.counters.saved_epoch == epoch;
   position.counters.saved_epoch = epoch;
 }
 
