@@ -378,7 +378,10 @@ def test_training_continues_from_a_state_that_was_loaded_in_inference_mode():
         model(torch.ones(1)).backward()
         optimizer.step()
         with torch.inference_mode():
+            weights = model.weight.data
+            model.weight.data = weights.clone()  # as when a script swaps in a moving average
             state.load(memoryview(b"".join(state.save())))
+            model.weight.data = weights
     assert optimizer.state[model.bias]["step"] == 2
 
 

@@ -79,15 +79,16 @@ class TrainingState:
         structure = json.dumps(self._encode_structure(tensors) | plain, separators=(",", ":"))
         return _safetensors.file_parts(tensors, {"format": "pt", "structure": structure})
 
-    # The state may arrive during an evaluation, and tensors that were created in inference mode
-    # could not be updated by the optimizer afterwards.
-    @torch.inference_mode(False)
     @torch.no_grad()
     def load(self, file: memoryview) -> None:
         """Replaces the state by what save() has returned on another node or for a checkpoint."""
         reader = _safetensors.Reader(file)
         structure = json.loads(reader.metadata["structure"])
 
+        # The state may arrive during an evaluation in inference mode. New tensors are created
+        # outside that mode, or training could not update them. The model's own tensors are written
+        # within it, because the script may have replaced them by inference tensors.
+        @torch.inference_mode(False)
         def read(encoded: Any) -> Any:
             return decode(encoded, reader.tensor)
 
@@ -112,7 +113,8 @@ class TrainingState:
             module.set_extra_state(read(saved))
         for thing, saved in zip(self._objects, structure["state"], strict=True):
             thing.load_state_dict(read(saved))
-        self._optimizer_states.load(map(read, structure["optimizers"]), layout)
+        with torch.inference_mode(False), torch.no_grad():
+            self._optimizer_states.load(map(read, structure["optimizers"]), layout)
 
     def _model_tensors(self) -> dict[str, torch.Tensor]:
         tensors = self.parameters.trained() | self.buffers.by_name()
