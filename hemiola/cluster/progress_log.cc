@@ -101,6 +101,13 @@ void ProgressLog::close(uint32_t pass, const PassTotals& totals) {
   done_.clear();
 }
 
+ProgressLog ProgressLog::only_current_pass() const {
+  ProgressLog log;
+  log.pass_ = pass_;
+  log.done_ = done_;
+  return log;
+}
+
 void ProgressLog::forget_done_blocks() {
   done_.clear();
   history_.resumed_at = {};

@@ -86,6 +86,8 @@ class ProgressLog {
   // The finished blocks of the current pass, and their values.
   const std::map<uint32_t, std::vector<double>>& done() const { return done_; }
   bool has(uint32_t block) const { return done_.contains(block); }
+  // A log with only pass() and done(), which is cheap to copy however many totals this one has.
+  ProgressLog only_current_pass() const;
   Concluded concluded() const { return concluded_; }
   // The counts of failures and of other changes in the set of nodes.
   History& history() { return history_; }

@@ -83,7 +83,7 @@ std::string WorkCoordinator::on_plan(uint32_t pass, std::shared_ptr<const BlockP
   const uint64_t hash = hash_of(*plan);
   const uint32_t workers_per_node = membership_.members.front().workers;
   schedulers_.try_emplace(hash, std::move(plan), membership_.workers(), workers_per_node,
-                          log_at_start_);
+                          log_at_start_.only_current_pass());
   std::erase(recent_plans_, hash);
   recent_plans_.push_back(hash);
   if (recent_plans_.size() > kMaxSchedulers) {
