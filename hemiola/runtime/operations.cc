@@ -150,6 +150,7 @@ std::optional<PassTotals> Operations::close(WorkerGeneration& generation, std::s
   // before that, so that all workers leave the operation with the same values.
   if (rows_.shares_replicas_through_tables()) rows_.refresh_replicas(generation);
   warn_of_large_state(generation);
+  warn_of_large_results(generation, values.size());
   values.insert(values.begin(), {1, hash_of_name(name)});
   auto totals = generation.close_pass(std::move(values), std::move(done));
   if (!totals) return std::nullopt;
@@ -165,6 +166,20 @@ void Operations::warn_of_large_state(const WorkerGeneration& generation) {
       "the objects of state() take {}, and are sent to all nodes in every epoch or commit(), which "
       "is slow; keep large arrays in a table or a replica instead",
       human_bytes(bytes)));
+}
+
+// The log keeps all results since the last restart point, and a recovery sends it in one message.
+void Operations::warn_of_large_results(const WorkerGeneration& generation, size_t new_values) {
+  constexpr uint64_t kLargeResultsBytes = 64 << 20;
+  if (!position_.unsent_restart_points.empty()) result_bytes_ = 0;
+  result_bytes_ += new_values * sizeof(double);
+  if (result_bytes_ < kLargeResultsBytes || std::exchange(warned_of_large_results_, true)) return;
+  generation.warn(fmt::format(
+      "the results of sum() since the last epoch or commit() take {}, and above 256 MB the job "
+      "cannot survive the loss of a node; use shorter epochs or a loop with commit(), or keep "
+      "large "
+      "arrays in a table or a replica",
+      human_bytes(result_bytes_)));
 }
 
 void Operations::discard_pass(WorkerGeneration& generation) {

@@ -163,6 +163,7 @@ class Operations {
   // Skips the next pass if the job has recorded it under this name, and returns whether it has.
   bool skip_if_next(WorkerGeneration& generation, std::string_view name);
   void warn_of_large_state(const WorkerGeneration& generation);
+  void warn_of_large_results(const WorkerGeneration& generation, size_t new_values);
   Error mismatch(std::string_view call) const;  // reports that not all workers have called `call`
 
   const uint32_t worker_;
@@ -175,6 +176,8 @@ class Operations {
   RunFiles& files_;            // writes checkpoints and the final files
   ExpirySchedule& expiry_;     // removes expired rows
   bool warned_of_large_state_ = false;
+  uint64_t result_bytes_ = 0;  // the size of the operations' sums since the last restart point
+  bool warned_of_large_results_ = false;
 };
 
 }  // namespace hemiola::runtime

@@ -337,6 +337,21 @@ TEST(UserProgram, A_large_state_causes_one_warning) {
   }
 }
 
+TEST(UserProgram, Large_sums_cause_one_warning_unless_commits_let_the_job_forget_them) {
+  for (const bool commits : {false, true}) {
+    Config config = silent();
+    std::vector<LogMessage> messages;
+    collect(config, messages);
+    simulate(config, [&](hemiola::Run& run) {
+      for (int i = 0; i < 90; ++i) {
+        if (commits) run.commit();
+        run.sum(std::vector<double>(100'000));
+      }
+    });
+    EXPECT_EQ(std::ranges::count(messages, Level::warning, &LogMessage::level), commits ? 0 : 1);
+  }
+}
+
 TEST(UserProgram, Equal_configurations_give_equal_runs) {
   const auto time = [](uint64_t seed) {
     Config config = with_a_kill(3, "ssp(1)");
