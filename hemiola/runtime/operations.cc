@@ -177,8 +177,7 @@ void Operations::warn_of_large_results(const WorkerGeneration& generation, size_
   generation.warn(fmt::format(
       "the results of sum() since the last epoch or commit() take {}, and above 256 MB the job "
       "cannot survive the loss of a node; use shorter epochs or a loop with commit(), or keep "
-      "large "
-      "arrays in a table or a replica",
+      "large arrays in a table or a replica",
       human_bytes(result_bytes_)));
 }
 
