@@ -87,8 +87,7 @@ if(HEMIOLA_TESTS)
   add_custom_target(tests)
 endif()
 
-# A test program of these sources: for ctest one test, whose report is tests/NAME.xml. Tests are
-# compiled often and run once, so they are optimised less than what they test.
+# A test program, which is one test for ctest and one suite for scripts/test.sh.
 function(hemiola_test name)
   add_executable(${name} ${ARGN})
   hemiola_join(${name} BY_SUBFOLDER)
@@ -97,13 +96,8 @@ function(hemiola_test name)
   # The call is deferred until all libraries and their dependencies have been declared. EVAL
   # substitutes the name now, because a deferred call would read the variable only when it runs.
   cmake_language(EVAL CODE "cmake_language(DEFER CALL hemiola_link_libraries_first ${name})")
-  set(run ${test_launcher})  # the caller may set a command that starts the program
-  if(HEMIOLA_SANITIZE STREQUAL "thread")
-    set(run setarch -R)  # GCC 12's sanitizer does not know every layout of addresses
-  endif()
-  add_test(NAME ${name} COMMAND ${run} $<TARGET_FILE:${name}> --gtest_brief=1
-           --gtest_output=xml:${PROJECT_BINARY_DIR}/tests/${name}.xml)
-  set_tests_properties(${name} PROPERTIES TIMEOUT 1800)  # against hangs; slow machines need half
+  add_test(NAME ${name} COMMAND ${name} --gtest_brief=1)
+  set_tests_properties(${name} PROPERTIES TIMEOUT 5000)  # against hangs
 endfunction()
 
 # One library per folder, with the floors below it; sources and tests are found by name, so a new

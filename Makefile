@@ -16,7 +16,8 @@ demo:          # train knowledge-graph embeddings on WordNet
 
 picture: demo  # make the README's picture from the demo's report
 	scripts/setup.sh --browser
-	scripts/screenshot.py runs/demo/latest docs/img/report.png
+	scripts/python_env.sh all
+	build/env/all/bin/python scripts/screenshot.py runs/demo/latest docs/img/report.png
 
 docs:          # the documentation site, in build/site
 	scripts/docs.sh
@@ -27,7 +28,7 @@ bench:         # the benchmarks that have budgets; needs an idle machine
 	bench/scaling/what_if_accuracy.py
 	bench/time_limits.sh
 
-wheel:         # for pip, in build/dist: built, checked, installed and tested
+wheel:         # for pip, in build/dist
 	scripts/wheel.sh
 
 bench-peers:   # the estimators compared with other libraries; ARGS="clicks -r 1"
@@ -42,17 +43,17 @@ tidy:          # style and types; clang-tidy checks only changed files unless FI
 	scripts/lint_python.sh
 	scripts/clang_tidy.sh $(FILES)
 
-dev asan:      # dev: all tests, with debug information; asan: the C++ tests, with ASan and UBSan
+dev asan:      # the C++ tests, with debug information or with ASan and UBSan
 	cmake --preset $@ && cmake --build --preset $@ --target tests && ctest --test-dir build-$@ -j 2
 
 tsan:
-	scripts/tsan.sh
+	scripts/test.sh $$(grep -o 'build-tsan/[a-z_]*' tests/tiers.txt)
 
 fuzz:
 	scripts/fuzz.sh
 
 SECONDS ?= 0
-FIRST ?= 1
+FIRST ?= $(or $(HEMIOLA_FIRST_SEED),1)
 swarm:         # simulated jobs whose nodes fail; for SECONDS=600, or without end
 	scripts/build.sh swarm_test
 	build/swarm_test --gtest_filter='*whatever*' --for=$(SECONDS) --first=$(FIRST)

@@ -8,5 +8,7 @@ export HEMIOLA_TIMED=1
 scripts/build.sh hemiola net_test storage_test
 build/net_test --gtest_brief=1 --gtest_filter='Links.*'
 build/storage_test --gtest_brief=1 --gtest_filter='Checkpoint.*'
-/usr/bin/python3 -m pytest -q tests -m timed
-scripts/wheel.sh build -k actors_and_raylets
+scripts/wheel.sh all
+. build/env/all/bin/activate
+pytest -q tests -m timed
+pytest -q python/tests/ray_test.py -k actors_and_raylets

@@ -4,13 +4,11 @@
 #   scripts/docs.sh            builds the program first, because it lists the settings
 #   scripts/docs.sh --serve    shows the site at http://localhost:8000, and follows changes in docs/
 #
-# HEMIOLA_PROGRAM names a program that is built already, and HEMIOLA_BUILD another folder than
-# build/ for the site and its tools.
+# HEMIOLA_PROGRAM names a program that is built already.
 set -eu
 cd "$(dirname "$0")/.."
-built="$(realpath -m "${HEMIOLA_BUILD:-build}")"
 case "${1:-}" in
-  "") set -- build --site-dir "$built/site" ;;
+  "") set -- build --site-dir "$PWD/build/site" ;;
   --serve) set -- serve ;;
   *)
     echo "docs.sh: unknown argument '$1'; the only option is --serve" >&2
@@ -22,8 +20,8 @@ if [ -z "${HEMIOLA_PROGRAM:-}" ]; then
   scripts/build.sh hemiola
   HEMIOLA_PROGRAM=build/hemiola
 fi
-scripts/install_requirements.sh "$built/site-tools" scripts/site/requirements.txt
-export HEMIOLA_PROGRAM PATH="$built/site-tools/bin:$PATH"
+scripts/python_env.sh site
+export HEMIOLA_PROGRAM PATH="$PWD/build/env/site/bin:$PATH"
 # The theme announces its end of life in every build. CONTRIBUTING.md has a note on that.
 export NO_MKDOCS_2_WARNING=1
 exec mkdocs "$@" --strict

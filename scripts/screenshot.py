@@ -1,11 +1,10 @@
-#!/usr/bin/python3
 """Makes a picture of a run's report, such as the one in the README.
 
-usage: scripts/screenshot.py RUN OUT.png [--dark] [--whole] [--width PIXELS]
+usage: build/env/all/bin/python scripts/screenshot.py RUN OUT.png [--dark] [--whole] [--width N]
 
 The picture ends below the timeline unless --whole is given. The report is regenerated from the
-run's record, so it shows the page that the current build produces. `scripts/setup.sh --browser`
-installs Chromium, Selenium and the page's preferred font.
+run's record, so it shows the page that the current build produces. `make picture` installs what
+this script needs.
 """
 
 import argparse

@@ -3,21 +3,21 @@
 #
 #   scripts/setup.sh          for the program and its demo: compiler, libraries, WordNet's files
 #   scripts/setup.sh --python also for `pip install .`: Python's headers, virtual environments
-#   scripts/setup.sh --tests  also for the tests: git, GoogleTest, pytest, etcd, Fashion-MNIST
+#   scripts/setup.sh --tests  also for the tests: git, GoogleTest, etcd, Fashion-MNIST
 #   scripts/setup.sh --browser
 #                             also for the slow tests and the screenshots of reports: Chromium
 #   scripts/setup.sh --dev    as --tests, and for `make tidy`, `make fuzz` and `make bench`: clang,
-#                             ccache, LIBLINEAR, and Slurm and Open MPI for the tests of launchers
+#                             LIBLINEAR, and Slurm and Open MPI for the tests of launchers
 set -eu
 
-packages="g++ cmake ninja-build libcli11-dev libtomlplusplus-dev libssl-dev
+packages="g++ ccache cmake ninja-build libcli11-dev libtomlplusplus-dev libssl-dev
   libcurl4-openssl-dev zlib1g-dev libzstd-dev libbz2-dev libboost-context-dev libfmt-dev
   libxxhash-dev wordnet-base"
 python="python3-dev python3-venv"
-tests="git libgtest-dev python3-pytest python3-yaml dataset-fashion-mnist etcd-server iproute2
+tests="git libgtest-dev dataset-fashion-mnist etcd-server iproute2
   nftables zstd $python"
-browser="chromium chromium-driver python3-selenium fonts-inter"
-dev="make ccache clang-19 libclang-rt-19-dev clang-format-14 clang-tidy-19 liblinear-tools
+browser="chromium chromium-driver fonts-inter"
+dev="make clang-19 libclang-rt-19-dev clang-format-14 clang-tidy-19 liblinear-tools
   slurm-wlm openmpi-bin webp"
 case "${1:-}" in
   "") ;;

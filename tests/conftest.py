@@ -19,20 +19,6 @@ def pytest_addoption(parser):
                      help="the hemiola that is tested")
 
 
-def pytest_collection_modifyitems(config, items):
-    """Selects the quick tier if HEMIOLA_QUICK is set. pytest.ini explains the markers."""
-    if not os.environ.get("HEMIOLA_QUICK"):
-        return
-    first_cases = {}
-    for item in items:
-        if item.get_closest_marker("quick"):
-            first_cases.setdefault(item.function, item)
-    slow = [item for item in items
-            if item.get_closest_marker("slow") and first_cases.get(item.function) is not item]
-    config.hook.pytest_deselected(items=slow)
-    items[:] = [item for item in items if item not in slow]
-
-
 # Limits on elapsed time hold only on an idle machine, so only bench/time_limits.sh enforces them.
 TIMED = bool(os.environ.get("HEMIOLA_TIMED"))
 

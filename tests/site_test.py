@@ -16,10 +16,9 @@ def program(pytestconfig):
 
 @pytest.fixture(scope="module")
 def site(program):
-    built = Path(os.environ.get("HEMIOLA_BUILD", program.parent))
     subprocess.run([ROOT / "scripts/docs.sh"], check=True,
-                   env=os.environ | {"HEMIOLA_PROGRAM": str(program), "HEMIOLA_BUILD": str(built)})
-    return built / "site"
+                   env=os.environ | {"HEMIOLA_PROGRAM": str(program)})
+    return ROOT / "build/site"
 
 
 def anchors(page):

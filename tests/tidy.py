@@ -283,7 +283,7 @@ def read_tree(root):
 
 def columns(files):
     for f in files.values():
-        if f.suffix in (".md", ".json"):
+        if f.suffix in (".md", ".json") or re.fullmatch(r"(requirements.*|.*tiers)\.txt", f.path):
             continue
         for number, line in enumerate(f.lines, 1):
             if len(line) > COLUMNS:

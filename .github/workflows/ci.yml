@@ -17,7 +17,7 @@ concurrency:
 jobs:
   tests:
     runs-on: ubuntu-latest
-    timeout-minutes: 180
+    timeout-minutes: 90
     container:
       image: debian:12
       # The tests make network namespaces, and kill processes whose children must be reaped.

@@ -20,12 +20,15 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        command: [make asan, scripts/fuzz.sh 600, make swarm SECONDS=1800]
+        command: [scripts/test.sh --all, make asan, scripts/fuzz.sh 600, make swarm SECONDS=1800]
     steps:
-      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates
+      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
       - uses: actions/checkout@v5
       - run: scripts/setup.sh --dev
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: ${{ matrix.command }}
+        env:
+          HEMIOLA_FIRST_SEED: ${{ github.run_number }}000000
       - if: failure() && contains(matrix.command, 'fuzz')
         uses: actions/upload-artifact@v6
         with:

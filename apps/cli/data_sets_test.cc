@@ -46,7 +46,7 @@ TEST(DataSets, Wordnet_is_made_as_files_that_can_be_trained_on) {
   EXPECT_NE(data.entities.find("dog.n.01"), Dictionary::kNone);
 }
 
-TEST(SlowDataSets, Fashion_mnist_is_made_as_files_that_can_be_trained_on) {
+TEST(DataSets, Fashion_mnist_is_made_as_files_that_can_be_trained_on) {
   if (!std::filesystem::exists(fashion_mnist_train())) {
     GTEST_SKIP() << "dataset-fashion-mnist is not installed";
   }

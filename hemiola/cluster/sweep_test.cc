@@ -7,6 +7,7 @@
 #include <iostream>
 
 #include "hemiola/cluster/harness_test.h"
+#include "hemiola/core/environment_for_test.h"
 
 namespace hemiola {
 namespace {
@@ -119,7 +120,7 @@ void run_random_schedule(Job& job, const FaultInjector& inject_fault,
 std::vector<uint64_t> seeds(uint64_t count) {
   if (const char* one = std::getenv("HEMIOLA_CLUSTER_SEED")) return {std::stoull(one)};
   std::vector<uint64_t> all(count);
-  for (uint64_t s = 0; s < count; ++s) all[s] = s;
+  for (uint64_t s = 0; s < count; ++s) all[s] = test::first_seed() - 1 + s;
   return all;
 }
 

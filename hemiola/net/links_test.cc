@@ -10,9 +10,9 @@
 #include <mutex>
 
 #include "hemiola/core/check.h"
+#include "hemiola/core/environment_for_test.h"
 #include "hemiola/core/kinds_for_test.h"
 #include "hemiola/core/random.h"
-#include "hemiola/core/timed_for_test.h"
 #include "hemiola/net/node.h"
 #include "hemiola/net/toy.h"
 

@@ -5,10 +5,10 @@
 
 #include <gtest/gtest.h>
 
-#include <cstdlib>
 #include <string>
 #include <vector>
 
+#include "hemiola/core/environment_for_test.h"
 #include "hemiola/core/random.h"
 #include "hemiola/io/temp_folder.h"
 #include "hemiola/run.h"
@@ -47,7 +47,7 @@ inline std::vector<float> saved_values(const test::TempFolder& folder, const std
 
 // How many random seeds a test tries for each scheme, which is a method by which the workers
 // synchronise the model, such as "ssp(3)".
-inline uint64_t seeds_each() { return std::getenv("HEMIOLA_ALL_SEEDS") ? 60 : 12; }
+inline uint64_t seeds_each() { return test::all_seeds() ? 60 : 12; }
 
 // Configures a job of 2 to 8 nodes, one of which is killed within 1.2 s and may be restarted. Times
 // are simulated: the whole job processes one example per millisecond, so 1200 examples keep it
@@ -72,7 +72,7 @@ inline Config with_a_kill(uint64_t seed, const std::string& scheme, double resta
 // Calls `test` with jobs from with_a_kill(), `count` for each scheme.
 inline void for_each_kill(std::initializer_list<const char*> schemes, uint64_t count,
                           double restart_chance, const std::function<void(Config)>& test) {
-  uint64_t seed = 0;
+  uint64_t seed = test::first_seed() - 1;
   for (const char* scheme : schemes) {
     for (uint64_t i = 0; i < count && !testing::Test::HasFailure(); ++i) {
       SCOPED_TRACE(std::string(scheme) + ", seed " + std::to_string(++seed));

@@ -4,7 +4,7 @@
 
 #include <filesystem>
 
-#include "hemiola/core/timed_for_test.h"
+#include "hemiola/core/environment_for_test.h"
 #include "hemiola/storage/checkpoint_for_test.h"
 #include "hemiola/storage/checkpoint_reader.h"
 

@@ -1,4 +1,4 @@
-"""Tests of the installed package: scripts/wheel.sh runs them."""
+"""Tests of the installed package."""
 
 import os
 import secrets
@@ -14,10 +14,6 @@ import pytest
 ROOT = Path(__file__).resolve().parents[2]
 COMMAND = [sys.executable, "-m", "hemiola"]
 os.environ["RAY_AUTH_TOKEN"] = secrets.token_hex()  # or Ray writes a token to the home folder
-
-
-def pytest_addoption(parser):
-    parser.addoption("--dist-folder", help="where the wheel and the source package are")
 
 
 @pytest.fixture(autouse=True)

@@ -8,17 +8,13 @@ import zipfile
 from pathlib import Path
 
 import hemiola
-import pytest
-from conftest import command, ratings
+from conftest import ROOT, command, ratings
+
+DIST = ROOT / "build/dist"
 
 
-@pytest.fixture
-def dist(request):
-    return Path(request.config.getoption("--dist-folder") or pytest.skip("needs --dist-folder"))
-
-
-def test_the_wheel_is_small_and_has_types(dist):
-    (wheel,) = dist.glob("*manylinux*.whl")
+def test_the_wheel_is_small_and_has_types():
+    (wheel,) = DIST.glob("*manylinux*.whl")
     names = zipfile.ZipFile(wheel).namelist()
     assert wheel.stat().st_size <= 10e6 and not [name for name in names if "curl" in name]
     assert {"hemiola/py.typed", "hemiola/_core.pyi",
@@ -26,17 +22,17 @@ def test_the_wheel_is_small_and_has_types(dist):
     assert command("--version").split() == ["hemiola", hemiola.__version__]
 
 
-def test_the_source_package_has_sources_and_nothing_built(dist):
-    names = {name.partition("/")[2] for name in tarfile.open(*dist.glob("*.tar.gz")).getnames()}
+def test_the_source_package_has_sources_and_nothing_built():
+    names = {name.partition("/")[2] for name in tarfile.open(*DIST.glob("*.tar.gz")).getnames()}
     assert {"CMakeLists.txt", "python/CMakeLists.txt", "apps/data/ratings/ratings.cc"} <= names
     assert not [name for name in names if name.startswith("build")]
 
 
-def test_installing_and_training_in_a_clean_environment_needs_only_numpy_and_30_seconds(dist):
+def test_installing_and_training_in_a_clean_environment_needs_only_numpy_and_30_seconds():
     ratings().to_csv("mine.csv", index=False)
     subprocess.run([sys.executable, "-m", "venv", "--without-pip", "clean"], check=True)
     before = os.times()
-    (wheel,) = dist.glob("*.whl")
+    (wheel,) = DIST.glob("*.whl")
     for arguments in (
             [sys.executable, "-m", "pip", "--python", "clean", "install", wheel],
             ["clean/bin/hemiola", "train", "mine.csv", "--nodes", "2"],

@@ -121,8 +121,6 @@ def test_a_terminal_gets_a_progress_line_and_colour_unless_no_color_is_set(hemio
 
 @pytest.mark.parametrize("scheme", SCHEMES)
 @pytest.mark.parametrize("model", ["mf", "linear"])
-@pytest.mark.slow
-@pytest.mark.quick
 def test_four_nodes_reach_the_quality_of_one_under_every_scheme(hemiola, scheme, model):
     job, metric = [], "rmse"
     if model == "linear":
@@ -168,8 +166,6 @@ LAUNCHERS = {
 
 
 @pytest.mark.parametrize("launcher", LAUNCHERS)
-@pytest.mark.slow
-@pytest.mark.quick
 def test_nodes_that_a_launcher_has_started_find_each_other(hemiola, launcher):
     port = str(free_port())
     nodes = []
@@ -255,8 +251,6 @@ def test_under_nohup_a_hangup_does_not_stop_the_run(hemiola, nodes):
 
 
 @pytest.mark.parametrize("settings", SHUTDOWN_SETTINGS, ids=" ".join)
-@pytest.mark.slow
-@pytest.mark.quick
 def test_the_first_interrupt_shuts_a_run_down_gracefully(hemiola, settings):
     run = hemiola.start("train", hemiola.job, "--nodes", "4", *LONG, *settings)
     try:
@@ -291,7 +285,6 @@ def test_the_first_interrupt_shuts_a_single_process_down_gracefully(hemiola):
 
 
 @pytest.mark.parametrize("nodes", [1, 3])
-@pytest.mark.slow
 def test_a_signal_that_is_delivered_twice_counts_once(hemiola, nodes):
     """This happens under `timeout`, which signals both the process and its process group."""
     run = hemiola.start("train", hemiola.job, "--nodes", str(nodes), *LONG[:-1], EVENTS,
@@ -309,7 +302,6 @@ def test_a_signal_that_is_delivered_twice_counts_once(hemiola, nodes):
 
 
 @pytest.mark.timed
-@pytest.mark.slow
 def test_an_interrupt_before_training_starts_ends_the_job_immediately(hemiola):
     run = hemiola.start("train", hemiola.job, "--nodes", "3", "data.examples=20000000")
     try:
@@ -323,7 +315,6 @@ def test_an_interrupt_before_training_starts_ends_the_job_immediately(hemiola):
 
 @pytest.mark.parametrize("nodes", [1, 3])
 @pytest.mark.timed
-@pytest.mark.slow
 def test_a_second_interrupt_ends_a_run_immediately(hemiola, nodes):
     # Each block takes minutes, so the graceful shutdown cannot finish during the test.
     run = hemiola.start("train", hemiola.job, "--nodes", str(nodes), "train.epochs=1", EVENTS,
@@ -367,7 +358,6 @@ def test_a_killed_node_is_reported_immediately_with_the_status_of_every_node(hem
 
 
 @pytest.mark.timed
-@pytest.mark.slow
 def test_a_node_that_is_killed_during_startup_also_ends_the_job(hemiola):
     run = hemiola.start("train", hemiola.job, "--nodes", "4", "cluster.on_loss=end", *LONG, EVENTS)
     try:
@@ -393,7 +383,6 @@ def test_nodes_do_not_outlive_a_launcher_that_is_killed(hemiola):
         kill_and_wait(run)
 
 
-@pytest.mark.slow
 def test_a_frozen_node_is_named_in_the_log_and_the_job_continues_when_it_resumes(hemiola):
     run = hemiola.start("train", hemiola.job, "--nodes", "3", "train.epochs=300", "--quiet",
                         "sync.scheme=bsp", "cluster.on_loss=end", EVENTS, stdin=subprocess.DEVNULL)
@@ -413,7 +402,6 @@ def test_a_frozen_node_is_named_in_the_log_and_the_job_continues_when_it_resumes
         kill_and_wait(run)
 
 
-@pytest.mark.slow
 def test_an_interrupt_ends_a_job_with_a_frozen_node_too(hemiola):
     run = hemiola.start("train", hemiola.job, "--nodes", "3", *LONG)
     try:
@@ -448,7 +436,6 @@ SIM = ["sim", "--nodes=3", "--workers=1", "--cost-per-example=50us"]
     ([*SIM, "--throw=1:1000000"], "--throw"),
     (["train", "--throw=0:1000000"], "--throw"),
     ([*SIM, "--kill=1:1s", "--restart=1:2s", "--throw=2:3"], None)])
-@pytest.mark.slow
 def test_a_requested_fault_that_never_takes_effect_causes_a_warning(hemiola, words, flag):
     done = hemiola.run(words[0], hemiola.job, *words[1:], "--quiet")
     assert done.returncode == 0, done.stderr
@@ -467,7 +454,6 @@ def test_a_fault_that_cannot_happen_is_refused(hemiola, words, flag):
     assert hemiola.refused(words[0], hemiola.job, *words[1:]).startswith(flag + " ")
 
 
-@pytest.mark.slow
 def test_a_job_reads_no_memory_that_was_freed(hemiola):
     poisoning = {"MALLOC_PERTURB_": "165", "GLIBC_TUNABLES": "glibc.malloc.tcache_count=0"}
     done = hemiola.run("train", "job.toml", env=poisoning)

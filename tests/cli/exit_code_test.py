@@ -7,8 +7,6 @@ import pytest
 
 from conftest import EVENTS, STALL_1MS, kill_and_wait, nodes_of, wait_until
 
-pytestmark = pytest.mark.slow
-
 COUNT = ["data.kind=synthetic", "data.generator=numbers", "data.examples=40000", "model.kind=count",
          "train.evaluate_every=0", "sync.scheme=async", "sync.placement=static"]
 
@@ -24,7 +22,6 @@ def write_regression_with_one_extreme_value(hemiola):
     ["--nodes=1"], ["--nodes=1", "train.save=false"], ["--nodes=1", "checkpoint.every=1 epoch"],
     ["--nodes=3"], ["--nodes=3", "sync.scheme=ssp(2)"], ["--nodes=3", "sync.scheme=allreduce"]],
     ids=" ".join)
-@pytest.mark.quick
 def test_a_model_that_is_not_finite_is_neither_saved_nor_reported(hemiola, how):
     data = write_regression_with_one_extreme_value(hemiola)
     done = hemiola.run("train", data, "model.kind=linear", "model.loss=squared", "train.epochs=1",

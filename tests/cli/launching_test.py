@@ -10,11 +10,10 @@ import subprocess
 import sys
 
 import pytest
+import yaml
 
 from conftest import EVENTS, ROOT, STALL_1MS, alive, free_port, kill_and_wait, wait_until
 from etcd_test import Etcd
-
-pytestmark = pytest.mark.slow
 
 LAUNCH = ROOT / "examples/launch"
 SMALL = ["data.examples=60000", "train.epochs=5"]
@@ -47,7 +46,6 @@ def check_complete_run(summary, nodes, epochs=5):
 SCRIPT = "import os; os.write(1, os.environ['OMP_NUM_THREADS'].encode() + b' threads\\n')"
 
 
-@pytest.mark.quick
 def test_a_script_names_its_job_and_its_thread_count_does_not_depend_on_the_node_count(hemiola):
     hemiola.write("train.py", SCRIPT)
 
@@ -267,7 +265,6 @@ exec sh -c "$*"
 """
 
 
-@pytest.mark.quick
 def test_hosts_are_reached_over_ssh(hemiola, path_env):
     ssh = pathlib.Path(hemiola.write("ssh", FAKE_SSH))
     ssh.chmod(0o755)
@@ -383,7 +380,6 @@ class Pods:
 
 
 def manifest(name="kubernetes.yaml"):
-    yaml = pytest.importorskip("yaml", reason="PyYAML is not here: apt-get install python3-yaml")
     parts = list(yaml.safe_load_all((LAUNCH / name).read_text()))
     return {(p["kind"], p["metadata"]["name"]): p for p in parts}
 
@@ -403,7 +399,6 @@ def test_the_kubernetes_manifest_for_a_python_script_is_consistent():
         assert settings[key].startswith(tuple(mounts))
 
 
-@pytest.mark.quick
 def test_the_kubernetes_manifest_is_consistent():
     parts = manifest()
     job = parts["Job", "hemiola"]["spec"]

@@ -6,8 +6,6 @@ import pytest
 
 from conftest import EVENTS, STALL_1MS, Hemiola, free_port, kill_and_wait, nodes_of, wait_until
 
-pytestmark = pytest.mark.slow
-
 RATINGS = "".join(f"{u}\t{i}\t{(u + i) % 5}\n" for u in range(60) for i in range(50))
 JOB = ["data.kind=ratings", "data.train=ratings.tsv", "train.evaluate_every=0", *STALL_1MS]
 
@@ -78,7 +76,6 @@ def test_the_other_nodes_wait_for_a_node_that_loads_its_data_slowly(cluster, slo
 
 
 @pytest.mark.parametrize("bad", [0, 1])
-@pytest.mark.quick
 def test_a_node_that_cannot_read_its_data_ends_the_job_and_is_named(cluster, bad):
     SlowFile(cluster.folders[1 - bad])
     (cluster.folders[bad] / "ratings.tsv").write_text("1\t1\t5\n2\t3\tx\n")
@@ -88,7 +85,6 @@ def test_a_node_that_cannot_read_its_data_ends_the_job_and_is_named(cluster, bad
         assert f"node {bad}: ratings.tsv:2: " in cluster.stderr(rank), cluster.stderr(rank)
 
 
-@pytest.mark.quick
 def test_nodes_with_different_data_report_the_mismatch_and_fail(cluster):
     (cluster.folders[1] / "ratings.tsv").write_text(RATINGS + "7\t7\t1\n")
     cluster.start()

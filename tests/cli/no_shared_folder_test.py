@@ -6,8 +6,6 @@ import shutil
 import pytest
 from conftest import free_port, kill_and_wait, wait_until
 
-pytestmark = pytest.mark.slow
-
 JOB = """
 [data]
 kind = "ratings"
@@ -167,7 +165,6 @@ def test_with_a_membership_store_a_mean_from_the_data_of_an_earlier_resume_is_no
     assert done.returncode == 1 and "incompatible" in hemiola.failure_codes()
 
 
-@pytest.mark.quick
 def test_data_that_only_the_last_node_has_are_sent_once(cluster):
     cluster.give_data(2)
     cluster.start("train.epochs=2")

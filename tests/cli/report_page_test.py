@@ -9,8 +9,6 @@ import pytest
 from conftest import nodes_of, wait_until
 from reports import endless_run, served
 
-pytestmark = pytest.mark.slow
-
 ATTACK = "</script><script>window.attacked = 1</script><img src=http://example.org/x><!-- {{data}}"
 
 # The number of clearly coloured pixels in each canvas below an element. Axes and labels are grey.

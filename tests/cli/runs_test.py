@@ -7,8 +7,6 @@ import pytest
 
 from conftest import STALL_1MS, alive, children, free_port, kill_and_wait, nodes_of, wait_until
 
-pytestmark = pytest.mark.slow
-
 # With these settings, runs with the same seed give bit-identical results.
 EXACT = ["--nodes", "2", "sync.scheme=bsp", "sync.strict=true", "checkpoint.every=1 epoch",
          "checkpoint.keep=9", "--quiet"]
@@ -120,7 +118,6 @@ def test_a_run_with_the_same_number_on_another_machine_is_not_overwritten(hemiol
         assert (hemiola.folder / f"runs/job/1/model/factors.{part}.safetensors").exists()
 
 
-@pytest.mark.quick
 def test_a_folder_that_has_a_run_is_refused_unless_that_run_is_resumed(hemiola):
     hemiola.train("--out", "mine", "--quiet")
     before = content(hemiola.folder / "mine")
@@ -138,7 +135,6 @@ def test_a_folder_that_has_a_run_is_refused_unless_that_run_is_resumed(hemiola):
     assert len(hemiola.summary("runs/job/1")["epochs"]) == 6
 
 
-@pytest.mark.quick
 def test_run_folders_of_earlier_versions_can_still_be_used(hemiola):
     hemiola.train("--quiet")
     runs = hemiola.folder / "runs/job"
@@ -206,7 +202,6 @@ def write_ratings(hemiola, name="ratings.csv"):
                                        for n in range(2000)))
 
 
-@pytest.mark.quick
 def test_files_of_the_user_in_a_run_folder_are_kept(hemiola):
     ratings = write_ratings(hemiola)
     before = (hemiola.folder / "job.toml").read_bytes()
@@ -224,7 +219,6 @@ def test_files_of_the_user_in_a_run_folder_are_kept(hemiola):
     assert (hemiola.folder / "job.toml").read_bytes() == before
 
 
-@pytest.mark.quick
 def test_the_listing_names_a_linked_job_and_has_one_line_for_each_run(hemiola):
     hemiola.train()
     summary = hemiola.run_folder() / "summary.json"
@@ -236,7 +230,6 @@ def test_the_listing_names_a_linked_job_and_has_one_line_for_each_run(hemiola):
     assert "\x1b" not in listing
 
 
-@pytest.mark.quick
 def test_a_path_that_begins_with_a_dot_selects_the_folder_and_not_the_job_of_that_name(hemiola):
     hemiola.train("--quiet")
     hemiola.train("--quiet", "--out", "job")
@@ -254,7 +247,6 @@ def test_a_run_that_fails_in_its_first_epoch_announces_no_report_in_its_removed_
     assert all((hemiola.folder / report).exists() for report in reports)
 
 
-@pytest.mark.quick
 def test_resuming_with_another_shape_of_the_model_fails_as_incompatible(hemiola):
     hemiola.train("--quiet", "model.dim=4")
     done, _ = hemiola.run_with_events("train", hemiola.job, "model.dim=5", "--resume")

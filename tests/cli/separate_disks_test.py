@@ -8,8 +8,6 @@ import subprocess
 import pytest
 from conftest import EVENTS, children, kill_and_wait, wait_until
 
-pytestmark = pytest.mark.slow
-
 JOB = """
 [data]
 kind = "ratings"
@@ -94,7 +92,6 @@ def two_hosts(hemiola):
         kill_and_wait(hosts.run)
 
 
-@pytest.mark.quick
 def test_a_supervisor_that_does_not_see_the_results_says_where_they_are(hemiola, hosts):
     assert FIRST in hemiola.succeed("train", "job.toml", *ON_HOSTS, "train.epochs=2").stderr
     assert FIRST in hemiola.succeed("runs").stdout

@@ -10,8 +10,6 @@ import pytest
 
 from conftest import EVENTS, kill_and_wait, wait_until
 
-pytestmark = pytest.mark.slow
-
 
 def write_ratings(hemiola, name="books.csv"):
     """A rating is 3 plus the dot product of a user's and a book's factors, plus strong noise."""
@@ -30,7 +28,6 @@ def files(hemiola):
     return sorted(p.name for p in hemiola.folder.iterdir())
 
 
-@pytest.mark.quick
 def test_the_tuned_job_file_reaches_the_reported_quality(hemiola):
     write_ratings(hemiola)
     before = files(hemiola)
@@ -76,7 +73,6 @@ def test_a_signal_ends_the_search_and_the_best_settings_are_kept(hemiola):
     assert first["metrics"]["rmse"] > 0
 
 
-@pytest.mark.quick
 def test_impossible_searches_are_refused(hemiola):
     write_ratings(hemiola)
     assert hemiola.refused("tune", "books.csv", "--time", "10") == (

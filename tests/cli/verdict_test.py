@@ -42,7 +42,6 @@ def test_a_slow_node_is_named_and_a_killed_one_is_in_the_record(hemiola):
     assert sum(leader["rows_local"]) > 0 and sum(leader["bytes_sent"]) > 0
 
 
-@pytest.mark.slow
 def test_a_repeatedly_frozen_node_is_named_in_the_verdict(hemiola):
     run = hemiola.start("train", hemiola.job, *SLEEPING, "train.epochs=10000")
     try:
@@ -64,7 +63,6 @@ def test_a_repeatedly_frozen_node_is_named_in_the_verdict(hemiola):
     assert record_of(hemiola)["run"]["state"] == "stopped"
 
 
-@pytest.mark.slow
 def test_a_low_bandwidth_link_gives_the_verdict_slow_link(hemiola):
     name = f"thin{os.getpid()}"
     with namespaces.three_machines(name):

@@ -6,8 +6,6 @@ import signal
 import pytest
 from conftest import EVENTS, kill_and_wait, nodes_of, wait_until
 
-pytestmark = pytest.mark.slow
-
 NODES, EPOCHS, SAMPLES = 64, 6, 54_000
 # The leader and three others. None of them keeps the backups of another.
 VICTIMS = (0, 17, 34, 51)

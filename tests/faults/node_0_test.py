@@ -11,8 +11,6 @@ from conftest import (EVENTS, STALL_1MS, alive, children, free_port, kill_and_wa
                       wait_until)
 from namespaces import host_options, processes_on, three_machines
 
-pytestmark = pytest.mark.slow
-
 EXAMPLES = 20_000
 # This job fails if an update is lost or counted twice.
 JOB = f"""
@@ -134,7 +132,6 @@ def finish(nodes, status=0):
     return stderr
 
 
-@pytest.mark.quick
 def test_with_a_shared_folder_node_0_may_fail_nodes_join_and_the_job_runs_again(hemiola,
                                                                                 start_rank):
     store = ["cluster.membership_dir=members", "cluster.max_nodes=3"]

@@ -12,8 +12,6 @@ import pytest
 from conftest import EVENTS, STALL_1MS, children, kill_and_wait, nodes_of, wait_until
 from model_files import damage_values, flip_bit, largest_shard, model_of
 
-pytestmark = pytest.mark.slow
-
 EPOCHS = 6
 EVERY_EPOCH = ["checkpoint.every=1 epoch", f"train.epochs={EPOCHS}"]
 STRICT = ["sync.strict=true", "train.optimizer=adagrad"]
@@ -44,7 +42,6 @@ def checkpoints_of(hemiola, out):
 
 
 @pytest.mark.parametrize("args", EXACT.values(), ids=EXACT.keys())
-@pytest.mark.quick
 def test_a_resumed_run_is_bit_identical_to_an_uninterrupted_one(hemiola, args):
     hemiola.train(*args, *EVERY_EPOCH, "--out", "whole")
     hemiola.train(*args, *EVERY_EPOCH, "train.epochs=2", "--out", "parts")
@@ -347,7 +344,6 @@ def test_restored_rows_survive_a_failure_right_after_resuming(hemiola, scheme):
         kill_and_wait(run)
 
 
-@pytest.mark.quick
 def test_inspect_describes_a_run_and_names_its_damaged_files(hemiola):
     hemiola.train("--nodes", "2", "checkpoint.every=2 epochs")
     done = hemiola.run("inspect", "runs/job")
@@ -369,7 +365,6 @@ def test_inspect_describes_a_run_and_names_its_damaged_files(hemiola):
     assert "there is no folder" in hemiola.refused("inspect", "elsewhere")
 
 
-@pytest.mark.quick
 def test_damaged_checkpoints_are_named_and_the_one_before_them_is_used(hemiola):
     args = ["--nodes", "2", "sync.scheme=bsp", "sync.strict=true", "checkpoint.every=1 epoch",
             "checkpoint.keep=4"]

@@ -11,8 +11,6 @@ from conftest import (EVENTS, STALL_1MS, children, kill_and_await_replacement, k
                       nodes_of, time_limit, wait_until)
 from resume_test import last_intact_checkpoint_epoch
 
-pytestmark = pytest.mark.slow
-
 EPOCHS = 40
 SLOW = ["--nodes", "3", f"train.epochs={EPOCHS}", "data.examples=20000", "sync.copies=2",
         "train.batch_size=64", "train.evaluate_every=0", *STALL_1MS]
@@ -140,7 +138,6 @@ def count_settings(scheme):
 
 
 @pytest.mark.parametrize("scheme", COUNT_SCHEMES, ids=" ".join)
-@pytest.mark.quick
 def test_no_update_of_a_completed_block_is_lost_when_its_node_is_killed(hemiola, scheme):
     (hemiola.folder / "count.toml").touch()
     settings, interval = count_settings(scheme)
@@ -200,7 +197,6 @@ def test_a_run_continues_while_nodes_leave_and_join(hemiola, scheme):
 
 
 @pytest.mark.parametrize("scheme", COUNT_SCHEMES, ids=" ".join)
-@pytest.mark.quick
 def test_nothing_is_lost_when_nodes_leave_with_the_only_copy(hemiola, scheme):
     (hemiola.folder / "count.toml").touch()
     settings, interval = count_settings(scheme)

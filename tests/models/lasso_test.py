@@ -8,8 +8,6 @@ import pytest
 
 from conftest import ROOT
 
-pytestmark = pytest.mark.slow
-
 L1 = 0.02
 SIM = ["--workers=1", "--cost-per-example=100us", "train.save=false"]
 
@@ -48,7 +46,6 @@ def simulate(hemiola, *words):
 
 
 @pytest.mark.parametrize("place", ["--workers=1", "--workers=3", "--nodes=4"])
-@pytest.mark.quick
 def test_the_saved_model_meets_the_optimality_conditions(hemiola, place):
     rows = write_job(hemiola)
     if place.startswith("--nodes"):  # simulated, because timing decides where real nodes stop
@@ -117,7 +114,6 @@ def test_the_example_finds_the_true_number_of_nonzero_weights(hemiola):
     assert hemiola.summary("runs/lasso")["final"]["metrics"]["nonzeros"] == 200
 
 
-@pytest.mark.quick
 def test_the_columns_of_a_table_are_selected_by_name(hemiola):
     rng = random.Random(1)
     pairs = [(rng.random(), rng.random()) for _ in range(500)]

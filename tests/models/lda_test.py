@@ -12,8 +12,6 @@ import pytest
 from conftest import ROOT, STALL_1MS, kill_and_wait, nodes_of, wait_until
 from model_files import model_rows, run_predict
 
-pytestmark = pytest.mark.slow
-
 TOPICS, SUBJECTS, SUBJECT_WORDS = 8, 4, 150
 WORDS = [f"{'abcd'[w // SUBJECT_WORDS]}{w % SUBJECT_WORDS}"
          for w in range(SUBJECTS * SUBJECT_WORDS)]
@@ -77,7 +75,6 @@ SCHEMES = [*((s, "static") for s in ("bsp", "bsp strict", "ssp(3)", "essp(3)", "
 
 
 @pytest.mark.parametrize("scheme, placement", SCHEMES)
-@pytest.mark.quick
 def test_counts_are_exact_under_every_scheme_also_when_a_node_fails(hemiola, scheme, placement):
     sync = [f"sync.scheme={scheme}", f"sync.placement={placement}"]
     seconds = simulate(hemiola, *sync)["seconds"]
@@ -163,7 +160,6 @@ def test_priors_that_are_set_replace_those_of_the_model_from_which_a_run_starts(
     assert saved(hemiola, "priors") == [[0.5] * TOPICS + [0.25]]
 
 
-@pytest.mark.quick
 def test_topic_shares_and_perplexity_match_a_reference_implementation(hemiola):
     hemiola.train("--nodes=2")
     *alpha, beta = saved(hemiola, "priors")[0]
@@ -211,7 +207,6 @@ def test_training_on_a_plain_text_file_stops_by_itself_and_finds_the_subjects(he
 @pytest.mark.parametrize("setting, why", [
     ("sync.compress=bf16", "needs exact counts"), ("sync.updates=lockfree", "needs exact counts"),
     ("sync.scheme=gossip", "cannot be averaged"), ("data.kind=text", 'data.kind = "bow"')])
-@pytest.mark.quick
 def test_unsupported_settings_are_rejected_with_the_reason(hemiola, setting, why):
     assert why in hemiola.refused("train", hemiola.job, "--nodes=2", setting)
 

@@ -7,8 +7,6 @@ import pytest
 
 from conftest import ROOT
 
-pytestmark = pytest.mark.slow
-
 N = 60
 SHARED = ROOT.parent / "shared" / "data"
 WORDNET = pathlib.Path("/usr/share/wordnet/data.noun")
@@ -80,7 +78,6 @@ def mrr(hemiola, out="runs/job"):
     return hemiola.summary(out)["final"]["metrics"]["mrr"]
 
 
-@pytest.mark.quick
 def test_held_out_triples_are_ranked_highly(circle):
     stdout = circle.train().stdout
     assert "300 triples to train on, 30 to validate, 30 to test" in stdout
@@ -107,7 +104,6 @@ def test_evaluate_on_selects_the_splits_that_are_evaluated(circle, on, names):
 
 
 @pytest.mark.parametrize("scheme", ["bsp", "bsp strict", "ssp(2)", "essp(3)", "async"])
-@pytest.mark.quick
 def test_three_nodes_learn_a_graph_under_every_scheme(circle, scheme):
     circle.train("--nodes", "3", f"sync.scheme={scheme}", "train.batch_size=4")
     summary = circle.summary()
@@ -153,7 +149,6 @@ def test_a_graph_is_learnt_in_the_simulator_too(circle):
 
 @pytest.mark.parametrize("nodes,placement", [("1", "static"), ("3", "static"), ("3", "nups"),
                                              ("3", "intent")])
-@pytest.mark.quick
 def test_words_of_the_same_topic_get_similar_vectors(topics, nodes, placement):
     stdout = topics.train("--nodes", nodes, f"sync.placement={placement}").stdout
     assert "48 k words, 48 k of them in the vocabulary" in stdout  # including the held-out ones
@@ -161,7 +156,6 @@ def test_words_of_the_same_topic_get_similar_vectors(topics, nodes, placement):
     assert topics.summary()["final"]["metrics"]["topics"] > 0.5
 
 
-@pytest.mark.quick
 def test_the_data_sets_are_listed(hemiola):
     done = hemiola.run("data")
     assert done.returncode == 0 and "wordnet" in done.stdout

@@ -109,7 +109,7 @@ TEST(ControlMessages, Grow_at_most_logarithmically_up_to_48_nodes) {
   for (const std::string& scheme : kSchemes) expect_logarithmic_growth(scheme, 48);
 }
 
-TEST(SlowControlMessages, Grow_at_most_logarithmically_up_to_256_nodes) {
+TEST(ControlMessages, Grow_at_most_logarithmically_up_to_256_nodes) {
   for (const std::string& scheme : kSchemes) expect_logarithmic_growth(scheme, 256);
 }
 
@@ -133,7 +133,7 @@ double messages_for_short_blocks(int nodes) {
   return messages(2000, 0) - messages(1000, 1000);
 }
 
-TEST(SlowControlMessages, The_scheduler_gets_no_more_requests_per_second_in_a_larger_job) {
+TEST(ControlMessages, The_scheduler_gets_no_more_requests_per_second_in_a_larger_job) {
   const double few = messages_for_short_blocks(16), many = messages_for_short_blocks(64);
   fmt::print("messages for a second of blocks: {} with 16 nodes, {} with 64\n", few, many);
   EXPECT_GT(few, 0);

@@ -105,7 +105,7 @@ TEST(LargeRotation, Each_block_counts_once_on_a_faulty_network) {
   }
 }
 
-TEST(SlowLargeRotation, No_block_is_lost_with_a_failed_node) {
+TEST(LargeRotation, No_block_is_lost_with_a_failed_node) {
   for (const uint64_t seed : seeds(2, 4)) {
     SCOPED_TRACE(replay(seed));
     GridJob job = random_job(seed);
@@ -120,7 +120,7 @@ TEST(SlowLargeRotation, No_block_is_lost_with_a_failed_node) {
 }
 
 // Without backups, the partitions that the node holds or has reserved exist nowhere else.
-TEST(SlowLargeRotation, A_node_that_leaves_hands_over_its_partitions) {
+TEST(LargeRotation, A_node_that_leaves_hands_over_its_partitions) {
   for (const uint64_t seed : seeds(2, 4)) {
     SCOPED_TRACE(replay(seed));
     GridJob job = random_job(seed);
@@ -137,14 +137,14 @@ TEST(SlowLargeRotation, A_node_that_leaves_hands_over_its_partitions) {
 }
 
 // The second job is also the negative control of the oracle's count of shared columns.
-TEST(SlowLargeRotation, Workers_share_a_column_only_if_its_work_exceeds_the_mean_per_worker) {
+TEST(LargeRotation, Workers_share_a_column_only_if_its_work_exceeds_the_mean_per_worker) {
   EXPECT_EQ(run_grid({.height = kNodes, .examples_in_first_column = 12}).shared_columns, 0u);
   EXPECT_GT(run_grid({.height = kNodes, .examples_in_first_column = 100}).shared_columns, 0u);
 }
 
 // The job would take ten times as long if partitions moved in a fixed ring, or if no other node
 // took over the rows of the slow one.
-TEST(SlowLargeRotation, A_slow_node_does_not_set_the_pace) {
+TEST(LargeRotation, A_slow_node_does_not_set_the_pace) {
   GridJob job;
   const double healthy = run_grid(job).seconds;
   job.config.simulation.speeds.assign(kNodes, 1);

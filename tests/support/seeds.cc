@@ -10,6 +10,8 @@
 #include <map>
 #include <span>
 
+#include "hemiola/core/environment_for_test.h"
+
 namespace hemiola {
 namespace {
 
@@ -44,9 +46,8 @@ std::optional<uint64_t> numeric_flag(std::string_view name) {
 }  // namespace
 
 Seeds seeds(uint64_t some, uint64_t all) {
-  const uint64_t first = numeric_flag("--first=").value_or(1);
-  const uint64_t count =
-      numeric_flag("--seeds=").value_or(std::getenv("HEMIOLA_ALL_SEEDS") ? all : some);
+  const uint64_t first = numeric_flag("--first=").value_or(test::first_seed());
+  const uint64_t count = numeric_flag("--seeds=").value_or(test::all_seeds() ? all : some);
   return {first, first + count};
 }
 

@@ -2,9 +2,6 @@
 // that links this library accepts:
 //
 //   NAME_test --seeds=N --first=S    runs each test with N seeds, starting at S
-//
-// With the environment variable HEMIOLA_ALL_SEEDS=1, each test runs its full number of seeds
-// instead of a quick subset. scripts/test.sh --all sets that variable.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +14,7 @@ namespace hemiola {
 
 using Seeds = std::ranges::iota_view<uint64_t, uint64_t>;
 
-// The seeds from 1 to `some`, or to `all` if HEMIOLA_ALL_SEEDS is set. The command line overrides
+// `some` seeds, or `all` if test::all_seeds(), from test::first_seed(). The command line overrides
 // both.
 Seeds seeds(uint64_t some, uint64_t all);
 

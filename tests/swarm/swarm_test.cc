@@ -187,7 +187,7 @@ TEST(Swarm, The_last_node_continues_when_it_finds_that_the_others_were_replaced)
   EXPECT_FALSE(outcome.lost);
 }
 
-TEST(SlowSwarm, A_large_job_is_done_right_whatever_happens_to_its_nodes) {
+TEST(Swarm, A_large_job_is_done_right_whatever_happens_to_its_nodes) {
   TrialRunner runner;
   const auto nodes = flag("--nodes=");
   const Seeds todo = seeds(2, 7);
@@ -204,7 +204,7 @@ TEST(SlowSwarm, A_large_job_is_done_right_whatever_happens_to_its_nodes) {
 
 // The loss of a run with faults is compared with that of one run without faults. This is meaningful
 // only if the latter hardly depends on the timing of the messages, which the seed determines.
-TEST(SlowSwarm, A_large_job_without_faults_reaches_a_similar_loss_under_any_timing) {
+TEST(Swarm, A_large_job_without_faults_reaches_a_similar_loss_under_any_timing) {
   TrialRunner runner;
   std::vector<double> losses;
   for (uint64_t seed = 2; seed <= 8; seed += 2) {
@@ -216,7 +216,7 @@ TEST(SlowSwarm, A_large_job_without_faults_reaches_a_similar_loss_under_any_timi
 
 // A node that leaves starts the first migration of rows. The ledger detects any loss of rows that
 // no node has reported.
-TEST(SlowSwarm, A_failure_during_migration_loses_rows_only_if_owner_and_backup_both_fail) {
+TEST(Swarm, A_failure_during_migration_loses_rows_only_if_owner_and_backup_both_fail) {
   TrialRunner runner;
   const Seeds todo = seeds(100, 340);
   uint64_t during_migration = 0, jobs_with_lost_rows = 0;
@@ -260,7 +260,7 @@ TEST(Swarm, Rotated_rows_are_recovered_whatever_happens_to_the_nodes) {
 }
 
 // Compares a long run with many failures to a short run with few.
-TEST(SlowSwarm, The_update_log_and_the_directory_stay_bounded_over_many_failures) {
+TEST(Swarm, The_update_log_and_the_directory_stay_bounded_over_many_failures) {
   TrialRunner runner;
   for (const auto& [scheme, placement] : std::vector<std::pair<const char*, const char*>>{
            {"bsp", "static"}, {"ssp(2)", "relocate"}, {"essp(2)", "nups"}, {"async", "intent"}}) {
@@ -306,7 +306,7 @@ Trial leaving_trial(uint64_t seed) {
   return trial;
 }
 
-TEST(SlowSwarm, No_rows_are_lost_when_nodes_leave_gracefully_and_rejoin) {
+TEST(Swarm, No_rows_are_lost_when_nodes_leave_gracefully_and_rejoin) {
   TrialRunner runner;
   Statistics stats;
   uint64_t left = 0;
@@ -369,28 +369,28 @@ uint64_t seeds_until_caught(const std::function<void(Trial&)>& sabotage) {
   return 0;
 }
 
-TEST(SlowSwarm, A_leader_that_assigns_finished_blocks_again_is_caught) {
+TEST(Swarm, A_leader_that_assigns_finished_blocks_again_is_caught) {
   EXPECT_GT(
       seeds_until_caught([](Trial& t) { t.sabotage = ClusterSabotage::reassigns_finished_blocks; }),
       0u);
 }
 
-TEST(SlowSwarm, A_successor_that_ignores_reports_of_finished_blocks_is_caught) {
+TEST(Swarm, A_successor_that_ignores_reports_of_finished_blocks_is_caught) {
   EXPECT_GT(
       seeds_until_caught([](Trial& t) { t.sabotage = ClusterSabotage::successor_ignores_blocks; }),
       0u);
 }
 
-TEST(SlowSwarm, A_leader_that_drops_requests_sent_before_it_took_over_is_caught) {
+TEST(Swarm, A_leader_that_drops_requests_sent_before_it_took_over_is_caught) {
   EXPECT_GT(
       seeds_until_caught([](Trial& t) { t.sabotage = ClusterSabotage::drops_early_requests; }), 0u);
 }
 
-TEST(SlowSwarm, A_store_that_accepts_any_membership_is_caught) {
+TEST(Swarm, A_store_that_accepts_any_membership_is_caught) {
   EXPECT_GT(seeds_until_caught([](Trial& t) { t.store_accepts_all = true; }), 0u);
 }
 
-TEST(SlowSwarm, At_the_copying_level_a_block_that_is_done_twice_is_caught) {
+TEST(Swarm, At_the_copying_level_a_block_that_is_done_twice_is_caught) {
   EXPECT_GT(seeds_until_caught([](Trial& t) {
               t = counting_trial(t.seed);
               t.copying = true;
@@ -399,7 +399,7 @@ TEST(SlowSwarm, At_the_copying_level_a_block_that_is_done_twice_is_caught) {
             0u);
 }
 
-TEST(SlowSwarm, A_table_that_should_be_exact_and_is_not_is_caught) {
+TEST(Swarm, A_table_that_should_be_exact_and_is_not_is_caught) {
   EXPECT_GT(seeds_until_caught([](Trial& t) {
               t = counting_trial(t.seed);
               t.placement = "static";
@@ -504,7 +504,7 @@ TEST(Swarm, There_are_blocks_of_data_for_several_workers) {
   }
 }
 
-TEST(SlowSwarm, Training_without_backups_reaches_about_the_same_loss_as_with_them) {
+TEST(Swarm, Training_without_backups_reaches_about_the_same_loss_as_with_them) {
   TrialRunner runner;
   Trial trial = small_trial(5);
   trial.scheme = "async", trial.placement = "replicate";
@@ -519,7 +519,7 @@ TEST(SlowSwarm, Training_without_backups_reaches_about_the_same_loss_as_with_the
   EXPECT_LT(loss[0], 1.2 * loss[1]);
 }
 
-TEST(SlowSwarm, A_job_that_grows_learns_like_one_that_began_with_as_many_replicas) {
+TEST(Swarm, A_job_that_grows_learns_like_one_that_began_with_as_many_replicas) {
   TrialRunner runner;
   Trial growing = small_trial(2), large = small_trial(4);
   growing.topology = large.topology = "complete";

@@ -191,7 +191,7 @@ TEST(FormatDetectionTest, Binary_and_empty_files_are_rejected_but_compressed_tex
 }
 
 // The paths are relative to ../shared/data.
-TEST(SlowFormatDetectionDataTest, The_formats_of_public_data_sets_are_detected) {
+TEST(FormatDetectionDataTest, The_formats_of_public_data_sets_are_detected) {
   const std::pair<const char*, Content> files[] = {
       {"ml-100k/u.data.zst", Content::ratings},
       {"ml-1m/ratings.tsv.zst", Content::ratings},

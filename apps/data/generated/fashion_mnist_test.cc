@@ -15,7 +15,7 @@ TEST(FashionMnist, Missing_files_are_reported_with_the_package_to_install) {
             "`apt-get install dataset-fashion-mnist`");
 }
 
-TEST(SlowFashionMnist, The_data_have_the_published_sizes_and_can_be_written_uncompressed) {
+TEST(FashionMnist, The_data_have_the_published_sizes_and_can_be_written_uncompressed) {
   if (!std::filesystem::exists(fashion_mnist_train())) {
     GTEST_SKIP() << "dataset-fashion-mnist is not installed";
   }

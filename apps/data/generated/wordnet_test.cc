@@ -96,7 +96,7 @@ std::map<std::string, size_t> counts(const TripleData& data) {
 }
 
 // WN18RR's selection of synsets cannot be repeated from WordNet, so the graphs are only similar.
-TEST(SlowWordnetOfDebian, The_graph_has_about_the_entity_and_relation_counts_of_wn18rr) {
+TEST(WordnetOfDebian, The_graph_has_about_the_entity_and_relation_counts_of_wn18rr) {
   const std::string folder = test::shared_data("wn18rr");
   if (!has_wordnet() || folder.empty()) GTEST_SKIP() << "wordnet-base or WN18RR is not here";
   const TripleData published =

@@ -176,7 +176,7 @@ TEST(Triples, An_error_in_a_late_chunk_has_its_line_number_in_the_whole_file) {
                 std::string(kSkipBad));
 }
 
-TEST(SlowTriples, The_public_data_sets_have_their_published_counts) {
+TEST(Triples, The_public_data_sets_have_their_published_counts) {
   struct Known {
     const char* folder;
     uint32_t entities, trained, relations;

@@ -323,7 +323,7 @@ TEST_F(RatingsTest, Threads_do_not_change_what_is_read) {
   EXPECT_TRUE(one == read_ratings(path, {}, test::on_threads).train);
 }
 
-TEST(SlowRatingsDataTest, MovieLens_1M_has_its_published_counts) {
+TEST(RatingsDataTest, MovieLens_1M_has_its_published_counts) {
   const std::string path = test::shared_data("ml-1m/ratings.tsv.zst");
   if (path.empty()) GTEST_SKIP() << "../shared/data/ml-1m is not here";
   const size_t sizes[] = {200'355, 200'030, 200'026, 200'039, 199'753};

@@ -218,7 +218,7 @@ TEST_F(LibsvmTest, The_same_dense_examples_are_held_out_after_reordering_the_lin
   EXPECT_EQ(held_out(), before_reordering);
 }
 
-TEST(SlowLibsvmDataTest, Adult_has_its_published_counts) {
+TEST(LibsvmDataTest, Adult_has_its_published_counts) {
   const std::string train = test::shared_data("a9a/a9a.zst");
   const std::string test = test::shared_data("a9a/a9a.t.zst");
   if (train.empty() || test.empty()) GTEST_SKIP() << "../shared/data/a9a is not here";

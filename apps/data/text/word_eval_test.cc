@@ -51,7 +51,7 @@ TEST(WordEval, A_malformed_line_is_reported_with_its_file_and_line_number) {
             s + ":1: expected `word word score`, found `a b much`");
 }
 
-TEST(SlowWordEval, The_public_benchmarks_have_their_published_sizes) {
+TEST(WordEval, The_public_benchmarks_have_their_published_sizes) {
   const std::string questions = test::shared_data("word-eval/questions-words.txt");
   if (questions.empty()) GTEST_SKIP() << "no ../shared/data/word-eval";
   EXPECT_EQ(read_analogies(questions, Dictionary()).unknown, 19'544u);

@@ -70,7 +70,7 @@ TEST(Ranking, An_empty_training_set_and_a_loss_that_is_not_finite_are_errors) {
 }
 
 // A random ranking has an AUC of 0.5.
-TEST(SlowRanking, MovieLens_100k_is_ranked_well) {
+TEST(Ranking, MovieLens_100k_is_ranked_well) {
   const std::string path = test::shared_data("ml-100k/u.data.zst");
   if (path.empty()) GTEST_SKIP() << "../shared/data/ml-100k is not here";
   const Ratings all = read_ratings(path).train;

@@ -22,7 +22,7 @@ auto retry_until_answered(F&& call) {
   return call();
 }
 
-TEST(SlowEtcdClientTest, Swap_writes_any_bytes_but_only_if_the_revision_is_unchanged) {
+TEST(EtcdClientTest, Swap_writes_any_bytes_but_only_if_the_revision_is_unchanged) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
   const std::atomic<bool> ended{false};
@@ -43,7 +43,7 @@ TEST(SlowEtcdClientTest, Swap_writes_any_bytes_but_only_if_the_revision_is_uncha
   }
 }
 
-TEST(SlowEtcdClientTest, A_leased_key_stays_while_the_lease_is_renewed_and_then_expires) {
+TEST(EtcdClientTest, A_leased_key_stays_while_the_lease_is_renewed_and_then_expires) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
   const std::atomic<bool> ended{false};
@@ -64,7 +64,7 @@ TEST(SlowEtcdClientTest, A_leased_key_stays_while_the_lease_is_renewed_and_then_
   EXPECT_FALSE(client.renew(*lease));
 }
 
-TEST(SlowEtcdClientTest, Two_of_three_members_are_a_quorum_but_one_is_not) {
+TEST(EtcdClientTest, Two_of_three_members_are_a_quorum_but_one_is_not) {
   SKIP_WITHOUT_ETCD();
   EtcdForTest etcd(3);
   const std::atomic<bool> ended{false};

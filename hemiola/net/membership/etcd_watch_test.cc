@@ -25,7 +25,7 @@ bool becomes_established(EtcdWatch& watch) {
   return false;
 }
 
-class SlowWatchTest : public testing::Test {
+class EtcdWatchTest : public testing::Test {
  protected:
   // Retries, because a write succeeds only once the etcd cluster has a quorum.
   void write(EtcdForTest& etcd, const std::string& key) {
@@ -53,7 +53,7 @@ bool is_woken_by(EtcdWatch& watch, const std::function<void()>& change) {
   return steady_clock::now() - begin < kWatchTimeout;
 }
 
-TEST_F(SlowWatchTest, A_watch_wakes_when_its_key_changes_but_not_for_another_key) {
+TEST_F(EtcdWatchTest, A_watch_wakes_when_its_key_changes_but_not_for_another_key) {
   SKIP_WITHOUT_ETCD();
   EtcdForTest etcd;
   EtcdWatch watch({etcd.endpoints()}, "k");
@@ -68,7 +68,7 @@ TEST_F(SlowWatchTest, A_watch_wakes_when_its_key_changes_but_not_for_another_key
   EXPECT_TRUE(watch.is_established());
 }
 
-TEST_F(SlowWatchTest, A_watch_moves_to_another_etcd_member_when_its_member_is_killed) {
+TEST_F(EtcdWatchTest, A_watch_moves_to_another_etcd_member_when_its_member_is_killed) {
   SKIP_WITHOUT_ETCD();
   EtcdForTest etcd(3);
   EtcdWatch watch({etcd.endpoints()}, "k");
@@ -80,7 +80,7 @@ TEST_F(SlowWatchTest, A_watch_moves_to_another_etcd_member_when_its_member_is_ki
   EXPECT_TRUE(is_woken_by(watch, [&] { write(etcd, "k"); }));
 }
 
-TEST_F(SlowWatchTest, Without_a_reachable_member_a_watch_waits_for_its_timeout_or_for_wake) {
+TEST_F(EtcdWatchTest, Without_a_reachable_member_a_watch_waits_for_its_timeout_or_for_wake) {
   EtcdWatch watch({"http://127.0.0.1:1,http://127.0.0.1:2"}, "k");
   const auto begin = steady_clock::now();
   watch.wait(milliseconds(500));

@@ -107,7 +107,7 @@ ExternalStorePlace leaders_place_in(const EtcdForTest& etcd) {
   return place;
 }
 
-TEST(SlowEtcdStoreTest, One_of_many_competing_proposals_wins_and_all_nodes_see_the_same_winner) {
+TEST(EtcdStoreTest, One_of_many_competing_proposals_wins_and_all_nodes_see_the_same_winner) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
   std::vector<std::unique_ptr<ObservedStore>> all;
@@ -137,7 +137,7 @@ TEST(SlowEtcdStoreTest, One_of_many_competing_proposals_wins_and_all_nodes_see_t
   }
 }
 
-TEST(SlowEtcdStoreTest, A_proposal_is_answered_even_when_it_changes_nothing) {
+TEST(EtcdStoreTest, A_proposal_is_answered_even_when_it_changes_nothing) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
   ObservedStore a(etcd);
@@ -150,7 +150,7 @@ TEST(SlowEtcdStoreTest, A_proposal_is_answered_even_when_it_changes_nothing) {
   EXPECT_EQ(a.last().members[0].node, NodeId{1});
 }
 
-TEST(SlowEtcdStoreTest, The_membership_can_still_change_after_one_of_three_etcd_members_is_killed) {
+TEST(EtcdStoreTest, The_membership_can_still_change_after_one_of_three_etcd_members_is_killed) {
   SKIP_WITHOUT_ETCD();
   EtcdForTest etcd(3);
   ObservedStore a(etcd);
@@ -172,7 +172,7 @@ TEST(SlowEtcdStoreTest, The_membership_can_still_change_after_one_of_three_etcd_
   }
 }
 
-TEST(SlowEtcdStoreTest, An_outage_of_etcd_is_reported_once_and_the_membership_survives_it) {
+TEST(EtcdStoreTest, An_outage_of_etcd_is_reported_once_and_the_membership_survives_it) {
   SKIP_WITHOUT_ETCD();
   EtcdForTest etcd;
   ObservedStore a(etcd);
@@ -190,7 +190,7 @@ TEST(SlowEtcdStoreTest, An_outage_of_etcd_is_reported_once_and_the_membership_su
   EXPECT_EQ(a.losses(), lost_before + 1);
 }
 
-TEST(SlowEtcdStoreTest, Only_the_leader_can_record_the_end_of_the_job_and_a_new_run_can_follow) {
+TEST(EtcdStoreTest, Only_the_leader_can_record_the_end_of_the_job_and_a_new_run_can_follow) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
   ObservedStore leader(leaders_place_in(etcd)), other(etcd), idle_node(etcd);
@@ -220,7 +220,7 @@ TEST(SlowEtcdStoreTest, Only_the_leader_can_record_the_end_of_the_job_and_a_new_
   EXPECT_EQ(next.last().members[0].node, NodeId{9});
 }
 
-TEST(SlowEtcdStoreTest, A_forged_value_is_reported_once_as_no_membership_and_can_be_repaired) {
+TEST(EtcdStoreTest, A_forged_value_is_reported_once_as_no_membership_and_can_be_repaired) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
   ObservedStore a(etcd);
@@ -242,7 +242,7 @@ TEST(SlowEtcdStoreTest, A_forged_value_is_reported_once_as_no_membership_and_can
 }
 
 // After all nodes have failed, their replacements wait until the old membership has expired.
-TEST(SlowEtcdStoreTest, Only_its_members_report_that_a_membership_was_lost) {
+TEST(EtcdStoreTest, Only_its_members_report_that_a_membership_was_lost) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
   const Membership membership = membership_of(1, 1);
@@ -257,7 +257,7 @@ TEST(SlowEtcdStoreTest, Only_its_members_report_that_a_membership_was_lost) {
   EXPECT_EQ(replacement.losses(), lost_before);
 }
 
-TEST(SlowEtcdStoreTest, The_end_of_an_earlier_run_cannot_be_replayed) {
+TEST(EtcdStoreTest, The_end_of_an_earlier_run_cannot_be_replayed) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
   UnauthorisedWriter attacker(etcd);
@@ -278,7 +278,7 @@ TEST(SlowEtcdStoreTest, The_end_of_an_earlier_run_cannot_be_replayed) {
       << "the same version of a new key";
 }
 
-TEST(SlowEtcdStoreTest, Of_several_repairs_and_a_proposal_exactly_one_repair_wins) {
+TEST(EtcdStoreTest, Of_several_repairs_and_a_proposal_exactly_one_repair_wins) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
   ObservedStore a(etcd), b(etcd), c(etcd);
@@ -299,7 +299,7 @@ TEST(SlowEtcdStoreTest, Of_several_repairs_and_a_proposal_exactly_one_repair_win
   EXPECT_EQ(UnauthorisedWriter(etcd).get().version, version + 1);
 }
 
-TEST(SlowEtcdStoreTest, A_node_that_has_missed_a_membership_leaves_the_repair_to_the_others) {
+TEST(EtcdStoreTest, A_node_that_has_missed_a_membership_leaves_the_repair_to_the_others) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
   ObservedStore member(etcd);
@@ -334,7 +334,7 @@ TEST(SlowEtcdStoreTest, A_node_that_has_missed_a_membership_leaves_the_repair_to
   EXPECT_TRUE(member.propose_and_await(Generation{0}, membership_of(1000, 2)));
 }
 
-TEST(SlowEtcdStoreTest, The_leader_records_the_end_of_the_job_over_a_forged_value) {
+TEST(EtcdStoreTest, The_leader_records_the_end_of_the_job_over_a_forged_value) {
   SKIP_WITHOUT_ETCD();
   const EtcdForTest etcd;
   ObservedStore leader(leaders_place_in(etcd)), idle_node(etcd);
