@@ -46,9 +46,8 @@ APPLICATION_LAYERS = {
     "models": ["data"],
     "job": ["data", "models"],
     "trainer": ["data", "models", "job"],
-    "tune": ["data", "models", "job", "trainer"],
     "whatif": ["data", "models", "job", "trainer"],
-    "cli": ["data", "models", "job", "trainer", "tune", "whatif"],
+    "cli": ["data", "models", "job", "trainer", "whatif"],
 }
 # Where `#include "..."` looks.
 INCLUDE_ROOTS = ("include/", "", "apps/")

@@ -28,7 +28,7 @@ struct RawArguments {
   std::optional<uint32_t> nodes, workers, min_nodes, max_nodes;
   std::optional<uint64_t> seed;
   std::string rendezvous, hosts;
-  std::string stall, latency, jitter, bandwidth, cost, time;
+  std::string stall, latency, jitter, bandwidth, cost;
   std::vector<std::string> slow_nodes, kills, restarts;
   std::string throws;
   std::optional<std::string> resume;
@@ -170,10 +170,6 @@ void add_report_commands(CLI::App& app, ReportOptions& options) {
       ->type_name("RUN");
   compare_command->add_option("--out", options.out, "the file to write (default: comparison.html)")
       ->type_name("FILE");
-}
-
-void add_tuning_time(CLI::App& app, RawArguments& raw) {
-  app.add_option("--time", raw.time, "time budget of the search (default: 10m)")->type_name("TIME");
 }
 
 void add_simulation_options(CLI::App& app, Command& command, RawArguments& raw) {
@@ -388,7 +384,6 @@ void apply_raw_arguments(Command& command, const RawArguments& raw) {
   if (!raw.nodes && !command.launching.hosts.empty()) {
     command.overrides.push_back("cluster.nodes=" + std::to_string(command.launching.hosts.size()));
   }
-  if (!raw.time.empty()) command.tuning_time = parse_long_duration(raw.time, "--time");
   apply_faults(command.config.faults, raw);
   if (command.verb == Verb::sim) {
     apply_simulation_options(command.config.simulation, raw);
@@ -399,22 +394,27 @@ void apply_raw_arguments(Command& command, const RawArguments& raw) {
 
 std::optional<std::string> unknown_command(std::string_view word) {
   static constexpr std::string_view kCommands[] = {
-      "train",  "run",     "tune",    "join",   "leave",   "sim",  "options", "data",
-      "export", "predict", "inspect", "report", "compare", "runs", "node",    "membership-store"};
+      "train",   "run",     "join",   "leave",   "sim",
+      "options", "data",    "export", "predict", "inspect",
+      "report",  "compare", "runs",   "node",    "membership-store"};
   if (word.starts_with("-") ||
       std::find(std::begin(kCommands), std::end(kCommands), word) != std::end(kCommands)) {
     return std::nullopt;
+  }
+  if (word == "tune") {
+    return "hemiola: `tune` was removed; search for settings with Optuna or scikit-learn's "
+           "GridSearchCV over Hemiola's Python estimators\n";
   }
   if (word == "calibrate") {
     return "hemiola: `calibrate` is no longer needed; train briefly, and `hemiola sim` takes the "
            "speeds from the record of that run\n";
   }
   std::string text = "hemiola: unknown command `" + std::string(word) + "`";
-  if (const auto near = nearest_name(word, std::span(kCommands).first(14))) {
+  if (const auto near = nearest_name(word, std::span(kCommands).first(13))) {
     return text + ": did you mean `" + *near + "`?\n";
   }
   return text +
-         "; the commands are train, run, tune, join, leave, sim, options, data, export, "
+         "; the commands are train, run, join, leave, sim, options, data, export, "
          "predict, inspect, report, compare and runs\n";
 }
 
@@ -506,21 +506,13 @@ std::optional<EarlyExit> check_target(Command& command) {
 
 Verb verb_named(std::string_view name) {
   static constexpr std::pair<std::string_view, Verb> kVerbs[] = {
-      {"train", Verb::train},
-      {"run", Verb::run},
-      {"tune", Verb::tune},
-      {"join", Verb::join},
-      {"leave", Verb::leave},
-      {"sim", Verb::sim},
-      {"options", Verb::options},
-      {"data", Verb::data},
-      {"export", Verb::export_model},
-      {"predict", Verb::predict},
-      {"inspect", Verb::inspect},
-      {"report", Verb::report},
-      {"compare", Verb::compare},
-      {"runs", Verb::runs},
-      {"membership-store", Verb::serve_membership}};
+      {"train", Verb::train},     {"run", Verb::run},
+      {"join", Verb::join},       {"leave", Verb::leave},
+      {"sim", Verb::sim},         {"options", Verb::options},
+      {"data", Verb::data},       {"export", Verb::export_model},
+      {"predict", Verb::predict}, {"inspect", Verb::inspect},
+      {"report", Verb::report},   {"compare", Verb::compare},
+      {"runs", Verb::runs},       {"membership-store", Verb::serve_membership}};
   for (const auto& [known, verb] : kVerbs) {
     if (known == name) return verb;
   }
@@ -548,7 +540,6 @@ std::variant<Command, EarlyExit> parse_command_line(int argc, const char* const*
   app.require_subcommand(1);
   CLI::App* train = app.add_subcommand("train", "train a model on this machine or on a cluster");
   CLI::App* run = add_run_command(app, command, raw);
-  CLI::App* tune = app.add_subcommand("tune", "search for better hyperparameters");
   CLI::App* join = app.add_subcommand("join", "add nodes to a running job");
   CLI::App* leave = app.add_subcommand("leave", "remove nodes from a running job");
   CLI::App* sim =
@@ -563,14 +554,13 @@ std::variant<Command, EarlyExit> parse_command_line(int argc, const char* const*
   CLI::App* listed = app.add_subcommand("runs", "list all runs, or delete some");
   CLI::App* node = app.add_subcommand("node", "")->group("");
   CLI::App* serve_membership = app.add_subcommand("membership-store", "")->group("");
-  for (CLI::App* a : {train, tune, sim}) add_run_options(*a, command, raw);
+  for (CLI::App* a : {train, sim}) add_run_options(*a, command, raw);
   add_out(*train, command, "runs/NAME/N, with the next run number N");
   add_out(*sim, command, "runs/NAME/sim/N, with the next run number N");
-  for (CLI::App* a : {train, run, tune, sim}) add_events(*a, command);
+  for (CLI::App* a : {train, run, sim}) add_events(*a, command);
   for (CLI::App* a : {train, run, sim}) add_faults(*a, command, raw);
   add_launch_options(*train, command, raw);
   for (CLI::App* starter : {train, run}) add_ray(*starter, command);
-  add_tuning_time(*tune, raw);
   add_resize_options(
       *join, command,
       "start this node on this machine, for a job that an external launcher has started");

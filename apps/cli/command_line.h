@@ -28,7 +28,6 @@ enum class Verb : uint8_t {
   train,         // trains a built-in model
   run,           // starts the user's own training program on each node
   sim,           // simulates a job, or predicts how an earlier run would do on other machines
-  tune,          // searches for better hyperparameters
   options,       // lists a job's settings
   data,          // writes an example data set
   export_model,  // converts a saved model to another format
@@ -68,7 +67,6 @@ struct Command {
   // user's flags that apply only to simulating a job. With an earlier run, they cause an error.
   whatif::Question question;
   std::vector<std::string> job_only_flags;
-  Duration tuning_time = seconds(600);  // how long `tune` searches for good settings
   // How to start the nodes. The field `command`, which every node runs, is set for Verb::run and
   // Verb::remote_wrapper. The field `program`, the path of `hemiola`, is empty unless the user has
   // given one.

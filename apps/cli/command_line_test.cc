@@ -73,11 +73,10 @@ TEST(CommandLine, A_run_is_resumed_from_its_own_folder_or_from_another) {
   EXPECT_EQ(more.overrides, std::vector<std::string>{"train.epochs=9"});
 }
 
-TEST(CommandLine, Tune_has_a_time_limit_of_ten_minutes_unless_one_is_given) {
-  const Command c = std::get<Command>(parse({"tune", "a.csv", "model.dim=8", "--time", "2h"}));
-  EXPECT_EQ(c.verb, Verb::tune);
-  EXPECT_EQ(c.tuning_time, seconds(7200));
-  EXPECT_EQ(std::get<Command>(parse({"tune", "a.csv"})).tuning_time, seconds(600));
+TEST(CommandLine, The_removed_command_tune_says_what_to_use) {
+  const EarlyExit refusal = std::get<EarlyExit>(parse({"tune", "a.csv", "--time", "2h"}));
+  EXPECT_EQ(refusal.status, 2);
+  EXPECT_NE(refusal.text.find("GridSearchCV"), std::string::npos);
 }
 
 TEST(CommandLine, Runs_are_listed_or_deleted) {
@@ -129,10 +128,9 @@ TEST(CommandLine, Invalid_arguments_give_status_2_and_an_unknown_command_gets_a_
   }
   EXPECT_EQ(std::get<EarlyExit>(parse({"trian"})).text,
             "hemiola: unknown command `trian`: did you mean `train`?\n");
-  EXPECT_EQ(
-      std::get<EarlyExit>(parse({"dance"})).text,
-      "hemiola: unknown command `dance`; the commands are train, run, tune, join, leave, sim, "
-      "options, data, export, predict, inspect, report, compare and runs\n");
+  EXPECT_EQ(std::get<EarlyExit>(parse({"dance"})).text,
+            "hemiola: unknown command `dance`; the commands are train, run, join, leave, sim, "
+            "options, data, export, predict, inspect, report, compare and runs\n");
 }
 
 TEST(CommandLine, Help_and_version_are_not_errors) {

@@ -47,11 +47,6 @@ Duration parse_duration(const std::string& text, const std::string& flag) {
   return nanoseconds(static_cast<int64_t>(ns));
 }
 
-Duration parse_long_duration(const std::string& text, const std::string& flag) {
-  static constexpr Unit kUnits[] = {{"s", 1}, {"m", 60}, {"min", 60}, {"h", 3600}};
-  return seconds(std::min(parse_quantity(text, flag, kUnits, "10m"), kMaxSeconds));
-}
-
 double parse_bandwidth(const std::string& text, const std::string& flag) {
   static constexpr Unit kUnits[] = {{"Gbit", 1e9 / 8}, {"Mbit", 1e6 / 8}, {"kbit", 1e3 / 8},
                                     {"GB", 1e9},       {"MB", 1e6},       {"kB", 1e3}};

@@ -14,8 +14,6 @@ namespace hemiola {
 
 // A duration in seconds or a smaller unit: "50us", "1.5ms", "2s", "40ns".
 Duration parse_duration(const std::string& text, const std::string& flag);
-// A duration in seconds, minutes or hours: "30s", "10m", "2h".
-Duration parse_long_duration(const std::string& text, const std::string& flag);
 // Returns a duration in nanoseconds, and keeps fractions of them, as in "0.4ns".
 double parse_nanoseconds(const std::string& text, const std::string& flag);
 // Returns bytes per second. Reads bits ("10Gbit", "100Mbit") and bytes ("1.25GB").

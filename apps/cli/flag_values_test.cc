@@ -18,14 +18,6 @@ TEST(Flags, Durations_have_units) {
 
 TEST(Flags, Huge_durations_are_capped_instead_of_overflowing) {
   EXPECT_EQ(parse_duration("1e12s", "--stall"), seconds(1e9));
-  EXPECT_EQ(parse_long_duration("1e12s", "--time"), seconds(1e9));
-}
-
-TEST(Flags, Long_durations_are_in_seconds_minutes_or_hours) {
-  EXPECT_EQ(parse_long_duration("30s", "--time"), seconds(30));
-  EXPECT_EQ(parse_long_duration("1.5m", "--time"), seconds(90));
-  EXPECT_EQ(parse_long_duration("2h", "--time"), seconds(7200));
-  EXPECT_THROW(parse_long_duration("10", "--time"), Error);
 }
 
 TEST(Flags, Bandwidth_is_in_bits_or_bytes) {

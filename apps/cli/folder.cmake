@@ -1,4 +1,4 @@
-hemiola_folder(cli tune whatif trainer)
+hemiola_folder(cli whatif trainer)
 
 add_executable(hemiola ${PROJECT_SOURCE_DIR}/apps/cli/main.cc)
 target_link_libraries(hemiola PRIVATE hemiola_cli)

@@ -67,7 +67,6 @@ int job_command(const Command& command) {
   const JobText text = guessed ? guessed->text : job_of(command);
   const FileJob* file = guessed ? &*guessed : nullptr;
   if (command.verb == Verb::train) return train_command(text, command, file);
-  if (command.verb == Verb::tune) return tune_command(text, command, file);
   return sim_command(text, command);
 }
 
@@ -77,7 +76,6 @@ int execute_command(Command& command) {
       if (const auto run = run_named(command.job_file)) return what_if_command(*run, command);
       return job_command(command);
     case Verb::train:
-    case Verb::tune:
       return job_command(command);
     case Verb::run:
       return run_command(command);

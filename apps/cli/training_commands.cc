@@ -4,9 +4,6 @@
 #include <signal.h>
 #include <unistd.h>
 
-#include <atomic>
-#include <cerrno>
-#include <chrono>
 #include <filesystem>
 #include <memory>
 #include <utility>
@@ -18,16 +15,12 @@
 #include "hemiola/storage/run_files.h"
 #include "job/job_text.h"
 #include "trainer/trainer.h"
-#include "tune/tune.h"
 #include "whatif/what_if_text.h"
 
 namespace hemiola {
 namespace {
 
 constexpr double kGuessedNsPerExample = 100;
-
-// Set by a signal handler during `tune`.
-std::atomic<bool> search_interrupted = false;
 
 // No cleanup is needed, because files appear only when they are complete.
 void exit_immediately(int) {
@@ -173,28 +166,6 @@ int join_manually(const Job& job, const Command& command) {
                         .later = true});
 }
 
-// Creates an empty file, and returns false if the name is taken. Any other error is reported when
-// the file is written.
-bool reserve_name(const std::string& path) {
-  std::unique_ptr<FileStore::File> file;
-  return disk().create(path, file) != EEXIST;
-}
-
-// Writes the tuned job under an unused name in the current folder, where runs/ also is, and returns
-// that name. It is reserved first, because another search may end at the same time.
-std::string write_tuned_job(const Job& job) {
-  const std::string name = std::filesystem::path(job.engine.name()).filename().string() + ".tuned";
-  std::string path = name + ".toml";
-  for (int n = 2; !reserve_name(path); ++n) path = fmt::format("{}-{}.toml", name, n);
-  try {
-    write_job_file(path, job);
-  } catch (const Error&) {
-    ::unlink(path.c_str());
-    throw;
-  }
-  return path;
-}
-
 }  // namespace
 
 int train_command(JobText text, const Command& command, const FileJob* file) {
@@ -280,37 +251,6 @@ int what_if_command(const std::string& run, const Command& command) {
   } catch (const Error& error) {
     throw Error(fmt::format("cannot replay {}: {}", run, error.what()), error.code());
   }
-}
-
-// A signal ends the search, which then keeps the best settings so far.
-int tune_command(const JobText& text, const Command& command, const FileJob* file) {
-  const auto start_time = std::chrono::steady_clock::now();
-  // Opening a named pipe for the events waits for its reader, and Ctrl-C must still end that wait.
-  EventStream events(command.config.output);
-  set_signal_handler([](int) { search_interrupted = true; });
-  print_notices(make_job(text), command.config);
-  if (file) events.text(file->description);
-  const auto budget_fraction_used = [&] {
-    const std::chrono::duration<double> elapsed = std::chrono::steady_clock::now() - start_time;
-    return search_interrupted ? 1 : elapsed.count() / command.tuning_time.seconds();
-  };
-  TuningResult tuned;
-  try {
-    tuned = tune(text, budget_fraction_used, events);
-  } catch (const Error&) {
-    if (!search_interrupted) throw;
-    throw Error("the search was interrupted before it had a result", ErrorCode::interrupted);
-  }
-  const std::string path = write_tuned_job(tuned_job(text, tuned));
-  events.text(
-      fmt::format("{0}job:     {1}\nnext:    hemiola train {1}\n", result_text(tuned), path));
-  if (tuned.job_has_more_epochs) {
-    events.log(Level::warning,
-               "the trials had fewer epochs than the job, which may overfit and do worse than they "
-               "did; give the search more time with --time, or remove train.epochs");
-  }
-  if (command.config.output.json) std::fputs(to_json(tuned, path).c_str(), stdout);
-  return search_interrupted ? exit_code(ErrorCode::interrupted) : 0;
 }
 
 int run_command(const Command& command) {

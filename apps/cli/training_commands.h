@@ -1,6 +1,6 @@
 // The subcommands of the command-line program `hemiola` that train, or that control a running job.
 // `sim` trains on a simulated cluster, or simulates an earlier training run from that run's saved
-// timings. `tune` searches for good hyperparameters. `command` is always the parsed command line.
+// timings. `command` is always the parsed command line.
 // Each function returns the program's exit code, or throws Error.
 #pragma once
 
@@ -14,7 +14,6 @@ namespace hemiola {
 // data, and is otherwise null.
 int train_command(JobText text, const Command& command, const FileJob* file);
 int sim_command(const JobText& text, const Command& command);
-int tune_command(const JobText& text, const Command& command, const FileJob* file);
 
 // `hemiola sim RUN`: estimates how fast the earlier run in the folder `run` would be under each
 // synchronisation scheme (such as SSP or gossip), and ranks the schemes.

@@ -356,12 +356,6 @@ void keep_inferred_settings(const std::string& job_file, JobText& text) {
   }
 }
 
-void write_job_file(const std::string& path, const Job& job) {
-  std::error_code error;
-  fs::create_directories(folder_of(path), error);
-  publish_file(path, job_file_text(job));
-}
-
 std::string job_file_text(const Job& job) {
   Job copy = job;
   const std::unique_ptr<Model> model = make_model(job.model_name);

@@ -41,7 +41,5 @@ void keep_inferred_settings(const std::string& job_file, JobText& text);
 
 // The text of a job file that reproduces `job`, the parsed and validated settings.
 std::string job_file_text(const Job& job);
-// Writes that text, and creates the folder if it is missing.
-void write_job_file(const std::string& path, const Job& job);
 
 }  // namespace hemiola

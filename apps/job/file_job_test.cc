@@ -146,8 +146,7 @@ TEST_F(FileJobTest, The_job_file_that_is_written_makes_the_same_job) {
                                   "data.columns.item=isbn", "data.columns.user=2",
                                   "sync.scheme=ssp(3)", "cluster.nodes=2"})
                    .text);
-  const std::string path = folder_.path("runs/x") + "/job.toml";
-  write_job_file(path, job);
+  const std::string path = folder_.write("job.toml", job_file_text(job));
   EXPECT_TRUE(is_job_file(path));
   const Job again = make_job(read_job_file(path));
   EXPECT_EQ(again.engine.values(), job.engine.values());

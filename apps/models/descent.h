@@ -26,12 +26,6 @@ inline Setting& declare_lookahead(Settings& s, uint32_t& steps) {
   return s.add("train.lookahead", steps, "how many steps ahead rows are prefetched").from(0, 1e6);
 }
 
-// The range of learning rates that the hyperparameter search (`hemiola tune`) tries for a model
-// whose learning rate is usually `typical`.
-inline SearchRange rates_around(double typical) {
-  return {"train.learning_rate", typical / 10, typical * 10};
-}
-
 // Declares the weight of the L2 penalty, with `effect` as its help text.
 template <class Number>
 void declare_l2(Settings& s, Number& l2, std::string_view effect = "weight of the L2 penalty") {

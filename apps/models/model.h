@@ -103,14 +103,6 @@ struct LoadedTask {
   }
 };
 
-// A numeric setting that the hyperparameter search `hemiola tune` varies, and the range of its
-// likely best values. The search starts at the setting's default, or at the geometric mean of the
-// bounds if that default is 0 or "auto". A setting that the user has set is not varied.
-struct SearchRange {
-  std::string key;
-  double low, high;
-};
-
 // Holds the settings of one model, and makes tasks and predictors from them.
 class Model {
  public:
@@ -148,8 +140,6 @@ class Model {
   // Whether it supports the setting sync.scheme=rotate. For that, its tasks must divide their rows
   // into partitions (groups of rows) that can move to the node that needs them next.
   virtual bool rotates() const { return false; }
-  // Which settings `hemiola tune` tries; those that matter most come first.
-  virtual std::vector<SearchRange> search_ranges() const { return {}; }
   // Throws Error if the model cannot be trained with this kind of parallelism and these settings.
   virtual void check(const Parallelism&) const {}
 

@@ -126,7 +126,6 @@ TEST(EventFile, Several_streams_append_whole_lines_of_json) {
   first.emit(NodeKilled{1, 9});
   first.emit(WaitingForDiskSpace{600});
   first.emit(StopRequested{});
-  first.emit(TrialFinished{1, {"model.l2=1"}, {}, true});
   first.emit(run_finished(summary_for_test(), "runs/x"));
   second.emit(RunFailed{ErrorCode::cut_off, "two\nlines"});
   second.log(Level::debug, "left out");
@@ -140,7 +139,7 @@ TEST(EventFile, Several_streams_append_whole_lines_of_json) {
   EXPECT_EQ(names,
             "run_started progress epoch_finished nodes_changed activity_started activity_ended "
             "model_saved checkpoint_saved node_killed waiting_for_disk_space stop_requested "
-            "trial_finished run_finished run_failed log text ");
+            "run_finished run_failed log text ");
 }
 
 TEST(EventFile, A_failure_has_the_name_of_its_code) {

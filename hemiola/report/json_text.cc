@@ -157,14 +157,6 @@ Json::Object event_json(const StopRequested&) {
   return json;
 }
 
-Json::Object event_json(const TrialFinished& e) {
-  return {{"event", "trial_finished"},
-          {"trial", e.trial},
-          {"settings", Json::Array(e.settings.begin(), e.settings.end())},
-          {"metrics", metrics_json(e.metrics)},
-          {"best", e.best}};
-}
-
 Json::Object event_json(const ReportWritten& e) {
   return {{"event", "report_written"},
           {"path", e.path},

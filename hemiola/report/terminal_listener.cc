@@ -81,7 +81,6 @@ class TerminalPrinter {
   void operator()(const NodeKilled&) {}  // the launcher reports how it responds
   void operator()(const WaitingForDiskSpace&) {}
   void operator()(const StopRequested&) {}
-  void operator()(const TrialFinished&) {}
 
   void operator()(const TextOutput& event) { print(event.text); }
   void operator()(const CommunicationBound& event) {

@@ -149,15 +149,6 @@ struct CommunicationBound {
 // event.
 struct StopRequested {};
 
-// A search for hyperparameters, such as `hemiola tune`, has trained and evaluated one candidate.
-struct TrialFinished {
-  uint32_t trial = 0;                 // counted from 1
-  std::vector<std::string> settings;  // those that the search has changed, as "key=value"
-  std::vector<Metric> metrics;        // empty if training failed
-  // Its error (such as a loss, or 1 - accuracy) is over 0.05 % below that of the previous best.
-  bool best = false;
-};
-
 // The run's performance report, an HTML page, is on disk. RunFinished follows, unless the run has
 // failed.
 struct ReportWritten {
@@ -204,11 +195,10 @@ struct TextOutput {
   std::string text;  // whole lines
 };
 
-using RunEvent =
-    std::variant<RunStarted, Progress, EpochFinished, MetricsPlotted, NodesChanged, ActivityStarted,
-                 ActivityEnded, ModelSaved, CheckpointSaved, NodeKilled, WaitingForDiskSpace,
-                 CommunicationBound, StopRequested, TrialFinished, ReportWritten, RunFinished,
-                 RunFailed, LogMessage, TextOutput>;
+using RunEvent = std::variant<RunStarted, Progress, EpochFinished, MetricsPlotted, NodesChanged,
+                              ActivityStarted, ActivityEnded, ModelSaved, CheckpointSaved,
+                              NodeKilled, WaitingForDiskSpace, CommunicationBound, StopRequested,
+                              ReportWritten, RunFinished, RunFailed, LogMessage, TextOutput>;
 
 using EventListener = std::function<void(const RunEvent&)>;
 

@@ -7,7 +7,7 @@ import os
 import sys
 
 PROGRAM = os.path.join(os.path.dirname(__file__), "bin", "hemiola")
-COMMANDS_THAT_READ_DATA = ("train", "tune", "sim", "join", "predict")
+COMMANDS_THAT_READ_DATA = ("train", "sim", "join", "predict")
 
 
 def start_of_command(words):

@@ -145,16 +145,16 @@ def test_test_data_that_choose_the_epoch_are_not_called_held_out(hemiola):
     hemiola.write("valid.txt", "".join(facts[1::7]))
     hemiola.write("test.txt", "".join(facts[::7]))
 
-    def evaluated_on(verb, *more):
-        done = hemiola.run(verb, "train.txt", "data.test=test.txt", "model.dim=4", *more)
+    def evaluated_on(*more):
+        done = hemiola.run("train", "train.txt", "data.test=test.txt", "model.dim=4", *more)
         assert done.returncode == 0, done.stderr
         return next(line for line in done.stdout.splitlines() if line.startswith("result:"))
 
-    for result in (evaluated_on("train"), evaluated_on("tune", "train.epochs=2")):
-        assert "held-out" not in result and "optimistic" in result
+    result = evaluated_on()
+    assert "held-out" not in result and "optimistic" in result
     assert "optimistic" in hemiola.summary("runs/train")["evaluated_on"]
     for setting in ("train.epochs=2", "data.valid=valid.txt"):
-        assert "held-out" in evaluated_on("train", setting)
+        assert "held-out" in evaluated_on(setting)
 
 
 def test_the_listed_default_dimension_is_the_one_used_for_a_data_file(hemiola):

@@ -79,9 +79,6 @@ class DenseModel final : public Model {
   }
 
   bool is_dense() const override { return true; }
-  std::vector<SearchRange> search_ranges() const override {
-    return {rates_around(options_.default_rate()), {"model.l2", 1e-6, 1e-2}};
-  }
 
   void check(const Parallelism& parallelism) const override {
     if (parallelism.workers == 1 || parallelism.averages) return;

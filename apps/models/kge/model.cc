@@ -93,12 +93,6 @@ class KgeModel final : public Model {
 
   bool chooses_from_data(std::string_view key) const override { return KgeDefaults::covers(key); }
 
-  std::vector<SearchRange> search_ranges() const override {
-    const bool has_margin = options_.loss == KgeLoss::self_adversarial;
-    return {rates_around(options_.default_rate()),
-            has_margin ? SearchRange{"model.margin", 2, 40} : SearchRange{"model.n3", 0.01, 1}};
-  }
-
   void complete(DataOptions& data) override {
     const bool has_test = !data.test.empty() || data.hold_out > 0;
     chooses_sets_ = evaluated_sets_ == EvaluatedSets::chosen;

@@ -36,8 +36,6 @@ class LassoModel final : public Model {
         .automatic();
   }
 
-  std::vector<SearchRange> search_ranges() const override { return {{"model.l1", 1e-5, 10}}; }
-
   LoadedTask load(const DataOptions& data, const RunShape& shape,
                   const Runner& run) const override {
     const LoadedExamples examples = source_.load(data, LinearLoss::squared, shape, run);

@@ -55,10 +55,6 @@ class LdaModel final : public Model {
 
   std::vector<std::string> inherited_facts() const override { return {"corpus"}; }
 
-  std::vector<SearchRange> search_ranges() const override {
-    return {{"model.beta", 0.001, 0.1}, {"model.alpha", 0.01, 1}};
-  }
-
   LoadedTask load(const DataOptions& data, const RunShape& shape,
                   const Runner& run) const override {
     auto set = std::make_shared<DocumentSet>();

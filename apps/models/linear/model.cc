@@ -69,11 +69,6 @@ class LinearModel final : public Model {
 
   std::vector<std::string> inherited_facts() const override { return {"mean"}; }
 
-  std::vector<SearchRange> search_ranges() const override {
-    if (is_softmax()) return {{"model.c", 0.01, 100}};
-    return {rates_around(options_.default_rate()), {"model.l2", 1e-7, 1e-2}};
-  }
-
   void complete(DataOptions& data) override {
     if (is_softmax()) {
       if (options_.batch == 0) options_.batch = kSoftmaxBatch;

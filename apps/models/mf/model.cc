@@ -45,9 +45,6 @@ class MfModel final : public Model {
   void complete(DataOptions& data) override { hemiola::check(source_, data); }
   bool inherits_pairs() const override { return true; }
   std::vector<std::string> inherited_facts() const override { return {"mean", "unit"}; }
-  std::vector<SearchRange> search_ranges() const override {
-    return {rates_around(options_.default_rate()), {"model.l2", 0.005, 0.5}, {"model.dim", 8, 128}};
-  }
 
   LoadedTask load(const DataOptions& data, const RunShape& shape,
                   const Runner& run) const override {

@@ -152,11 +152,6 @@ class RankingModel final : public Model {
     throw Error("`train.learning_rate` must be at most 1.9, unless model.loss = \"bpr\"");
   }
   bool inherits_pairs() const override { return true; }
-  std::vector<SearchRange> search_ranges() const override {
-    if (bpr())
-      return {{"train.learning_rate", 0.02, 2}, {"model.l2", 0.003, 0.3}, {"model.dim", 8, 128}};
-    return {{"model.unclicked", 0.003, 0.5}, {"model.l2", 0.1, 2}, {"model.dim", 8, 128}};
-  }
 
   LoadedTask load(const DataOptions& data, const RunShape& shape,
                   const Runner& run) const override {

@@ -118,10 +118,6 @@ class Word2VecModel final : public Model {
     declare_lookahead(s, o.lookahead).from(0, Word2VecOptions::kMaxLookahead);
   }
 
-  std::vector<SearchRange> search_ranges() const override {
-    return {{"train.learning_rate", 0.0025, 0.25}};
-  }
-
   // The learning rate falls over the whole run, so the number of epochs must be known.
   uint32_t default_epochs() const override { return 5; }
 

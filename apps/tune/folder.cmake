@@ -1,2 +1,0 @@
-hemiola_folder(tune trainer)
-hemiola_rarely_runs(tune)
