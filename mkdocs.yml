@@ -136,7 +136,6 @@ nav:
   - Internals:
       - Architecture: architecture.md
       - Contributing: contributing.md
-      - reference/bugs-found.md
       - The cluster:
           - protocols/cluster.md
           - protocols/wire.md
