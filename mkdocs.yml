@@ -151,6 +151,6 @@ nav:
           - Overview: protocols/averages.md
           - All-reduce: protocols/allreduce.md
           - DiLoCo: protocols/diloco.md
-          - Gossip and push-sum: protocols/gossip.md
+          - Gossip: protocols/gossip.md
           - Groups: protocols/groups.md
           - Consensus and backup workers: protocols/backup.md

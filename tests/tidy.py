@@ -114,8 +114,6 @@ EXCEPTIONS = {
         "tested in a job: tests/averaging/average_mean_test.cc",
     "hemiola/average/schemes/merging.cc":
         "tested in a job: tests/averaging/average_merge_test.cc",
-    "hemiola/average/schemes/pushsum.cc":
-        "tested in a job: tests/averaging/average_pushsum_test.cc",
     "hemiola/average/state_machine.cc":
         "tested in a job: tests/averaging/average_mean_test.cc",
     "hemiola/cluster/link_monitor.cc": "a part of the state machine: scenario_test.cc",

@@ -30,7 +30,7 @@ SITUATIONS = {
 }
 SCHEMES = {
     "dense": ["bsp", "essp(3)", "async", "allreduce", "local(8)", "outer(8)", "groups(4, 3)",
-              "gossip", "pushsum", "consensus", "backup_workers"],
+              "gossip", "consensus", "backup_workers"],
     "sparse": ["bsp", "essp(3)", "async", "async intent", "allreduce", "local(8)", "outer(8)",
                "gossip"],
 }

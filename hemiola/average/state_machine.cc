@@ -47,11 +47,7 @@ void AverageStateMachine::prepare_borrowed_handover() {
   mean_in_place_->abandon();
   for (const WorkerId w : replica_group_.local()) {
     const ReplicaGroup::State& state = replica_group_.state(w);
-    if (state.has_all_changes() || state.mean) {
-      replicas_.of(w).forget_values();
-    } else if (strategy_) {
-      replica_group_.fold_in_masses(w, strategy_->masses(w));
-    }
+    if (state.has_all_changes() || state.mean) replicas_.of(w).forget_values();
   }
 }
 
@@ -63,7 +59,7 @@ void AverageStateMachine::prepare_handover() {
   }
   strategy_->prepare_handover();
   for (const WorkerId w : replica_group_.local()) {
-    replica_group_.update_rows(w, strategy_->masses(w));
+    replicas_.of(w).update_rows();
     pack(replicas_.layout(), replicas_.of(w).rows(), replica_group_.values(w));
   }
 }
@@ -256,7 +252,7 @@ void AverageStateMachine::end_pass(Outbox& out) {
   strategy_->all_idle();
   for (const WorkerId w : replica_group_.local()) {
     ReplicaGroup::State& state = replica_group_.state(w);
-    if (!replicas_.shared()) replica_group_.update_rows(w, strategy_->masses(w));
+    if (!replicas_.shared()) replicas_.of(w).update_rows();
     state.changes = 0;  // the next step begins with the values after all exchanges
     out.complete(*std::exchange(state.idle, nullptr));
   }
@@ -325,19 +321,13 @@ void AverageStateMachine::end_mean(Outbox& out) {
   for (const WorkerId w : replica_group_.local()) {
     MeanCall& call = *std::exchange(replica_group_.state(w).mean, nullptr);
     const auto values = replica_group_.values(w);
-    const std::span<const double> masses = strategy_->masses(w);
     call.norm2 = norm2;
     call.fingerprint = fingerprint_of(values);
     call.reasons = strategy_->reasons();
     call.distance2 = 0;
-    for (uint32_t chunk = 0; chunk < replica_group_.chunks(); ++chunk) {
-      const double scale = masses.empty() ? 1 : 1 / masses[chunk];
-      const auto own = replica_group_.values(w, chunk);
-      const auto mean = replica_group_.chunking().chunk_of(std::span(sum_), chunk);
-      for (size_t i = 0; i < own.size(); ++i) {
-        const double d = own[i] * scale - mean[i];
-        call.distance2 += d * d;
-      }
+    for (size_t i = 0; i < values.size(); ++i) {
+      const double d = double{values[i]} - sum_[i];
+      call.distance2 += d * d;
     }
     out.complete(call);
   }

@@ -53,8 +53,8 @@ class AverageStateMachine : public StateMachine {
   explicit AverageStateMachine(ReplicaSet& replicas, bool membership_changed = false);
 
   // Folds the state that only the strategy knows into the replicas, so that the next state machine
-  // can start from the replicas alone. Examples are the weights of the push-sum algorithm and the
-  // residuals of compression with error feedback. For borrowed replicas the residuals are dropped.
+  // can start from the replicas alone. An example is the residuals of compression with error
+  // feedback. For borrowed replicas the residuals are dropped.
   // Called before the membership changes, while no worker runs.
   void prepare_handover();
 

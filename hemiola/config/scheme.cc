@@ -17,7 +17,7 @@ Scheme parse_scheme(std::string_view text) {
   } catch (const Error& e) {
     throw Error(std::string(e.what()) +
                 "; rotate; or, for model averaging, merge, allreduce, local(H), outer(H), "
-                "diloco, groups(M, S), gossip, pushsum, consensus or backup_workers");
+                "diloco, groups(M, S), gossip, consensus or backup_workers");
   }
 }
 

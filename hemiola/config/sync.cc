@@ -171,7 +171,7 @@ void declare(Settings& s, SyncOptions& o) {
   s.add("sync.scheme", o.scheme, parse_scheme,
         "how workers synchronise. Rows in tables: shared (one node), bsp, bsp strict, ssp(S), "
         "essp(S), async. Averaged replicas: merge, allreduce, local(H), outer(H), diloco, "
-        "groups(M, S), gossip, pushsum, consensus, backup_workers. Partitions that move between "
+        "groups(M, S), gossip, consensus, backup_workers. Partitions that move between "
         "nodes: rotate. Exact steps, the default for PyTorch, need no scheme");
   s.add("sync.strict", o.strict, "deterministic mode: two runs give bit-identical results")
       .only("sync.scheme=bsp|allreduce|local|outer");

@@ -122,5 +122,11 @@ TEST(Sync, Strict_runs_need_static_placement) {
   EXPECT_EQ(parse_error({"sync.scheme=bsp strict", "sync.sampling=pool"}), "");
 }
 
+TEST(RemovedValues, The_scheme_pushsum_names_its_replacement) {
+  for (const char* setting : {"sync.scheme=pushsum", "sync.scheme=pushsum(2)"}) {
+    EXPECT_NE(parse_error({setting}).find("was removed; write gossip"), std::string::npos);
+  }
+}
+
 }  // namespace
 }  // namespace hemiola

@@ -83,11 +83,10 @@ enum class Kind : uint16_t {
   cycle = 0x0315,         // all edges of the tree have been used, so a new cycle begins
   ask_ended = 0x0317,     // asks whether all workers have finished the earlier rounds
   ended = 0x0318,         // the answer to ask_ended
-  // Gossip between pairs of workers, and push-sum.
+  // Gossip between pairs of workers.
   propose = 0x0320,  // asks a partner to average
   accept = 0x0321,   // the partner agrees
   busy = 0x0322,     // the partner declines
-  push = 0x0330,     // push-sum: a share of the sender's replica
   // Averaging in groups of workers (average/groups/messages.h). Here a block is a range of the
   // model, whose mean one member of the group computes.
   member_ready = 0x0340,  // a group member has finished a step, or has run out of data

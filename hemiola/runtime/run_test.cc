@@ -89,8 +89,9 @@ TEST(UserProgram, Pushes_of_surviving_nodes_count_once_under_every_placement) {
 
 TEST(UserProgram, Replicas_learn_and_agree_under_every_scheme_with_a_failure) {
   uint64_t seed = 2000;
-  for (const char* scheme : {"allreduce", "local(4)", "outer(2)", "gossip", "pushsum", "consensus",
-                             "backup_workers", "groups(2, 2)", "bsp", "ssp(3)", "diloco(4)"}) {
+  for (const char* scheme :
+       {"allreduce", "local(4)", "outer(2)", "gossip", "gossip(2)", "consensus", "backup_workers",
+        "groups(2, 2)", "bsp", "ssp(3)", "diloco(4)"}) {
     for (uint64_t i = 0; i < seeds_each() / 4; ++i) {
       SCOPED_TRACE(std::string(scheme) + ", seed " + std::to_string(++seed));
       Config config = with_a_kill(seed, scheme);
@@ -482,7 +483,6 @@ TEST(UserProgram, A_value_that_is_not_finite_reaches_no_other_node_and_the_error
                                                           {"local(4)"},
                                                           {"outer(2)"},
                                                           {"gossip"},
-                                                          {"pushsum"},
                                                           {"consensus"},
                                                           {"backup_workers"},
                                                           {"groups(2, 2)"}};

@@ -75,7 +75,6 @@ size_t full_size(const Simulation::Miniature& miniature, Kind kind, size_t bytes
       return scaled(sizeof(uint32_t), miniature.dense_scale);
     case Kind::chunk_part:
     case Kind::chunk_mean:
-    case Kind::push:
       return scaled(sizeof(ChunkHead), miniature.dense_scale);
     case Kind::propose:
     case Kind::accept:

@@ -10,8 +10,8 @@ namespace {
 class AverageBorrowed : public testing::TestWithParam<const char*> {};
 INSTANTIATE_TEST_SUITE_P(Rules, AverageBorrowed,
                          testing::Values("allreduce", "local(3)", "outer(3)", "diloco(8)", "gossip",
-                                         "gossip(3)", "pushsum", "consensus", "backup_workers",
-                                         "groups", "groups(2)"),
+                                         "gossip(3)", "consensus", "backup_workers", "groups",
+                                         "groups(2)"),
                          [](const auto& at) {
                            std::string name = at.param;
                            std::erase_if(name, [](char c) { return !std::isalnum(c); });

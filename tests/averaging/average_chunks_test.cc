@@ -28,7 +28,7 @@ Result run_on_slow_links(const char* rule, const char* codec, uint32_t chunks, C
 
 TEST(AverageChunks, Message_size_and_bytes_in_flight_do_not_grow_with_the_model) {
   for (const char* rule : {"allreduce", "local(2)", "outer(2)", "diloco(2)", "merge", "gossip",
-                           "pushsum", "consensus", "backup_workers", "groups", "groups(2)"}) {
+                           "consensus", "backup_workers", "groups", "groups(2)"}) {
     for (const char* codec : {"none", "quantise(8)"}) {
       if (rule == std::string("merge") && codec != std::string("none")) continue;
       for (const uint32_t chunks : {50u, 200u}) {
@@ -43,7 +43,7 @@ TEST(AverageChunks, Message_size_and_bytes_in_flight_do_not_grow_with_the_model)
 }
 
 TEST(AverageChunks, Without_a_window_the_bytes_in_flight_do_grow) {
-  for (const char* rule : {"diloco(2)", "gossip", "pushsum", "consensus", "groups(2)"}) {
+  for (const char* rule : {"diloco(2)", "gossip", "consensus", "groups(2)"}) {
     const Result result = run_on_slow_links(rule, "none", 200, {kSmallChunks.values, 1000});
     EXPECT_GT(result.max_in_flight, 16 * kSmallChunks.window * kChunkBytes) << rule;
   }

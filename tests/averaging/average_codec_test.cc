@@ -14,8 +14,7 @@ namespace {
 
 const char* const kLossy[] = {"bf16",        "quantise(8)", "quantise(4)",
                               "quantise(2)", "topk(0.1)",   "lowrank(2)"};
-const char* const kRules[] = {"consensus", "backup_workers", "gossip",
-                              "pushsum",   "groups(3)",      "groups(4, 2)"};
+const char* const kRules[] = {"consensus", "backup_workers", "gossip", "groups(3)", "groups(4, 2)"};
 
 // The codecs that the rule accepts.
 std::vector<const char*> codecs_for(std::string_view rule) {
@@ -179,8 +178,8 @@ TEST_P(AverageCodec, Messages_average_at_most_the_encoded_size_plus_a_header) {
     trial.alter_messages = [&](std::vector<Outbox::Send>& sends, size_t first) {
       for (size_t i = first; i < sends.size(); ++i) {
         const Kind kind = sends[i].kind;
-        const bool carries_values = kind == Kind::mix || kind == Kind::propose ||
-                                    kind == Kind::accept || kind == Kind::push;
+        const bool carries_values =
+            kind == Kind::mix || kind == Kind::propose || kind == Kind::accept;
         if (!carries_values) continue;
         ++messages;
         bytes += sends[i].body.size();

@@ -120,15 +120,8 @@ TEST(AverageDelay, On_logistic_regression_full_steps_stall_and_delay_weighted_st
   }
 }
 
-// A slow worker accumulates mass, which scales its steps down without a delay rule.
-TEST(AverageDelay, Push_sum_converges_with_full_steps_despite_a_slow_worker) {
-  for (uint64_t seed = 1; seed <= 10; ++seed) {
-    EXPECT_LT(error_on_a_quadratic(slow_trial("pushsum(1000)", "fixed", seed)), 1e-5) << seed;
-  }
-}
-
 TEST(AverageDelay, The_reported_delay_of_a_step_counts_the_changes_that_it_has_missed) {
-  for (const char* rule : {"gossip", "pushsum(1000)", "groups(2)"}) {
+  for (const char* rule : {"gossip", "groups(2)"}) {
     Trial trial = slow_trial(rule, "fixed", 1);
     const Result result = run(trial);
     ASSERT_TRUE(result.outcome.finished) << result.outcome.stuck_reason;

@@ -81,56 +81,12 @@ TEST_P(AverageReal, Workers_converge_to_the_mean_of_their_initial_values) {
 
 INSTANTIATE_TEST_SUITE_P(Schemes, AverageReal,
                          testing::Values("allreduce", "local(3)", "outer(3)", "groups(3, 2)",
-                                         "gossip", "pushsum", "consensus", "backup_workers"),
+                                         "gossip", "consensus", "backup_workers"),
                          [](const auto& scheme) {
                            std::string name = scheme.param;
                            std::erase_if(name, [](char c) { return !std::isalnum(c); });
                            return name;
                          });
-
-// Takes steps that overshoot the optimum, 1, but with which a single worker would still converge.
-// Reports two figures per worker: its largest distance from the optimum, and the final distance of
-// the mean from it.
-void descend(WorkerPort& port, ReplicaSet& replicas, std::span<double> figures) {
-  float& x = replicas.of(port.worker()).rows()[0];
-  Random random(port.worker().value);
-  StepCall step;
-  IdleCall idle;
-  MeanCall mean;
-  double furthest = 0;
-  for (uint32_t pass = 0; pass < kPasses; ++pass) {
-    for (uint32_t s = 0; s < 2 * kSteps; ++s) {
-      if (random.chance(0.1)) port.sleep(microseconds(static_cast<int64_t>(random.below(3000))));
-      x -= 1.5f * (x - 1);
-      const double error = std::abs(x - 1.0);
-      furthest = test::larger_error(furthest, error);
-      post(port, step);
-    }
-    post(port, idle);
-    post(port, mean);
-  }
-  const size_t at = 2 * (port.worker().value % kWorkers);
-  figures[at] = furthest;
-  figures[at + 1] = std::abs(replicas.mean()[0] - 1.0);
-}
-
-TEST(AveragePushSumReal, A_worker_with_little_mass_does_not_diverge) {
-  bench::Processes job;
-  job.nodes = 4;
-  job.workers = kWorkers;
-  job.replica = {{.name = "x", .rows = 1, .row_length = 1}};
-  job.average.rule = parse_average("pushsum");
-  job.work_on_replicas = descend;
-  const auto figures = bench::try_run(job);
-  ASSERT_EQ(figures.size(), job.nodes) << "a node failed; see its output above";
-  for (const auto& node : figures) {
-    for (uint32_t w = 0; w < kWorkers; ++w) {
-      EXPECT_GE(node[2 * w], 0.5) << "the first step ends at distance 0.5";
-      EXPECT_LT(node[2 * w], 1) << "the worker started at distance 1";
-      EXPECT_LT(node[2 * w + 1], 1e-3);
-    }
-  }
-}
 
 }  // namespace
 }  // namespace hemiola

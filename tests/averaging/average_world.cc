@@ -254,17 +254,6 @@ void resume(const Trial& trial, ReplicaSet& set, AverageStateMachine& machine) {
   machine.resume(trial.resumes_state ? &fields : nullptr);
 }
 
-// Returns the worker's values, divided by their masses if the strategy has any.
-std::vector<float> model_of(const ReplicaSet& set, const Strategy& strategy, WorkerId worker) {
-  const std::span<const float> values = set.of(worker).values();
-  const std::span<const double> masses = strategy.masses(worker);
-  std::vector<float> model(values.begin(), values.end());
-  for (size_t i = 0; i < model.size() && !masses.empty(); ++i) {
-    model[i] = static_cast<float>(values[i] * (1 / masses[i / set.options().chunking.values]));
-  }
-  return model;
-}
-
 }  // namespace
 
 double Result::mean(size_t at) const {
@@ -326,7 +315,8 @@ Result run(const Trial& trial) {
     result.messages += world.counters(NodeId{n}).messages_sent;
     for (uint32_t w = 0; w < trial.workers_per_node; ++w) {
       const WorkerId worker{n * trial.workers_per_node + w};
-      result.values.push_back(model_of(*job.sets[n], strategy, worker));
+      const std::span<const float> values = job.sets[n]->of(worker).values();
+      result.values.emplace_back(values.begin(), values.end());
     }
   }
   return result;

@@ -101,8 +101,7 @@ struct Trial {
 
 struct Result {
   sim::Outcome outcome;  // how the simulation has ended
-  // By worker: the final replica. Under the scheme pushsum, in which a replica is a weighted sum,
-  // it is divided by the weight.
+  // By worker: the final replica.
   std::vector<std::vector<float>> values;
   std::vector<std::vector<float>> means;        // each mean taken after a pass, as node 0 saw it
   std::vector<double> distances;                // by pass: mean of |replica - mean|^2

@@ -14,7 +14,7 @@ from conftest import EVENTS, alive, free_port, kill_and_wait, nodes_of, time_lim
 
 SCHEMES = ["bsp", "bsp strict", "ssp(3)", "essp(3)", "async"]
 AVERAGING_SCHEMES = ["allreduce", "local(4)", "outer(4)", "diloco(4)", "groups(2, 2)",
-                     "gossip", "pushsum", "consensus", "backup_workers"]
+                     "gossip", "consensus", "backup_workers"]
 LONG = ["train.epochs=1000000", "data.examples=200000", "--quiet"]
 
 

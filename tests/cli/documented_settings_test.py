@@ -6,7 +6,7 @@ from conftest import ROOT
 
 # For each setting, a pattern for the names of its values that take arguments.
 VALUES_WITH_ARGUMENTS = {
-    "sync.scheme": "ssp|essp|local|outer|diloco|groups|gossip|pushsum|consensus",
+    "sync.scheme": "ssp|essp|local|outer|diloco|groups|gossip|consensus",
     "sync.placement": "replicate|nups",
     "sync.sampling": "pool",
     "sync.compress": "quantise|topk|lowrank",

@@ -33,7 +33,7 @@ SCHEMES = [[f"sync.scheme={scheme}", f"sync.placement={placement}", *COUNT]
            for placement in ("static", "relocate", "replicate", "nups", "intent")]
 SCHEMES += [[f"sync.scheme={scheme}", *RATINGS] for scheme in (
     "bsp strict", "rotate", "merge", "local(4)", "allreduce", "outer(4)", "groups(2, 2)", "gossip",
-    "pushsum", "consensus", "backup_workers")]
+    "consensus", "backup_workers")]
 AIMS = ["start", "last epoch", "checkpoint", "model", "summary", "middle"]
 
 

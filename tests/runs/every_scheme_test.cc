@@ -140,7 +140,7 @@ std::string scheme_name(const testing::TestParamInfo<std::string>& scheme) {
 INSTANTIATE_TEST_SUITE_P(Schemes, EveryScheme,
                          testing::Values("bsp", "bsp strict", "ssp(2)", "essp(2)", "async",
                                          "allreduce", "local(4)", "outer(4)", "diloco(4)", "gossip",
-                                         "pushsum", "consensus", "backup_workers", "groups(2, 2)"),
+                                         "consensus", "backup_workers", "groups(2, 2)"),
                          scheme_name);
 
 // The codecs to test with a scheme. It is enough to test one scheme of each kind.
@@ -154,7 +154,6 @@ const SchemeCodecs kSchemeCodecs[] = {
     {"allreduce",
      {"bf16", "quantise(8)", "quantise(4)", "quantise(2)", "topk(0.1)", "sign", "lowrank(2)"}},
     {"gossip", {"bf16", "quantise(4)", "topk(0.3)"}},
-    {"pushsum", {"bf16", "quantise(8)", "quantise(4)", "quantise(2)", "topk(0.3)", "lowrank(2)"}},
     {"backup_workers", {"bf16", "quantise(4)", "topk(0.3)"}},
     {"groups(4, 2)", {"bf16", "quantise(8)", "quantise(4)"}},
 };
@@ -188,8 +187,8 @@ TEST_P(EveryCodec, Every_model_learns_and_sends_less) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Schemes, EveryCodec,
-                         testing::Values("ssp(2)", "async", "allreduce", "gossip", "pushsum",
-                                         "backup_workers", "groups(4, 2)"),
+                         testing::Values("ssp(2)", "async", "allreduce", "gossip", "backup_workers",
+                                         "groups(4, 2)"),
                          scheme_name);
 
 }  // namespace

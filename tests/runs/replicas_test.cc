@@ -78,9 +78,9 @@ std::vector<Job> jobs_of(const std::vector<std::string>& schemes, Seeds all_seed
   return jobs;
 }
 
-const std::vector<std::string> kAllSchemes = {"allreduce",    "local(4)",  "outer(2)",
-                                              "merge",        "gossip",    "pushsum",
-                                              "groups(2, 2)", "consensus", "backup_workers"};
+const std::vector<std::string> kAllSchemes = {"allreduce", "local(4)",      "outer(2)",
+                                              "merge",     "gossip",        "groups(2, 2)",
+                                              "consensus", "backup_workers"};
 
 float descent(uint32_t worker, uint32_t i, float value) {
   return 0.01f * (static_cast<float>(worker + i) / 10 - value);
@@ -201,7 +201,7 @@ void expect_near(const Values& found, const Values& expected) {
 // "outer" is missing because its momentum changes the sum on purpose.
 TEST(Replicas, Averaging_keeps_the_sum_and_all_replicas_converge_to_the_mean) {
   for (Job job : jobs_of({"allreduce", "local(4)", "groups(2, 2)", "groups(4, 2)", "gossip",
-                          "gossip(2)", "pushsum", "consensus", "backup_workers"},
+                          "gossip(2)", "consensus", "backup_workers"},
                          seeds(2, 8))) {
     if (job.seed % 2 == 0 && job.faults) job.nodes = job.workers_per_node = 2;
     SCOPED_TRACE(job.text());
@@ -214,8 +214,7 @@ TEST(Replicas, Averaging_keeps_the_sum_and_all_replicas_converge_to_the_mean) {
 TEST(Replicas, Schemes_on_a_graph_keep_the_sum_on_any_graph_and_with_any_codec) {
   const char* const topologies[] = {"ring", "star", "tree", "complete"};
   const char* const codecs[] = {"bf16", "quantise(4)", "topk(0.25)", "quantise(2)"};
-  for (Job job :
-       jobs_of({"groups(2, 2)", "gossip", "pushsum", "consensus", "backup_workers"}, seeds(2, 8))) {
+  for (Job job : jobs_of({"groups(2, 2)", "gossip", "consensus", "backup_workers"}, seeds(2, 8))) {
     // The scheme "groups" needs a precise codec, and has no topology.
     const bool is_groups = job.scheme.starts_with("groups");
     job = job.with(fmt::format("sync.compress={}", codecs[job.seed % (is_groups ? 2 : 4)]));

@@ -142,7 +142,7 @@ INSTANTIATE_TEST_SUITE_P(
 // additions. At this learning rate the order changes the loss of an epoch by less than the bound
 // below.
 TEST(Resuming, A_job_resumes_with_fewer_and_with_more_nodes) {
-  for (const char* scheme : {"bsp", "essp(2)", "allreduce", "gossip", "pushsum"}) {
+  for (const char* scheme : {"bsp", "essp(2)", "allreduce", "gossip"}) {
     const TempFolder folder;
     Trial trial{{std::string("sync.scheme=") + scheme, "sync.strict=false",
                  "train.learning_rate=0.02", "train.scaling=none"}};

@@ -182,7 +182,7 @@ TEST_P(SameRegression, Merging_is_stable_with_redundant_features_at_any_scale_of
 INSTANTIATE_TEST_SUITE_P(Merges, SameRegression, testing::Values("merge"));
 INSTANTIATE_TEST_SUITE_P(Schemes, SameLearning,
                          testing::Values("bsp", "ssp(3)", "essp(3)", "async", "allreduce", "merge",
-                                         "local(8)", "gossip", "pushsum"),
+                                         "local(8)", "gossip"),
                          [](const auto& scheme) {
                            std::string name = scheme.param;
                            std::erase_if(name, [](char c) { return !std::isalnum(c); });

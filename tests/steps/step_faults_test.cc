@@ -339,7 +339,7 @@ TEST(StepFaults, A_node_that_ignores_the_revocation_of_its_lease_is_caught) {
 
 Training local_training(uint64_t seed) {
   const std::vector<std::string> schemes = {"diloco(4)",      "gossip",    "groups(2, 2)", "groups",
-                                            "backup_workers", "allreduce", "pushsum"};
+                                            "backup_workers", "allreduce", "gossip(2)"};
   return {.steps_per_epoch = 14, .scheme = schemes[seed % schemes.size()]};
 }
 

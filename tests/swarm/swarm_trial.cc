@@ -12,8 +12,9 @@ namespace {
 constexpr const char* kTableSchemes[] = {"bsp", "bsp strict", "ssp(2)", "essp(2)", "async"};
 constexpr const char* kPlacements[] = {"static", "relocate", "replicate",
                                        "nups",   "nups(4)",  "intent"};
-constexpr const char* kAveragingSchemes[] = {"allreduce", "merge",   "outer(3)",  "groups(2, 2)",
-                                             "gossip",    "pushsum", "consensus", "backup_workers"};
+constexpr const char* kAveragingSchemes[] = {"allreduce",    "merge",         "outer(3)",
+                                             "groups(2, 2)", "gossip",        "local(3)",
+                                             "consensus",    "backup_workers"};
 constexpr const char* kTopologies[] = {"ring", "torus", "complete", "star", "tree"};
 constexpr const char* kRowCodecs[] = {"bf16", "quantise(8)", "quantise(4)"};
 constexpr const char* kCodecs[] = {"bf16", "quantise(4)", "topk(0.2)"};
@@ -42,7 +43,8 @@ void draw_scheme(Trial& trial, Random& random) {
   // These numbers are unused. They are drawn so that recorded seeds keep their other choices.
   const bool draws_unused = groups || trial.scheme == "gossip" || trial.scheme == "backup_workers";
   if (draws_unused && random.chance(0.4)) random.below(4);
-  const bool can_compress = !groups && trial.scheme != "pushsum";
+  // A draw for "local(3)" would change the faults of recorded seeds.
+  const bool can_compress = !groups && trial.scheme != "local(3)";
   if (can_compress && random.chance(0.2)) trial.compress = pick(kCodecs);
   if (trial.scheme == "merge") trial.compress = "none";
 }

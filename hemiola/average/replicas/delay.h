@@ -1,7 +1,6 @@
 // Delay-aware step sizes for training in which workers average their models asynchronously.
 //
-// Under the synchronisation methods `gossip` (pairs of workers average), `pushsum` (workers send
-// their models to neighbours, which mix them into their own but send no model back) and `groups`
+// Under the synchronisation methods `gossip` (pairs of workers average) and `groups`
 // (small groups average), averaging changes a worker's copy of the model while it computes a step,
 // so the step is based on an outdated model. The delay of a step is the number of such changes. A
 // DelayRule multiplies the step's update by a weight. Under `fixed` the weight is always 1, and the

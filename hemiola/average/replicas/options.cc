@@ -7,7 +7,7 @@ void declare(Settings& s, AverageOptions& o) {
         "which workers average with each other: ring, torus, exponential, one-peer, random(D), "
         "complete, star, tree, expander(D), file(PATH)")
       .automatic()
-      .only("sync.scheme=gossip|pushsum|consensus|backup_workers");
+      .only("sync.scheme=gossip|consensus|backup_workers");
   s.add("sync.outer_rate", o.outer_rate, "learning rate of the outer optimiser; 1 under diloco")
       .from(0, 10)
       .only("sync.scheme=outer|diloco");
@@ -39,7 +39,7 @@ void declare(Settings& s, AverageOptions& o) {
   s.add("train.delay", o.delay, parse_delay,
         "weight of a step from stale values: fixed, adaptive (expected delay / delay, at most 1), "
         "drop(R) (0 beyond R)")
-      .only("sync.scheme=gossip|pushsum|groups");
+      .only("sync.scheme=gossip|groups");
 }
 
 void use_diloco_defaults(AverageOptions& o, const std::function<bool(std::string_view)>& is_given) {

@@ -6,7 +6,6 @@
 //   allreduce       all workers compute their exact mean after every step
 //   local           the same after a set number of steps (local SGD)
 //   gossip          a worker proposes to average with one partner, which answers with its values
-//   pushsum         workers send parts of their values and of a weight (the *mass*) to neighbours
 //   consensus       a worker averages with all its neighbours in the communication graph
 //   backup workers  a worker averages with its ready neighbours, without waiting for all of them
 //   groups          a small group averages once a set number of members are ready; groups also
@@ -41,9 +40,6 @@ enum class AverageSabotage : uint8_t {
   pull_only,                // gossip: only the worker that proposes adopts the mean
   hold_and_wait,            // gossip: a worker that awaits an answer answers nobody
   fastest_only,             // backup workers: each averages only with its fastest neighbour
-  resets_mass,              // pushsum: the mass is reset to 1 after every step
-  lost_shares,              // pushsum: some messages are thrown away
-  divides_by_small_mass,    // pushsum: the model is values / mass, even if the mass is below 1
   answers_twice,            // gossip: an answer that arrives twice is added twice
   overwrites_late_members,  // groups: the mean also overwrites members that were not ready
   drops_progress,  // diloco: a round's result overwrites the steps made since the round began

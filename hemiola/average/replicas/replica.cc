@@ -103,27 +103,6 @@ void Replica::update_rows() {
   });
 }
 
-void Replica::update_rows(const Chunking& chunking, std::span<const Blend> blends) {
-  write_blend(chunking, blends, base_.data());
-  const VecKernels& kernels = vec();
-  for_each_run([&](float* row, size_t at, size_t n) { kernels.copy(row, base_.data() + at, n); });
-}
-
-void Replica::rescale_values(const Chunking& chunking, std::span<const Blend> blends) {
-  write_blend(chunking, blends, values_.data());
-}
-
-void Replica::write_blend(const Chunking& chunking, std::span<const Blend> blends, float* to) {
-  HEMIOLA_CHECK(base_.size() > 0 && blends.size() == chunking.count(values_.size()));
-  const float *values = values_.data(), *base = base_.data();
-  for (size_t chunk = 0; chunk < blends.size(); ++chunk) {
-    const auto [scale, own] = blends[chunk];
-    const size_t end = std::min((chunk + 1) * chunking.values, values_.size());
-    for (size_t i = chunk * chunking.values; i < end; ++i)
-      to[i] = scale * values[i] + own * base[i];
-  }
-}
-
 uint64_t fingerprint_of(std::span<const float> values) { return hash_bytes(std::as_bytes(values)); }
 
 bool mixes_during_steps(const AverageOptions& options) {

@@ -96,13 +96,6 @@ struct BorrowedMemory {
 
 class Replica {
  public:
-  // The scheme push-sum (gossip over one-way links) must correct values() for the fractions of the
-  // model that a worker has sent and received. The worker's model is
-  // scale * values() + own * (the model of the last update_rows()).
-  struct Blend {
-    float scale = 1, own = 0;
-  };
-
   // `floating` means that the worker's changes are added to values(), so exchanges may change
   // values() while the worker computes. Without it, the worker's rows overwrite values().
   Replica(const ReplicaLayout& layout, bool floating);
@@ -125,18 +118,10 @@ class Replica {
   void collect_changes(float times = 1);
   // Sets the worker's model to values().
   void update_rows();
-  // Sets the worker's model to a blend. `chunking` divides the values into chunks (ranges that are
-  // sent separately), and `blends` has the coefficients of each chunk. REQUIRES: floating.
-  void update_rows(const Chunking& chunking, std::span<const Blend> blends);
-  // Sets values() to the blend that update_rows() would compute from these arguments. It does not
-  // touch the rows. REQUIRES: floating.
-  void rescale_values(const Chunking& chunking, std::span<const Blend> blends);
 
  private:
   // `contiguous` points to the rows if they have the layout of the values. Otherwise it is nullptr.
   void allocate_values(size_t count, float* contiguous, bool floating);
-  // `to` is values() or `base_`.
-  void write_blend(const Chunking& chunking, std::span<const Blend> blends, float* to);
   // As ReplicaLayout::for_each_run(), for the rows of this replica.
   template <class F>
   void for_each_run(F&& f) const;

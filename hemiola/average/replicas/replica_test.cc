@@ -67,20 +67,13 @@ TEST(Replica, The_changes_of_the_worker_are_added_to_concurrent_changes_of_the_v
   EXPECT_EQ(replica.values()[3], 13.5f) << "nothing is added twice";
 }
 
-TEST(Replica, Changes_can_be_scaled_and_the_rows_can_be_updated_with_a_blend) {
+TEST(Replica, Changes_can_be_scaled) {
   const std::vector<TableSpec> tables{spec(1, 2, 0)};
   const ReplicaLayout layout(tables);
   Replica replica(layout, true);
   replica.rows()[0] += 1;
   replica.collect_changes(3);
   EXPECT_EQ(replica.values()[0], 3.0f);
-  replica.update_rows(Chunking{}, std::vector{Replica::Blend{0.5f, 0}});
-  EXPECT_EQ(replica.rows()[0], 1.5f);
-  replica.rows()[0] += 1;
-  replica.collect_changes();
-  EXPECT_EQ(replica.values()[0], 4.0f);
-  replica.update_rows(Chunking{}, std::vector{Replica::Blend{1, 0.5f}});
-  EXPECT_EQ(replica.rows()[0], 4.75f) << "the worker had continued from 1.5";
 }
 
 TEST(Replica, Values_share_the_memory_of_the_rows_only_if_the_layout_is_plain) {

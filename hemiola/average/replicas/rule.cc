@@ -29,7 +29,6 @@ constexpr std::array kSchemeNames = {
     SchemeName{Scheme::diloco, "diloco", "diloco or diloco(H)"},
     SchemeName{Scheme::groups, "groups", "groups(M) or groups(M, S) with 1 < S <= M, or groups"},
     SchemeName{Scheme::gossip, "gossip", "gossip or gossip(H)"},
-    SchemeName{Scheme::pushsum, "pushsum", "pushsum or pushsum(MAX_LAG)"},
     SchemeName{Scheme::consensus, "consensus", "consensus"},
     SchemeName{Scheme::backup, "backup_workers", "backup_workers"},
 };
@@ -95,8 +94,6 @@ bool read_arguments(const std::vector<std::string_view>& arguments, AverageRule&
       [[fallthrough]];
     case Scheme::gossip:
       return n == 0 || (n == 1 && read_count(arguments[0], rule.every));
-    case Scheme::pushsum:
-      return n == 0 || (n == 1 && read_count(arguments[0], rule.max_lag));
     case Scheme::backup:
       return n == 0;
     case Scheme::groups:
@@ -128,8 +125,6 @@ std::string AverageRule::name() const {
       return with_argument(every);
     case Scheme::gossip:
       return every == 1 ? text : with_argument(every);
-    case Scheme::pushsum:
-      return with_argument(max_lag);
     case Scheme::groups:
       return fmt::format("{}({}, {})", text, members, quorum);
     default:
@@ -139,8 +134,8 @@ std::string AverageRule::name() const {
 
 bool is_averaging_scheme(std::string_view scheme) {
   const std::string_view word = split_scheme(scheme).word;
-  // The removed scheme backup(search) counts too, so that parse_average() can name its replacement.
-  return find_scheme(word) != nullptr || word == "backup";
+  // Removed schemes count too, so that parse_average() can name their replacements.
+  return find_scheme(word) != nullptr || word == "backup" || word == "pushsum";
 }
 
 AverageRule parse_average(std::string_view text) {
@@ -150,10 +145,13 @@ AverageRule parse_average(std::string_view text) {
       parts.arguments[0] == "search") {
     throw Error("\"" + std::string(text) + "\" was removed; write backup_workers");
   }
+  if (parts.word == "pushsum") {
+    throw Error("\"" + std::string(text) + "\" was removed; write gossip");
+  }
   if (!scheme_name) {
     throw Error("\"" + std::string(text) +
                 "\" is not an averaging scheme; use merge, allreduce, local(H), outer(H), "
-                "diloco, groups(M, S), gossip, pushsum, consensus or backup_workers");
+                "diloco, groups(M, S), gossip, consensus or backup_workers");
   }
   AverageRule rule;
   rule.kind = scheme_name->kind;

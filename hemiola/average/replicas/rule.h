@@ -22,8 +22,6 @@ struct AverageRule {
                 // average once there are `quorum` of them; pairs of groups also exchange
                 // their means, without waiting for each other (Yan and Shao 2015)
     gossip,     // each worker averages with a random partner (AD-PSGD, Lian et al. 2018)
-    pushsum,    // each worker sends fractions of its parameters and of a normalising scalar to
-                // its neighbours in a directed graph of the workers (SGP, Assran et al. 2019)
     consensus,  // each worker takes the weighted mean with all its neighbours in a graph of the
                 // workers (D-PSGD, Lian et al. 2017)
     backup,     // like consensus, but only with the neighbours that have finished their step
@@ -35,7 +33,6 @@ struct AverageRule {
   uint32_t every = 1;    // local, outer, diloco, gossip: steps between two averages
   uint32_t members = 4;  // groups: the largest size of a group
   uint32_t quorum = 4;   // groups: how many members must be ready
-  uint32_t max_lag = 4;  // pushsum: how many steps a sender may lag before its receiver waits
 
   // Whether this is the scheme `merge`, under which the workers of a node share one replica, and
   // the nodes periodically combine the changes to their replicas (schemes/merging.h).

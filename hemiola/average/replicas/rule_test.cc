@@ -8,9 +8,8 @@ namespace hemiola {
 namespace {
 
 TEST(AverageRule, A_parsed_rule_is_written_back_in_its_canonical_form) {
-  for (const char* text :
-       {"allreduce", "merge", "local(8)", "outer(500)", "groups(4, 3)", "groups(4, 4)", "gossip",
-        "gossip(2)", "pushsum(4)", "consensus", "backup_workers"}) {
+  for (const char* text : {"allreduce", "merge", "local(8)", "outer(500)", "groups(4, 3)",
+                           "groups(4, 4)", "gossip", "gossip(2)", "consensus", "backup_workers"}) {
     EXPECT_TRUE(is_averaging_scheme(text)) << text;
     EXPECT_EQ(parse_average(text).name(), text);
   }
@@ -28,7 +27,7 @@ TEST(AverageRule, An_invalid_rule_is_rejected_with_the_correct_syntax) {
   for (const char* text :
        {"outer", "local()", "local(0)", "local(x)", "local(3", "outer(1,2)", "groups()",
         "groups(3,4)", "groups(4,1)", "groups(4,0)", "allreduce(2)", "backup_workers(tree)",
-        "local", "merge(2)", "consensus()", "pushsum(-1)", "gossip(99999999999)"}) {
+        "local", "merge(2)", "consensus()", "gossip(99999999999)"}) {
     try {
       parse_average(text);
       FAIL() << text;

@@ -10,7 +10,6 @@
 #include "hemiola/average/schemes/mean_rounds.h"
 #include "hemiola/average/schemes/merging.h"
 #include "hemiola/average/schemes/neighbour_rounds.h"
-#include "hemiola/average/schemes/pushsum.h"
 #include "hemiola/core/check.h"
 #include "hemiola/kernels/vec.h"
 
@@ -23,33 +22,13 @@ ReplicaGroup::ReplicaGroup(ReplicaSet& replicas) : replicas_(replicas) {
   states_.resize(local_.size());
 }
 
-void ReplicaGroup::release(WorkerId worker, Outbox& out, std::span<const double> masses) {
+void ReplicaGroup::release(WorkerId worker, Outbox& out) {
   State& s = state(worker);
   HEMIOLA_CHECK(s.step);
   StepCall& call = *std::exchange(s.step, nullptr);
-  if (s.is_collected) update_rows(worker, masses);
+  if (s.is_collected) replicas_.of(worker).update_rows();
   s.changes = 0;
   out.complete(call);
-}
-
-std::vector<Replica::Blend> ReplicaGroup::blends_for(std::span<const double> masses) const {
-  const bool always_divides = options().sabotage == AverageSabotage::divides_by_small_mass;
-  std::vector<Replica::Blend> blends;
-  for (const double mass : masses) {
-    const double divisor = always_divides ? mass : std::max(mass, 1.0);
-    blends.push_back(
-        {static_cast<float>(1 / divisor), static_cast<float>((divisor - mass) / divisor)});
-  }
-  return blends;
-}
-
-void ReplicaGroup::update_rows(WorkerId worker, std::span<const double> masses) {
-  if (masses.empty()) return replicas_.of(worker).update_rows();
-  replicas_.of(worker).update_rows(chunking(), blends_for(masses));
-}
-
-void ReplicaGroup::fold_in_masses(WorkerId worker, std::span<const double> masses) {
-  if (!masses.empty()) replicas_.of(worker).rescale_values(chunking(), blends_for(masses));
 }
 
 void require_codec_fits(const AverageRule& rule, const CodecRule& codec) {
@@ -90,8 +69,6 @@ std::unique_ptr<Strategy> make_strategy(ReplicaGroup& replica_group) {
       return std::make_unique<GroupRounds>(replica_group);
     case Rule::gossip:
       return std::make_unique<Gossip>(replica_group);
-    case Rule::pushsum:
-      return std::make_unique<PushSum>(replica_group);
     case Rule::consensus:
     case Rule::backup:
       if (replica_group.options().sabotage == AverageSabotage::fastest_only) {

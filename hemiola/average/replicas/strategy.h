@@ -93,12 +93,10 @@ class ReplicaGroup {
   // that step ends.
   void count_change_by_others(WorkerId worker) { ++state(worker).changes; }
 
-  // Lets the worker start its next step from its values. Only the scheme push-sum passes `masses`;
-  // see Strategy::masses() and update_rows(). If the step's changes were not *collected*, that is,
-  // transferred from the worker's rows to its values (Strategy::needs_values()), the worker
-  // continues with its rows as they are.
+  // Lets the worker start its next step from its values. If the step's changes were not collected
+  // (Strategy::needs_values()), the worker continues with its rows as they are.
   // REQUIRES: waits(worker).
-  void release(WorkerId worker, Outbox& out, std::span<const double> masses = {});
+  void release(WorkerId worker, Outbox& out);
 
  private:
   friend class AverageStateMachine;
@@ -121,16 +119,6 @@ class ReplicaGroup {
   };
   State& state(WorkerId worker) { return states_[worker.value - local_[0].value]; }
   const State& state(WorkerId worker) const { return states_[worker.value - local_[0].value]; }
-
-  // Sets the worker's model (its rows) to values() / mass; see Strategy::masses(). If the mass is
-  // below 1, the model instead becomes values() + (1 - mass) * the previous model, because dividing
-  // by such a mass would enlarge the worker's updates.
-  void update_rows(WorkerId worker, std::span<const double> masses);
-  // Computes the same model as update_rows(), but stores it in the values, whose mass is then 1.
-  void fold_in_masses(WorkerId worker, std::span<const double> masses);
-  // Returns, for each mass, the weights with which update_rows() and fold_in_masses() combine the
-  // values and the previous model.
-  std::vector<Replica::Blend> blends_for(std::span<const double> masses) const;
 
   ReplicaSet& replicas_;
   std::vector<WorkerId> local_;
@@ -178,11 +166,6 @@ class Strategy {
   // messages of its sender have arrived. If this returns false, only node 0 receives them, and it
   // informs the other nodes.
   virtual bool needs_idle_from_each_node() const { return true; }
-  // Under push-sum, a gossip scheme in which workers send shares of their values one way, each
-  // chunk has a scalar weight, its *mass*. The worker's model is its values divided by the mass of
-  // their chunk. Over all workers, the masses of a chunk add up to the number of workers when
-  // nothing is in flight. An empty result means that all masses are 1.
-  virtual std::span<const double> masses(WorkerId) const { return {}; }
   // The factor by which the changes of the worker's last step are multiplied when they are
   // collected. A scheme can thus give more weight to a slow worker that has missed rounds.
   // REQUIRES: for a factor other than 1, mixes_during_steps() (replica.h) is true for the scheme,

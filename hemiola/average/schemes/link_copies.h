@@ -84,8 +84,6 @@ class LinkCopies {
   // first call.
   std::span<const float> mine(uint32_t chunk) const { return chunks_[chunk].mine; }
   std::span<const float> theirs(uint32_t chunk) const { return chunks_[chunk].theirs; }
-  // From 0 to 1: the `share` s of the message from the last encode().
-  float share_sent(uint32_t chunk) const { return chunks_[chunk].my_share; }
   // The factor s^2 by which a mix is weighted, from 0 to 1. It is equal at both ends once they have
   // applied the same messages.
   float agreement(uint32_t chunk) const {
