@@ -194,11 +194,5 @@ TEST(AverageConsensus, The_same_seed_gives_the_same_bits) {
   EXPECT_EQ(one.values, two.values);
 }
 
-TEST(AverageConsensus, A_directed_topology_is_rejected) {
-  Trial trial = consensus_trial(3);
-  trial.options.topology = "exponential";
-  EXPECT_THROW(run(trial), Error);
-}
-
 }  // namespace
 }  // namespace hemiola::averaging

@@ -31,7 +31,7 @@ void use_bridged_cliques(Trial& trial) {
 
 Trial gossip_trial_with_faults(uint64_t seed) {
   Random random(seed);
-  const char* topologies[] = {"", "ring", "star", "tree", "torus", "one-peer", "expander(3)"};
+  const char* topologies[] = {"", "ring", "star", "tree", "torus", "exponential", "expander(3)"};
   Trial trial = gossip_trial(seed, 1 + static_cast<uint32_t>(random.below(7)),
                              topologies[random.below(std::size(topologies))]);
   trial.has_tiny_chunks = one_seed_in_five(seed);

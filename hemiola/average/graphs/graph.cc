@@ -34,38 +34,26 @@ double euclidean_norm(const std::vector<double>& x) {
 
 }  // namespace
 
-Graph graph_of_edges(uint32_t n, std::vector<Edge> edges, bool directed) {
-  Graph graph{directed, std::vector<std::vector<uint32_t>>(n), {}};
-  if (directed) graph.out.resize(n);
+Graph graph_of_edges(uint32_t n, std::vector<Edge> edges) {
+  Graph graph{std::vector<std::vector<uint32_t>>(n)};
   for (const Edge& e : edges) {
     HEMIOLA_CHECK(e.a < n && e.b < n);
     if (e.a == e.b) continue;
     graph.neighbours[e.a].push_back(e.b);
     graph.neighbours[e.b].push_back(e.a);
-    if (directed) graph.out[e.a].push_back(e.b);
   }
   for (auto& list : graph.neighbours) sort_and_deduplicate(list);
-  for (auto& list : graph.out) sort_and_deduplicate(list);
-  if (!directed) graph.out = graph.neighbours;
   return graph;
 }
 
 std::vector<Edge> edges_of(const Graph& graph) {
   std::vector<Edge> edges;
   for (uint32_t a = 0; a < graph.size(); ++a) {
-    for (const uint32_t b : graph.out[a]) {
-      if (graph.directed || a < b) edges.push_back({a, b});
+    for (const uint32_t b : graph.neighbours[a]) {
+      if (a < b) edges.push_back({a, b});
     }
   }
   return edges;
-}
-
-std::vector<std::vector<uint32_t>> in_lists(const Graph& graph) {
-  std::vector<std::vector<uint32_t>> in(graph.size());
-  for (uint32_t a = 0; a < graph.size(); ++a) {
-    for (const uint32_t b : graph.out[a]) in[b].push_back(a);
-  }
-  return in;
 }
 
 std::vector<uint32_t> hops_from(const Graph& graph, uint32_t from) {

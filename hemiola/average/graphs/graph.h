@@ -21,11 +21,9 @@ struct Edge {
 };
 
 // Adjacency lists by worker. They are sorted and contain neither duplicates nor the worker itself.
-// `neighbours` is symmetric: it is the union of `out` and its reverse.
+// `neighbours` is symmetric.
 struct Graph {
-  bool directed = false;
-  std::vector<std::vector<uint32_t>> neighbours;  // in either direction
-  std::vector<std::vector<uint32_t>> out;         // receivers; all neighbours if undirected
+  std::vector<std::vector<uint32_t>> neighbours;
 
   uint32_t size() const { return static_cast<uint32_t>(neighbours.size()); }
 
@@ -34,21 +32,17 @@ struct Graph {
 
 // Ignores edges from a worker to itself; duplicates count once. REQUIRES: both ends of every edge
 // are below n.
-Graph graph_of_edges(uint32_t n, std::vector<Edge> edges, bool directed = false);
+Graph graph_of_edges(uint32_t n, std::vector<Edge> edges);
 
-// Returns the edges in sorted order. An undirected edge occurs once, with a < b, and a directed one
-// leads from a to b.
+// Returns the edges in sorted order. Each occurs once, with a < b.
 std::vector<Edge> edges_of(const Graph& graph);
-
-// The workers from which each worker receives, sorted.
-std::vector<std::vector<uint32_t>> in_lists(const Graph& graph);
 
 inline constexpr uint32_t kUnreachable = std::numeric_limits<uint32_t>::max();
 
-// The length of the shortest path from `from` to each worker, ignoring directions, or kUnreachable.
+// The length of the shortest path from `from` to each worker, or kUnreachable.
 std::vector<uint32_t> hops_from(const Graph& graph, uint32_t from);
 
-// Ignores directions. A graph of at most one worker is connected.
+// A graph of at most one worker is connected.
 bool connected(const Graph& graph);
 
 // The breadth-first tree from worker 0, which visits lower numbers first.

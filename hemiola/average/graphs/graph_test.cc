@@ -10,11 +10,10 @@
 namespace hemiola {
 namespace {
 
-const char* const kAllTopologies[] = {"ring",      "torus",      "exponential", "one-peer",
-                                      "random(3)", "random(4)",  "star",        "tree",
-                                      "complete",  "expander(3)"};
+const char* const kAllTopologies[] = {"ring", "torus", "exponential", "random(3)",  "random(4)",
+                                      "star", "tree",  "complete",    "expander(3)"};
 
-Graph named_graph(const char* text, uint32_t n) { return base_graph(parse_topology(text), n, 11); }
+Graph named_graph(const char* text, uint32_t n) { return graph_of(parse_topology(text), n, 11); }
 
 using Matrix = std::vector<std::vector<double>>;
 
@@ -120,10 +119,6 @@ TEST(Graph, A_graph_in_two_parts_is_not_connected) {
 TEST(Graph, Self_loops_and_duplicate_edges_are_ignored) {
   const Graph graph = graph_of_edges(3, {{0, 1}, {1, 0}, {0, 1}, {2, 2}});
   EXPECT_EQ(edges_of(graph), (std::vector<Edge>{{0, 1}}));
-  const Graph directed_graph = graph_of_edges(3, {{0, 1}, {1, 0}, {2, 1}}, true);
-  EXPECT_EQ(edges_of(directed_graph), (std::vector<Edge>{{0, 1}, {1, 0}, {2, 1}}));
-  EXPECT_EQ(in_lists(directed_graph), (std::vector<std::vector<uint32_t>>{{1}, {0, 2}, {}}));
-  EXPECT_EQ(directed_graph.neighbours, (std::vector<std::vector<uint32_t>>{{1}, {0, 2}, {1}}));
 }
 
 TEST(Graph, A_spanning_tree_preserves_the_distance_of_every_worker_from_worker_0) {

@@ -3,7 +3,6 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <bit>
 
 #include "hemiola/average/graphs/random_regular.h"
 #include "hemiola/core/check.h"
@@ -22,7 +21,6 @@ constexpr struct {
     {TopologyKind::ring, "ring"},
     {TopologyKind::torus, "torus"},
     {TopologyKind::exponential, "exponential"},
-    {TopologyKind::one_peer, "one-peer"},
     {TopologyKind::random, "random"},
     {TopologyKind::complete, "complete"},
     {TopologyKind::star, "star"},
@@ -171,8 +169,9 @@ Topology parse_topology(std::string_view text) {
       return {.kind = kind, .path = std::string(inner)};
     if (kind != TopologyKind::file && open == std::string_view::npos) return {.kind = kind};
   }
+  if (text == "one-peer") throw Error("the topology `one-peer` was removed: use exponential");
   throw Error("unknown topology `" + std::string(text) +
-              "`: use ring, torus, exponential, one-peer, random(N), complete, star, tree, "
+              "`: use ring, torus, exponential, random(N), complete, star, tree, "
               "expander(N) or file(PATH)");
 }
 
@@ -198,7 +197,7 @@ std::vector<Edge> parse_edges(std::string_view text, std::string_view name) {
   return edges;
 }
 
-Graph graph_of(const Topology& topology, uint32_t n, uint64_t round, uint64_t seed) {
+Graph graph_of(const Topology& topology, uint32_t n, uint64_t seed) {
   HEMIOLA_CHECK(n > 0);
   switch (topology.kind) {
     case TopologyKind::ring:
@@ -206,9 +205,7 @@ Graph graph_of(const Topology& topology, uint32_t n, uint64_t round, uint64_t se
     case TopologyKind::torus:
       return graph_of_edges(n, torus_edges(n));
     case TopologyKind::exponential:
-      return graph_of_edges(n, exponential_edges(n), true);
-    case TopologyKind::one_peer:
-      return graph_of_edges(n, edges_with_hop(n, 1u << (round % period_of(topology, n))), true);
+      return graph_of_edges(n, exponential_edges(n));
     case TopologyKind::random:
       return random_regular(n, topology.degree, seed);
     case TopologyKind::complete:
@@ -223,21 +220,6 @@ Graph graph_of(const Topology& topology, uint32_t n, uint64_t round, uint64_t se
       return file_graph(topology, n);
   }
   HEMIOLA_CHECK(false);
-}
-
-uint32_t period_of(const Topology& topology, uint32_t n) {
-  if (topology.kind != TopologyKind::one_peer || n < 3) return 1;
-  return static_cast<uint32_t>(std::bit_width(n - 1));
-}
-
-Graph base_graph(const Topology& topology, uint32_t n, uint64_t seed) {
-  const uint32_t period = period_of(topology, n);
-  if (period == 1) return graph_of(topology, n, 0, seed);
-  std::vector<Edge> edges;
-  for (uint32_t round = 0; round < period; ++round) {
-    for (const Edge& e : edges_of(graph_of(topology, n, round, seed))) edges.push_back(e);
-  }
-  return graph_of_edges(n, std::move(edges), topology.directed());
 }
 
 }  // namespace hemiola

@@ -1,7 +1,7 @@
 // The values of the setting `sync.topology`, and the graphs that they stand for. A graph says which
 // workers exchange their models with each other in a round of decentralised averaging.
 //
-// A graph is a deterministic function of the topology, the number of workers, the round and the
+// A graph is a deterministic function of the topology, the number of workers and the
 // seed, so the nodes agree on it without exchanging messages.
 #pragma once
 
@@ -14,21 +14,20 @@
 namespace hemiola {
 
 // The parsed value of the setting, which the user writes as one of ring, torus, exponential,
-// one-peer, random(4), complete, star, tree, expander(4), file(PATH). The number in parentheses is
+// random(4), complete, star, tree, expander(4), file(PATH). The number in parentheses is
 // the degree: how many neighbours each worker has. Below, n is the number of workers and i is one
 // of them.
 struct Topology {
   enum class Kind : uint8_t {
     ring,
     torus,        // a 2D grid that wraps around, as square as n allows; a ring when n is prime
-    exponential,  // directed: i sends to i + 1, i + 2, i + 4, ... (mod n)
-    one_peer,     // directed: in round t, i sends only to i + 2^(t mod ceil(log2 n))
-    random,       // a random regular graph, the same in all rounds
+    exponential,  // i has edges to i + 1, i + 2, i + 4, ... (mod n)
+    random,       // a random regular graph
     complete,
     star,      // worker 0 in the middle
     tree,      // binary, worker 0 at the root
     expander,  // of 16 random regular graphs, the one on which averaging converges fastest
-    file,      // undirected edges from a file
+    file,      // edges from a file
   };
 
   Kind kind = Kind::ring;
@@ -37,7 +36,6 @@ struct Topology {
   std::vector<Edge> edges;  // for file: the result of parse_edges
 
   std::string text() const;  // as the user would write it
-  bool directed() const { return kind == Kind::exponential || kind == Kind::one_peer; }
 };
 
 // If `text` is invalid, throws an Error that lists the valid topologies or degrees. For file(PATH)
@@ -48,16 +46,9 @@ Topology parse_topology(std::string_view text);
 // ignored. Throws an Error with `name`, the name of the file, and the number of the invalid line.
 std::vector<Edge> parse_edges(std::string_view text, std::string_view name);
 
-// The graph of n workers in the given round. It is connected, except under one-peer, where only the
-// union of the rounds' graphs is. The graphs for random and expander are built in random_regular.h.
+// The connected graph of n workers. For random and expander, see random_regular.h.
 // Throws Error if the edges of a file name a worker above n - 1, or do not connect all workers.
 // REQUIRES: n > 0.
-Graph graph_of(const Topology& topology, uint32_t n, uint64_t round, uint64_t seed);
-
-// After how many rounds the graphs repeat: ceil(log2 n) for one-peer, and 1 for all others.
-uint32_t period_of(const Topology& topology, uint32_t n);
-
-// The union of the graphs of all rounds, which is connected.
-Graph base_graph(const Topology& topology, uint32_t n, uint64_t seed);
+Graph graph_of(const Topology& topology, uint32_t n, uint64_t seed);
 
 }  // namespace hemiola

@@ -10,9 +10,8 @@
 namespace hemiola {
 namespace {
 
-const char* const kTopologyTexts[] = {"ring",      "torus",      "exponential", "one-peer",
-                                      "random(3)", "random(4)",  "star",        "tree",
-                                      "complete",  "expander(3)"};
+const char* const kTopologyTexts[] = {"ring", "torus", "exponential", "random(3)",  "random(4)",
+                                      "star", "tree",  "complete",    "expander(3)"};
 
 std::string message_thrown_by(auto&& call) {
   try {
@@ -33,7 +32,7 @@ TEST(Topology, An_invalid_name_is_rejected_with_the_valid_choices) {
   for (const char* text : {"", "rings", "ring(3)", "torus()", "file()", "file", "star(", "(3)"}) {
     const std::string message = message_thrown_by([&] { parse_topology(text); });
     EXPECT_NE(message.find("`" + std::string(text) + "`"), message.npos) << message;
-    EXPECT_NE(message.find("one-peer, random(N), complete"), message.npos) << message;
+    EXPECT_NE(message.find("exponential, random(N), complete"), message.npos) << message;
   }
   for (const char* text : {"random", "random()", "random(1)", "random(x)", "random(4", "random(-2)",
                            "random(4)x", "expander(2)", "expander(1001)", "random(4.5)"}) {
@@ -47,11 +46,10 @@ TEST(Topology, Every_graph_is_connected_symmetric_and_the_same_each_time) {
     const Topology topology = parse_topology(text);
     for (const uint32_t n : {1, 2, 3, 4, 5, 6, 7, 8, 12, 13, 16, 29, 64}) {
       SCOPED_TRACE(std::string(text) + " of " + std::to_string(n));
-      const Graph graph = base_graph(topology, n, 3);
+      const Graph graph = graph_of(topology, n, 3);
       ASSERT_EQ(graph.size(), n);
-      EXPECT_EQ(graph.directed, topology.directed());
       EXPECT_TRUE(connected(graph));
-      EXPECT_EQ(graph, base_graph(topology, n, 3));
+      EXPECT_EQ(graph, graph_of(topology, n, 3));
       for (uint32_t i = 0; i < n; ++i) {
         const auto& neighbours = graph.neighbours[i];
         EXPECT_TRUE(std::adjacent_find(neighbours.begin(), neighbours.end(),
@@ -61,9 +59,6 @@ TEST(Topology, Every_graph_is_connected_symmetric_and_the_same_each_time) {
           EXPECT_TRUE(
               std::binary_search(graph.neighbours[j].begin(), graph.neighbours[j].end(), i));
         }
-        if (!graph.directed) {
-          EXPECT_EQ(graph.out[i], neighbours);
-        }
       }
     }
   }
@@ -72,7 +67,7 @@ TEST(Topology, Every_graph_is_connected_symmetric_and_the_same_each_time) {
 TEST(Topology, Each_topology_has_the_expected_degrees) {
   const auto degrees = [](const char* text, uint32_t n) {
     std::vector<size_t> all;
-    for (const auto& neighbours : graph_of(parse_topology(text), n, 0, 1).neighbours)
+    for (const auto& neighbours : graph_of(parse_topology(text), n, 1).neighbours)
       all.push_back(neighbours.size());
     return all;
   };
@@ -89,7 +84,7 @@ TEST(Topology, Each_topology_has_the_expected_degrees) {
 }
 
 TEST(Topology, With_an_odd_sum_of_degrees_one_worker_has_a_neighbour_fewer) {
-  const Graph graph = graph_of(parse_topology("random(3)"), 11, 0, 8);
+  const Graph graph = graph_of(parse_topology("random(3)"), 11, 8);
   size_t fewer = 0;
   for (const auto& neighbours : graph.neighbours) {
     fewer += neighbours.size() == 2;
@@ -99,10 +94,9 @@ TEST(Topology, With_an_odd_sum_of_degrees_one_worker_has_a_neighbour_fewer) {
   EXPECT_EQ(fewer, 1u);
 }
 
-TEST(Topology, Random_graphs_differ_by_seed_and_not_by_round) {
+TEST(Topology, Random_graphs_differ_by_seed) {
   const Topology topology = parse_topology("random(4)");
-  EXPECT_EQ(graph_of(topology, 20, 0, 1), graph_of(topology, 20, 9, 1));
-  EXPECT_NE(graph_of(topology, 20, 0, 1), graph_of(topology, 20, 0, 2));
+  EXPECT_NE(graph_of(topology, 20, 1), graph_of(topology, 20, 2));
 }
 
 // A random regular graph has each possible edge equally often.
@@ -111,7 +105,7 @@ TEST(Topology, No_edge_of_a_random_graph_is_preferred) {
   constexpr int kDraws = 4000;
   std::vector<int> count(n * n, 0);
   for (int seed = 0; seed < kDraws; ++seed) {
-    for (const Edge& e : edges_of(graph_of(parse_topology("random(3)"), n, 0, seed))) {
+    for (const Edge& e : edges_of(graph_of(parse_topology("random(3)"), n, seed))) {
       ++count[e.a * n + e.b];
     }
   }
@@ -124,44 +118,18 @@ TEST(Topology, No_edge_of_a_random_graph_is_preferred) {
 }
 
 TEST(Topology, An_expander_mixes_at_least_as_fast_as_the_random_graphs_it_is_chosen_from) {
-  const double chosen = contraction_of(graph_of(parse_topology("expander(4)"), 48, 0, 5));
+  const double chosen = contraction_of(graph_of(parse_topology("expander(4)"), 48, 5));
   double sum = 0;
   for (uint64_t seed = 100; seed < 110; ++seed) {
-    sum += contraction_of(graph_of(parse_topology("random(4)"), 48, 0, seed));
+    sum += contraction_of(graph_of(parse_topology("random(4)"), 48, seed));
   }
   EXPECT_LT(chosen, sum / 10);
-  EXPECT_LT(chosen, contraction_of(graph_of(parse_topology("torus"), 48, 0, 0)));
+  EXPECT_LT(chosen, contraction_of(graph_of(parse_topology("torus"), 48, 0)));
 }
 
-TEST(Topology, Exponential_sends_to_all_powers_of_two_ahead) {
-  const Graph graph = graph_of(parse_topology("exponential"), 10, 0, 0);
-  EXPECT_EQ(graph.out[3], (std::vector<uint32_t>{1, 4, 5, 7}));
-  EXPECT_EQ(in_lists(graph)[0], (std::vector<uint32_t>{2, 6, 8, 9}));
-}
-
-TEST(Topology, One_peer_reaches_the_exact_mean_after_log2_n_rounds) {
-  const Topology topology = parse_topology("one-peer");
-  for (const uint32_t n : {2u, 4u, 8u, 32u}) {
-    std::vector<double> x(n);
-    double mean = 0;
-    for (uint32_t i = 0; i < n; ++i) mean += (x[i] = i * i % 13) / n;
-    const uint32_t rounds = period_of(topology, n);
-    EXPECT_EQ(1u << rounds, n);
-    for (uint32_t round = 5 * rounds; round < 6 * rounds; ++round) {
-      const Graph graph = graph_of(topology, n, round, 0);
-      std::vector<double> next(n, 0);
-      for (uint32_t i = 0; i < n; ++i) {
-        ASSERT_EQ(graph.out[i].size(), 1u);
-        next[i] += x[i] / 2;
-        next[graph.out[i][0]] += x[i] / 2;
-      }
-      x = next;
-    }
-    for (const double v : x) EXPECT_NEAR(v, mean, 1e-12);
-  }
-  EXPECT_EQ(period_of(topology, 9), 4u);
-  EXPECT_EQ(period_of(topology, 1), 1u);
-  EXPECT_EQ(period_of(parse_topology("ring"), 9), 1u);
+TEST(Topology, Exponential_connects_workers_that_are_a_power_of_two_apart) {
+  const Graph graph = graph_of(parse_topology("exponential"), 10, 0);
+  EXPECT_EQ(graph.neighbours[3], (std::vector<uint32_t>{1, 2, 4, 5, 7, 9}));
 }
 
 TEST(Topology, An_edge_file_may_contain_blank_lines_and_comments) {
@@ -188,15 +156,19 @@ TEST(Topology, An_invalid_line_is_reported_with_its_number_and_the_reason) {
 TEST(Topology, An_edge_file_must_connect_all_workers_of_the_job_and_name_no_others) {
   Topology topology = parse_topology("file(net.txt)");
   topology.edges = {{0, 1}, {1, 2}, {3, 4}};
-  EXPECT_EQ(message_thrown_by([&] { graph_of(topology, 4, 0, 0); }),
+  EXPECT_EQ(message_thrown_by([&] { graph_of(topology, 4, 0); }),
             "the graph in net.txt names worker 4, but this job has workers 0 to 3: remove its "
             "edges or start more workers");
   EXPECT_EQ(
-      message_thrown_by([&] { graph_of(topology, 5, 0, 0); }),
+      message_thrown_by([&] { graph_of(topology, 5, 0); }),
       "the graph in net.txt has no path from worker 0 to worker 3: add an edge that connects them");
   topology.edges.push_back({0, 4});
-  EXPECT_EQ(edges_of(graph_of(topology, 5, 0, 0)),
+  EXPECT_EQ(edges_of(graph_of(topology, 5, 0)),
             (std::vector<Edge>{{0, 1}, {0, 4}, {1, 2}, {3, 4}}));
+}
+
+TEST(Topology, The_removed_one_peer_names_its_replacement) {
+  EXPECT_TRUE(message_thrown_by([] { parse_topology("one-peer"); }).ends_with("use exponential"));
 }
 
 }  // namespace

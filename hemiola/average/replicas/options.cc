@@ -4,7 +4,7 @@ namespace hemiola {
 
 void declare(Settings& s, AverageOptions& o) {
   s.add("sync.topology", o.topology,
-        "which workers average with each other: ring, torus, exponential, one-peer, random(D), "
+        "which workers average with each other: ring, torus, exponential, random(D), "
         "complete, star, tree, expander(D), file(PATH)")
       .automatic()
       .only("sync.scheme=gossip|consensus|backup_workers");

@@ -18,7 +18,7 @@ Gossip::Gossip(ReplicaGroup& replica_group) : Strategy(replica_group), links_(re
   const AverageOptions& options = replica_group.options();
   Topology topology = parse_topology(options.topology.empty() ? "complete" : options.topology);
   topology.edges = options.edges;
-  const Graph graph = base_graph(topology, replica_group.size(), options.seed);
+  const Graph graph = graph_of(topology, replica_group.size(), options.seed);
   for (const WorkerId w : replica_group.local()) {
     Member& m = members_.emplace_back();
     m.steps_until_proposal = options.rule.every;

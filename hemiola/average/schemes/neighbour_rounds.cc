@@ -16,12 +16,7 @@ Graph mixing_graph(const ReplicaGroup& replica_group) {
   const uint32_t n = replica_group.size();
   Topology topology = parse_topology(!name.empty() ? name : n <= 4 ? "ring" : "random(4)");
   topology.edges = replica_group.options().edges;
-  if (topology.directed()) {
-    throw Error("\"" + replica_group.options().rule.name() +
-                "\" needs an undirected topology, but \"" + topology.text() +
-                "\" is directed; choose ring, torus, random(4), expander(4) or complete");
-  }
-  return base_graph(topology, n, replica_group.options().seed);
+  return graph_of(topology, n, replica_group.options().seed);
 }
 
 NeighbourRounds::NeighbourRounds(ReplicaGroup& replica_group)

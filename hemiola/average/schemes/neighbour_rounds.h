@@ -49,8 +49,7 @@
 namespace hemiola {
 
 // The graph that the job's settings name. A ReplicaGroup stands for all workers of the job. The
-// default is a ring for up to four workers, and otherwise a random graph of degree four. Throws
-// Error for a directed graph.
+// default is a ring for up to four workers, and otherwise a random graph of degree four.
 Graph mixing_graph(const ReplicaGroup& replica_group);
 
 // One worker's record of a round in which it took part.

@@ -139,7 +139,6 @@ TEST(NeighbourRounds, The_graph_is_the_configured_topology_or_a_default_for_the_
   EXPECT_EQ(edges_of(graph(4, "")).size(), 4u);
   EXPECT_EQ(edges_of(graph(10, "")).size(), 20u);
   EXPECT_EQ(edges_of(graph(10, "star")).size(), 9u);
-  EXPECT_THROW(graph(10, "one-peer"), Error);
 }
 
 }  // namespace
