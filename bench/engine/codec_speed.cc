@@ -44,14 +44,13 @@ void measure(const char* text, const std::vector<float>& x) {
   std::erase(name, ')');
   const char* budget = name == "quantise_4" ? ">=1" : "-";
 
-  CodecMemory memory;
   Random random(1);
   std::vector<std::byte> message(codec->bytes_for(x.size()));
   size_t used = 0;
   result("encode_" + name,
          gigabytes_per_second(x.size(),
                               [&] {
-                                used = codec->encode(x, memory, random, message);
+                                used = codec->encode(x, random, message);
                                 do_not_optimize(message[0]);
                               }),
          "GB/s", budget);
@@ -84,7 +83,7 @@ int main(int argc, char** argv) {
   std::vector<float> x(values);
   for (float& v : x) v = static_cast<float>(random.normal());
   for (const char* text : {"none", "bf16", "quantise(8)", "quantise(4)", "quantise(2)", "sign",
-                           "topk(0.01)", "topk(0.1)", "lowrank(1)", "lowrank(4)"}) {
+                           "topk(0.01)", "topk(0.1)"}) {
     hemiola::bench::measure(text, x);
   }
 }

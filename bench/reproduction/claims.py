@@ -229,7 +229,7 @@ def backup(lab):
 
 
 SCHEMES = ["bsp", "ssp(3)", "essp(3)", "async", "allreduce", "+ bf16", "+ quantise(4)",
-           "+ topk(0.05)", "+ sign", "+ lowrank(2)", "merge", "local(8)", "outer(8)",
+           "+ topk(0.05)", "+ sign", "merge", "local(8)", "outer(8)",
            "groups(4, 3)", "consensus", "backup_workers", "gossip"]
 
 
@@ -249,7 +249,7 @@ def tradeoff(lab):
               bars("test error at the end, %", {n: [100 - 100 * accuracies[n]] for n in accuracies},
                    number_format=".1f", **layout)]
     is_accurate = {name: accuracies[name] > accuracies["allreduce"] - 0.015 for name in accuracies}
-    return Finding(svg([panels], 405), [], {
+    return Finding(svg([panels], 385), [], {
         "quantise(4) sends under a quarter of allreduce's bytes, within 1.5 points of accuracy":
             4 * sent["+ quantise(4)"] < sent["allreduce"] and is_accurate["+ quantise(4)"],
         "local(8) sends under a quarter of allreduce's bytes, within 1.5 points":

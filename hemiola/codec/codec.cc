@@ -14,7 +14,7 @@
 namespace hemiola {
 namespace {
 
-constexpr size_t kMaxBucket = 1 << 20, kMaxRank = 256;
+constexpr size_t kMaxBucket = 1 << 20;
 
 uint32_t default_bucket(uint32_t bits) { return bits == 2 ? 256 : 512; }
 
@@ -57,9 +57,14 @@ CodecRule::CodecRule(std::string_view text) {
         "the codec `auto` was removed: use none on a fast network, and bf16 or quantise(8) on a "
         "slow one");
   }
-  constexpr std::pair<std::string_view, Kind> kNames[] = {
-      {"none", Kind::none},         {"bf16", Kind::bf16}, {"sign", Kind::sign},
-      {"quantise", Kind::quantise}, {"topk", Kind::topk}, {"lowrank", Kind::lowrank}};
+  if (text.starts_with("lowrank")) {
+    throw Error("the codec `lowrank` was removed: use quantise(4) or topk(0.05)");
+  }
+  constexpr std::pair<std::string_view, Kind> kNames[] = {{"none", Kind::none},
+                                                          {"bf16", Kind::bf16},
+                                                          {"sign", Kind::sign},
+                                                          {"quantise", Kind::quantise},
+                                                          {"topk", Kind::topk}};
   const size_t open = text.find('(');
   const bool has_arguments = open != text.npos && text.ends_with(')');
   const std::string_view arguments =
@@ -68,12 +73,10 @@ CodecRule::CodecRule(std::string_view text) {
     return w.first == text.substr(0, has_arguments ? open : text.npos);
   });
   const bool takes_arguments =
-      entry != std::end(kNames) && (entry->second == Kind::quantise ||
-                                    entry->second == Kind::topk || entry->second == Kind::lowrank);
+      entry != std::end(kNames) && (entry->second == Kind::quantise || entry->second == Kind::topk);
   if (entry == std::end(kNames) || has_arguments != takes_arguments) {
     throw Error("unknown codec `" + std::string(text) +
-                "`: use none, bf16, quantise(BITS), quantise(BITS, BUCKET), topk(SHARE), sign "
-                "or lowrank(RANK)");
+                "`: use none, bf16, quantise(BITS), quantise(BITS, BUCKET), topk(SHARE) or sign");
   }
   kind = entry->second;
   if (kind == Kind::quantise) parse_quantise_arguments(arguments, text, *this);
@@ -82,13 +85,6 @@ CodecRule::CodecRule(std::string_view text) {
     if (!(share > 0) || share > 1) {
       refuse(text,
              "the fraction of values to send must be above 0 and at most 1, as in `topk(0.01)`");
-    }
-  }
-  if (kind == Kind::lowrank) {
-    rank = parse_argument<uint32_t>(arguments).value_or(0);
-    if (rank == 0 || rank > kMaxRank) {
-      refuse(text, fmt::format("the rank must be a whole number from 1 to {}, as in `lowrank(4)`",
-                               kMaxRank));
     }
   }
 }
@@ -101,8 +97,6 @@ std::string CodecRule::name() const {
       return "bf16";
     case Kind::sign:
       return "sign";
-    case Kind::lowrank:
-      return fmt::format("lowrank({})", rank);
     case Kind::topk:
       return "topk(" + number_text(share) + ")";
     default:
@@ -111,21 +105,19 @@ std::string CodecRule::name() const {
   }
 }
 
-std::unique_ptr<const Codec> make_codec(const CodecRule& rule, std::vector<MatrixShape> shapes) {
+std::unique_ptr<const Codec> make_codec(const CodecRule& rule) {
   using Codecs = CodecRule::Kind;
   if (rule.kind == Codecs::bf16) return bits_codec(16, 0);
   if (rule.kind == Codecs::sign) return bits_codec(1, 1024);
   if (rule.kind == Codecs::quantise) return bits_codec(rule.bits, rule.bucket);
   if (rule.kind == Codecs::topk) return topk_codec(rule.share);
-  if (rule.kind == Codecs::lowrank) return lowrank_codec(rule.rank, std::move(shapes));
   return bits_codec(32, 0);
 }
 
-size_t encode_to(Writer& out, const Codec& codec, std::span<const float> x, CodecMemory& memory,
-                 Random& random) {
+size_t encode_to(Writer& out, const Codec& codec, std::span<const float> x, Random& random) {
   const size_t start = out.size(), max_bytes = codec.bytes_for(x.size());
   std::byte* at = out.skip(max_bytes);
-  const size_t used = codec.encode(x, memory, random, {at, max_bytes});
+  const size_t used = codec.encode(x, random, {at, max_bytes});
   out.rewind(start + used);
   return used;
 }

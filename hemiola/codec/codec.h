@@ -1,8 +1,7 @@
 // Codecs: lossy compression of float vectors, for networks that are slower than the computation.
 //
-// A Codec is immutable and may be used by any thread. What an encoder must remember between
-// messages is in a separate CodecMemory. Both ends know the codec and the length of the vector, so
-// a message contains neither. These are the codecs, which kinds.h describes in detail:
+// A Codec is immutable and may be used by any thread. Both ends know the codec and the length of
+// the vector, so a message contains neither. These are the codecs (see kinds.h):
 //
 //   none       the floats as they are
 //   bf16       each value as a bfloat16
@@ -10,21 +9,19 @@
 //              range of consecutive values
 //   topk       only the values of largest magnitude
 //   sign       one bit per value, times the mean magnitude of its bucket
-//   lowrank    the vector is cut into matrices, and each is approximated by the product P Q^T of
-//              two low-rank factors (PowerSGD)
 //
 // For example, with 4 bits per value:
 //
 //   const auto codec = make_codec("quantise(4)");
 //   std::vector<std::byte> message(codec->bytes_for(x.size()));
-//   message.resize(codec->encode(x, memory, random, message));
+//   message.resize(codec->encode(x, random, message));
 //   const DecodeError refusal = codec->decode(message, y);  // empty on success
 //
 // Guarantees:
 // - For a given seed, all machines write the same bytes and decode the same floats, whatever their
 //   instruction set, so the nodes' copies of a model stay bitwise equal.
 // - An infinity or NaN is not hidden. Under quantise and sign, its whole bucket decodes to values
-//   that are not finite, and under lowrank its whole matrix.
+//   that are not finite.
 // - Decoding validates its input. A message of the wrong size, or with indices outside the vector,
 //   is refused and changes nothing.
 #pragma once
@@ -42,24 +39,17 @@
 
 namespace hemiola {
 
-// What an encoder remembers from one message to the next. It is saved in checkpoints. Each sequence
-// of messages needs its own CodecMemory, and all vectors of a sequence must have the same length.
-struct CodecMemory {
-  std::vector<float> warm;  // lowrank: the last message's factors Q, as a warm start
-};
-
 // Why a message was refused; empty when it was not.
 using DecodeError = std::string_view;
 
 // The name and parameters of a codec. A string such as "quantise(4)" converts to it, and the
 // conversion throws Error for an unknown codec.
 struct CodecRule {
-  enum class Kind : uint8_t { none, bf16, quantise, topk, sign, lowrank };
+  enum class Kind : uint8_t { none, bf16, quantise, topk, sign };
 
   Kind kind = Kind::none;
   uint32_t bits = 0, bucket = 0;  // quantise: bits per value, and values per scale
   double share = 0;               // topk: the fraction of the values that are sent
-  uint32_t rank = 0;              // lowrank
 
   CodecRule(Kind k = Kind::none) : kind(k) {}
   CodecRule(std::string_view text);
@@ -76,7 +66,7 @@ class Codec {
 
   // Writes a message of at most bytes_for(x.size()) bytes; returns its size. REQUIRES: that much
   // room in `out`.
-  virtual size_t encode(std::span<const float> x, CodecMemory& memory, Random& random,
+  virtual size_t encode(std::span<const float> x, Random& random,
                         std::span<std::byte> out) const = 0;
 
   // Decodes the message into `out`, which has the length of the vector.
@@ -104,19 +94,9 @@ class Codec {
   virtual bool biased() const = 0;
 };
 
-// A matrix within a flat vector, for lowrank: rows one after the other.
-struct MatrixShape {
-  size_t rows = 0;
-  size_t columns = 0;
-};
-
-// `lowrank` treats a vector as matrices of these `shapes` if their sizes add up to its length, and
-// otherwise as one nearly square matrix.
-std::unique_ptr<const Codec> make_codec(const CodecRule& rule,
-                                        std::vector<MatrixShape> shapes = {});
+std::unique_ptr<const Codec> make_codec(const CodecRule& rule);
 
 // Appends a message to `out` and returns its size.
-size_t encode_to(Writer& out, const Codec& codec, std::span<const float> x, CodecMemory& memory,
-                 Random& random);
+size_t encode_to(Writer& out, const Codec& codec, std::span<const float> x, Random& random);
 
 }  // namespace hemiola

@@ -11,11 +11,11 @@
 
 namespace hemiola::test {
 
-// The codecs to test. The arguments are quantise(bits per value, values that share a scale),
-// topk(fraction of the values that are sent) and lowrank(rank). `sign` sends one bit per value.
+// The codecs to test. The arguments are quantise(bits per value, values that share a scale) and
+// topk(fraction of the values that are sent). `sign` sends one bit per value.
 inline const char* const kCodecs[] = {
     "none",      "bf16", "quantise(2, 256)", "quantise(4, 512)", "quantise(8, 512)",
-    "topk(0.1)", "sign", "lowrank(2)"};
+    "topk(0.1)", "sign"};
 
 // The vector lengths to test. The codecs process values in groups, and a partial group takes a
 // different code path, so most lengths are at or near a multiple of a group's size. The groups are
@@ -35,10 +35,9 @@ inline std::vector<float> normal_vector(size_t n, uint64_t seed) {
 using Message = std::vector<std::byte>;
 
 inline Message encoded(const Codec& codec, std::span<const float> x, uint64_t seed = 1) {
-  CodecMemory memory;  // state that an encoder keeps between messages; here it starts empty
   Random random(seed);
   Message message(codec.bytes_for(x.size()));
-  message.resize(codec.encode(x, memory, random, message));
+  message.resize(codec.encode(x, random, message));
   return message;
 }
 

@@ -47,9 +47,7 @@ TEST(Codec, An_invalid_name_or_parameter_is_rejected_with_the_valid_choices) {
   for (const char* text : {"topk(0)", "topk(1.5)", "topk(-1)", "topk(nan)", "topk()"}) {
     EXPECT_NE(error_of(text).find("above 0 and at most 1"), std::string::npos) << text;
   }
-  for (const char* text : {"lowrank(0)", "lowrank(a)", "lowrank(1000)"}) {
-    EXPECT_NE(error_of(text).find("from 1 to 256"), std::string::npos) << text;
-  }
+  EXPECT_NE(error_of("lowrank(2)").find("was removed: use quantise(4)"), std::string::npos);
 }
 
 TEST(Codec, A_message_fits_the_announced_size_decodes_and_is_reproducible) {
@@ -78,7 +76,6 @@ TEST(Codec, Long_messages_are_as_small_as_their_names_promise) {
   EXPECT_EQ(make_codec("quantise(4)")->bytes_for(n), n / 2 + 4 * n / 512);
   EXPECT_EQ(make_codec("quantise(2)")->bytes_for(n), n / 4 + 4 * n / 256);
   EXPECT_EQ(make_codec("sign")->bytes_for(n), n / 8 + 4 * n / 1024);
-  EXPECT_EQ(make_codec("lowrank(2)")->bytes_for(n), 4u * 2 * (256 + 256));
   EXPECT_LE(make_codec("topk(0.01)")->bytes_for(n), 7 * n / 100 + 1);
 }
 
@@ -106,10 +103,9 @@ TEST(Codec, Messages_need_no_alignment) {
     const auto want = decoded(*codec, encoded(*codec, x), 1000);
     Message buffer(codec->bytes_for(1000) + 4);
     for (size_t shift = 0; shift < 4; ++shift) {
-      CodecMemory memory;
       Random random(1);
       const std::span<std::byte> part(buffer.data() + shift, codec->bytes_for(1000));
-      const size_t used = codec->encode(x, memory, random, part);
+      const size_t used = codec->encode(x, random, part);
       std::vector<float> got(1000);
       ASSERT_EQ(codec->decode(part.first(used), got), "");
       EXPECT_EQ(got, want) << text;
@@ -222,9 +218,8 @@ TEST(Codec, A_message_is_appended_to_a_writer) {
     const auto x = normal_vector(300, 8);
     Writer out;
     out.put<uint32_t>(77);
-    CodecMemory memory;
     Random random(1);
-    const size_t used = encode_to(out, *codec, x, memory, random);
+    const size_t used = encode_to(out, *codec, x, random);
     out.put<uint32_t>(78);
     const Bytes bytes = std::move(out).take();
     Reader reader(bytes);

@@ -10,7 +10,7 @@ size_t ErrorFeedback::encode(std::span<const float> x, Random& random, std::span
   HEMIOLA_CHECK(residual_.size() == x.size());
   before_ = residual_;
   vec().add(residual_.data(), x.data(), x.size());
-  const size_t used = codec_->encode(residual_, memory_, random, out);
+  const size_t used = codec_->encode(residual_, random, out);
   const DecodeError refused = codec_->decode_add(out.first(used), -1.0f, residual_);
   HEMIOLA_CHECK(refused.empty());
   return used;
@@ -24,14 +24,10 @@ void ErrorFeedback::drain_residual(std::span<float> x, float times, bool unsent)
   residual_.clear();
 }
 
-void ErrorFeedback::restore(std::vector<float> residual, CodecMemory memory) {
-  residual_ = std::move(residual);
-  memory_ = std::move(memory);
-}
+void ErrorFeedback::restore(std::vector<float> residual) { residual_ = std::move(residual); }
 
 void ErrorFeedback::state(const std::string& name, StateFields& fields) {
   fields.floats(name + ".residual", residual_);
-  fields.floats(name + ".memory", memory_.warm);
 }
 
 }  // namespace hemiola

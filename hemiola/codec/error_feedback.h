@@ -35,21 +35,16 @@ class ErrorFeedback {
 
   // Empty before the first message.
   std::span<const float> residual() const { return residual_; }
-  // What the codec itself remembers from one message to the next, such as the factors with which a
-  // low-rank codec begins its next approximation.
-  const CodecMemory& memory() const { return memory_; }
 
-  // Sets the state to earlier results of residual() and memory().
-  void restore(std::vector<float> residual, CodecMemory memory);
-  // Lists the residual and the codec's memory in `fields`, through which a checkpoint saves and
-  // loads them. Their names begin with `name`.
+  // Sets the state to an earlier result of residual().
+  void restore(std::vector<float> residual);
+  // Lists the residual in `fields`, under a name that begins with `name`.
   void state(const std::string& name, StateFields& fields);
 
  private:
   const Codec* codec_;
   // The residual after the last message, and before it.
   std::vector<float> residual_, before_;
-  CodecMemory memory_;
 };
 
 }  // namespace hemiola

@@ -66,13 +66,8 @@ struct CodecKernels {
   // Decodes the changes in `halves`, adds them to the base, and sets the values to the new base.
   void (*changes_from_bf16)(const unsigned char* halves, const BasedRows& rows) = nullptr;
 
-  // Accumulates sixteen partial sums, whatever the register width, and then adds them.
-  float (*dot)(const float* x, const float* y, size_t n) = nullptr;
   // y[j] += a * x[j].
   void (*axpy)(float* y, float a, const float* x, size_t n) = nullptr;
-  // The sum over k below `rank` of factors[k] * rows[k * stride + j], for each j below n.
-  void (*combine)(const float* factors, size_t rank, const float* rows, size_t stride, size_t n,
-                  const DecodeInto& into) = nullptr;
 };
 
 // The size of every bucket is a multiple of this many values.

@@ -157,19 +157,13 @@ TEST_P(CodecKernelsTest, Bf16_changes_of_rows_match_the_plain_reference) {
   }
 }
 
-TEST_P(CodecKernelsTest, Dot_axpy_and_combine_match_the_plain_reference_bit_for_bit) {
+TEST_P(CodecKernelsTest, Axpy_matches_the_plain_reference_bit_for_bit) {
   for (const size_t n : kLengths) {
     const auto x = test::normal_vector(n, 1), y = test::normal_vector(n, 2);
-    EXPECT_EQ(fast().dot(x.data(), y.data(), n), CodecKernels::plain.dot(x.data(), y.data(), n));
     auto got = y, want = y;
     fast().axpy(got.data(), 0.7f, x.data(), n);
     CodecKernels::plain.axpy(want.data(), 0.7f, x.data(), n);
     expect_same_floats(got, want);
-    const auto rows = test::normal_vector(3 * (n + 5), 3);
-    const float factors[] = {0.3f, -1.7f, 2.9f};
-    expect_same_decoded(n, fast(), [&](const CodecKernels& k, const DecodeInto& into) {
-      k.combine(factors, 3, rows.data(), n + 5, n, into);
-    });
   }
 }
 

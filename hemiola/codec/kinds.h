@@ -28,11 +28,4 @@ std::unique_ptr<const Codec> bits_codec(unsigned bits, size_t bucket);
 // Cordonnier, Jaggi: Sparsified SGD with Memory (NeurIPS 2018). REQUIRES: 0 < share <= 1.
 std::unique_ptr<const Codec> topk_codec(double share);
 
-// Treats the vector as a sequence of matrices with these `shapes`, and approximates each by the
-// product of two factors of rank `rank`. They are computed by one step of a subspace (power)
-// iteration, which starts from the right factor that was computed for the previous vector. Vogels,
-// Karimireddy, Jaggi: PowerSGD (NeurIPS 2019), algorithm 1. A matrix that would not get smaller is
-// sent as it is. REQUIRES: rank > 0.
-std::unique_ptr<const Codec> lowrank_codec(size_t rank, std::vector<MatrixShape> shapes);
-
 }  // namespace hemiola

@@ -172,30 +172,13 @@ void changes_from_bf16(const unsigned char* halves, const BasedRows& r) {
   }
 }
 
-float dot(const float* x, const float* y, size_t n) {
-  float sums[16] = {};
-  for (size_t i = 0; i < n; ++i) sums[i % 16] += x[i] * y[i];
-  double sum = 0;
-  for (const float s : sums) sum += s;
-  return static_cast<float>(sum);
-}
-
 void axpy(float* y, float a, const float* x, size_t n) {
   for (size_t i = 0; i < n; ++i) y[i] += a * x[i];
 }
 
-void combine(const float* factors, size_t rank, const float* rows, size_t stride, size_t n,
-             const DecodeInto& into) {
-  for (size_t j = 0; j < n; ++j) {
-    float sum = 0;
-    for (size_t k = 0; k < rank; ++k) sum += factors[k] * rows[k * stride + j];
-    put(into, j, sum);
-  }
-}
-
-constexpr CodecKernels kKernels = {quantise, dequantise, signs,           from_signs,
-                                   to_bf16,  from_bf16,  changes_to_bf16, changes_from_bf16,
-                                   dot,      axpy,       combine};
+constexpr CodecKernels kKernels = {quantise,        dequantise,        signs,
+                                   from_signs,      to_bf16,           from_bf16,
+                                   changes_to_bf16, changes_from_bf16, axpy};
 
 }  // namespace
 

@@ -16,8 +16,7 @@ class BitsCodec final : public Codec {
     HEMIOLA_CHECK((bucket == 0) == (bits > 8) && bucket % kCodecBlock == 0);
   }
 
-  size_t encode(std::span<const float> x, CodecMemory&, Random& random,
-                std::span<std::byte> out) const override {
+  size_t encode(std::span<const float> x, Random& random, std::span<std::byte> out) const override {
     HEMIOLA_CHECK(out.size() >= bytes_for(x.size()));
     auto* steps = reinterpret_cast<unsigned char*>(out.data());
     write(x, random, steps, steps + step_bytes(x.size()));

@@ -18,15 +18,14 @@ class NearestCodec final : public Codec {
  public:
   explicit NearestCodec(double levels) : levels_(levels) {}
 
-  size_t encode(std::span<const float> x, CodecMemory& memory, Random& random,
-                std::span<std::byte> out) const override {
+  size_t encode(std::span<const float> x, Random& random, std::span<std::byte> out) const override {
     double largest = 0;
     for (const float v : x) largest = std::max<double>(largest, std::abs(v));
     std::vector<float> rounded;
     for (const float v : x) {
       rounded.push_back(static_cast<float>(std::round(v * levels_ / largest) * largest / levels_));
     }
-    return none_->encode(rounded, memory, random, out);
+    return none_->encode(rounded, random, out);
   }
   DecodeError decode_into(std::span<const std::byte> m, size_t n,
                           const DecodeInto& to) const override {

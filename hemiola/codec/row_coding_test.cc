@@ -165,7 +165,7 @@ TEST(RowCoding, Fetched_rows_have_at_least_eight_bits_per_value) {
 }
 
 TEST(RowCoding, An_unsupported_codec_is_rejected_with_its_name_and_the_valid_choices) {
-  for (const char* text : {"topk(0.1)", "sign", "lowrank(2)", "quantise(3)"}) {
+  for (const char* text : {"topk(0.1)", "sign", "quantise(3)"}) {
     try {
       parse_row_coding(text);
       ADD_FAILURE() << text;

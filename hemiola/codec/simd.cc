@@ -231,22 +231,20 @@ HEMIOLA_INLINE float step_of(float largest, float levels) {
   return (largest < 0x1p-100f ? 0x1p-100f : largest) / levels;
 }
 
-template <bool kMagnitudes>
-HEMIOLA_INLINE void sums16(const float* x, const float* y, size_t n, float* sums) {
+HEMIOLA_INLINE void sum_magnitudes(const float* x, size_t n, float* sums) {
   F sum[16 / W] = {};
-  const auto accumulate = [&](const float* a, const float* b) {
+  const auto accumulate = [&](const float* a) {
     for (size_t j = 0; j < 16 / W; ++j) {
       const F v = load(a + j * W);
-      sum[j] += kMagnitudes ? (F)((I)v & 0x7fffffff) : v * load(b + j * W);
+      sum[j] += (F)((I)v & 0x7fffffff);
     }
   };
   size_t i = 0;
-  for (; i + 16 <= n; i += 16) accumulate(x + i, y + i);
+  for (; i + 16 <= n; i += 16) accumulate(x + i);
   if (i < n) {
-    float a[16] = {}, b[16] = {};
+    float a[16] = {};
     __builtin_memcpy(a, x + i, (n - i) * sizeof(float));
-    if (!kMagnitudes) __builtin_memcpy(b, y + i, (n - i) * sizeof(float));
-    accumulate(a, b);
+    accumulate(a);
   }
   for (size_t j = 0; j < 16 / W; ++j) store(sums + j * W, sum[j]);
 }
@@ -308,7 +306,7 @@ void signs(const float* x, size_t n, size_t bucket, unsigned char* steps, unsign
   for (size_t i = 0; i < n; i += bucket) {
     const size_t count = smaller(bucket, n - i);
     float sums[16];
-    sums16<true>(x + i, x + i, count, sums);
+    sum_magnitudes(x + i, count, sums);
     float mean = static_cast<float>(total(sums) / static_cast<double>(count));
     if (!(mean < kInfinity)) mean = __builtin_nanf("");
     __builtin_memcpy(steps + i / bucket * sizeof(float), &mean, sizeof(float));
@@ -377,36 +375,13 @@ void changes_from_bf16(const unsigned char* halves, const BasedRows& rows) {
   });
 }
 
-float dot(const float* x, const float* y, size_t n) {
-  float sums[16];
-  sums16<false>(x, y, n, sums);
-  return static_cast<float>(total(sums));
-}
-
 void axpy(float* y, float a, const float* x, size_t n) {
   for (size_t i = 0; i < n; ++i) y[i] += a * x[i];
 }
 
-void combine(const float* factors, size_t rank, const float* rows, size_t stride, size_t n,
-             const DecodeInto& into) {
-  put_into(into, [=](const auto& put) {
-    size_t j = 0;
-    for (; j + W <= n; j += W) {
-      F sum{};
-      for (size_t k = 0; k < rank; ++k) sum += factors[k] * load(rows + k * stride + j);
-      put(into.out + j, sum);
-    }
-    for (; j < n; ++j) {
-      float sum = 0;
-      for (size_t k = 0; k < rank; ++k) sum += factors[k] * rows[k * stride + j];
-      put.scalar(into.out + j, sum);
-    }
-  });
-}
-
-constexpr CodecKernels kKernels = {quantise, dequantise, signs,           from_signs,
-                                   to_bf16,  from_bf16,  changes_to_bf16, changes_from_bf16,
-                                   dot,      axpy,       combine};
+constexpr CodecKernels kKernels = {quantise,        dequantise,        signs,
+                                   from_signs,      to_bf16,           from_bf16,
+                                   changes_to_bf16, changes_from_bf16, axpy};
 
 }  // namespace
 

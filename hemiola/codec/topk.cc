@@ -101,8 +101,7 @@ class TopkCodec final : public Codec {
  public:
   explicit TopkCodec(double share) : share_(share) { HEMIOLA_CHECK(share > 0 && share <= 1); }
 
-  size_t encode(std::span<const float> x, CodecMemory&, Random&,
-                std::span<std::byte> out) const override {
+  size_t encode(std::span<const float> x, Random&, std::span<std::byte> out) const override {
     HEMIOLA_CHECK(out.size() >= bytes_for(x.size()));
     const size_t k = count_of(x.size());
     if (k == 0) return 0;

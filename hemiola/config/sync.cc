@@ -203,7 +203,7 @@ void declare(Settings& s, SyncOptions& o) {
       .from(0, 1e7);
   s.add("sync.compress", o.average.codec, parse_codec,
         "codec for messages between nodes: none, bf16, quantise(2|4|8); for replicas also "
-        "topk(SHARE), sign, lowrank(R)");
+        "topk(SHARE), sign");
   declare(s, o.average);
 }
 

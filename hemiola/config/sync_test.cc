@@ -79,7 +79,7 @@ TEST(Sync, Tables_accept_only_codecs_that_work_on_a_single_row) {
   EXPECT_EQ(parsed({"sync.scheme=ssp(2)", "sync.placement=intent", "sync.compress=bf16"})
                 .text("sync.compress"),
             "bf16");
-  for (const char* codec : {"topk(0.1)", "sign", "lowrank(2)", "quantise(4, 1024)"}) {
+  for (const char* codec : {"topk(0.1)", "sign", "quantise(4, 1024)"}) {
     const std::string setting = std::string("sync.compress=") + codec;
     EXPECT_NE(parse_error({"sync.scheme=async", setting}).find("quantise(8)"), std::string::npos);
   }

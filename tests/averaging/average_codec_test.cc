@@ -12,8 +12,7 @@
 namespace hemiola::averaging {
 namespace {
 
-const char* const kLossy[] = {"bf16",        "quantise(8)", "quantise(4)",
-                              "quantise(2)", "topk(0.1)",   "lowrank(2)"};
+const char* const kLossy[] = {"bf16", "quantise(8)", "quantise(4)", "quantise(2)", "topk(0.1)"};
 const char* const kRules[] = {"consensus", "backup_workers", "gossip", "groups(3)", "groups(4, 2)"};
 
 // The codecs that the rule accepts.
@@ -229,7 +228,7 @@ TEST(AverageCodecs, An_encoded_answer_that_is_added_twice_moves_the_mean) {
 
 TEST(AverageCodecs, Schemes_reject_codecs_under_which_replicas_do_not_converge) {
   for (const char* rule : kRules) EXPECT_THROW(run(codec_trial(rule, "sign", 1)), Error) << rule;
-  for (const char* codec : {"quantise(2)", "topk(0.5)", "lowrank(4)"}) {
+  for (const char* codec : {"quantise(2)", "topk(0.5)"}) {
     EXPECT_THROW(run(codec_trial("groups(3)", codec, 1)), Error) << codec;
   }
 }

@@ -12,7 +12,7 @@ namespace hemiola::averaging {
 namespace {
 
 const char* const kDilocoCodecs[] = {"none",        "bf16",      "quantise(8)", "quantise(4)",
-                                     "quantise(2)", "topk(0.1)", "sign",        "lowrank(2)"};
+                                     "quantise(2)", "topk(0.1)", "sign"};
 
 // Workers of equal speed, whose steps take much longer than the differences between their starts.
 Trial diloco_trial(const char* rule, const char* codec) {

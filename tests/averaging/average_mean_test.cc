@@ -202,8 +202,7 @@ TEST(AverageMean, The_same_seed_gives_the_same_bits) {
 // and of those with error feedback, do not accumulate, so the result is close to that without
 // compression.
 TEST(AverageMean, Replicas_that_were_averaged_through_a_codec_are_bitwise_equal) {
-  for (const char* codec :
-       {"bf16", "quantise(4)", "quantise(8)", "topk(0.1)", "sign", "lowrank(16)"}) {
+  for (const char* codec : {"bf16", "quantise(4)", "quantise(8)", "topk(0.1)", "sign"}) {
     for (const char* rule : {"allreduce", "local(3)"}) {
       Trial trial = mean_trial(rule, 17);
       trial.options.codec = codec;

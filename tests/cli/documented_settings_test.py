@@ -9,7 +9,7 @@ VALUES_WITH_ARGUMENTS = {
     "sync.scheme": "ssp|essp|local|outer|diloco|groups|gossip|consensus",
     "sync.placement": "replicate|nups",
     "sync.sampling": "pool",
-    "sync.compress": "quantise|topk|lowrank",
+    "sync.compress": "quantise|topk",
     "sync.topology": "random"}
 SCHEME_FOR = {"sync.compress": "allreduce", "sync.topology": "gossip"}
 # Values without arguments are only recognised in the form `setting = value`.

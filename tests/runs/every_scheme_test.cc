@@ -151,8 +151,7 @@ struct SchemeCodecs {
 const SchemeCodecs kSchemeCodecs[] = {
     {"ssp(2)", {"bf16", "quantise(8)", "quantise(4)", "quantise(2)"}},
     {"async", {"bf16", "quantise(4)"}},
-    {"allreduce",
-     {"bf16", "quantise(8)", "quantise(4)", "quantise(2)", "topk(0.1)", "sign", "lowrank(2)"}},
+    {"allreduce", {"bf16", "quantise(8)", "quantise(4)", "quantise(2)", "topk(0.1)", "sign"}},
     {"gossip", {"bf16", "quantise(4)", "topk(0.3)"}},
     {"backup_workers", {"bf16", "quantise(4)", "topk(0.3)"}},
     {"groups(4, 2)", {"bf16", "quantise(8)", "quantise(4)"}},

@@ -38,9 +38,8 @@ void GroupCodec::forget() {
 }
 
 GroupCodec::Message GroupCodec::compress(std::span<float> x, Random& random) {
-  CodecMemory memory;
   Message message(context_->codec->bytes_for(x.size()));
-  message.resize(context_->codec->encode(x, memory, random, message));
+  message.resize(context_->codec->encode(x, random, message));
   decompress(message, x);
   return message;
 }

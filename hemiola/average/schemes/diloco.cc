@@ -262,8 +262,7 @@ Bytes Diloco::encode(const ChunkHead& head, std::span<const float> values) {
   Writer message(sizeof head + (values.empty() ? 0 : codec_->bytes_for(values.size())));
   message.put(head);
   Random random(mix(mix(replica_group_.options().seed, head.worker), head.round, head.chunk));
-  CodecMemory memory;
-  if (!values.empty()) encode_to(message, *codec_, values, memory, random);
+  if (!values.empty()) encode_to(message, *codec_, values, random);
   return std::move(message).take();
 }
 

@@ -75,7 +75,7 @@ void LinkCopies::encode(uint32_t chunk, std::span<const float> values, Writer& o
   const size_t head_at = out.size(), max_bytes = context_->codec->bytes_for(n);
   out.put(head);
   const std::span<std::byte> buffer(out.skip(max_bytes), max_bytes);
-  const size_t used = context_->codec->encode(change, copies.memory, random_, buffer);
+  const size_t used = context_->codec->encode(change, random_, buffer);
   HEMIOLA_CHECK(context_->codec->decode(buffer.first(used), decoded).empty());
   out.rewind(head_at + sizeof head + used);
 

@@ -94,7 +94,6 @@ class LinkCopies {
  private:
   struct Chunk {
     std::vector<float> mine, theirs;
-    CodecMemory memory;  // what the encoder remembers from one message to the next
     float my_share = 1, their_share = 1;
   };
 

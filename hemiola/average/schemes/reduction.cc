@@ -82,7 +82,7 @@ Reduction::Reduction(const Place& place, uint32_t lane, size_t floats, const Cod
       seed_(mix(seed, lane, place.self.value)),
       blocks_(place.nodes) {
   const auto add = [&](uint32_t owner, size_t from, size_t count) {
-    Chunk& chunk = chunks_.emplace_back(Chunk{owner, from, count, {}, {}});
+    Chunk& chunk = chunks_.emplace_back(Chunk{owner, from, count, {}});
     if (codec_ && codec_->biased()) chunk.feedback.emplace(*codec_);
   };
   if (is_short_) {
@@ -138,7 +138,7 @@ Bytes Reduction::make_message(const ChunkHead& head, std::span<const float> floa
     Chunk& chunk = chunks_[head.chunk];
     Random random(mix(seed_, head.round, head.chunk));
     used = chunk.feedback ? chunk.feedback->encode(floats, random, payload)
-                          : codec_->encode(floats, chunk.memory, random, payload);
+                          : codec_->encode(floats, random, payload);
   } else {
     std::memcpy(payload.data(), floats.data(), max_bytes);
   }
@@ -305,12 +305,7 @@ void Reduction::state(StateFields& fields) {
   fields.number("round", round);
   round_ = static_cast<uint32_t>(round);
   for (size_t p = 0; p < chunks_.size() && codec_; ++p) {
-    const std::string name = fmt::format("piece.{}", p);
-    if (chunks_[p].feedback) {
-      chunks_[p].feedback->state(name, fields);
-    } else {
-      fields.floats(name + ".memory", chunks_[p].memory.warm);
-    }
+    if (chunks_[p].feedback) chunks_[p].feedback->state(fmt::format("piece.{}", p), fields);
   }
 }
 

@@ -91,7 +91,6 @@ class Reduction {
     uint32_t owner = 0;
     size_t from = 0, count = 0;             // its offset in the vector, and its length
     std::optional<ErrorFeedback> feedback;  // with a biased codec
-    CodecMemory memory;                     // an unbiased codec's state between rounds
   };
   // The parts received so far of a chunk that this node adds up.
   struct Gathered {
