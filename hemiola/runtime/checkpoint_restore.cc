@@ -6,7 +6,6 @@
 #include <array>
 
 #include "hemiola/core/check.h"
-#include "hemiola/runtime/program_position.h"
 #include "hemiola/runtime/state_note.h"
 
 namespace hemiola::runtime {
@@ -23,19 +22,6 @@ bool same_setting(const Manifest& manifest, const EngineConfig& config, std::str
 
 std::string counted(uint64_t n, const std::string& what) {
   return std::to_string(n) + " " + what + (n == 1 ? "" : "s");
-}
-
-// Checkpoints of version 2 have no restart points, so this creates one at the start of the
-// unfinished epoch.
-ProgressLog log_of_version_2(const Manifest& manifest) {
-  const double ended = manifest.epochs.empty() ? 0 : manifest.epochs.back().elapsed;
-  const uint32_t epochs = manifest.epoch();
-  const LoopState state{.iteration = epochs,
-                        .counters = {.block_loops = epochs, .last_pass_ended = ended}};
-  ProgressLog log(epochs, ended, {},
-                  {{0, epochs, encode_loop_state(state), encode_records(manifest.epochs)}});
-  log.history() = manifest.progress_log->history();
-  return log;
 }
 
 void require_same_kind_of_state(const CheckpointReader& checkpoint, const Declarations& declared,
@@ -80,11 +66,10 @@ std::unique_ptr<const Resumed> open_checkpoint(const EngineConfig& config,
   Manifest& manifest = good.manifest;
   const Description& description = declared.description();
   const bool is_checkpoint = manifest.sequence > 0;
-  const bool other_data = manifest.has_other_data(description.data_digest, description.examples);
+  const bool other_data = manifest.data != description.data_digest;
   const ResumeChoice choice =
       description.on_resume ? description.on_resume(manifest, other_data) : ResumeChoice{};
   ResumePlan plan = resume_plan(manifest, config, declared.borrows_replicas());
-  if (is_checkpoint && manifest.version == 2) manifest.progress_log = log_of_version_2(manifest);
   if (other_data) manifest.progress_log->forget_done_blocks();
   if (choice.start_over) {
     manifest.progress_log->start_over();

@@ -131,7 +131,6 @@ void fields(F& f, NumberedTotals& v) {
   f("pass", v.pass), fields(f, v.totals);
 }
 
-// The part of a progress log that is the same in versions 2 and 3.
 template <class F>
 void current_pass_fields(F& f, ProgressLog& v) {
   std::vector<BlockDone> done;
@@ -173,18 +172,6 @@ void fields(F& f, ProgressLog& v) {
   current_pass_fields(f, v);
 }
 
-// Version 2 listed the totals of all passes in order.
-struct Version2Log {
-  ProgressLog& log;
-};
-
-void fields(const JsonReader& f, Version2Log& v) {
-  std::vector<PassTotals> passes;
-  f("passes", passes);
-  for (const PassTotals& totals : passes) v.log.close(v.log.pass(), totals);
-  current_pass_fields(f, v.log);
-}
-
 struct ProgramStateOf {
   Manifest& m;
 };
@@ -209,11 +196,7 @@ void fields(F& f, RunOf& run) {
   f("epochs", m.epochs);
   ProgramStateOf program_state{m};
   f.maybe("program_state", program_state, !m.program_file.name.empty());
-  if constexpr (F::kReads) {
-    Version2Log old{*m.progress_log};
-    if (m.version < 3) f("agenda", old);
-  }
-  if (!F::kReads || m.version >= 3) f("progress", *m.progress_log);
+  f("progress", *m.progress_log);
 }
 
 template <class F>
@@ -229,6 +212,7 @@ namespace {
 
 constexpr std::string_view kFormat = "hemiola model";
 constexpr uint32_t kVersionWithoutChecksum = 1;  // used only for models, not checkpoints
+constexpr uint32_t kVersionOfRelease01 = 2;
 constexpr std::string_view kChecksumPrefix = ",\n  \"checksum\": ";
 constexpr std::string_view kManifestEnd = "\n}\n";
 // The upper limits of cluster.nodes and cluster.workers.
@@ -247,6 +231,12 @@ void fields(F& f, Head& v) {
 const char* stored_name(RowOptimizer::Kind kind) {
   constexpr const char* kNames[] = {"", "sgd", "adagrad", "rowwise_adagrad", "adam"};
   return kNames[static_cast<size_t>(kind)];
+}
+
+[[noreturn]] void refuse_old_checkpoint(const std::string& path) {
+  throw Error(path +
+              " was written by an earlier version: finish the run with the version of Hemiola "
+              "that started it, or start without --resume");
 }
 
 bool has_right_checksum(std::string_view text) {
@@ -370,11 +360,7 @@ Manifest parse_manifest(std::string_view text, const std::string& path, bool par
   JsonReader f(about, json);
   Head head;
   f.maybe("format", head.format, true);
-  if (head.format == "hemiola checkpoint") {
-    throw Error(path +
-                " was written by an earlier version: finish the run with the version of Hemiola "
-                "that started it, or start without --resume");
-  }
+  if (head.format == "hemiola checkpoint") refuse_old_checkpoint(path);
   if (head.format != kFormat) f.fail("its `format` is wrong");
   fields(f, head);
   if (head.version < kVersionWithoutChecksum || head.version > Manifest::kVersion) {
@@ -383,8 +369,8 @@ Manifest parse_manifest(std::string_view text, const std::string& path, bool par
   }
   if (!checksum_matches && head.version != kVersionWithoutChecksum)
     f.fail("its checksum is missing");
+  if (head.version <= kVersionOfRelease01 && json.find("run")) refuse_old_checkpoint(path);
   Manifest manifest;
-  manifest.version = head.version;
   fields(f, manifest);
   check(manifest, part, f);
   manifest.settings = current_settings(manifest.settings);

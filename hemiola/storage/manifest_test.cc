@@ -88,23 +88,17 @@ TEST(Manifest, Manifests_of_models_and_checkpoints_survive_a_round_trip) {
   EXPECT_EQ(example().bytes(), 300U + 200 + 30 + 100 + 7);
 }
 
-TEST(Manifest, A_checkpoint_of_version_2_is_read) {
-  std::string text = to_json(example_checkpoint());
+std::string as_version_2(const Manifest& manifest) {
+  std::string text = to_json(manifest);
   text.replace(text.find("\"version\": 3"), 12, "\"version\": 2");
-  text.resize(text.find("\"progress\""));
-  text += R"("agenda": {"passes": [{"blocks": [1], "reduced": [], "ended": 0.5},
-                                   {"blocks": [2], "reduced": [3], "ended": 1.5}],
-                        "done": [{"block": 7, "values": [4]}], "elapsed": 2}, "cut": 9})";
+  text.resize(text.rfind(",\n  \"checksum\""));
   const uint32_t sum = crc32(std::as_bytes(std::span(text)));
-  const Manifest read =
-      parse_manifest(text + ",\n  \"checksum\": " + std::to_string(sum) + "\n}\n", "m.json");
-  EXPECT_EQ(read.version, 2u);
-  EXPECT_EQ(read.progress_log->pass(), 2u);
-  EXPECT_EQ(read.progress_log->totals(1)->reduced, std::vector<double>{3});
-  EXPECT_EQ(read.progress_log->last_pass_ended(), 1.5);
-  EXPECT_TRUE(read.progress_log->has(7));
-  EXPECT_EQ(read.progress_log->elapsed(), seconds(2));
-  EXPECT_EQ(parse_manifest(to_json(read), "m.json").version, Manifest::kVersion);
+  return text + ",\n  \"checksum\": " + std::to_string(sum) + "\n}\n";
+}
+
+TEST(Manifest, A_checkpoint_of_version_2_is_refused_with_advice) {
+  const std::string message = refusal(as_version_2(example_checkpoint()));
+  EXPECT_NE(message.find("finish the run with the version"), message.npos) << message;
 }
 
 TEST(Manifest, Files_are_named_after_their_table_and_node) {

@@ -113,11 +113,6 @@ class StoredProgress {
 struct Manifest {
   static constexpr uint32_t kVersion = 3;
 
-  // The version of the file that was read. to_json() always writes kVersion. Checkpoints of version
-  // 2 record their progress differently: with two entries in `progress_log` for each epoch, and
-  // without the training loop's saved state, such as the number of its next iteration.
-  uint32_t version = kVersion;
-
   std::string job;                              // the job's name
   std::string model;                            // the type of model (the setting model.kind)
   std::map<std::string, std::string> settings;  // of the job, as text, except for cluster.*
@@ -145,12 +140,6 @@ struct Manifest {
 
   std::vector<StoredFile> files() const;  // all but manifest.json
   uint64_t bytes() const;                 // of these files
-  // Whether the checkpoint was trained on different data from those with this hash (`digest`) and
-  // number of examples. Version 2 used a different hash function, so there only the number can be
-  // compared.
-  bool has_other_data(uint64_t digest, uint64_t example_count) const {
-    return version >= 3 ? data != digest : examples != example_count;
-  }
   // The number of blocks (parts of the training data) that were already done in the unfinished
   // epoch when the checkpoint was taken.
   size_t blocks_done_in_epoch() const;
