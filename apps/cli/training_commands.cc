@@ -36,11 +36,6 @@ void set_signal_handler(void (*handler)(int)) {
 
 void print(const Config& config, const std::string& text) { EventStream(config.output).text(text); }
 
-void print_notices(const Job& job, const Config& config) {
-  EventStream events(config.output);
-  for (const std::string& notice : job.engine.notices()) events.log(Level::warning, notice);
-}
-
 void print_settings(const Job& job, const Config& config) {
   print(config, "hemiola " HEMIOLA_VERSION "\n" +
                     (config.output.verbose ? job.effective_settings : job.non_default_settings));
@@ -175,7 +170,6 @@ int train_command(JobText text, const Command& command, const FileJob* file) {
   require_separate_evaluation_files(job.data);
   Config config = config_for(job, command.config);
   const bool is_first = !launched || (launched->rank == 0 && !launched->later);
-  if (is_first) print_notices(job, config);
   if (!is_first) file = nullptr;
   if (launched && launched->later)
     print(config, fmt::format("joining as node {}\n", launched->rank));
@@ -212,7 +206,6 @@ int sim_command(const JobText& text, const Command& command) {
   const Job job = make_job(text);
   Config config = config_for(job, command.config);
   set_signal_handler(exit_immediately);
-  print_notices(job, config);
   double& cost = config.simulation.ns_per_example;
   const auto recorded = cost == 0 ? recorded_cost(job, "runs/" + job.engine.name()) : std::nullopt;
   const bool cost_is_guessed = cost == 0 && !recorded;

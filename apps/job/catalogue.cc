@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "hemiola/core/check.h"
-#include "hemiola/core/text/renamed_settings.h"
 #include "job/file_job.h"
 #include "job/job.h"
 #include "models/list.h"
@@ -137,9 +136,8 @@ std::span<const KnownSetting> known_settings() {
 }
 
 const KnownSetting* find_known(std::string_view key) {
-  const std::string current = current_key(key);
   for (const KnownSetting& k : known_settings()) {
-    if (k.setting.entry_of(current)) return &k;
+    if (k.setting.entry_of(key)) return &k;
   }
   return nullptr;
 }

@@ -35,8 +35,7 @@ struct KnownSetting {
 std::span<const KnownSetting> known_settings();
 
 // The setting that `key` belongs to. A key may name an entry of a setting that is a map, so
-// "sync.tables.items" gives the setting sync.tables. The former name of a renamed setting is
-// accepted. Returns nullptr for an unknown key.
+// "sync.tables.items" gives the setting sync.tables. Returns nullptr for an unknown key.
 const KnownSetting* find_known(std::string_view key);
 
 // Lists the values of a job's `settings`, with one line for each section. It omits settings whose

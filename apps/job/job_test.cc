@@ -39,13 +39,13 @@ TEST(Job, The_model_must_match_the_kind_of_data) {
   EXPECT_EQ(error_of({"model.kind=linear", "data.generator=lasso", "model.loss=squared"}), "");
 }
 
-TEST(Job, Softmax_is_a_loss_of_linear_and_its_old_name_keeps_its_defaults) {
-  const Job job = job_with({"model.kind=softmax", "data.train=x", "model.c=2"});
+TEST(Job, Softmax_is_a_loss_of_linear_with_its_own_defaults) {
+  const Job job =
+      job_with({"model.kind=linear", "model.loss=softmax", "data.train=x", "model.c=2"});
   EXPECT_EQ(job.model_name, "linear");
   EXPECT_EQ(job.engine.text("model.loss"), "softmax");
   EXPECT_EQ(job.engine.text("train.batch_size"), "256");
   EXPECT_EQ(job.train.epochs, 10U);
-  EXPECT_EQ(job.engine.notices().size(), 1U);
   EXPECT_NE(error_of({"model.kind=linear", "model.loss=softmax"}), "");  // generated data
   EXPECT_NE(error_of({"model.kind=linear", "model.loss=softmax", "data.train=x", "model.l1=1"}),
             "");
@@ -197,15 +197,10 @@ TEST(Job, The_explicitly_given_settings_reproduce_the_job) {
   EXPECT_FALSE(job.engine.has_named("train.epochs"));
 }
 
-TEST(Job, Old_names_in_a_job_file_work_with_one_notice_each) {
-  JobText text = parse_job("[model]\nfactors = 9\n[train]\nrate = 0.5\nbatch = 7\n", "a.toml");
-  const Job old = make_job(text);
-  EXPECT_EQ(old.engine.text("model.dim"), "9");
-  EXPECT_EQ(old.engine.text("train.learning_rate"), "0.5");
-  EXPECT_EQ(old.engine.text("train.batch_size"), "7");
-  EXPECT_EQ(old.engine.notices().size(), 3u);
-  text.set("model.dim=4");
-  EXPECT_EQ(make_job(text).engine.text("model.dim"), "4");
+TEST(Job, Old_names_are_refused_with_the_new_ones) {
+  EXPECT_THROW(parse_job("[model]\nfactors = 9\n", "a.toml"), Error);
+  EXPECT_TRUE(error_of({"train.rate=0.5"}).ends_with("train.learning_rate"));
+  EXPECT_TRUE(error_of({"model.kind=softmax"}).ends_with("model.loss=softmax"));
 }
 
 TEST(Job, A_run_prints_only_the_settings_that_have_an_effect) {

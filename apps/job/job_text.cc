@@ -16,7 +16,6 @@
 
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/nearest.h"
-#include "hemiola/core/text/renamed_settings.h"
 #include "job/catalogue.h"
 
 namespace hemiola {
@@ -85,13 +84,7 @@ void JobText::set(std::string_view assignment) {
 }
 
 void JobText::add(Entry entry) {
-  const auto implied = implied_setting(entry.key, text_of(entry.value));
-  entry.use_current_names();
-  entries_.push_back(entry);
-  if (!implied) return;
-  entry.key = implied->first;
-  entry.value = implied->second;
-  entry.notice.clear();
+  entry.refuse_if_removed();
   entries_.push_back(std::move(entry));
 }
 

@@ -24,8 +24,7 @@ class JobText {
   // Adds a setting that is given as "key=value", as on the command line. Throws Error for a text
   // without `=`.
   void set(std::string_view assignment);
-  // Adds a key and its value. If the key is the name that the setting had in an earlier version of
-  // Hemiola, it is stored under the current name.
+  // Adds a key and its value. Throws Error if only earlier versions had them.
   void add(Entry entry);
 
   // Finds the last setting with this key, and returns its value as text, or "" if there is none.

@@ -34,10 +34,7 @@ bool is_taken_from_record(const std::string& key) {
     return false;
   }
   const KnownSetting* known = find_known(key);
-  if (!known) return false;
-  const std::string& name = known->setting.key();
-  // A former name could lead to a setting that is left out under its current one.
-  if (!key.starts_with(name) || std::ranges::count(kLeftOut, name) > 0) return false;
+  if (!known || std::ranges::count(kLeftOut, known->setting.key()) > 0) return false;
   return known->setting.names() == Setting::Path::none || std::ranges::count(kInputFiles, key) > 0;
 }
 

@@ -53,8 +53,6 @@ struct EngineConfig {
   std::vector<Named> named;
   // The key and the value (as text) of every setting, including those that have their default.
   std::vector<std::pair<std::string, std::string>> values;
-  // Messages for the user about settings that were given under an outdated name.
-  std::vector<std::string> notices;
 
   // Whether the user has given this setting explicitly.
   bool has_named(std::string_view key) const {

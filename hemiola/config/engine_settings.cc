@@ -154,10 +154,6 @@ void EngineSettings::declare(Settings& all) {
 
 void EngineSettings::apply(const WrittenSettings& written, Settings& all) {
   config_->named = written.apply(all);
-  config_->notices.clear();
-  for (const WrittenSetting& entry : written.entries()) {
-    if (!entry.notice.empty()) config_->notices.push_back(entry.notice);
-  }
 }
 
 void EngineSettings::complete(const Workload& workload) {
@@ -216,7 +212,6 @@ bool EngineSettings::has_outer_optimizer() const {
 std::string EngineSettings::text(std::string_view key) const { return config_->text(key); }
 bool EngineSettings::has_named(std::string_view key) const { return config_->has_named(key); }
 const std::vector<NamedSetting>& EngineSettings::named() const { return config_->named; }
-const std::vector<std::string>& EngineSettings::notices() const { return config_->notices; }
 
 const std::vector<std::pair<std::string, std::string>>& EngineSettings::values() const {
   return config_->values;

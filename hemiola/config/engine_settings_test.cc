@@ -48,16 +48,11 @@ TEST(EngineSettings, Unknown_keys_and_settings_without_effect_are_refused) {
   EXPECT_EQ(parse_error({"sync.scheme=gossip", "sync.strict=false"}), "");
 }
 
-TEST(EngineSettings, An_old_name_works_with_one_notice) {
-  const EngineSettings old = parsed({"cluster.nodes=2", "sync.scheme=lend"});
-  EXPECT_EQ(old.scheme(), "rotate");
-  EXPECT_EQ(old.notices(),
-            std::vector<std::string>{"sync.scheme = \"lend\" in the test is now called \"rotate\"; "
-                                     "the old name stops working in the next version"});
-  EXPECT_TRUE(EngineSettings::parse(old.named()).notices().empty());
-  EXPECT_EQ(parsed({"sync.scheme=local"}).scheme(), "merge");
-  EXPECT_EQ(parsed({"sync.scheme=backup"}).scheme(), "backup_workers");
-  EXPECT_TRUE(parsed({"sync.scheme=local(8)"}).notices().empty());
+TEST(EngineSettings, An_old_value_is_refused_with_the_new_one) {
+  EXPECT_EQ(parse_error({"sync.scheme=lend"}),
+            "`sync.scheme=lend` in the test no longer exists; write rotate");
+  EXPECT_TRUE(parse_error({"sync.placements.items=lend"}).ends_with("write rotate"));
+  EXPECT_EQ(parsed({"sync.scheme=local(8)"}).scheme(), "local(8)");
 }
 
 TEST(EngineSettings, A_removed_setting_says_what_to_do) {

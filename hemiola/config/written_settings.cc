@@ -7,11 +7,34 @@
 #include <sstream>
 
 #include "hemiola/core/text/nearest.h"
-#include "hemiola/core/text/renamed_settings.h"
 #include "hemiola/error.h"
 
 namespace hemiola {
 namespace {
+
+constexpr std::string_view kGapAdvice =
+    "leave it out, or choose sync.scheme = \"ssp(S)\" to bound how far workers drift apart";
+
+constexpr struct {
+  std::string_view key;    // also stands for its entries, such as sync.placements.items
+  std::string_view value;  // empty if the key itself was removed
+  std::string_view advice;
+} kRemovedSettings[] = {
+    {"train.rate", "", "write train.learning_rate"},
+    {"train.rate_end", "", "write train.final_rate_share"},
+    {"train.batch", "", "write train.batch_size"},
+    {"model.factors", "", "write model.dim"},
+    {"data.packed", "", "write data.cache"},
+    {"sync.scheme", "lend", "write rotate"},
+    {"sync.scheme", "local", "write merge, or local(H) for local SGD"},
+    {"sync.scheme", "backup", "write backup_workers"},
+    {"sync.placement", "lend", "write rotate"},
+    {"sync.placements", "lend", "write rotate"},
+    {"cluster.on_loss", "go_on", "write continue"},
+    {"model.kind", "softmax", "write model.kind=linear and model.loss=softmax"},
+    {"sync.max_gap", "", kGapAdvice},
+    {"sync.skip", "", kGapAdvice},
+};
 
 // Relative paths in a job file begin at the folder of that file.
 Written resolve_paths(const std::string& folder, Setting::Path paths, const Written& value) {
@@ -32,31 +55,18 @@ Written resolve_paths(const std::string& folder, Setting::Path paths, const Writ
 
 }  // namespace
 
-void WrittenSetting::use_current_names() {
-  constexpr std::string_view kDeprecationNote = "the old name stops working in the next version";
-  if (const std::string renamed = current_key(key); renamed != key) {
-    notice =
-        fmt::format("`{}` in {} is now called `{}`; {}", key, where, renamed, kDeprecationNote);
-    key = renamed;
-  }
-  auto* text = std::get_if<std::string>(&value);
-  if (!text) return;
-  if (const std::string renamed = current_value(key, *text); renamed != *text) {
-    const auto implied = implied_setting(key, *text);
-    const std::string implied_text =
-        implied ? fmt::format(" with {} = \"{}\"", implied->first, implied->second) : "";
-    notice = fmt::format("{} = \"{}\" in {} is now called \"{}\"{}; {}", key, *text, where, renamed,
-                         implied_text, kDeprecationNote);
-    *text = renamed;
+void WrittenSetting::refuse_if_removed() const {
+  for (const auto& removed : kRemovedSettings) {
+    if (key != removed.key && !key.starts_with(std::string(removed.key) + ".")) continue;
+    if (!removed.value.empty() && removed.value != text_of(value)) continue;
+    const std::string name = removed.value.empty() ? key : key + "=" + text_of(value);
+    throw Error(fmt::format("`{}` in {} no longer exists; {}", name, where, removed.advice));
   }
 }
 
 WrittenSettings::WrittenSettings(std::vector<WrittenSetting> written) {
   for (WrittenSetting& entry : written) {
-    if (const std::string advice = advice_for_removed(entry.key); !advice.empty()) {
-      throw Error(fmt::format("`{}` in {} no longer exists; {}", entry.key, entry.where, advice));
-    }
-    entry.use_current_names();
+    entry.refuse_if_removed();
     std::erase_if(entries_,
                   [&](const WrittenSetting& earlier) { return earlier.key == entry.key; });
     entries_.push_back(std::move(entry));

@@ -64,10 +64,6 @@ NodeSetup setup_of(const Config& config, const std::vector<NamedSetting>& from_l
   NodeSetup setup{config, settings_of(config, from_launcher), flags_of(config),
                   std::make_shared<EventStream>(config.output, config.listener)};
   require_nodes_of_faults(setup);
-  // A frontend prints the notices itself.
-  for (const std::string& notice : setup.settings.notices()) {
-    if (!config.frontend) setup.events->log(Level::warning, notice);
-  }
   return setup;
 }
 

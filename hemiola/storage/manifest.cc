@@ -7,7 +7,6 @@
 #include "hemiola/cluster/progress_log.h"
 #include "hemiola/core/check.h"
 #include "hemiola/core/text/human.h"
-#include "hemiola/core/text/renamed_settings.h"
 #include "hemiola/io/safetensors.h"
 #include "hemiola/storage/json_fields.h"
 
@@ -239,6 +238,16 @@ const char* stored_name(RowOptimizer::Kind kind) {
               "that started it, or start without --resume");
 }
 
+// Readers would miss these settings, and silently take the defaults instead.
+void refuse_old_setting_names(const Manifest& manifest, const std::string& path) {
+  for (const char* key : {"model.factors", "train.rate", "train.rate_end", "train.batch"}) {
+    if (!manifest.settings.contains(key)) continue;
+    throw Error(
+        path +
+        " was saved by Hemiola 0.1: use or export the model with version 0.2, or train it again");
+  }
+}
+
 bool has_right_checksum(std::string_view text) {
   const size_t at = std::min(text.rfind(kChecksumPrefix), text.size());
   const uint32_t sum = crc32(std::as_bytes(std::span(text.substr(0, at))));
@@ -373,9 +382,7 @@ Manifest parse_manifest(std::string_view text, const std::string& path, bool par
   Manifest manifest;
   fields(f, manifest);
   check(manifest, part, f);
-  manifest.settings = current_settings(manifest.settings);
-  manifest.model = current_value("model.kind", manifest.model);
-  manifest.scheme = current_scheme(manifest.scheme);
+  if (head.version <= kVersionOfRelease01) refuse_old_setting_names(manifest, path);
   return manifest;
 }
 

@@ -211,15 +211,12 @@ TEST(Manifest, Stored_tables_split_each_row_into_value_columns_and_state_columns
   EXPECT_EQ(tables[1], (StoredTable{"b", 2, 3, 0, {}, {}, {}}));
 }
 
-TEST(Manifest, Settings_and_schemes_of_an_earlier_version_are_read_under_their_current_names) {
-  Manifest old = example_checkpoint();
-  old.settings = {{"model.factors", "8"}, {"train.rate", "0.1"}, {"sync.scheme", "lend"}};
-  old.scheme = "lend";
-  const Manifest read = parse_manifest(to_json(old), "manifest.json");
-  const std::map<std::string, std::string> current = {
-      {"model.dim", "8"}, {"train.learning_rate", "0.1"}, {"sync.scheme", "rotate"}};
-  EXPECT_EQ(read.settings, current);
-  EXPECT_EQ(read.scheme, "rotate");
+TEST(Manifest, A_model_of_version_2_is_refused_only_if_its_settings_have_old_names) {
+  Manifest model = example();
+  EXPECT_EQ(parse_manifest(as_version_2(model), "m.json").settings, model.settings);
+  model.settings["train.rate"] = "0.1";
+  const std::string message = refusal(as_version_2(model));
+  EXPECT_NE(message.find("export the model with version 0.2"), message.npos) << message;
 }
 
 }  // namespace

@@ -122,13 +122,10 @@ class EngineSettings {
   // the same as its text in this job (`now`). Earlier versions of Hemiola stored "auto" for
   // defaults, and numbers with more digits.
   bool same_value(std::string_view key, const std::string& stored, const std::string& now) const;
-  // What the user has written, with old names of settings replaced by the current ones. This object
-  // can be rebuilt from that list.
+  // What the user has written. This object can be rebuilt from that list.
   const std::vector<NamedSetting>& named() const;
   // The key and text of every setting, including defaults.
   const std::vector<std::pair<std::string, std::string>>& values() const;
-  // Warnings to print on stderr: one sentence for each setting that was written under an old name.
-  const std::vector<std::string>& notices() const;
 
   // The typed values, for the engine itself.
   const EngineConfig& config() const { return *config_; }

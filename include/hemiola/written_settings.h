@@ -1,8 +1,7 @@
 // Settings as the user wrote them, before they are checked.
 //
 // The same key may be written in several places, such as a job file (the TOML file that configures
-// a training job) and the command line, and a key or value may have been renamed since an earlier
-// version of Hemiola. WrittenSettings replaces the old names, keeps only the last entry for each
+// a training job) and the command line. WrittenSettings keeps only the last entry for each
 // key, and copies the values into a Settings object, which lists the keys that exist and the values
 // that they allow (core/text/settings.h). Each entry remembers where it was written, so that an
 // error can point there.
@@ -26,10 +25,9 @@ struct WrittenSetting {
   std::string where;     // "job.toml:12", "the command line"
   std::string folder;    // the base of a relative path; empty: the working directory
   bool guessed = false;  // the value was chosen automatically, not by the user
-  std::string notice;    // a message for the user if the entry had an old name, or empty
 
-  // Replaces a key or value that has been renamed by its new name, and sets `notice` if it did.
-  void use_current_names();
+  // Throws an Error that says what to write if only earlier versions had this key or value.
+  void refuse_if_removed() const;
 };
 
 class WrittenSettings {

@@ -2,7 +2,6 @@
 #include <nanobind/stl/string.h>
 #include <nanobind/stl/string_view.h>
 
-#include "hemiola/core/text/renamed_settings.h"
 #include "python/bindings/parts.h"
 
 namespace hemiola {
@@ -29,8 +28,6 @@ NB_MODULE(_core, m) {
   m.attr("Error").attr("code") = "invalid_input";  // translate_error() sets it for C++ errors
   nanobind::register_exception_translator(hemiola::translate_error, m.attr("Error").ptr());
   m.attr("version") = HEMIOLA_VERSION;
-  m.def("current_key", hemiola::current_key);
-  m.def("current_settings", hemiola::current_settings);
   hemiola::bind_arrow(m);
   hemiola::bind_lines(m);
   hemiola::bind_models(m);

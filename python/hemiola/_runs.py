@@ -62,8 +62,7 @@ class RunRecord:
     def _kind(self):
         """The kind of model, as the estimators tell them apart.
 
-        A linear model with the softmax loss is "softmax", which is also the kind in manifests of
-        version 0.1.
+        A linear model with the softmax loss is "softmax".
         """
         kind, loss = self._manifest["model"], self.settings.get("model.loss")
         return "softmax" if (kind, loss) == ("linear", "softmax") else kind
@@ -112,8 +111,8 @@ class RunRecord:
 
     @property
     def settings(self) -> dict[str, str]:
-        """The settings under their current names, even if an earlier version saved the model."""
-        return _core.current_settings(self._manifest["settings"])
+        """The settings with which the model was trained."""
+        return dict(self._manifest["settings"])
 
     @property
     def tables(self) -> list[str]:

@@ -14,7 +14,7 @@ import stat
 import zlib
 from pathlib import Path
 
-from ._core import Error, current_key, is_learning_setting
+from ._core import Error, is_learning_setting
 
 MANIFEST = "manifest.json"
 # These control where a fit runs and what it prints, so they are never taken from a saved model.
@@ -122,7 +122,7 @@ def learning_parameters(cls, stored):
         if name == "settings" and is_pairs(value):
             kept = [[key, setting] for key, setting in value if is_scalar(setting)
                     and str(key).isascii() and is_learning_setting(str(key))]
-            accepted[name] = [[current_key(key), setting] for key, setting in kept]
+            accepted[name] = kept
             ignored += [str(pair[0]) for pair in value if pair not in kept]
         elif name in types and has_type(value, type(None) if name == "settings" else types[name]):
             accepted[name] = value

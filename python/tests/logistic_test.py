@@ -1,7 +1,6 @@
 """LogisticRegression, with scikit-learn as its oracle."""
 
 import datetime
-import json
 import pickle
 
 import duckdb
@@ -11,7 +10,6 @@ import polars as pl
 import pytest
 import scipy.sparse
 from conftest import command
-from hemiola._saved import write_manifest
 from sklearn import datasets, linear_model, model_selection, pipeline, preprocessing
 from sklearn.utils.estimator_checks import check_estimator
 
@@ -76,24 +74,6 @@ def test_the_command_line_has_the_same_model():
     assert run.result["accuracy"] > 0.8 and (run.model.predict(X) == lines[:, 0]).all()
     assert run.model.predict_proba(X).max(1) == pytest.approx(lines[:, 1], abs=1e-4)
     assert hm.LogisticRegression().fit("iris.svm").score(X, 3 * IRIS.target) > 0.9
-
-
-def test_softmax_as_a_kind_of_model_still_trains_and_loads():
-    X = IRIS.data.to_numpy()
-    datasets.dump_svmlight_file(X, IRIS.target, "iris.svm", zero_based=False)
-    command("train", "iris.svm", "model.kind=softmax")
-    run = hm.load("iris")
-    assert (run.settings["model.kind"], run.settings["model.loss"]) == ("linear", "softmax")
-    output, table = command("predict", "iris", "--input", "iris.svm"), run.vectors()[1]
-    probabilities = run.model.predict_proba(X)
-    # Rewrite the manifest as version 0.1 would have written it.
-    manifest = json.loads((run.path / "model/manifest.json").read_bytes())
-    manifest["model"] = manifest["settings"]["model.kind"] = "softmax"
-    del manifest["settings"]["model.loss"]
-    write_manifest(run.path / "model", manifest)
-    assert command("predict", "iris", "--input", "iris.svm") == output
-    assert (hm.load("iris").vectors()[1] == table).all()
-    assert (hm.load("iris").model.predict_proba(X) == probabilities).all()
 
 
 @pytest.mark.parametrize("loss", ["squared", "softmax"])

@@ -166,11 +166,8 @@ def test_the_listed_default_dimension_is_the_one_used_for_a_data_file(hemiola):
     assert line.split()[-1] == manifest["settings"]["model.dim"]
 
 
-def test_an_old_name_of_a_setting_works_with_a_notice(hemiola):
-    done = hemiola.run("train", "job.toml", "model.factors=3", "train.epochs=1")
-    assert done.returncode == 0 and done.stderr.count("is now called `model.dim`") == 1
-    manifest = json.loads((hemiola.run_folder() / "model/manifest.json").read_text())
-    assert manifest["settings"]["model.dim"] == "3"
+def test_an_old_name_of_a_setting_is_refused_with_the_new_one(hemiola):
+    assert "model.dim" in hemiola.refused("train", "job.toml", "model.factors=3")
 
 
 def test_a_folder_with_subfolders_or_a_test_file_is_not_silently_trained_on(hemiola):
