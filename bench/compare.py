@@ -36,9 +36,7 @@ def within(value, budget):
 
 
 def result(name, value, unit, budget="-"):
-    """Prints a RESULT line, and returns whether the value meets its budget. It is for benchmarks
-    that are scripts, which this program does not run and which therefore set their own exit code.
-    """
+    """Prints a RESULT line for a script, and returns whether the value meets its budget."""
     print(f"RESULT {name} {value:.4g} {unit} {budget}", flush=True)
     return within(value, budget)
 

@@ -20,8 +20,7 @@ from reproduction.large_graph import large_graph
 
 ROOT = Path(__file__).resolve().parent.parent
 PAGE = ROOT / "docs" / "reference" / "reproduction.md"
-# The experiments by name. The last two take minutes each, so the test suite has no short form of
-# them.
+# The last two take minutes each, so the test suite has no short form of them.
 EXPERIMENTS = claims.EXPERIMENTS | {"fixed_partitions": fixed_partitions,
                                     "large_graph": large_graph}
 

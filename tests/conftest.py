@@ -45,8 +45,7 @@ epochs = 4
 """
 
 
-# Workers stall for a millisecond in each step, so that a run lasts about as long on a fast machine
-# as on a slow one.
+# With these stalls, a run lasts about as long on a fast machine as on a slow one.
 STALL_1MS = ["--stall-chance=1", "--stall=1ms"]
 
 # The option with which a run records its events for Hemiola.events().
@@ -86,7 +85,6 @@ class Hemiola:
                                 **options)
 
     def succeed(self, *args, **kwargs):
-        """Runs the program, and checks that it exits with 0."""
         done = self.run(*args, **kwargs)
         assert done.returncode == 0, done.stderr
         return done
@@ -184,7 +182,6 @@ def nodes_of(pid):
 
 
 def kill_and_await_replacement(run, pid):
-    """Kills a child of the launcher `run`, and waits until it has started another one."""
     before = set(children(run.pid))
     os.kill(pid, signal.SIGKILL)
     wait_until(lambda: set(children(run.pid)) - before, while_running=[run])
@@ -198,8 +195,7 @@ def alive(pid):
 
 
 def wait_until(condition, seconds=60, while_running=()):
-    """Polls `condition` until it holds. Fails on a timeout, or if one of the processes in
-    `while_running` exits first."""
+    """Fails on a timeout, or if a process in `while_running` exits first."""
     deadline = time.monotonic() + seconds
     while not condition():
         for process in while_running:
@@ -223,7 +219,6 @@ def free_port():
 
 
 def kill_and_wait(process):
-    """Kills the process if it is still running, and waits for it to exit."""
     if process.poll() is None:
         process.send_signal(signal.SIGKILL)
     process.communicate()

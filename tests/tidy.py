@@ -61,8 +61,7 @@ IMPURE_HEADERS = re.compile(
     r"|time\.h|pthread\.h|unistd\.h|poll\.h|fcntl\.h|sys/(socket|epoll|time|un|eventfd)\.h"
     r"|(netinet|arpa)/\w+\.h)>")
 
-# Calls that only certain files may make. Each entry has a description, a pattern for the call, a
-# pattern for the files that may make it, and advice on what other files should do instead.
+# Each entry has a description, patterns for the call and the files that may make it, and advice.
 BANNED_CALLS = [
     ("a clock call", r"\b\w+_clock::now|\bclock_gettime\b|\bgettimeofday\b|\bstd::time\(",
      r"hemiola/(net/|launch/|report/(event_stream|terminal_listener)|runtime/emergency_checkpoint)"
@@ -288,9 +287,7 @@ def columns(files):
 
 
 def cpp_functions(code):
-    """Yields (first line, last line) of each function.
-
-    A function is recognised as an outermost pair of braces whose head contains parentheses.
+    """Yields (first line, last line) of each outermost pair of braces whose head has parentheses.
     """
     code = blank_matches(r"(?m)^\s*#(?:[^\n\\]|\\.|\\\n)*", code)
     scopes, start, head_at, inside = [], None, 0, 0
@@ -422,10 +419,7 @@ def mutable_statics(files):
 
 
 def has_companion_file(stem, ending, files):
-    """Whether a file with this ending is named after `stem` or after its first words.
-
-    For example, world.h counts as the header of world_faults.cc.
-    """
+    """The first words of `stem` suffice: world.h counts as the header of world_faults.cc."""
     folder, _, name = stem.rpartition("/")
     words = name.split("_")
     prefixes = ["_".join(words[:n]) for n in range(len(words), 0, -1)]

@@ -22,8 +22,7 @@
 namespace hemiola {
 namespace {
 
-// Arguments as the user typed them. They are converted after CLI11 has parsed the command line, so
-// that we control the error messages.
+// These are converted after CLI11 has parsed them, so that we control the error messages.
 struct RawArguments {
   std::optional<uint32_t> nodes, workers, min_nodes, max_nodes;
   std::optional<uint64_t> seed;
@@ -97,7 +96,6 @@ void add_ray(CLI::App& app, Command& command) {
   app.add_option("--node-program", command.launching.program)->group("");
 }
 
-// For commands about a running job, which is found by its name or folder.
 void add_resize_options(CLI::App& app, Command& command, const char* node_help) {
   app.add_option("job", command.job_file, "the job's file or name; not needed with --out")
       ->type_name("JOB");
@@ -438,7 +436,6 @@ bool looks_like_setting(std::string_view word) {
   return key.size() < word.size() && key.find('/') == key.npos && key.find('.') != key.npos;
 }
 
-// Whether the word is "auto", is a folder, or has the form NAME/7 and is not a file.
 bool names_a_run(const std::string& word) {
   std::error_code ignored;
   if (word == "auto" || std::filesystem::is_directory(word, ignored)) return true;
@@ -447,8 +444,7 @@ bool names_a_run(const std::string& word) {
          !std::filesystem::exists(word, ignored);
 }
 
-// Whether `next` is the value of `flag`. The value of --resume is optional, so the next word may
-// also be the program.
+// The value of --resume is optional, so the next word may also be the program.
 bool takes_as_value(const CLI::App& run, const std::string& flag, const std::string& next) {
   if (flag == "--resume") return names_a_run(next);
   const CLI::Option* option = run.get_option_no_throw(flag);
@@ -481,8 +477,7 @@ std::vector<std::string> split_off_program(const CLI::App& run, std::vector<std:
   return ours;
 }
 
-// Checks that `run` has a program, and that `join` and `leave` have a job. For these two, a word
-// that is not a file is the job's name.
+// For `join` and `leave`, a word that is not a file is the job's name.
 std::optional<EarlyExit> check_target(Command& command) {
   const std::vector<std::string>& program = command.launching.command;
   if (command.verb == Verb::run && (program.empty() || program[0].ends_with(".toml"))) {
@@ -519,7 +514,6 @@ Verb verb_named(std::string_view name) {
   return Verb::node;
 }
 
-// Turns an exception of CLI11 into the help text that was requested, or into a usage error.
 EarlyExit early_exit_for(const CLI::App& app, const CLI::ParseError& error) {
   std::ostringstream out, errors;
   app.exit(error, out, errors);

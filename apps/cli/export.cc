@@ -60,7 +60,7 @@ class BufferedTextFile {
   std::string buffer_;
 };
 
-// Follows RFC 4180: quotes the field if necessary, and doubles the quotes inside it.
+// Quotes as in RFC 4180.
 std::string csv_field(const std::string& text) {
   if (text.find_first_of(",\"\r\n") == text.npos) return text;
   std::string quoted = "\"";
@@ -207,7 +207,6 @@ class Exporter {
     return path;
   }
 
-  // The file with the names of the rows of `table`, whose values are in the file `values_path`.
   fs::path names_path(const StoredTable& table, fs::path values_path) const {
     if (options_.format == "npy") return values_path.replace_extension(".names.txt");
     return values_path.replace_filename(table.name + ".names.txt");
@@ -233,8 +232,7 @@ class Exporter {
     refuse_to_overwrite(path, "export to another folder with --out");
   }
 
-  // Returns the path of an output file and creates its folder. If there is a single file, --out may
-  // name the file itself instead of a folder.
+  // Creates the file's folder. With a single file, --out may name the file instead of a folder.
   std::string output_path(bool single_file, const std::string& stem) const {
     std::string path = options_.out;
     if (path.empty()) {

@@ -18,8 +18,7 @@ struct Unit {
   double factor;
 };
 
-// Parses a non-negative number followed by one of the units. Throws Error for anything else,
-// including NaN.
+// Throws Error unless the text is a non-negative number followed by one of the units.
 double parse_quantity(const std::string& text, const std::string& flag, std::span<const Unit> units,
                       const std::string& example) {
   double number = 0;

@@ -1,7 +1,5 @@
-// Parses the values of command-line flags that have units or several parts.
-//
-// In all functions, `text` is the value and `flag` is the name of the flag, such as "--time". They
-// throw an Error that names the flag if the value is invalid.
+// Parses flag values that have units or several parts. An invalid value throws an Error that names
+// `flag`.
 #pragma once
 
 #include <cstdint>
@@ -18,13 +16,11 @@ Duration parse_duration(const std::string& text, const std::string& flag);
 double parse_nanoseconds(const std::string& text, const std::string& flag);
 // Returns bytes per second. Reads bits ("10Gbit", "100Mbit") and bytes ("1.25GB").
 double parse_bandwidth(const std::string& text, const std::string& flag);
-// Where to inject an exception, to test fault tolerance. "2:100" is node 2 in training step 100;
-// steps are counted from 1.
+// "2:100" is node 2 in step 100, counted from 1.
 std::pair<uint32_t, uint64_t> parse_throw(const std::string& text, const std::string& flag);
-// The node and the time of an injected event, such as the killing of a node. "3:2s" is node 3,
-// after 2 seconds of training.
+// "3:2s" is node 3 after 2 seconds of training.
 std::pair<uint32_t, Duration> parse_node_time(const std::string& text, const std::string& flag);
-// A node to slow down artificially, and the factor. "3:6x" or "3:6" makes node 3 six times slower.
+// "3:6x" or "3:6" makes node 3 six times slower.
 std::pair<uint32_t, double> parse_slow_node(const std::string& text, const std::string& flag);
 
 }  // namespace hemiola

@@ -68,8 +68,7 @@ void print_tables(const Manifest& m, std::ostream& out) {
   }
 }
 
-// Describes the model or checkpoint in `path` and, unless `fast`, verifies its files. Returns
-// false if it finds an error.
+// Returns false if it finds an error.
 bool describe_folder(const std::string& path, bool fast, std::ostream& out) {
   out << path << "\n";
   try {
@@ -87,7 +86,6 @@ bool describe_folder(const std::string& path, bool fast, std::ostream& out) {
   }
 }
 
-// Returns the model's folder, which is either `folder` itself or its subfolder `model`.
 std::optional<std::string> find_model(const std::string& folder) {
   for (const std::string& candidate : {folder, folder + "/model"}) {
     if (candidate != folder) refuse_special_file(candidate);

@@ -1,5 +1,4 @@
-// `hemiola inspect`: describes the checkpoints and the saved model in the directory to which a
-// training run has written its results.
+// `hemiola inspect`: verifies and describes a run's checkpoints and saved model.
 #pragma once
 
 #include <iosfwd>
@@ -12,9 +11,8 @@ struct InspectOptions {
   bool fast = false;  // do not verify checksums
 };
 
-// Writes a paragraph for each checkpoint and for the model. Returns 1 if the newest checkpoint or
-// the model cannot be read or has a wrong checksum, and 0 otherwise. Throws Error if the folder has
-// no checkpoint and no model.
+// Returns 1 if the newest checkpoint or the model is unreadable or has a wrong checksum, and
+// otherwise 0. Throws Error if the folder has neither.
 int inspect(const InspectOptions& options, std::ostream& out);
 
 }  // namespace hemiola

@@ -43,7 +43,6 @@ Json json_score(double score) {
   return shown;
 }
 
-// Right-aligns the text and appends the gap before the next column.
 std::string padded_column(const std::string& text) {
   constexpr size_t kWidth = 10;
   return std::string(kWidth - std::min(kWidth, text.size()), ' ') + text + "  ";
@@ -101,7 +100,6 @@ class PredictCommand {
   }
 
  private:
-  // Scores go to standard output; metrics and remarks go to standard error.
   int score_input(const ModelReader& model) {
     const bool is_stream = options_.input == kFromInput;
     const ScoredFile scored = scores_of(model, is_stream ? "/dev/stdin" : options_.input);

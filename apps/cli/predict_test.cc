@@ -42,7 +42,6 @@ class Predict : public testing::Test {
   std::string rejection_of(const PredictOptions& options) {
     return error_message_of([&] { output_of(options); });
   }
-  // The name and score of each answer.
   std::vector<std::pair<std::string, double>> answers(PredictOptions options) {
     options.json = true;
     const std::string text = output_of(options);

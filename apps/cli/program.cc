@@ -34,7 +34,6 @@ namespace {
   std::abort();
 }
 
-// Whether `inspect` has something to describe.
 bool has_state(const std::string& run) { return has_model(run) || has_checkpoint(run); }
 
 int print_text(const std::string& text) {
@@ -42,8 +41,7 @@ int print_text(const std::string& text) {
   return 0;
 }
 
-// Returns the folder of the run that the argument of `sim` names, or nothing if the argument is a
-// file or there is no such run.
+// Returns the run's folder, or nothing if `name` is a file or there is no such run.
 std::optional<std::string> run_named(const std::string& name) {
   std::error_code ignored;
   if (std::filesystem::is_regular_file(name, ignored)) return std::nullopt;
@@ -52,7 +50,6 @@ std::optional<std::string> run_named(const std::string& name) {
   return std::nullopt;
 }
 
-// Executes the commands that take a job file or a data file.
 int job_command(const Command& command) {
   std::optional<FileJob> guessed;
   if (!is_job_file(command.job_file)) guessed = job_for_file(command.job_file, command.overrides);
@@ -122,7 +119,6 @@ void detect_terminal(Output& output) {
   output.colour = output.terminal && !(no_color && *no_color);
 }
 
-// Prints the failure, and adds it to the events file if that can be opened.
 void report_failure(const std::exception& error, Output output) {
   const RunFailed failure{code_of(error), exception_text(error)};
   try {

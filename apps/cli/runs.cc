@@ -31,7 +31,6 @@ struct ListedRun {
   std::string name, size, result;
 };
 
-// Returns nullopt if `object` is null, or has no number under that key.
 std::optional<double> number_in(const Json* object, std::string_view key) {
   const Json* value = object ? object->find(key) : nullptr;
   return value ? value->number() : std::nullopt;
@@ -65,9 +64,8 @@ EpochLine last_epoch(const std::string& run, double lines) {
   return last;
 }
 
-// The loss and the metrics of an epoch or of the final results, as in ": loss 0.83, rmse 0.924".
-// JSON has null in place of a number that is not finite, which is shown as "nan". A loss of 0 is
-// left out, because that is what a program without a loss records.
+// JSON has null for a number that is not finite, which is shown as "nan". A loss of 0 is left out,
+// because that is what a program without a loss records.
 std::string results_text(const Json& results) {
   std::string text;
   const auto append = [&text](std::string_view name, double value) {
@@ -81,9 +79,8 @@ std::string results_text(const Json& results) {
   return text;
 }
 
-// Describes the epoch whose model was kept, or else the last one, as in
-// "epoch 4: loss 0.83, rmse 0.924". The final results in the summary take precedence over that
-// epoch's, because a run that is stopped may save a model from the middle of an epoch.
+// Describes the epoch whose model was kept, or else the last one. The summary's final results take
+// precedence, because a stopped run may save a model from the middle of an epoch.
 std::string result_epoch(const std::string& run, const std::optional<Json>& summary) {
   const Json* final_results = summary ? summary->find("final") : nullptr;
   const auto [epoch, damaged] = last_epoch(run, number_in(final_results, "epoch").value_or(0));
@@ -107,8 +104,7 @@ std::string result_of(const std::string& run) {
 // The name that commands accept: a/7 for runs/a/7.
 std::string short_name(const std::string& run) { return fs::path(run).lexically_relative(kRuns); }
 
-// Adds the runs in `folder` and in its subfolders. Subfolders exist because a job's name may
-// contain slashes, and because simulations have a folder of their own.
+// Recurses, because a job's name may contain slashes and simulations have a folder of their own.
 void add_rows(const std::string& folder, std::vector<ListedRun>& rows) {
   const std::vector<std::string> runs = runs_in(folder);
   for (const std::string& run : runs) {

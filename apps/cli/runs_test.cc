@@ -14,7 +14,6 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// Runs each test with a temporary folder as the working directory.
 class Runs : public testing::Test {
  protected:
   Runs() : previous_directory_(fs::current_path()) { fs::current_path(folder_.path("")); }

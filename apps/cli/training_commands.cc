@@ -43,8 +43,7 @@ void print_settings(const Job& job, const Config& config) {
 
 std::string this_program() { return std::filesystem::read_symlink("/proc/self/exe"); }
 
-// An interrupted run has already reported the interruption, so that error is turned into an exit
-// code instead of being printed again.
+// An interrupted run has already reported the interruption, so that error only sets the exit code.
 int exit_code_of(const std::function<void()>& training) {
   try {
     training();
@@ -55,7 +54,6 @@ int exit_code_of(const std::function<void()>& training) {
   }
 }
 
-// Starts a process for each node, or trains in this one if the job needs no others.
 int train_on_own_nodes(const Job& job, const Config& config, LaunchOptions launching = {}) {
   if (job.engine.nodes() == 1 && !job.engine.survives() && launching.hosts.empty() &&
       launching.program.empty()) {
@@ -89,7 +87,6 @@ class GuessedJobFile {
     if (write_deferred_ && (succeeded || checkpoints() != checkpoints_before_)) write();
   }
 
-  // Prints how to repeat the run and how to query its model.
   void print_next_steps(const FileJob& file) const {
     std::string text;
     if (!path_.empty()) text += fmt::format("job:     {}  repeats this run\n", path_);

@@ -11,10 +11,8 @@
 
 namespace hemiola {
 
-// Whether to hold out an example, given its `position` in the file and a hash of its
-// `content`. About the fraction `share` of all examples is held out. The choice depends on the
-// content, so an example that was held out once is also held out in later versions of the data,
-// wherever it appears after the first kStay examples.
+// `content` is a hash of the example, so one that was held out is also held out in later versions
+// of the data, wherever it appears after the first kStay examples.
 inline bool is_held_out(uint64_t position, uint64_t content, double share) {
   // The first examples are always trained on, however small the file.
   constexpr uint64_t kStay = 10;
@@ -22,8 +20,6 @@ inline bool is_held_out(uint64_t position, uint64_t content, double share) {
   return position >= kStay && static_cast<double>(mix(content) >> 11) < share * 0x1p53;
 }
 
-// Returns a hash of each string in `names`, such as the names of users or items, indexed by the
-// string's id in that dictionary. mix() is a 64-bit hash function.
 inline std::vector<uint64_t> hashes_of(const Dictionary& names) {
   std::vector<uint64_t> hashes(names.size());
   for (uint32_t i = 0; i < names.size(); ++i) {
@@ -32,11 +28,9 @@ inline std::vector<uint64_t> hashes_of(const Dictionary& names) {
   return hashes;
 }
 
-// What evaluated_on_text() returns if nothing is held out.
 inline constexpr const char* kTrainingDataText = "the training data";
 
-// Describes the data on which a model is evaluated, such as "9.9 k held-out ratings". `held_out` is
-// the number of examples, and `what` is the plural noun for them, such as "ratings".
+// Returns a text such as "9.9 k held-out ratings".
 inline std::string evaluated_on_text(uint64_t held_out, const std::string& what) {
   return held_out > 0 ? human_count(static_cast<double>(held_out)) + " held-out " + what
                       : kTrainingDataText;

@@ -60,7 +60,6 @@ class SeveralFilesTest : public testing::Test {
   int folders_ = 0;
 };
 
-// Returns the lines `begin` to `end` of a table that is sorted by its first column.
 std::string sorted_lines(int begin, int end) {
   std::string text;
   for (int i = begin; i < end; ++i) text += fmt::format("{}.5,{}.25,{}\n", i, i % 7, 3 * i);

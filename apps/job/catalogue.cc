@@ -104,7 +104,6 @@ constexpr CommonSetting kCommonSettings[] = {
     {"checkpoint.every", ""},
 };
 
-// The effect of a setting, its allowed words, and the conditions under which it applies.
 std::string description_of(const KnownSetting& known, const std::string& model) {
   const Setting& s = known.setting;
   std::string text = s.effect();

@@ -1,7 +1,5 @@
-// The catalogue of all settings that a training job can have, collected from every built-in model
-// and every data format. A setting's *key* is its name, such as "train.epochs". The command
-// `hemiola options` prints the catalogue, and error messages use it to distinguish a misspelled key
-// from one that belongs to another model.
+// The settings of every built-in model and data format. `hemiola options` prints them, and error
+// messages use them to tell a misspelled key from one that belongs to another model.
 #pragma once
 
 #include <array>
@@ -14,22 +12,18 @@
 
 namespace hemiola {
 
-// The sections of a job file (the TOML file with a training job's settings), in the order in which
-// they are printed.
+// In the order in which they are printed.
 inline constexpr std::array<std::string_view, 7> kSections = {
     "job", "data", "model", "train", "sync", "cluster", "checkpoint"};
 
-// The position in kSections of the section that the setting belongs to.
 size_t section_index(const Setting& setting);
 
-// One entry of the catalogue. A key has several entries if models give it different defaults or
-// descriptions.
+// A key has several entries if models give it different defaults or descriptions.
 struct KnownSetting {
-  // The setting's value must not be read or written, because the variable that held it no longer
-  // exists. Its key, description, unit and so on remain valid.
+  // Its value must not be read or written, because the variable that held it no longer exists.
   Setting setting;
-  std::string default_text;         // its default value, as text
-  std::vector<std::string> models;  // models that have the setting
+  std::string default_text;
+  std::vector<std::string> models;
 };
 
 std::span<const KnownSetting> known_settings();
@@ -38,15 +32,13 @@ std::span<const KnownSetting> known_settings();
 // "sync.tables.items" gives the setting sync.tables. Returns nullptr for an unknown key.
 const KnownSetting* find_known(std::string_view key);
 
-// Lists the values of a job's `settings`, with one line for each section. It omits settings whose
-// value is an empty string or map, those that have no effect given the values of the others, and
-// those for which `shown` returns false.
+// Returns a line for each section, without the settings that are empty, have no effect or are not
+// `shown`.
 std::string effective_settings_text(Settings& settings,
                                     const std::function<bool(const Setting&)>& shown);
 
-// The text of `hemiola options`: settings with their defaults, units and descriptions. It lists
-// those of `model`, or of every model if that is empty, and only the commonly used ones unless
-// `all` is set. Throws Error for an unknown model.
+// The text of `hemiola options` for `model`, or for every model if that is empty. It has only the
+// common settings unless `all` is set. Throws Error for an unknown model.
 std::string settings_help(const std::string& model, bool all);
 
 }  // namespace hemiola

@@ -81,7 +81,6 @@ std::string list_of(const std::vector<std::string>& names) {
 // Accepted as data.kind only for a data file. The job itself reads clicks as the kind "ratings".
 constexpr std::string_view kClicks = "clicks";
 
-// The kind of data that the command line asks for, or an empty text.
 std::string requested_kind(const JobText& overrides) {
   if (const std::string kind = overrides.last("data.kind"); !kind.empty()) {
     return kind == kClicks ? "ratings" : kind;
@@ -144,7 +143,6 @@ std::string shell_quoted(const std::string& word) {
   return text + "'";
 }
 
-// Options for `hemiola predict` that work with the finished model, as a hint for the user.
 std::string example_query(const Recipe& recipe, const DetectedFormat& format) {
   if (recipe.model == "lda") return "--topic all";
   if (std::ranges::find(recipes(), recipe.model, &Recipe::model) == recipes().end()) return "";
@@ -293,7 +291,6 @@ FileJob job_for_file(std::string path, std::vector<std::string> overrides) {
     const bool linear = command_line.last("model.kind") == "linear" || recipe.model == "lasso";
     table = plan_table(path, requested, linear ? TableUse::linear : TableUse::net);
     if (command_line.last("model.kind").empty()) {
-      // More than two classes get a neural net by default.
       const char* model = table->classes > 2 ? "model.kind=dense" : "model.kind=linear";
       recipe = recipe_for(path, JobText({"data.kind=table", model}), format);
     }

@@ -1,7 +1,5 @@
-// Training without a job file (a file of settings), as in `hemiola train ratings.csv`. The first
-// lines of the data file show its format, which decides the kind of model to train and the
-// *presets*, which are default values for that model's settings. The result is an ordinary list of
-// settings (job_text.h), which is saved as a job file together with the results of the training.
+// Training without a job file, as in `hemiola train ratings.csv`. The format of the data decides
+// the kind of model and the *presets*, which are defaults for that model's settings.
 #pragma once
 
 #include <string>
@@ -16,11 +14,10 @@ namespace hemiola {
 // is neither blank nor a comment is a section header such as [train].
 bool is_job_file(const std::string& path);
 
-// The inferred settings, with two texts to show to the user.
 struct FileJob {
-  JobText text;             // the settings, as keys and values
+  JobText text;
   std::string description;  // what was detected: "a.csv holds ratings: user_id, isbn, stars\n"
-  // Example options with which `hemiola predict` can query the trained model: "--user 196".
+  // For `hemiola predict`, such as "--user 196".
   std::string example_predict_options;
 };
 
@@ -30,16 +27,13 @@ struct FileJob {
 // needs a job file.
 FileJob job_for_file(std::string path, std::vector<std::string> overrides);
 
-// The value that the setting `key` gets for the kind of model named `model` when `hemiola train` is
-// given a file of data instead of a job file; empty if the setting has no such preset.
+// Returns an empty text if the setting has no preset.
 std::string preset_for_files(const std::string& model, const std::string& key);
 
-// For resuming from a checkpoint: takes each `model.*` setting in `text` that job_for_file() has
-// inferred, and replaces it by its value in `job_file`, which the earlier training has saved.
-// Inferring them again could give other values, because the data file may have grown.
+// For resuming: replaces the inferred `model.*` settings in `text` by those that the earlier run
+// saved in `job_file`. Inferring them again could give other values if the data have grown.
 void keep_inferred_settings(const std::string& job_file, JobText& text);
 
-// The text of a job file that reproduces `job`, the parsed and validated settings.
 std::string job_file_text(const Job& job);
 
 }  // namespace hemiola

@@ -1,6 +1,4 @@
-// For tests: job_with() builds a Job, the validated description of what to train, from settings of
-// the form key=value. error_of() returns the error message if the settings are invalid, and ""
-// otherwise.
+// Builds jobs for tests from settings of the form key=value.
 #pragma once
 
 #include <initializer_list>

@@ -35,8 +35,7 @@ Written toml_value(const std::string& key, const toml::node& node, const std::st
               ", but must be a single value; see `hemiola options --all`");
 }
 
-// Adds the settings of a TOML table. A table that is nested in a section is a setting that maps
-// names to values, and each of its entries is added separately.
+// A TOML table that is nested in a section is a map setting, whose entries are added separately.
 void read_into(JobText& job, const std::string& prefix, const toml::table& table,
                const std::string& path, const std::string& folder) {
   for (const auto& [name, node] : table) {

@@ -1,6 +1,5 @@
-// The configuration of a training job as the user wrote it, before it is checked: a list of
-// settings from a job file (in TOML) and from key=value overrides. If a setting occurs more than
-// once, the last one wins.
+// A job's settings as the user wrote them in a job file and as key=value overrides, before they are
+// checked. If a setting occurs more than once, the last one wins.
 #pragma once
 
 #include <initializer_list>
@@ -14,20 +13,18 @@ namespace hemiola {
 
 class JobText {
  public:
-  using Entry = WrittenSetting;  // a key, its value, and where the user wrote it
+  using Entry = WrittenSetting;
 
   JobText() = default;
-  // These two call set() for each "key=value" in `assignments`.
   JobText(std::initializer_list<std::string> assignments);
   explicit JobText(const std::vector<std::string>& assignments);
 
-  // Adds a setting that is given as "key=value", as on the command line. Throws Error for a text
-  // without `=`.
+  // Adds "key=value". Throws Error for a text without `=`.
   void set(std::string_view assignment);
   // Adds a key and its value. Throws Error if only earlier versions had them.
   void add(Entry entry);
 
-  // Finds the last setting with this key, and returns its value as text, or "" if there is none.
+  // Returns "" if the key is not set.
   std::string last(std::string_view key) const;
 
   const std::vector<Entry>& entries() const { return entries_; }
@@ -36,9 +33,8 @@ class JobText {
   std::vector<Entry> entries_;
 };
 
-// Parses the text of a job file. `path` is named in errors ("job.toml:12: ..."), and relative paths
-// in the settings are resolved against its folder. The file's name without its extension becomes
-// job.name, unless the text sets that. Throws Error.
+// Relative paths are resolved against the folder of `path`, and its stem is the default job.name.
+// Throws Error.
 JobText parse_job(std::string_view text, const std::string& path);
 JobText read_job_file(const std::string& path);
 

@@ -1,8 +1,4 @@
-// Declares the settings of gradient descent that most models share. They are in the sections
-// [train] and [model] of a job's configuration. Settings::add() binds a setting's name to a
-// variable and gives its help text. Calls that are chained to it refine the setting: from() sets
-// the allowed range, automatic() permits the value "auto", which lets the model choose, and
-// or_number() permits a number where a text is expected.
+// Declares the settings of gradient descent that most models share.
 #pragma once
 
 #include "hemiola/core/text/settings.h"
@@ -21,20 +17,16 @@ inline Setting& declare_rate(Settings& s, float& rate) {
   return s.add("train.learning_rate", rate, "learning rate").from(1e-12, 1e6);
 }
 
-// How many steps ahead a worker prefetches the rows (parameter vectors) that it will use.
 inline Setting& declare_lookahead(Settings& s, uint32_t& steps) {
   return s.add("train.lookahead", steps, "how many steps ahead rows are prefetched").from(0, 1e6);
 }
 
-// Declares the weight of the L2 penalty, with `effect` as its help text.
 template <class Number>
 void declare_l2(Settings& s, Number& l2, std::string_view effect = "weight of the L2 penalty") {
   s.add("model.l2", l2, effect).from(0, 1e300);
 }
 
-// Declares the optimiser, the learning rate and its schedule, and binds them to the members
-// `optimizer`, `rate` and `schedule` of `o`. `more` lists the optimisers that only the calling
-// model has, as pairs of a name and a value.
+// `more` lists the optimisers that only the calling model has.
 template <class Options>
 void declare_descent(Settings& s, Options& o, const Words<Optimizer>& more = {}) {
   Words<Optimizer> optimizers = {{"adagrad", Optimizer::adagrad}, {"sgd", Optimizer::sgd}};

@@ -61,7 +61,6 @@ KnownItems::KnownItems(std::string text, uint32_t users, uint32_t items)
   }
 }
 
-// Calls use(item) for each item of the line, and returns the position after the line.
 template <class Use>
 const char* KnownItems::for_items(const char* at, Use use) const {
   const char* const end = text_.data() + text_.size();

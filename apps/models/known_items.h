@@ -29,16 +29,13 @@ class TrainedIds {
   std::vector<bool> users_, items_;
 };
 
-// An index into the text in which each user's known items are saved. A recommender model writes
-// that text in Task::known() (task.h). The text has a line "USER: ITEM ITEM ..." for each user, in
-// any order. USER and ITEM are numeric ids, counted from 0.
+// An index into the saved text, which has a line "USER: ITEM ITEM ..." for each user, in any order.
+// Ids count from 0.
 class KnownItems {
  public:
-  // Formats one user's line of that text.
   static std::string line(uint32_t user, std::span<const uint32_t> items);
 
-  // `users` and `items` say how many of each the model has. The text may come from a file, so ids
-  // outside these ranges are ignored.
+  // The text may come from a file, so ids beyond `users` and `items` are ignored.
   explicit KnownItems(std::string text, uint32_t users = UINT32_MAX, uint32_t items = UINT32_MAX);
 
   // False if the model was saved without such a text.
@@ -49,12 +46,10 @@ class KnownItems {
   uint32_t user_count(uint32_t item) const {
     return item < user_counts_.size() ? user_counts_[item] : 0;
   }
-  // The items that the user rated or clicked.
   std::vector<uint32_t> of(uint32_t user) const;
 
   // One more than the largest user id.
   uint32_t users() const { return static_cast<uint32_t>(begin_.size()); }
-  // The number of (user, item) pairs.
   uint64_t pairs() const { return pairs_; }
 
  private:

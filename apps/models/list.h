@@ -9,9 +9,6 @@
 
 #include "models/model.h"
 
-// `mf` is matrix factorisation of ratings, `kge` knowledge graph embeddings, `dense` a neural
-// network classifier, `ranking` recommendation from implicit feedback, and `lda` latent Dirichlet
-// allocation. `count` only counts its examples, which lets tests detect lost updates.
 #define HEMIOLA_MODELS(model)                                                                 \
   model(mf) model(linear) model(kge) model(word2vec) model(dense) model(count) model(ranking) \
       model(lasso) model(lda)

@@ -1,14 +1,9 @@
-// Model is the interface through which the `hemiola` command uses a built-in model. The setting
-// `model.kind` selects the implementation. A Model declares its settings, loads the data, and
-// creates a Task, which is the object that trains and evaluates on those data (task.h). It also
-// makes predictions with a saved model.
+// The interface of a built-in model, which declares its settings, loads data into a Task, and makes
+// predictions. To add a model, add a folder and a line in models/list.h.
 //
 // For training, the calls are declare(), then complete() and check() once the user's values are
 // set, then load(). For predictions they are declare(), and then predictor() or score() with the
 // settings that were saved.
-//
-// Everything about one model is in its own folder. To add a model, add a folder and a line in
-// models/list.h.
 #pragma once
 
 #include <cstdint>
@@ -41,14 +36,10 @@ struct EarlierPairs {
   bool has_kept_rows = false;
 };
 
-// What a *run* (one execution of a training job) inherits from the earlier run that it resumes. It
-// is empty for a new run.
+// What a run inherits from the one that it resumes. It is empty for a new run.
 struct InheritedState {
-  // For each table (matrix of parameters), the names of its rows, such as words or users' ids.
-  // Names that do not occur in the new data still get a row (keep_names.h), so they stay in the
-  // model.
+  // The row names of each table. Names that the new data lack still get a row (keep_names.h).
   std::vector<Dictionary> names;
-  // Named numbers that were saved with that run's model, such as the mean rating.
   std::map<std::string, double> facts;
   // The folder of that run's model. It may not exist, and only some nodes know it.
   std::string model_folder = {};
@@ -65,10 +56,10 @@ struct InheritedState {
 // What a model needs to know about the run in order to load its data and create its Task.
 struct RunShape {
   uint64_t seed = 1;
-  uint32_t workers = 1;     // on all nodes
-  Parallelism parallelism;  // how these workers synchronise the model
+  uint32_t workers = 1;  // on all nodes
+  Parallelism parallelism;
   uint32_t epochs = 1;
-  CacheOptions cache;  // where parsed data are cached
+  CacheOptions cache;
   InheritedState inherited;
 };
 
@@ -84,35 +75,29 @@ struct LoadedTask {
   // Called after a worker has trained on a range of examples, so that the pages of memory-mapped
   // data files can be released. May be empty.
   std::function<void(uint64_t examples)> on_examples_read;
-  // Named numbers that are saved with the model, in addition to those of Task::facts().
+  // Saved with the model, in addition to Task::facts().
   std::map<std::string, double> facts = {};
-  // Whether training solves an optimisation problem to convergence, as the Lasso does. The metrics
-  // then include `to_gain`, an estimate of the fraction by which the objective can still fall, and
-  // the run ends when that is at most 1e-10.
+  // If set, the run ends when the metric `to_gain`, the estimated fraction by which the objective
+  // can still fall, is at most 1e-10.
   bool solves_to_convergence = false;
   // The settings that were left on "auto", with the values that load() has chosen. They are saved
   // with checkpoints and the model as if the user had set them.
   std::map<std::string, std::string> chosen_settings = {};
 
-  // Everything that is saved with the model as named numbers: `facts` and Task::facts().
   std::map<std::string, double> all_facts() const;
-  // Whether the metrics are computed on held-out data.
   bool holds_out() const { return evaluated_on != kTrainingDataText; }
   RowNames row_names(TableId table) const {
     return table.value < names.size() ? names[table.value] : RowNames();
   }
 };
 
-// Holds the settings of one model, and makes tasks and predictors from them.
 class Model {
  public:
   virtual ~Model() = default;
 
-  // The form of data that it learns from, such as ratings or text.
   virtual DataForm form() const = 0;
   virtual bool learns_from(const DataOptions& data) const { return has_form(data, form()); }
-  // Registers its settings in `s`: those in the sections [model] and [train] of a job's
-  // configuration, and those in [data] that are needed to read its data.
+  // Declares its settings in [model] and [train], and those in [data] that its reader needs.
   virtual void declare(Settings& s, const DataOptions& data) = 0;
   // Chooses values for settings that the user has left unset. Throws Error for settings that
   // contradict each other.
@@ -128,7 +113,6 @@ class Model {
   // The default of train.epochs. 0 means early stopping: train until the held-out metric no longer
   // improves. Without held-out data, the trainer then uses a fixed number.
   virtual uint32_t default_epochs() const { return 0; }
-  // The default of train.evaluate_every, the number of epochs between two evaluations.
   virtual uint32_t default_evaluate_every() const { return 1; }
   // Whether its parameters are counts, as in a topic model, so that no update may be rounded by
   // compression or lost by lock-free writes.
@@ -137,30 +121,23 @@ class Model {
   virtual bool can_average() const { return true; }
   // Whether each step changes all parameters, and not only a few rows.
   virtual bool is_dense() const { return false; }
-  // Whether it supports the setting sync.scheme=rotate. For that, its tasks must divide their rows
-  // into partitions (groups of rows) that can move to the node that needs them next.
+  // Whether it supports the scheme `rotate`, which requires Task::partitions().
   virtual bool rotates() const { return false; }
   // Throws Error if the model cannot be trained with this kind of parallelism and these settings.
   virtual void check(const Parallelism&) const {}
 
-  // Reads or generates the data, and uses the parallel-for function `run` for parts of that work.
-  // Throws Error, naming the data file and the line that cannot be read.
+  // Reads or generates the data. Throws Error, naming the file and line that cannot be read.
   virtual LoadedTask load(const DataOptions& data, const RunShape& shape,
                           const Runner& run) const = 0;
 
-  // Makes a predictor, which answers the kind of query that `question` describes, for a saved
-  // model. `this` and `data` hold the settings that the saved model was trained with. The default
-  // implementation answers the queries that need only embedding vectors: nearest neighbours and
-  // analogies (a is to b as c is to what?). Throws Error for a query that this model does not
-  // support.
+  // `this` and `data` hold the saved model's settings. The default answers nearest neighbours and
+  // analogies. Throws Error for a query that this model does not support.
   virtual std::unique_ptr<Predictor> predictor(const DataOptions& data,
                                                const PredictOptions& question,
                                                const ModelReader& model) const;
 
-  // Scores the examples of a file, which has the format of the training data but may lack labels.
-  // `wanted` names the file and has a callback that receives the output. `this` and `data` hold the
-  // saved model's settings. Throws Error if the file cannot be read, or if this kind of model
-  // cannot score examples, which is the default.
+  // Scores a file that has the format of the training data, but may lack labels. Throws Error if it
+  // cannot be read, or if the model cannot score examples, which is the default.
   virtual ScoredFile score(const DataOptions& data, const ModelReader& model,
                            const ScoreRequest& wanted) const;
 };
@@ -168,19 +145,16 @@ class Model {
 // Throws the Error with which record_and_check_classes() refuses data.
 [[noreturn]] void refuse_other_classes();
 
-// A classifier's weights belong to the classes by position, so other classes would get the weights
-// of the earlier ones. This adds a hash of the `classes`, in their order, to the facts that are
-// saved with `loaded`. It throws Error if the run that is resumed has saved another hash.
+// A classifier's weights belong to the classes by position. So this saves a hash of `classes` in
+// the facts of `loaded`, and throws Error if the resumed run has saved another.
 void record_and_check_classes(std::span<const std::string> classes, const InheritedState& inherited,
                               LoadedTask& loaded);
 
-// Throws Error if `loaded` has another hash of its classes than `saved_facts`. This is the check of
-// record_and_check_classes(), for a node that learns of the resumed run after it has loaded its
-// data.
+// The same check, for a node that learns of the resumed run after it has loaded its data.
 void require_same_classes(const std::map<std::string, double>& saved_facts,
                           const LoadedTask& loaded);
 
-// Returns a function from a row's number to its name in `names`, which must outlive the result.
+// `names` must outlive the result.
 RowNames names_of(const Dictionary& names);
 
 }  // namespace hemiola

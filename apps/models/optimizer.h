@@ -1,5 +1,4 @@
-// The optimisers that Hemiola's built-in models offer. Below, `rate` is the configured learning
-// rate, and a row is one vector of a matrix of parameters, such as an embedding.
+// The optimisers of the built-in models.
 #pragma once
 
 #include <cstdint>
@@ -7,11 +6,11 @@
 namespace hemiola {
 
 enum class Optimizer : uint8_t {
-  // Each parameter (in some models, each row) has a learning rate of its own, which is
-  // rate / sqrt(c + sum of its squared gradients). The constant c depends on the model.
+  // Uses rate / sqrt(c + sum of squared gradients). The model decides c, and whether each parameter
+  // or each row has a sum.
   adagrad,
-  sgd,  // all parameters use `rate` itself
-  adam  // the update is rate * running mean of gradients / sqrt(running mean of their squares)
+  sgd,
+  adam
 };
 
 }  // namespace hemiola

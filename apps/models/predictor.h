@@ -1,10 +1,5 @@
-// Queries to a saved model, as `hemiola predict` and the Python package ask them.
-//
-// Any model with embedding vectors supports nearest neighbours and analogies. These vectors are the
-// *rows* of its parameter matrices (*tables*), and each has a name, such as a word or a user's id.
-// Other queries belong to particular models: the missing entity of a triple in a knowledge graph,
-// the best items for a user, or the words of a topic. predictor_for() makes the Predictor for one
-// kind of query, which can then answer any number of them.
+// Queries to a saved model, as `hemiola predict` and the Python package ask them. Any model with
+// embeddings supports nearest neighbours and analogies; other queries belong to particular models.
 #pragma once
 
 #include <cstdint>
@@ -34,8 +29,7 @@ struct PredictOptions {
   std::optional<std::string> user, item;  // both: their score; only `user`: the best items
   std::optional<std::string> topic;       // asks for its words; "all" means every topic
 
-  // Instead of a query: a file of examples, or "-" for the standard input. Making a prediction for
-  // each of them is called *scoring* them.
+  // Instead of a query: a file of examples to score, or "-" for the standard input.
   std::string input;
 
   // For knowledge graphs: leaves out the answers that form an already known triple. Known triples
@@ -45,7 +39,7 @@ struct PredictOptions {
   std::string facts;
 
   uint32_t top = 10;  // the largest number of answers to a query
-  bool json = false;  // print JSON instead of plain text
+  bool json = false;
 };
 
 struct Answer {
@@ -74,28 +68,22 @@ void check(const PredictOptions& options);
 // Throws Error for a query that this model does not support.
 std::unique_ptr<Predictor> predictor_for(const PredictOptions& options, const ModelReader& model);
 
-// Passes a prediction for each example in the file `wanted.path` to the callback `wanted.write`.
-// Returns how many examples could not be scored and, if the file has labels, the model's quality on
-// it. Throws Error if this kind of model cannot score examples, or if the file cannot be read.
+// Throws Error if this kind of model cannot score examples, or if the file cannot be read.
 ScoredFile score_file(const ModelReader& model, const ScoreRequest& wanted);
 
 // The score that excludes a row from the answers.
 inline constexpr float kLeftOut = -std::numeric_limits<float>::infinity();
 
-// Returns the `top` rows with the largest scores; ties keep the order of the rows. scores[i]
-// belongs to row first + i, and `labels` gives the names of the rows. If `shown` is not empty, it
-// gives the scores to report, and `scores` only decide the order and are returned as
-// Answer::rank_score.
+// Returns the `top` rows with the largest scores; ties keep their order. scores[i] belongs to row
+// first + i. If `shown` is not empty, it is reported, and `scores` become Answer::rank_score.
 std::vector<Answer> best_rows(std::span<const float> scores, uint32_t first, uint32_t top,
                               const RowLabels& labels, std::span<const float> shown = {});
 
-// These return a named number that training has saved with the model, such as the mean rating.
-// fact() throws Error if it is missing.
+// These read a saved fact (Task::facts()). fact() throws Error if it is missing.
 double fact(const ModelReader& model, const std::string& name);
 double fact_or(const ModelReader& model, const std::string& name, double otherwise);
 
-// Throws Error for a saved model whose manifest (its metadata file) is inconsistent. `what`
-// describes the inconsistency.
+// Throws Error for an inconsistent manifest.
 [[noreturn]] void manifest_contradicts(const ModelReader& model, const std::string& what);
 
 }  // namespace hemiola

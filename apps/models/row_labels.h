@@ -1,5 +1,4 @@
-// Translates between the rows of a parameter table in a saved model and the labels by which users
-// refer to them, which are names or numbers.
+// Translates between the rows of a saved table and the names or numbers by which users know them.
 #pragma once
 
 #include <cstdint>
@@ -18,22 +17,18 @@ class RowLabels {
   uint32_t rows() const { return rows_; }
   bool has_names() const { return names_.size() > 0; }
 
-  // The row's name. If rows have no names, the label is a number such as "17". In a recommender's
-  // table, which has the users' rows followed by the items', such a label is "user 17" or "item 3".
-  // In a linear model's table, which has a row for each feature, it is the feature's index in the
-  // data file, or "bias" for the last row.
+  // The row's name. Without names it is "17", in a recommender "user 17" or "item 3", and in a
+  // linear model the feature's index in the data file or "bias".
   std::string label(uint32_t row) const;
 
   // The row with this label, or Dictionary::kNone if there is none.
   uint32_t row_of(std::string_view label) const;
 
-  // Like row_of(), but if rows have names, it also accepts "17" for "user 17" or "item 17" when
-  // only one of the two exists. If there is no such row, it throws an Error that suggests similar
-  // names.
+  // Like row_of(), but throws Error with suggestions. If rows have names, it also accepts "17" for
+  // "user 17" or "item 17" when only one of them exists.
   uint32_t find(std::string_view label) const;
 
-  // rows_of_same_kind() returns the rows [begin, end) of the same kind as `row`: all users or all
-  // items in a recommender's table, and all rows in any other table.
+  // All users or all items of a recommender's table, or all rows of any other.
   struct Range {
     uint32_t begin = 0, end = 0;
   };
@@ -43,7 +38,7 @@ class RowLabels {
   std::string suggestions_for(std::string_view label) const;
 
  private:
-  const std::string table_;  // the table's name
+  const std::string table_;
   uint32_t rows_;
   // How many rows at the start of the table are users; 0: not a table of users and items.
   uint32_t users_ = 0;

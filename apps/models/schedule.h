@@ -7,7 +7,6 @@
 
 namespace hemiola {
 
-// How the learning rate falls from epoch to epoch.
 struct Decay {
   float factor = 1;     // the rate is multiplied by this
   uint32_t every = 1;   // the number of epochs between two such multiplications
@@ -16,9 +15,8 @@ struct Decay {
   std::string name() const;  // in the form that parse_decay() accepts
 };
 
-// Parses "cosine", a number such as 0.9 (the factor after every epoch), or a text of the form
-// "step(30, 0.1)" (the factor 0.1 after every 30 epochs). Throws Error for anything else, and
-// unless the factor is above 0 and at most 1.
+// Parses "cosine", a factor per epoch such as 0.9, or "step(30, 0.1)" (the factor 0.1 every 30
+// epochs). Throws Error for anything else, or for a factor outside (0, 1].
 Decay parse_decay(std::string_view text);
 
 struct RateSchedule {
@@ -34,8 +32,7 @@ struct RateSchedule {
   // the warm-up.
   float at(uint32_t epoch, double done) const;
 
-  // Whether there is a warm-up. The parts into which the data are divided must then be assigned to
-  // workers from first to last, not shuffled, so that the rate rises steadily.
+  // If so, blocks must be assigned in order, so that the rate rises steadily.
   bool has_warmup() const { return warmup > 0; }
 };
 

@@ -1,9 +1,5 @@
-// Batch prediction: scoring every example of a file with a saved model, as `hemiola predict
-// --input` does.
-//
-// Each model implements Model::score() with the helpers here, which format the output and compute
-// it on several threads while keeping the order of the input. If the file has labels, the model's
-// quality on it is measured at the same time.
+// Helpers for Model::score(), which serves `hemiola predict --input`. They format the output and
+// compute it on several threads, in the order of the input.
 #pragma once
 
 #include <cstdint>
@@ -22,17 +18,13 @@ namespace hemiola {
 struct ScoreRequest {
   std::string path;   // of the file with the examples
   bool json = false;  // write JSON objects instead of tab-separated values
-  // Executes the parts of the work, possibly in parallel. The default executes them one after the
-  // other in the calling thread.
   Runner run = run_sequentially;
   // Receives the output in whole lines, one for each example, in order.
   std::function<void(std::string_view)> write;
-  // For knowledge graphs: files of further true triples, which do not count as competitors when an
-  // example's true head or tail is ranked among all entities ("filtered" ranks).
+  // For knowledge graphs: files of further true triples by which ranks are filtered.
   std::vector<std::string> known_facts = {};
 };
 
-// A summary of the file that was scored.
 struct ScoredFile {
   std::string examples;         // what the examples are called, such as "ratings"
   std::vector<Metric> quality;  // empty: the file has no labels
@@ -46,10 +38,8 @@ struct ScoredFile {
   std::string note;                   // any further remark for the user
 };
 
-// Returns a copy of `wanted` that also writes an empty line for each line of the file that holds no
-// example, such as a comment, so that output and input stay aligned. JSON output gets no empty
-// lines. `gaps` lists those lines and must outlive the result. The caller may add a line to `gaps`
-// later, as long as the output has not reached that line.
+// Makes `wanted` write an empty line for each input line without an example, except in JSON. `gaps`
+// must outlive the result, and may gain lines that the output has not yet reached.
 ScoreRequest with_gaps(const ScoreRequest& wanted, const Gaps& gaps);
 
 // Formats lines of output, as tab-separated numbers or as JSON objects.
@@ -58,35 +48,27 @@ class ScoreLines {
   ScoreLines(std::vector<std::string> columns, bool json)
       : columns_(std::move(columns)), json_(json) {}
 
-  // The line with the names of the columns, which is written if the input file has such a header.
-  // It is empty for JSON.
+  // Empty for JSON.
   std::string header() const;
 
-  // Appends one line to `to`. NaN stands for a missing score, and is written as `nan`, or in JSON
-  // as null.
+  // Appends one line. NaN is written as `nan`, or in JSON as null.
   void add(std::string& to, std::initializer_list<float> scores) const;
   // The same for a line whose first column is the text `word`.
   void add(std::string& to, std::string_view word, std::initializer_list<float> scores) const;
 
  private:
-  // Appends the rest of a line, beginning with the column that has the index `column`.
   void add_from(size_t column, std::string& to, std::initializer_list<float> scores) const;
-  // Appends what precedes the value of a column: a separator, and in JSON the column's name.
   void begin(size_t column, std::string& to) const;
 
   std::vector<std::string> columns_;
   bool json_;
 };
 
-// Appends the lines for examples begin .. end - 1. The quality is computed from sums over all
-// examples, such as that of the squared errors. This function adds the contributions of its
-// examples to `part_sums`, which has one entry for each sum. Must not throw.
+// Appends the lines for examples begin .. end - 1, and adds to the metrics' sums. Must not throw.
 using ScorePart =
     std::function<void(size_t begin, size_t end, std::string& lines, std::span<double> part_sums)>;
 
-// Writes the lines of `count` examples, in parts that are scored in parallel.
-// `sums` is the number of sums that `score` adds to in `part_sums`. Returns their totals over all
-// parts.
+// Scores `count` examples in parallel parts, and returns the totals of their `sums` sums.
 std::vector<double> write_scores(size_t count, size_t examples_per_part, size_t sums,
                                  const ScoreRequest& wanted, const ScorePart& score);
 

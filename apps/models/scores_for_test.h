@@ -1,5 +1,4 @@
-// A test fixture that scores files of examples with a saved model, which means that it computes the
-// model's prediction for each example.
+// A test fixture that scores files of examples with a saved model.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -15,12 +14,10 @@ namespace hemiola {
 // Derived classes save the model in `folder_`.
 class ScoresTest : public testing::Test {
  protected:
-  // Scores a file with this content. Afterwards `written_` holds the predictions, one line for each
-  // example, as JSON if `json` is set. The result is a summary with the quality metrics.
+  // Scores a file with this content, and leaves the output in `written_`.
   ScoredFile score(const std::string& content, bool json = false) {
     return score_at(folder_.write("new.txt", content), json);
   }
-  // The same for the existing file at `path`.
   ScoredFile score_at(const std::string& path, bool json = false) {
     written_.clear();
     return score_file(

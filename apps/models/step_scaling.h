@@ -1,10 +1,6 @@
-// Adapts batch size and learning rate to the number of workers.
-//
-// Settings that suit one process go wrong on many: the effective batch grows with the workers, the
-// rows of parameters that a worker reads are staler, and averaging replicas dilutes each worker's
-// updates. So the user states the settings for one process, and the functions here derive those of
-// each worker, such that a job learns about the same on any number of machines.
-// docs/reference/steps.md has the rule, its reasons and its limits.
+// Adapts batch size and learning rate to the number of workers. The user states them for one
+// process, and each worker's are derived so that a job learns about the same on any number of
+// machines. docs/reference/steps.md has the rule, its reasons and its limits.
 #pragma once
 
 #include <cstdint>
@@ -16,17 +12,12 @@ namespace hemiola {
 
 // How the workers of a job share what they learn.
 struct Parallelism {
-  // The number of workers on all nodes. Under `merge` (see below), the workers of a node count as
-  // one. The number is 1 if all workers are threads of one node that update one shared model, and
-  // also under `rotate`, where no two workers change the same rows at once.
+  // On all nodes. Under `merge` a node counts as one worker. It is 1 for threads that share one
+  // model, and under `rotate`, where no two workers change the same rows at once.
   uint32_t workers = 1;
   bool averages = false;  // each worker has a replica, and their mean is the model
-  // A *scheme* is the way in which workers synchronise. `merge` and outer(H) are variants of local
-  // SGD. Under `merge`, nodes combine their changes of often used rows more often than those of
-  // rare ones, and outer(H) averages every H steps. Under `rotate`, groups of rows move from node
-  // to node, as in DSGD (distributed SGD for matrix factorisation).
-  bool merges = false;  // the scheme is `merge`, which leaves AdaGrad's learning rate unscaled
-  bool outer = false;   // the scheme is outer(H); a second optimiser applies the mean change
+  bool merges = false;    // the scheme is `merge`, which leaves AdaGrad's learning rate unscaled
+  bool outer = false;     // the scheme is outer(H)
   uint32_t rotating_nodes = 1;  // under the scheme `rotate`: the number of nodes; otherwise 1
   bool scales = true;           // the setting train.scaling; if false, nothing is adapted
   // The user's learning rate, which apply_step_scaling() keeps here for error messages.
@@ -52,15 +43,12 @@ float adagrad_initial_sum_factor(const Parallelism& parallelism);
 // gradient's norm, as with AdaGrad and Adam.
 StepScaling step_scaling_for_means(const Parallelism& parallelism, uint32_t batch, bool adaptive);
 
-// For sparse models, in which each example changes a few rows. `adagrad` says whether the optimiser
-// is AdaGrad, and `examples` is the size of the whole training set.
+// For sparse models. `examples` is the size of the whole training set.
 StepScaling step_scaling_for_rows(const Parallelism& parallelism, uint32_t batch, bool adagrad,
                                   uint64_t examples);
 
-// For the scheme `merge`. Converts the number of uses of each row in an epoch into the number of
-// times that nodes combine their changes of it in that epoch: sqrt(uses / uses_for_one_merge). For
-// a given amount of traffic, this square-root rule minimises the mean staleness of the rows that
-// are read.
+// Returns sqrt(uses / uses_for_one_merge) for each row. For a given amount of traffic, this rule
+// minimises the mean staleness of the rows that are read.
 std::vector<float> merges_per_epoch(std::vector<float> uses, float uses_for_one_merge);
 
 // The sentence that apply_step_scaling() returns. `set` is the batch size before scaling.

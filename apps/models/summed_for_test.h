@@ -1,7 +1,5 @@
-// For tests: imitates with threads the simplest way to train on several machines. The model
-// consists of *tables* (matrices of parameters). Each worker has a copy of all their rows, and
-// after each step the changes of all workers are added up. Training with a model's default settings
-// must not diverge under this method.
+// For tests: each thread has a copy of the model, and their changes are added up after each step. A
+// model's default settings must not diverge under this method.
 #pragma once
 
 #include <barrier>
@@ -16,20 +14,15 @@
 
 namespace hemiola {
 
-// One worker's access to the model's rows (core/parameters.h describes the methods). rows() returns
-// pointers into the worker's own copy, of which only the first table is synchronised. Direct access
-// to a whole table, prefetching and the sampling of random rows are not provided. latches() returns
-// the locks of a table's rows, which are turned off because only one thread uses each copy.
+// Only the first table is synchronised, and sampling is not supported.
 class SummedParameters : public Parameters {
  public:
-  // What all workers share.
   struct Common {
     LocalTables& tables;  // the model to which all workers add their changes
     std::barrier<> barrier;
     std::mutex mutex;
   };
 
-  // `specs` gives the shape and the initial values of each table.
   SummedParameters(Common& common, const std::vector<TableSpec>& specs)
       : common_(common),
         mine_(specs, /*latched=*/false),
@@ -49,27 +42,21 @@ class SummedParameters : public Parameters {
   void sample(Samples, std::span<Key>) override {}
   Latches& latches(TableId table) override { return mine_.latches(table); }
 
-  // Ends a step together with all other workers: adds this worker's changes to the common model,
-  // and then updates its copy from that model. vec() provides SIMD operations on arrays.
   void step(size_t) override {
     common_.barrier.arrive_and_wait();
     float* all = common_.tables.all(TableId{0}).base;
     float* value = mine_.all(TableId{0}).base;
     {
       std::lock_guard lock(common_.mutex);
-      // delta = value - base, then base = value.
       vec().take_delta(value, base_.data(), delta_.data(), floats_);
       vec().add(all, delta_.data(), floats_);
     }
     common_.barrier.arrive_and_wait();
-    // value = all + (value - base), then base = all.
     vec().refresh(value, base_.data(), all, floats_);
     common_.barrier.arrive_and_wait();
   }
 
-  // Trains `tables` on `task`, a model with its training data. The data are divided into parts
-  // called blocks. In each epoch e, worker w trains on the blocks b = w, w + workers, ..., even if
-  // other workers change the same rows at that time.
+  // Workers take the blocks round-robin, even if they then change the same rows at once.
   static void train(const Task& task, LocalTables& tables, uint32_t workers, uint32_t epochs) {
     const BlockPlan plan = task.plan(workers);
     const auto specs = task.tables();

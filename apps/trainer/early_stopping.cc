@@ -8,7 +8,7 @@
 namespace hemiola {
 namespace {
 
-// How long training continues without a real improvement (see early_stopping_of()).
+// How long training continues without an improvement.
 constexpr uint32_t kMinPatience = 3, kMaxPatience = 30;  // in epochs
 constexpr uint64_t kPatienceExamples = 30'000;
 constexpr uint32_t kPatienceEvaluations = 2;  // matters if not every epoch is evaluated
@@ -47,7 +47,7 @@ double error_of(const Metric& m) {
 EarlyStopping early_stopping_of(std::span<const EpochRecord> epochs) {
   EarlyStopping result;
   constexpr double kNone = std::numeric_limits<double>::infinity();
-  // The variables improved_* and evaluations_since refer to the last real improvement.
+  // The variables improved_* and evaluations_since refer to the last gain above kMinImprovement.
   double best = kNone, improved_error = kNone;
   uint32_t improved_epoch = 0, evaluations_since = 0;
   for (const EpochRecord& e : epochs) {

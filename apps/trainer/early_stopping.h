@@ -1,5 +1,4 @@
-// Early stopping: finds the epoch with the best model so far, and decides from the evaluations
-// whether further epochs are worthwhile.
+// Finds the best epoch so far, and decides whether further epochs are worthwhile.
 #pragma once
 
 #include <cstdint>
@@ -11,30 +10,23 @@
 namespace hemiola {
 
 struct EarlyStopping {
-  uint32_t best = 0;         // the epoch with the best model, counted from 1; 0: none was evaluated
-  bool should_stop = false;  // see early_stopping_of() for the rule
+  uint32_t best = 0;  // the epoch with the best model, counted from 1; 0: none was evaluated
+  bool should_stop = false;
 };
 
-// The metric by which models are compared. It is the first of `metrics` that was computed on
-// validation data. If there is none, it is `log_loss` if there is such a metric, and otherwise the
-// first one.
+// Models are compared by the first validation metric, or else `log_loss`, or else the first metric.
 // REQUIRES: `metrics` is not empty.
 const Metric& deciding_metric(const std::vector<Metric>& metrics);
-// Converts the metric so that lower is always better: a loss or an RMSE stays as it is, and any
-// other value, such as an accuracy, is subtracted from 1. A value that is not finite gives
-// infinity.
+// Lower is better: a loss or RMSE stays as it is, any other value is subtracted from 1, and one
+// that is not finite gives infinity.
 double error_of(const Metric& metric);
 
-// A training problem with a unique optimum, such as the Lasso, reports the metric `to_gain`, which
-// is the fraction by which its objective can still fall. For such a problem the last epoch is the
-// best, and training ends when `to_gain` is at most 1e-10. Returns true if the results of `epoch`
-// include `to_gain` and it has not reached that limit.
+// Whether the epoch reports a `to_gain` above 1e-10 (LoadedTask::solves_to_convergence). For a
+// problem with that metric, the last epoch is the best.
 bool is_unsolved(const EpochRecord& epoch);
 
-// Decides from the results of all epochs so far, in order. An improvement counts as real if it
-// lowers error_of() by more than 0.1 %. Training should stop when there has been no real
-// improvement for at least 3 epochs and at least two evaluations. With few examples per epoch,
-// it waits longer than 3 epochs: 30,000 divided by the examples per epoch, but at most 30 epochs.
+// Training should stop when error_of() has not fallen by more than 0.1 % for two evaluations and
+// for 30,000 / (examples per epoch) epochs, but at least 3 and at most 30.
 EarlyStopping early_stopping_of(std::span<const EpochRecord> epochs);
 
 }  // namespace hemiola

@@ -1,17 +1,7 @@
-// Gives all nodes of a resumed job the same InheritedState, which is what the job takes over from
-// the earlier training: the names of the model's rows (such as words or user ids), statistics such
-// as the mean rating, and the items that each user has rated.
-//
-// The state is read from a checkpoint and a saved model, which a node on another machine may not
-// see. Without it, such a node would for example centre the ratings on another mean than its peers.
-// So only the *first node*, the process that begins the job as node 0, reads the state from its
-// disk, and the others download it. Every node keeps a copy for the nodes that join later, because
-// the first node may have failed by then. The copy is a file in memory, which needs no writable
-// disk and leaves nothing behind.
-//
-//   SharedInheritance shared(node, [&] { return read_inherited_state(...); });
-//   node.files->offer([&](const std::string&) { return shared.path_for_peers(); });
-//   const InheritedState state = shared.get();
+// Gives all nodes of a resumed job the same InheritedState, although other machines may not see the
+// files that it comes from. The process that begins the job as node 0 reads it, and the others
+// download it. Every node keeps a copy for later ones, because node 0 may have failed by then. The
+// copy is a file in memory, which needs no writable disk and leaves nothing behind.
 //
 // Thread safety: path_for_peers() may be called at any time, and get() from several threads once
 // its first call has returned.
@@ -33,13 +23,12 @@ class SharedInheritance {
   // The name under which nodes request the state from each other.
   static constexpr const char* kName = "inherited-state";
 
-  // `node` describes this process, and lets it exchange files with other nodes. `read_from_disk`
-  // returns the state from this node's own disk. The first node calls it. Another node calls it
-  // only if it knows that the job has not resumed, in which case the state is empty.
+  // Nodes other than the first call `read_from_disk` only if they know that the job has not
+  // resumed.
   SharedInheritance(const Preparation& node, std::function<InheritedState()> read_from_disk);
   ~SharedInheritance();
 
-  // Returns the state. Throws Error if it must be downloaded and no peer can send it.
+  // Throws Error if the state must be downloaded and no peer can send it.
   InheritedState get();
 
   // Answers a peer's request for kName with the path of the file to send, or with an empty string

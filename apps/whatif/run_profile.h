@@ -1,15 +1,8 @@
-// A training run writes a *record*, a file of its settings and measurements. A *replay* simulates
-// that run with a stand-in for the training program, to predict its throughput on another cluster
-// or under another *scheme* (method of synchronising the model). A RunProfile is what a replay
-// needs from the record: how long the run's steps took on each node, how large its model is, how
-// fast its network links were, and which throughput it reached.
+// What a replay needs from a run's record: step times, model size, links and throughput.
 //
-// The beginning and the end of a run are not typical of it. Caches are cold, the scheme "diloco" (a
-// local SGD) starts with synchronous steps, and all schemes that average the workers' copies of the
-// model end by taking the mean of all copies. So the figures come from the *steady part*, in which
-// about the middle three quarters of the examples were trained. If the run has two or more epochs,
-// the steady part lasts for a whole number of them, so it includes the synchronisation at the end
-// of an epoch.
+// A run's beginning and end are not typical, because of cold caches, warm starts and the final
+// mean. So the figures come from the *steady part*, about the middle three quarters of the
+// examples. With two or more epochs it spans a whole number of them, to include their ends.
 #pragma once
 
 #include <cstdint>
@@ -23,29 +16,23 @@
 
 namespace hemiola::whatif {
 
-// The scheme name for *exact steps*: synchronous steps in which the nodes divide a batch into
-// *micro-batches* and sum their gradients. A program that loops over micro-batches takes such
-// steps, unless its scheme averages copies of the model.
+// The scheme name that stands for exact steps.
 inline constexpr std::string_view kExact = "exact";
 
-// The most micro-batches that a batch may have. This bounds the running time of a replay, which
-// simulates every micro-batch.
+// Bounds the running time of a replay, which simulates every micro-batch of a batch.
 inline constexpr uint32_t kMaxMicroBatches = 4096;
 
-// A synchronisation scheme, and its further settings (the section [sync] of the configuration) as
-// "key=value".
+// A scheme with its further [sync] settings, as "key=value".
 struct Scheme {
   std::string name;
   std::vector<std::string> settings = {};
 
   bool operator==(const Scheme&) const = default;
-  // The number of a worker's steps between two exchanges with other workers, such as 8 for
-  // "local(8)", which is local SGD that averages every 8 steps. It is 1 if the name gives none.
+  // A worker's steps between two exchanges, such as 8 for "local(8)", or 1 if the name gives none.
   uint32_t period() const;
 };
 
-// The speed of one worker (training thread) of a node. As in the record, a micro-batch counts as a
-// step.
+// The speed of one worker of a node. As in the record, a micro-batch counts as a step.
 struct NodeSpeed {
   double step_seconds = 0;       // the mean, including outliers
   double optimizer_seconds = 0;  // the optimizer's update after the last micro-batch of a batch
@@ -65,7 +52,7 @@ struct Throughput {
   double bytes_per_example = 0;  // sent over the network
 };
 
-// All tables (matrices of parameters) on the parameter server, taken as one.
+// All tables, taken as one.
 struct TableTraffic {
   double rows = 0;
   double dim = 0;            // the mean number of floats in a row
@@ -74,9 +61,7 @@ struct TableTraffic {
 
 struct RunProfile {
   Scheme scheme;
-  // False under two schemes whose messages depend on the data and not only on the model: "rotate",
-  // which moves groups of rows to the node that needs them, and "merge", a local SGD that combines
-  // frequently used rows more often.
+  // False for "rotate" and "merge", whose messages depend on the data.
   bool scheme_is_replayable = true;
   // The job ends if a node fails (cluster.on_loss = "end"), so rows have no backups on other nodes.
   bool ends_on_failure = false;
@@ -88,16 +73,13 @@ struct RunProfile {
   uint32_t workers = 1;        // in each node
   uint32_t micro_batches = 0;  // in a batch; 0 if the program has no loop over micro-batches
   double examples_per_step = 0;
-  // A block is a part of the data that the coordinating node assigns to a worker. This is 0 if the
-  // program does not use blocks.
+  // This is 0 if the program does not use blocks.
   double steps_per_block = 0;
   uint32_t epochs = 0;  // that the run has completed
   // The mean number of steps that all workers together made in an epoch; 0 if none was completed.
   double steps_per_epoch = 0;
-  // The number of the model's parameters that nodes average, or whose gradients they sum, as one
-  // vector, instead of reading them row by row from the parameter server.
+  // The number of parameters that are averaged or summed as one vector, not kept in tables.
   uint64_t dense_values = 0;
-  // Whether exact steps sum their gradients as 64-bit fixed-point numbers or as 32-bit floats.
   SumPrecision precision = SumPrecision::fixed64;
   TableTraffic tables;
 
@@ -112,11 +94,9 @@ struct RunProfile {
 
   // Whether the steady part includes the end of an epoch, which it does not in a run of one epoch.
   bool has_measured_epoch_ends() const { return epochs >= 2; }
-  // The node with the median speed. For an even number of nodes, it is the faster of the middle
-  // two.
+  // The node with the median speed, or the faster of the middle two.
   const NodeSpeed& typical_node() const;
-  // Whether the profile says how much a step sends, which the stand-in program of replay.h must
-  // know.
+  // Whether it is known how much a step sends, which a replay requires.
   bool has_traffic() const { return dense_values > 0 || tables.rows_per_step > 0; }
 };
 

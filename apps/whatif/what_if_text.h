@@ -1,7 +1,4 @@
-// Formats the answer of what_if(), which predicts from the measurements of a training run how fast
-// it would be on other machines and with other methods of synchronisation. For people the answer is
-// a table of the predictions, followed by the assumptions behind them, and for programs it is JSON
-// (docs/guides/what-if.md).
+// Formats the answer of what_if() as a table with its assumptions, or as JSON.
 #pragma once
 
 #include <string>

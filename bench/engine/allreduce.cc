@@ -1,14 +1,10 @@
 // How long does the exact mean of D floats take over real processes, and how much of the
-// transport's capacity does it use? Each process is a node with one worker, whose steps consist
-// only of the mean (StepCall under rule allreduce). The capacity is measured by streaming: the same
-// processes all send frames of 256 KB to all others at once, and drop what they receive.
+// transport's capacity for all-to-all streaming does it use?
 //
 // usage: allreduce [--nodes N] [--bytes LIST] [--codec CODEC] [--tcp] [--netns A,B,...] [--stream]
 // Without arguments it measures 1 KB to 64 MB on 2 and on 4 nodes. With any argument, the default
 // for --bytes is only 1024. A size above 1024 must be a multiple of 1024.
 // With --netns process i runs in network namespace i, at address 10.77.0.(i + 1).
-// bench/engine/allreduce.py compares it with Open MPI and Gloo, and bench/scaling/slow_link.py runs
-// it over a slow link.
 #include <fcntl.h>
 #include <sched.h>
 #include <sys/mman.h>
@@ -49,8 +45,7 @@ void enter_namespace(const std::string& name) {
   }
 }
 
-// Binds the processes to the cores round-robin, because the operating system might otherwise put
-// two communicating processes on the same core while another core is idle.
+// The operating system might otherwise put two processes on one core while another core is idle.
 void pin(uint32_t process) {
   cpu_set_t set;
   CPU_ZERO(&set);

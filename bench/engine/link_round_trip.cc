@@ -49,8 +49,7 @@ double bare_round_trip(Transport transport, Cores cores) {
   return result;
 }
 
-// With `far_busy`, the other node's worker is not waiting for a call, so that the thread of that
-// node's event loop answers.
+// With `far_busy`, the other node's loop thread answers, because its worker is not in a call.
 double node_round_trip(Transport transport, Cores cores, net::TlsSettings::Use tls, bool far_busy) {
   double result = 0;
   node_pair(

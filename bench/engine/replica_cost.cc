@@ -107,7 +107,6 @@ std::optional<Cost> measure(const std::string& scheme, const std::string& codec,
               std::max(costs[0].extra_bytes, costs[1].extra_bytes)};
 }
 
-// Turns "gossip(8)" into "gossip8".
 std::string name_of(std::string text) {
   std::erase_if(text, [](char c) { return std::strchr("(), ", c) != nullptr; });
   return text;

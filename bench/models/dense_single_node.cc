@@ -1,9 +1,5 @@
-// How fast do neural nets train on one core?
-//
-//   dense_single_node        samples per second of softmax regression, a net with two hidden
-//                            layers, and a small convolutional net, in steps of 64 examples
-//
-// bench/peers/dense_peer.py runs PyTorch for comparison. Generated images suffice for speed.
+// How many samples per second do three small neural nets train on one core, in steps of 64?
+// bench/peers/dense_peer.py measures the same for PyTorch.
 #include <cstdio>
 #include <string>
 #include <vector>

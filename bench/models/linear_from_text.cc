@@ -16,8 +16,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// Returns the wall-clock seconds that a shell command takes, or NaN if it fails. NaN misses every
-// budget.
+// Returns wall-clock seconds, or NaN if the command fails. NaN misses every budget.
 double seconds_of(const std::string& command) {
   const double start = wall_seconds();
   return std::system(command.c_str()) == 0 ? wall_seconds() - start : NAN;

@@ -41,8 +41,7 @@ class BlockScheduler {
     shuffle(remaining_, random);
   }
 
-  // Releases the worker's previous block `done`, and returns its next one. For both, the total
-  // number of blocks stands for "no block".
+  // Releases the block `done`. There and in the result, the number of blocks stands for none.
   uint32_t next(uint32_t done) {
     std::unique_lock lock(mutex_);
     const auto none = static_cast<uint32_t>(plan_.blocks.size());

@@ -1,5 +1,4 @@
-// Times repeated all-reduces, with the same code for Hemiola and for the communication libraries
-// that the benchmarks compare it with. A *round* is one complete all-reduce of a buffer.
+// Times repeated all-reduces, with the same code for Hemiola and for other libraries.
 #pragma once
 
 #include <algorithm>
@@ -11,23 +10,18 @@
 
 namespace hemiola::bench {
 
-// The time that one round takes, in microseconds.
 struct Rounds {
   double median_us = 0;  // median wall-clock time
   double min_us = 0;     // wall-clock time of the fastest round
   double cpu_us = 0;     // mean CPU time of this process
 };
 
-// How many rounds to time for a buffer of `bytes` bytes. It depends only on that size, so that all
-// nodes run the same number of rounds. The number is 256 MiB / (bytes + 64 KiB), but at least 11
-// and at most 500.
+// The number depends only on the size, so that all nodes run equally many rounds.
 inline size_t rounds_for(size_t bytes) {
   const size_t wanted = (size_t{256} << 20) / (bytes + (64 << 10));
   return std::clamp<size_t>(wanted, 11, 500);
 }
 
-// Calls `round`, which does one all-reduce of `bytes` bytes, a few times to warm up and then
-// rounds_for(bytes) times to measure it.
 template <class Round>
 Rounds time_rounds(size_t bytes, Round&& round) {
   const auto cpu = [] {
@@ -50,7 +44,7 @@ Rounds time_rounds(size_t bytes, Round&& round) {
   return {took[count / 2], took[0], cpu_us};
 }
 
-// Prints one line of results, which the benchmark script bench/engine/allreduce.py parses.
+// bench/engine/allreduce.py parses this line.
 inline void print_rounds(size_t bytes, const Rounds& rounds) {
   std::printf("ROUND %zu %.2f %.2f %.2f\n", bytes, rounds.median_us, rounds.min_us, rounds.cpu_us);
   std::fflush(stdout);

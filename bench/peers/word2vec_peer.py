@@ -29,7 +29,6 @@ SENTENCE_WORDS = 10_000  # gensim truncates longer sentences
 
 
 def sentences(size=None):
-    """Returns the text, or its first `size` characters, split into sentences for gensim."""
     with bz2.open(WIKI, "rt") as file:
         words = file.read(size if size else -1).split()
     return [words[i:i + SENTENCE_WORDS] for i in range(0, len(words), SENTENCE_WORDS)]
@@ -47,8 +46,7 @@ def train(text, epochs, seed=1):
 
 
 def speed(bench):
-    """Prints gensim's words per CPU second and, if `bench` is given, compares Hemiola with it.
-    Returns whether the budgets are met."""
+    """Returns whether the budgets are met."""
     text = sentences(15_000_000)
     seconds, words = min(train(text, 1)[1:] for _ in range(3))  # the best of three, as for Hemiola
     rate = words / seconds / 1000

@@ -28,7 +28,6 @@ def _time_ratio(report: Report, workers: int, block_steps: int, pairs: int, quic
 
 
 def equal(report: Report, quick: bool) -> None:
-    """Compares the throughput of two workers, each on its own core, with that of DDP."""
     report.log("\nTwo equal workers against DDP")
     ratio = _time_ratio(report, workers=2, block_steps=2, pairs=8, quick=quick)
     report.result("equal_hemiola_to_ddp", 1 / ratio, "x", ">=0.95")

@@ -99,7 +99,6 @@ class Job:
         self._temporary.cleanup()
 
     def events(self, kind: str) -> list[Event]:
-        """The events of this kind so far, in the order in which they were logged."""
         with open(self._folder / "events.jsonl", "rb") as file:
             file.seek(self._bytes_read)
             *lines, _unfinished = file.read().split(b"\n")
@@ -108,7 +107,6 @@ class Job:
         return [event for event in self._events if event["kind"] == kind]
 
     def steps(self, after: float = 0) -> list[Step]:
-        """The steps that have ended after this time."""
         by_number = defaultdict(list)
         for event in self.events("step"):
             by_number[event["number"]].append(event)
@@ -118,7 +116,6 @@ class Job:
         return [step for step in steps if step.time > after]
 
     def wait_until(self, condition: Callable[[], Any]) -> Any:
-        """Waits until `condition` returns something true, and returns that."""
         deadline = time.monotonic() + TIMEOUT_S
         (self._folder / "events.jsonl").touch()  # the workers may have been suspended until now
         while not (value := condition()):

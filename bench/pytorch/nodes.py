@@ -1,19 +1,7 @@
 """Forks the nodes of a job from the benchmark's own process, and reads the events that they log.
 
-The benchmarks of the averaging schemes run dozens of short jobs. Importing PyTorch for each node
-would take longer than many of them train, so the benchmark imports it once, loads the data, and
-forks. The nodes then meet as those of an external launcher do (docs/guides/launching.md):
-
-    def train(node: Node) -> None:
-        run = node.join(model, optimizer, scheme="diloco")
-        ...
-        log("done", loss=loss)
-
-    with Nodes(train, 4) as nodes:
-        nodes.wait_for_end()
-        print(nodes.events("done"))
-
-The benchmark's own process must not call backward(), because PyTorch cannot fork after that.
+Importing PyTorch for each node would take longer than many of the jobs train. The benchmark's own
+process must not call backward(), because PyTorch cannot fork after that.
 """
 
 import contextlib
@@ -48,8 +36,6 @@ _CLONE_NEWNET = 0x40000000
 
 
 class Node(NamedTuple):
-    """What a forked process knows about its place in the job."""
-
     rank: int
     is_late: bool  # it replaces a failed node, or joins a running job
     settings: Mapping[str, Any]
@@ -103,7 +89,6 @@ class Nodes:
         self._processes[rank] = process
 
     def kill(self, rank: int) -> None:
-        """Ends a node with SIGKILL."""
         process = self._processes.pop(rank)
         process.kill()
         process.join()
@@ -121,7 +106,7 @@ class Nodes:
         return json.loads((self._folder / "run/summary.json").read_text())
 
     def wait_until(self, condition: Callable[[], Any]) -> Any:
-        """Waits until `condition` returns something true, and returns that. No node may fail."""
+        """Returns the first true value of `condition`. No node may fail."""
         deadline = time.monotonic() + TIMEOUT_S
         while True:
             codes = self._exit_codes()

@@ -134,8 +134,7 @@ def train(task: Task, scheme: str, seed: int, micro_batch_seconds: list[float], 
 
 
 def exact_losses(task: Task, seeds: list[int]) -> list[float]:
-    """Returns the validation loss under exact steps for each seed. The runs are concurrent, because
-    their timing does not matter."""
+    """The runs are concurrent, because their timing does not matter."""
     with contextlib.ExitStack() as stack:
         jobs = [stack.enter_context(Nodes(functools.partial(train, task, "exact", seed, [0]), 1))
                 for seed in seeds]

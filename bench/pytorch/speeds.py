@@ -57,8 +57,7 @@ def _run_case(case: str, quotas: Quotas, pids: list[int], cycles: float) -> tupl
 
 def _throughput(job: Job, steps: Callable[[], Sequence[Step]], began: float,
                 ended: float) -> Throughput:
-    """Returns the throughput from `began` to `ended`. A step that lies partly in this window counts
-    in proportion."""
+    """A step that lies partly in the window counts in proportion."""
     job.wait_until(lambda: steps()[-1].time > ended)
     done = sum(step.micro_batches * max(0.0, min(step.time, ended) - max(before.time, began))
                / (step.time - before.time) for before, step in itertools.pairwise(steps()))
@@ -98,7 +97,6 @@ class Solo:
 
 
 def _measure(job: Job, quotas: Quotas, cycles: dict[str, float]) -> dict[str, Throughput]:
-    """Returns a system's throughput in each case."""
     pids = job.wait_for_workers()
     results = {}
     for case, count in cycles.items():
@@ -123,7 +121,6 @@ def _sum(workers: Sequence[Throughput]) -> Throughput:
 
 
 def compare(cases: Sequence[str], report: Report, quick: bool) -> None:
-    """Measures all systems in the given cases."""
     model, cycle = ("tiny", 1 / 6) if quick else ("small", 1)
     with Quotas(SHARES) as quotas, Job("plain", len(SHARES), model=model) as solo_job:
         solo = Solo(solo_job, quotas)

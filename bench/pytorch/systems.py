@@ -37,7 +37,6 @@ def plain_loop(options: Options) -> Loop:
 
 
 def hemiola_loop(options: Options) -> Loop:
-    """hemiola.torch with its default settings."""
     import hemiola.torch  # here, so that it does not count as memory of plain PyTorch
 
     training = Training(options.model)
@@ -57,7 +56,6 @@ def hemiola_loop(options: Options) -> Loop:
 
 
 def ddp_loop(options: Options) -> Loop:
-    """DistributedDataParallel over Gloo."""
     training = Training(options.model)
     data = _endless_micro_batches(training)
     dist.init_process_group("gloo", f"tcp://127.0.0.1:{options.port}", rank=rank(),

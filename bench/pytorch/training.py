@@ -10,8 +10,6 @@ from worker import log
 
 
 class Shape(NamedTuple):
-    """The size of a model and of its micro-batches."""
-
     vocabulary: int
     width: int
     layers: int
@@ -53,8 +51,6 @@ class Transformer(nn.Module):
 
 
 class Training:
-    """A model with its optimizer and random texts."""
-
     def __init__(self, model: str) -> None:
         torch.manual_seed(0)
         self.shape = SHAPES[model]
@@ -72,7 +68,6 @@ class Training:
         log("micro_batch", cpu=time.thread_time() - began)
 
     def update(self) -> None:
-        """Applies the gradients."""
         nn.utils.clip_grad_norm_(self.model.parameters(), 1.0)
         self.optimizer.step()
         self.optimizer.zero_grad()

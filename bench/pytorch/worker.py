@@ -11,8 +11,6 @@ from typing import Any, NamedTuple
 
 
 class Options(NamedTuple):
-    """The options that the benchmark passes to the workers of a job."""
-
     model: str  # a key of training.SHAPES
     micro_batches: int  # in a step of the whole job
     workers: int

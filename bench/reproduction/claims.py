@@ -7,8 +7,7 @@ from . import data
 from .lab import curve, target_reached_at, target_sort_key
 from .picture import bars, lines, svg
 
-# The result of an experiment. Each of the `tables` is a list of rows, of which the first has the
-# headings. `holds` maps each claim to whether it holds. `refuted` lists the claims that are known
+# The first row of each of the `tables` has the headings. `refuted` lists the claims that are known
 # not to hold, which docs/reference/reproduction.md discusses.
 Finding = namedtuple("Finding", "picture tables holds refuted", defaults=[()])
 
@@ -21,15 +20,13 @@ GOALS = {"mf": ("rmse", 0.825, 0.9), "lda": ("perplexity", 2000, 2600),
 
 
 def computing_and_waiting(summary):
-    """Returns the mean seconds that a worker computes and waits. Its own stalls count as
-    waiting."""
+    """Returns the mean seconds per worker. Its own stalls count as waiting."""
     computing = summary["time"]["compute"] / summary["workers"]
     return computing, summary["seconds"] - computing
 
 
 def time_to_target(lab, job, network, scheme):
-    """Returns the seconds to the target under a scheme, and the summary of the run. The runs of mf
-    vary the most, so for mf this is the median of five runs."""
+    """Returns the seconds and the summary. mf varies most, so it takes the median of five runs."""
     metric, target, _ = GOALS[job]
     args = [f"--bandwidth={network}", f"sync.scheme={scheme}"]
     # Repeats differ in network jitter, which changes which worker gets which block. A different

@@ -1,5 +1,4 @@
-"""The data sets of the experiments. blogs(), graph(), images() and large_graph() prepare one each,
-and return the job settings that name its files."""
+"""Prepares the data sets of the experiments, and the job settings that name their files."""
 
 import functools
 import gzip

@@ -127,8 +127,7 @@ class Monitor {
     slow_updates_ += by_slow_worker;
   }
 
-  // True if the time limit has passed, the run has diverged, or it has stayed at the target for as
-  // long as it took to reach it.
+  // The time is up, the run has diverged, or it has held the target as long as it took to reach it.
   bool done() const { return done_; }
 
   void verify(const std::vector<float>& table) const {

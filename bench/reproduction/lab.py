@@ -34,8 +34,8 @@ def failure_codes(events):
 
 
 def execute(command):
-    """Runs the command and returns its summary, to which it adds the CPU time of all processes and
-    the peak memory of the largest."""
+    """Returns the summary, with the CPU time of all processes and the peak memory of the largest.
+    """
     with tempfile.TemporaryDirectory() as folder:
         output, errors, events = (Path(folder) / name for name in ("output", "errors", "events"))
         with output.open("wb") as stdout, errors.open("wb") as stderr, subprocess.Popen(
@@ -69,8 +69,7 @@ def target_reached_at(points, target, rises=False):
 
 
 def target_sort_key(points, target, rises=False):
-    """A sort key that orders curves by when they reach the target. Curves that miss the target
-    are ordered by their final distance from it."""
+    """Orders curves by when they reach the target, or else by their final distance from it."""
     return target_reached_at(points, target, rises), abs(points[-1][1] - target)
 
 
@@ -98,15 +97,13 @@ class Lab:
         return path
 
     def run(self, job, args):
-        """Simulates a job and returns its summary. The simulator's flags come from the lines of the
-        job file that begin with `# world:`."""
+        """Simulates a job, with the flags on its file's `# world:` lines. Returns the summary."""
         flags = re.findall(r"^# world: (.+)", (HERE / f"{job}.toml").read_text(), re.MULTILINE)
         if self.ablation:
             args = filter(None, (re.sub(*self.ablation, arg) for arg in args))
         return self.summary("sim", job, [*" ".join(flags).split(), *args])
 
     def run_real(self, job, args):
-        """Runs a job with real processes and returns its summary."""
         return self.summary("train", job, args)
 
     def summary(self, subcommand, job, args):
@@ -157,5 +154,4 @@ class Lab:
         return self.best_rate(job, case, lambda rate: cost(self.run(job, [*args, rate])))
 
     def run_at_best_rate(self, job, case, args, cost):
-        """Returns the summary of the run with the best learning rate."""
         return self.run(job, [*args, self.best_rate_for_run(job, case, args, cost)])

@@ -25,7 +25,6 @@ def training_curve(summary):
 
 
 def is_out_of_memory(lab, args):
-    """Returns whether the job fails with the error out_of_memory."""
     try:
         lab.run(JOB, args)
     except ExperimentError as failure:

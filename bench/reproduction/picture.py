@@ -44,8 +44,7 @@ def title_and_legend(title, names, colours):
 
 
 def lines(title, x_label, y_label, curves, target=None, log="", top=math.inf):
-    """Returns a panel with a line plot. `curves` maps each name to its points. `log` contains "x",
-    "y" or both for logarithmic axes. Values above `top` are cut off."""
+    """`log` contains "x", "y" or both for logarithmic axes. Values above `top` are cut off."""
     curves = {name: [p for p in points if math.isfinite(p[1])] for name, points in curves.items()}
     xs, ys = zip(*(point for points in curves.values() for point in points))
     x = Axis(xs if "x" in log else [0, *xs], LEFT, RIGHT, "x" in log)
@@ -69,8 +68,7 @@ def lines(title, x_label, y_label, curves, target=None, log="", top=math.inf):
 
 
 def bars(title, rows, names=(), number_format=".3g", left=90, spacing=29):
-    """Returns a panel with stacked horizontal bars. `rows` maps the name of each bar to the lengths
-    of its segments, and `names` labels the segments. `spacing` is the distance between bars."""
+    """`rows` maps each bar's name to the lengths of its segments, which `names` labels."""
     parts = title_and_legend(title, names, COLOURS[1::2])
     unit = (RIGHT - 28 - left) / max(map(sum, rows.values()))
     for i, (name, values) in enumerate(rows.items()):

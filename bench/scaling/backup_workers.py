@@ -75,8 +75,7 @@ def run(args, job, scheme):
 
 
 def time_to(summary, target):
-    """Returns the seconds of training until the accuracy reaches the target, interpolated linearly
-    between epochs, or None if it never does."""
+    """Returns the seconds to the target accuracy, interpolated between epochs, or None."""
     spent, before = 0, (0, 0)
     for epoch in summary["epochs"]:
         spent += epoch["seconds"]

@@ -108,8 +108,7 @@ def stolen_seconds():
 
 
 class Run:
-    """One run of the program. If `cost` is given, the run is simulated, and an example takes that
-    many seconds. A run that takes longer than `timeout` raises subprocess.TimeoutExpired."""
+    """With `cost`, the seconds per example, the run is simulated. It may raise TimeoutExpired."""
 
     def __init__(self, program, settings, nodes=1, workers=1, cost=None, timeout=None,
                  cores=CORES):

@@ -27,9 +27,7 @@ struct Case {
   int work_ms;
 };
 
-// The ideal time, if messages and computing cost nothing: a worker starts a clock when it has
-// finished its previous one and the other worker is at most `bound` clocks behind. No
-// implementation of the bound can be faster.
+// The time if messages and computing cost nothing. No implementation of the bound can be faster.
 double ideal_seconds(int32_t bound, int work_ms) {
   Random random[2] = {Random(mix(kSeed, 0)), Random(mix(kSeed, 1))};
   std::vector<double> ends[2] = {{0.0}, {0.0}};

@@ -1,5 +1,4 @@
-// For network benchmarks: runs two processes that talk to each other, either as two Hemiola nodes,
-// or over a *bare* socket, without Hemiola's network layer, as the baseline for comparison.
+// Runs two connected processes, either as Hemiola nodes or, as a baseline, over a bare socket.
 #pragma once
 
 #include <fcntl.h>
@@ -30,12 +29,10 @@ inline double seconds_now() {
   return duration<double>(steady_clock::now().time_since_epoch()).count();
 }
 
-// Whether the two processes share one core or have one each. They are pinned because waking an idle
-// core takes several times as long as passing a message, so the operating system's choice of cores
-// would dominate the result.
+// The processes are pinned, because waking an idle core takes several times as long as passing a
+// message, so the operating system's choice of cores would dominate the result.
 enum class Cores { one, two };
 
-// Pins the calling process, whose number `process` is 0 or 1, to its core.
 inline void pin(Cores cores, uint32_t process) {
   cpu_set_t set;
   CPU_ZERO(&set);
@@ -82,7 +79,6 @@ class BareSocket {
     epoll_event event{};
     ::epoll_wait(epoll_.get(), &event, 1, -1);
   }
-  // Sets the epoll events for which sleep() waits.
   void want(uint32_t events) {
     epoll_event event{};
     event.events = events;
@@ -93,7 +89,6 @@ class BareSocket {
   net::Fd epoll_;
 };
 
-// Creates the two ends of a connection over Unix sockets or TCP.
 inline void connected_pair(Transport transport, int (&ends)[2]) {
   if (transport == Transport::unix_sockets) {
     HEMIOLA_CHECK(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends) == 0);
@@ -108,12 +103,11 @@ inline void connected_pair(Transport transport, int (&ends)[2]) {
     const int on = 1;
     for (const int end : ends) ::setsockopt(end, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
   }
-  // Sets the socket options that nodes use. A TCP connection fails if the peer's machine has not
-  // responded for 15,000 ms.
+  // These are the options that nodes use. The timeout is in milliseconds.
   for (const int end : ends) net::configure_connection(end, transport == Transport::tcp, 15'000);
 }
 
-// Waits for the child process, and exits if it has failed, because the measurement is then invalid.
+// Exits if the child has failed, because the measurement is then invalid.
 inline void wait_for_success(pid_t child) {
   int status = 0;
   HEMIOLA_CHECK(::waitpid(child, &status, 0) == child);
@@ -146,15 +140,13 @@ inline void bare_pair(Transport transport, Cores cores,
   wait_for_success(child);
 }
 
-// Runs node 0 here, with `near` as its worker, and node 1 in a child process, with `far`. A
-// WorkerPort is a worker's interface to its node. The nodes do not train. They run the minimal
-// state machines from net::toy_core(), which only connect, echo messages and end the job. `tls`
-// says whether to encrypt. If either node fails, the process exits with 1.
+// Runs `near` as the worker of node 0 here, and `far` as that of node 1 in a child process. Exits
+// with 1 if either node fails.
 inline void node_pair(Transport transport, Cores cores, net::TlsSettings::Use tls,
                       const std::function<void(WorkerPort&)>& near,
                       const std::function<void(WorkerPort&)>& far) {
   std::vector<net::Listener> listeners;
-  net::Toy toy;  // describes the job: the address of each node, and one worker per node
+  net::Toy toy;
   for (int i = 0; i < 2; ++i) {
     listeners.push_back(net::Listener::open(net::toy_address(transport, std::to_string(i))));
     toy.addresses.push_back(listeners.back().address());
@@ -171,7 +163,7 @@ inline void node_pair(Transport transport, Cores cores, net::TlsSettings::Use tl
     net::Node node(options, std::move(listeners[self]), net::toy_core(NodeId{self}, toy),
                    [&](WorkerPort& port) {
                      self == 0 ? near(port) : far(port);
-                     net::ToyCluster::Finish done;  // tells the node that its worker has finished
+                     net::ToyCluster::Finish done;
                      port.call(done);
                    });
     const JobOver end = node.run();

@@ -1,5 +1,4 @@
-// Helpers for benchmarks: clocks, and a way to print results in lines that both people and the
-// script bench/compare.py can read.
+// Clocks for benchmarks, and the RESULT lines that bench/compare.py reads.
 #pragma once
 
 #include <chrono>
@@ -9,15 +8,13 @@
 
 namespace hemiola::bench {
 
-// Prints "RESULT name value unit budget". The budget is the bound that the value should meet, such
-// as "<=1.3", ">=0.7", or "-" for none.
+// `budget` is a bound such as "<=1.3" or ">=0.7", or "-" for none.
 inline void result(const std::string& name, double value, const char* unit,
                    const char* budget = "-") {
   std::printf("RESULT %s %.4g %s %s\n", name.c_str(), value, unit, budget);
   std::fflush(stdout);
 }
 
-// Real time since an arbitrary fixed moment.
 inline double wall_seconds() {
   return std::chrono::duration<double>(std::chrono::steady_clock::now().time_since_epoch()).count();
 }
@@ -29,7 +26,6 @@ inline double cpu_seconds() {
   return static_cast<double>(t.tv_sec) + 1e-9 * static_cast<double>(t.tv_nsec);
 }
 
-// Prevents the compiler from removing the computation of `value`.
 template <class T>
 void do_not_optimize(T& value) {
   asm volatile("" : "+m"(value)::"memory");

@@ -111,7 +111,6 @@ double bytes_received() {
   return bytes;
 }
 
-// One worker's part of the benchmark.
 class EmbeddingLayer {
  public:
   EmbeddingLayer(Run& run, const Options& options)

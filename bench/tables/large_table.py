@@ -64,8 +64,7 @@ def peak_bytes(pid):
 
 
 class Job:
-    """One run, which may be launched several times. Its table has `share` times the memory of a
-    node."""
+    """A run that may be launched several times. Its table is `share` times a node's memory."""
 
     def __init__(self, args, folder, share, copies):
         self.args, self.folder, self.copies = args, folder, copies

@@ -11,9 +11,9 @@
 #include <fstream>
 #include <utility>
 
-// Runs a training job that calls `work` in every worker, with that worker's handle on the job. The
-// arguments from `first` on are settings such as cluster.workers=2. The argument `sim` runs the job
-// on a simulated cluster, where `kill=0.5` kills node 1 after half a second of simulated time.
+// Runs a training job that calls `work` in every worker. The arguments from `first` on are settings
+// such as cluster.workers=2. The argument `sim` runs the job on a simulated cluster, where
+// `kill=0.5` kills node 1 after half a second of simulated time.
 inline void start(char** first, const std::function<void(hemiola::Run&)>& work) {
   hemiola::Config config;
   bool simulated = false;
@@ -51,8 +51,7 @@ inline float dot(std::span<const float> x, std::span<const float> y) {
   return sum;
 }
 
-// Returns the entries of `all` that belong to `block`, a range of examples that a worker was
-// assigned. `all` is one column of the ratings, such as Data::Ratings::user.
+// Returns the entries of the column `all` that belong to `block`.
 inline std::span<const uint32_t> part(const std::vector<uint32_t>& all, hemiola::Examples block) {
   return {&all[block[0]], block.size()};
 }

@@ -3,10 +3,9 @@
     hemiola run -n 3 python tensorboard_curves.py
     tensorboard --logdir curves
 
-Only the leader, the node that coordinates the job, gets events about the training. The callback
-therefore needs no check of the rank, and when the leader fails, the next one continues the curves
-in a file of its own. TensorBoard joins the files of one folder, so on several machines that folder
-must be a shared one.
+Only the leader gets events about the training. The callback therefore needs no check of the rank,
+and when the leader fails, the next one continues the curves in a file of its own. TensorBoard joins
+the files of one folder, so on several machines that folder must be a shared one.
 """
 
 import hemiola.torch

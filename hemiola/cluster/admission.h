@@ -1,5 +1,4 @@
-// Decides whether a node may join a distributed training job. The functions are pure, and explain
-// every refusal.
+// Pure functions that decide whether a node may join a job, and explain every refusal.
 #pragma once
 
 #include <map>
@@ -11,18 +10,14 @@
 
 namespace hemiola {
 
-// Returns why the request `join` from node `from` is refused, or nullopt if the node may join. The
-// leader, which is the node that coordinates the job, calls this with its own options as `here`.
-// `joined` holds the accepted requests of the nodes that are still waiting to become part of the
-// job. A request for a rank (the number of a node) is refused if `joined` has a request of another
-// process for that rank. The same process may repeat its request.
+// Returns nullopt if the node may join. `here` has the leader's options, and `joined` the accepted
+// requests of nodes that are not members yet. A process may repeat its request, but another process
+// is refused the same rank.
 std::optional<std::string> refusal(const ClusterOptions& here, NodeId from, const Join& join,
                                    const std::map<NodeId, Join>& joined);
 
-// Compares the settings of two nodes, given as lines "key = value", describes the difference with
-// the alphabetically first key, and counts any others: "dim = 16 there and dim = 32 here, and 2
-// more". `there` has the settings of the joining node, and `here` those of the leader. The result
-// is empty if there is no difference.
+// Compares settings that are given as lines "key = value". Returns a text such as "dim = 16 there
+// and dim = 32 here, and 2 more", or an empty one if they are equal.
 std::string difference(const std::string& there, const std::string& here);
 
 }  // namespace hemiola

@@ -1,23 +1,15 @@
-// Assigns the blocks of the training data to workers. A *block* is a part of the data, a *pass*
-// visits every block once, and the *plan* (core/block_plan.h) describes the blocks.
+// Assigns blocks to workers. BlockScheduler does so on demand, depending on the plan:
 //
-// With dynamic assignment (BlockScheduler), a worker asks for its next block when it needs one, so
-// slow workers do fewer blocks. Which block it gets depends on the plan:
+//  - If the blocks form a grid, grid.h chooses. Only then can a worker be refused a block while
+//    some are left.
+//  - With BlockPlan::stays, block b belongs to node b mod N. A node that has finished its own
+//    blocks takes the last ones of another node.
+//  - Otherwise the worker gets the next of unfinished_blocks().
 //
-//  - The blocks may form a grid in which those of the same row or column update the same
-//    parameters, as in matrix factorisation. The class Grid (grid.h) then chooses the block, so
-//    that workers avoid updating the same parameters at once. Only with a grid can a worker be
-//    refused a block while some are left.
-//  - If a block should go to the same node in every pass (BlockPlan::stays), block b belongs to
-//    node b mod N of the N nodes. A node that has finished its own blocks takes the last ones of
-//    another node.
-//  - Otherwise the worker gets the next of the pass's unfinished_blocks().
+// With fixed_share(), block b belongs to worker b mod P, which makes runs reproducible.
 //
-// With fixed assignment (fixed_share), block b belongs to worker b mod P of the P workers, which
-// makes runs reproducible. Only the order of a worker's blocks depends on the seed.
-//
-// Invariant: each pass assigns each block exactly once. Blocks that were recorded as finished
-// before the set of nodes (the membership) last changed are not assigned again in that pass.
+// Invariant: each pass assigns each block exactly once, except those that were recorded as finished
+// before the membership last changed.
 #pragma once
 
 #include <cstdint>
@@ -38,21 +30,17 @@ namespace hemiola {
 // Nodes compare this hash to find out whether they have divided their data in the same way.
 uint64_t hash_of(const BlockPlan& plan);
 
-// The blocks that are not yet finished in `pass`, according to `progress_log`, the job's list of
-// finished blocks. They are in the order of assignment: 0 to blocks - 1, shuffled by the seed
-// unless `in_order` is set.
+// The result is in the order of assignment, which is shuffled unless `in_order` is set.
 std::vector<uint32_t> unfinished_blocks(uint32_t blocks, uint64_t seed, bool in_order,
                                         uint32_t pass, const ProgressLog& progress_log);
 
-// Those of unfinished_blocks() that belong to one worker under fixed assignment.
 std::vector<uint32_t> fixed_share(uint32_t blocks, uint64_t seed, uint32_t pass, WorkerId worker,
                                   uint32_t workers, bool in_order = false,
                                   const ProgressLog& progress_log = {});
 
-// After a node has failed, nobody may know which blocks its workers had begun. Returns a number n
-// such that these blocks are among the first n of `unfinished`, which is the result of
+// Returns n such that the blocks that a failed node may have begun are among the first n of
 // unfinished_blocks(). `workers` is at least the number of workers before the failure. If the pass
-// may have begun under fixed assignment, `fixed_workers` is the number of workers at that time.
+// may have begun under fixed assignment, `fixed_workers` is their number at that time.
 //
 // REQUIRES: all nodes took blocks from one queue or had fixed shares, and each worker reported a
 // block as finished before it began the next one.
@@ -61,8 +49,7 @@ uint32_t prefix_with_begun_blocks(std::span<const uint32_t> unfinished, uint32_t
 
 class BlockScheduler {
  public:
-  // The workers of a node have consecutive numbers. `progress_log` lists the finished blocks, as of
-  // the last change of the membership.
+  // `progress_log` is as of the last membership change.
   BlockScheduler(std::shared_ptr<const BlockPlan> plan, uint32_t workers, uint32_t workers_per_node,
                  ProgressLog progress_log = {});
 
@@ -74,11 +61,9 @@ class BlockScheduler {
   // with the `seed` of its first request.
   std::optional<uint32_t> next(WorkerId worker, uint32_t pass, uint64_t seed,
                                uint32_t unfinished = 0);
-  // Calls next() up to `max_blocks` times. It returns fewer blocks towards the end of the pass, so
-  // that all workers finish at about the same time. With BlockPlan::workers_reserve_columns, the
-  // scheduler only divides the rows of the grid among the workers, which agree among themselves on
-  // who trains on which column when. This function then returns a *stripe*: the blocks in the
-  // worker's rows and in several columns (grid.h). A stripe may be longer than `max_blocks`.
+  // Calls next() up to `max_blocks` times, and fewer towards the end of the pass, so that all
+  // workers finish together. With BlockPlan::workers_reserve_columns it returns a stripe (grid.h),
+  // which may be longer than `max_blocks`.
   std::vector<uint32_t> assign_blocks(WorkerId worker, uint32_t pass, uint64_t seed,
                                       uint32_t unfinished, uint32_t max_blocks);
   // Whether the pass has unassigned blocks. REQUIRES: at least one worker has not yet asked for a
@@ -97,7 +82,7 @@ class BlockScheduler {
     // Without a grid: a queue for each node if blocks belong to nodes, and otherwise one for all.
     std::vector<std::deque<uint32_t>> by_node;
     std::optional<Grid::UnassignedBlocks> in_grid;  // used instead if there is a grid
-    size_t blocks = 0;                              // how many blocks are unassigned
+    size_t blocks = 0;
 
     // Removes and returns the first block of the node's queue, or else the last of the longest one.
     uint32_t take(NodeId node);
@@ -117,13 +102,11 @@ class BlockScheduler {
   std::shared_ptr<const BlockPlan> plan_;
   uint64_t plan_hash_;
   uint32_t workers_per_node_, nodes_;
-  // Only workers with a number below this get blocks. With a grid on several nodes, it is the
-  // number of columns, but at least 4, because training can diverge when workers share a column.
-  // Otherwise it is the number of workers.
+  // Only workers with a number below this get blocks.
   size_t active_workers_ = 0;
   ProgressLog progress_log_;
   std::optional<Grid> grid_;
-  std::vector<WorkerState> workers_;           // by worker
+  std::vector<WorkerState> workers_;
   std::map<uint32_t, UnassignedBlocks> left_;  // by pass
 };
 

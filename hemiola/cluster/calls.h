@@ -1,14 +1,8 @@
-// The blocking calls that a worker (a training thread) makes to the cluster state machine of its
-// node (state_machine.h), to get work and to synchronise with the other workers. That state machine
-// tracks which nodes are in the job, and assigns the work.
+// The blocking calls of a worker to the cluster state machine. Fields marked "out" are results.
 //
-// A *membership* is the current set of nodes, and a *pass* visits each *block* (part) of the
-// training data once. Fields marked "out" are results; the worker sets the others.
-//
-// Under each membership, a worker starts with Begin. In each pass it calls NextBlock until it gets
-// no block, and then calls Reduce, which *closes* the pass (records it as complete). It ends with
-// Finish or Fail. When the membership changes, the calls in which workers wait are aborted on all
-// nodes, and the workers start with Begin again.
+// In each generation a worker starts with Begin. In each pass it calls NextBlock until it gets no
+// block, and then Reduce, which closes the pass. It ends with Finish or Fail. A membership change
+// aborts the pending calls on all nodes.
 #pragma once
 
 #include <memory>
@@ -24,7 +18,6 @@ namespace hemiola {
 
 enum class ClusterOp : uint8_t { begin, next_block, reduce, defer_rebalancing, stop, finish, fail };
 
-// A Call is a worker's request to one of its node's state machines, here the cluster state machine.
 struct ClusterCall : Call {
   explicit ClusterCall(ClusterOp o) : Call(StateMachineId::cluster), op(o) {}
   ClusterOp op;
@@ -33,8 +26,7 @@ struct ClusterCall : Call {
 // Asks how far the job has come.
 struct Begin : ClusterCall {
   Begin() : ClusterCall(ClusterOp::begin) {}
-  // Out: a copy of this node's record of the finished passes and blocks. On nodes other than the
-  // leader, which coordinates the job, it may lack some finished blocks.
+  // Out: this node's log, which may lack some finished blocks unless this is the leader.
   ProgressLog log;
   Duration elapsed;  // out: how long the job has run, by the leader's clock
 };
@@ -47,16 +39,12 @@ struct NextBlock : ClusterCall {
   uint32_t pass = 0;
   uint64_t seed = 0;   // determines the order in which blocks are assigned
   bool fixed = false;  // for reproducible runs: block b goes to worker b mod (number of workers)
-  // How the data are divided into blocks. It must be the same on every node. The leader learns it
-  // from the calls of its own workers.
+  // It must be the same on every node. The leader learns it from the calls of its own workers.
   std::shared_ptr<const BlockPlan> plan;
   uint32_t unfinished = 0;  // how many blocks of the pass the worker has but has not finished
-  // The largest number of blocks that the worker takes at once. It may get more if blocks need
-  // exclusive use of parts of the model and the workers arrange among themselves who uses which
-  // part when (BlockPlan::workers_reserve_columns).
+  // The worker may get more under BlockPlan::workers_reserve_columns.
   uint32_t max_blocks = 1;
-  // The blocks that the worker has finished since its last call, each with its results, such as the
-  // training loss on that block.
+  // The blocks that the worker has finished since its last call.
   std::vector<BlockDone> done;
   // If this is set on the leader, no worker gets another block until all have called Reduce. The
   // pass then stays open and the workers may continue it, for example after a checkpoint. This has
@@ -66,9 +54,8 @@ struct NextBlock : ClusterCall {
   // the current membership. This has no effect with `fixed`.
   uint32_t urgent_blocks = 0;
 
-  std::vector<uint32_t> blocks;  // out: the numbers of the assigned blocks
-  // Out: the worker was refused a block although some are left, because the job is shutting down or
-  // pausing.
+  std::vector<uint32_t> blocks;  // out
+  // Out: blocks are left, but the job is shutting down or pausing.
   bool blocks_withheld = false;
 };
 
@@ -87,11 +74,8 @@ struct Reduce : ClusterCall {
   bool blocks_withheld = false;    // this worker was refused a block of the pass
   std::vector<BlockDone> done;     // as in NextBlock
   std::vector<double> values;      // in: this worker's values; out: the sum
-  // The restart points made since the previous pass was closed. A restart point holds the variables
-  // of a loop in the user's training program, from which a process that replaces a failed one can
-  // continue that loop (progress_log.h). The points are recorded only if the call closes a pass,
-  // and only those of the job's first worker are sent to other nodes, because all workers make the
-  // same ones.
+  // Those made since the previous pass was closed. They are recorded only if the call closes a
+  // pass. All workers make the same ones, so only worker 0 sends them.
   std::vector<RestartPoint> restart_points;
   // The size of these points. Every worker sets it, so that all nodes know what is on its way.
   uint64_t restart_point_bytes = 0;
@@ -101,14 +85,12 @@ struct Reduce : ClusterCall {
   bool shutting_down = false;
 };
 
-// On the leader: begins or ends a period in which the job does not redistribute the model's
-// parameters among the nodes. Such a rebalancing needs a change of the membership, which would
-// interrupt the saving of a checkpoint or of the model. Periods may be nested, and all of them end
-// when the membership changes.
+// On the leader: begins or ends a period without rebalancing, whose membership change would
+// interrupt a save. Periods may be nested, and all of them end with the generation.
 struct DeferRebalancing : ClusterCall {
   explicit DeferRebalancing(bool begins_period)
       : ClusterCall(ClusterOp::defer_rebalancing), begins(begins_period) {}
-  bool begins;  // false ends the period
+  bool begins;
 };
 
 // Asks the whole job to shut down gracefully, as SIGINT or SIGTERM from the user does.
@@ -116,21 +98,18 @@ struct StopJob : ClusterCall {
   StopJob() : ClusterCall(ClusterOp::stop) {}
 };
 
-// Reports that the worker has done its part of the job. The call returns when all workers of all
-// nodes have called Finish.
+// Returns when all workers of the job have called it.
 struct Finish : ClusterCall {
   Finish() : ClusterCall(ClusterOp::finish) {}
 };
 
-// Reports that the worker has failed. The job ends on all nodes, with this text and the numbers of
-// the node and the worker as the reason.
+// Ends the job on all nodes, with this text, the node and the worker as the reason.
 struct Fail : ClusterCall {
   Fail() : ClusterCall(ClusterOp::fail) {}
   std::string text;
-  // If this is set, only this node leaves the job, provided that the job is set up to survive its
-  // failure and at least `cluster.min_nodes` nodes (a setting) remain.
+  // Only this node leaves, if the job survives failures and `cluster.min_nodes` nodes remain.
   bool node_only = false;
-  ErrorCode code = ErrorCode::job_failed;  // the error code with which the job ends on all nodes
+  ErrorCode code = ErrorCode::job_failed;
 };
 
 }  // namespace hemiola

@@ -83,7 +83,6 @@ void Coordinator::exclude(const std::map<NodeId, std::string>& nodes, Instant no
   propose_membership(now, out);
 }
 
-// Continues without the node if that is possible. Otherwise ends the job with `otherwise`.
 void Coordinator::remove(NodeId node, const std::string& reason, Instant now, Outbox& out,
                          Result otherwise, ErrorCode code) {
   if (phase_ == Phase::ending) return on_end_confirmed(node, out);
@@ -185,7 +184,6 @@ void Coordinator::log_unready(const std::set<NodeId>& loading, Instant now, Outb
           fmt::format("waiting {} for {}{}", text_of(waited), names_of(unready_nodes), detail));
 }
 
-// The initial nodes that have not asked to join yet.
 std::vector<NodeId> Coordinator::absent() const {
   std::vector<NodeId> nodes;
   for (uint32_t n = 0; n < options_.nodes; ++n) {

@@ -1,6 +1,4 @@
-// Detects peers that have gone silent. Nodes send each other heartbeats, and each node judges its
-// peers by when it last heard from them. Broken connections are not handled here, but in
-// ClusterStateMachine::on_peer_lost().
+// Detects peers that have gone silent. Broken connections are not handled here.
 //
 // A node that was itself suspended, or stuck in a busy loop, has heard nobody during that time. The
 // detector notices the gap between its own checks and does not count it against the peers.
@@ -16,15 +14,13 @@
 
 namespace hemiola {
 
-// What a node expects to receive from a peer. In a job of more than 8 nodes (by default), not all
-// pairs of nodes need to exchange heartbeats; heartbeat_plan.h decides which do.
+// What a node expects from a peer, as heartbeat_plan.h decides.
 enum class Expectation : uint8_t {
   heartbeats,  // they should come regularly, so a long silence is a failure
-  answer,      // the reply to a probe (a single ping); only is_overdue() notices its absence
+  answer,      // the reply to a probe; only is_overdue() notices its absence
   nothing
 };
 
-// What is known of one peer.
 struct PeerHistory {
   Instant heard;  // when it was last heard, or the connection to it was established
   // How long it had been silent at the last warning; 0: no warning since it was heard.
@@ -34,7 +30,6 @@ struct PeerHistory {
   Instant expected_since;  // when `expected` was set; silence before then does not count
 };
 
-// What a peer's silence calls for: nothing, a warning in the log, or treating the peer as failed.
 enum class Silence : uint8_t { none, warn, failed };
 
 struct SilenceVerdict {
@@ -42,14 +37,9 @@ struct SilenceVerdict {
   std::string reason;  // unless `what` is none
 };
 
-// Decides whether a peer's silence deserves a warning or counts as a failure. It is a pure
-// function. If `options.on_silence` is OnSilence::remove, silent peers are dropped from the job.
-// The silence that counts as a failure is then four times the longest recent gap between the
-// peer's heartbeats, but at least 2 s and at most `options.silence_limit`. It thus adapts to the
-// load of machines and links, and needs no tuning. With OnSilence::end, under which a silent peer
-// ends the job, the limit is always `options.silence_limit`. With OnSilence::wait there are only
-// warnings. All limits are extended by `options.busy_allowance`, the time for which a healthy node
-// may be too busy to send heartbeats.
+// Under OnSilence::remove, the limit is four times the longest recent gap between the peer's
+// heartbeats, from 2 s to `silence_limit`, so it adapts to the load. Under OnSilence::end it is
+// `silence_limit`, and OnSilence::wait only warns. `busy_allowance` extends all limits.
 SilenceVerdict judge_silence(NodeId peer, const PeerHistory& history, Instant now,
                              const ClusterOptions& options);
 
@@ -92,7 +82,7 @@ class FailureDetector {
  private:
   const ClusterOptions& options_;
   std::map<NodeId, PeerHistory> peers_;
-  std::optional<Instant> judged_;  // when judge() was last called
+  std::optional<Instant> judged_;
 };
 
 }  // namespace hemiola

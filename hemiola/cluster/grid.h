@@ -1,31 +1,18 @@
-// Chooses the next block (part of the training data) for a worker when the blocks are the cells of
-// a grid. In matrix factorisation, for example, a block holds the ratings of one group of users (a
-// row of the grid) for one group of items (a column), and training on it updates the parameters of
-// both groups. Below, a *group* is thus a row or a column, and a *pass* is one traversal of all
-// blocks.
+// Chooses a worker's next block when the blocks are the cells of a grid, such as users by items in
+// matrix factorisation. A block updates the parameters of two *groups*, its row and its column.
 //
-// There are two goals. Workers should not update the same parameters at the same time, so two
-// workers get blocks with a group in common only if their nodes have no other choice. And
-// parameters should rarely move between nodes, so this class records which node used each group
-// last, and the group is said to be *at* that node. A node's *own* blocks are those in the rows
-// that are at that node.
+// Two workers get blocks with a group in common only if their nodes have no other choice.
+// Parameters should also move rarely: a group is *at* the node that used it last, and a node's
+// *own* blocks are those in its rows. With several nodes, a worker works through its node's own
+// blocks in one column, so rows stay and each column, which should have fewer parameters, visits
+// each node once per pass. With one node, a worker stays in one row, for the CPU caches.
 //
-// With several nodes, a worker stays in one column and works through the node's own blocks in
-// that column. The BlockPlan, which describes the blocks, should give a column fewer parameters
-// than a row, so that columns are cheaper to move. Rows therefore stay where they are, and a column
-// visits each node once per pass. With one node, a worker stays in one row instead, whose
-// parameters then remain in the CPU caches.
+// A node that runs out of blocks takes rows from another, and between passes the rows are
+// redistributed by measured speed. A node that is too slow for any row pauses for 1, 2, 4 and then
+// 8 passes before it is measured again.
 //
-// To balance the load, a node that runs out of blocks takes rows from another (see rows_to_take()),
-// and before the next pass the rows are redistributed in proportion to the measured speeds. A node
-// that is too slow to be given any row pauses for 1, 2, 4 and then 8 passes. After each pause it
-// may take rows again, so that its speed is measured anew.
-//
-// In a job with many nodes, one central scheduler cannot keep up with all moves of columns between
-// nodes. From 64 nodes on, the workers may therefore agree among themselves on who uses which
-// column (BlockPlan::workers_reserve_columns), in which case this class only distributes the rows.
-// It treats each worker as a node of its own, and gives it a *stripe* at a time: its own blocks in
-// several columns.
+// With BlockPlan::workers_reserve_columns this class only distributes the rows. It treats each
+// worker as a node, and gives it a *stripe* at a time: its own blocks in several columns.
 #pragma once
 
 #include <array>
@@ -117,42 +104,34 @@ class Grid {
     std::vector<NumberSet> at;     // by node: its groups
     std::vector<uint32_t> users;   // by group: how many assigned blocks use it
     std::vector<double> examples;  // by group, in a whole pass
-    NumberSet free, all;           // the groups that no assigned block uses, and all groups
+    NumberSet free, all;
 
     void move(uint32_t group, uint32_t to);
   };
   using Cell = BySide<uint32_t>;  // the numbers of a block's groups
 
-  // Considers the free groups in `near` that share an unassigned block with `group`, and returns
-  // the one with the most examples left. `group` is of kept_side_. Here and in choose_free(),
-  // `near` holds the groups of changing_side_ among which the worker may choose.
+  // `group` is of kept_side_. Here and in choose_free(), `near` holds the groups of changing_side_
+  // among which the worker may choose.
   std::optional<uint32_t> fullest(const UnassignedBlocks& left, uint32_t group,
                                   const NumberSet& near) const;
-  // Redistributes the rows among the nodes in proportion to their measured speeds.
   void rebalance_rows();
   // Removes the cell from `left`, counts it as work of the node, and returns its block.
   uint32_t take_cell(UnassignedBlocks& left, NodeId node, Cell cell);
   // The node's rows that have blocks left, or else one that it takes from another node.
   std::vector<uint32_t> rows_of_stripe(const UnassignedBlocks& left, NodeId node,
                                        const NumberSet& away);
-  // The rows that a node may take from other nodes: those that it may take only while no worker
-  // uses them, and those that it may take in any case.
   struct SpareRows {
     NumberSet if_free, even_if_in_use;
   };
   // Notes that the node has no blocks of its own left, and returns the rows that it may take.
   SpareRows on_ran_out(const UnassignedBlocks& left, NodeId node, const NumberSet& away);
-  // Finds the cell for take().
   std::optional<Cell> choose(const UnassignedBlocks& left, NodeId node,
                              std::optional<uint32_t> last, const NumberSet& away);
   // Looks for a block whose groups are both free.
   std::optional<Cell> choose_free(const UnassignedBlocks& left, NodeId node, const NumberSet& near,
                                   std::optional<uint32_t> last) const;
-  // The rows that a node may take from other nodes. It may take all rows of the nodes in `away`.
-  // Any other node gives up rows only if its speed (see taken_by_node_) is below `slower_than`, and
-  // it has more than 1/16 of an average node's examples per pass left. Such a row must have at
-  // least min_examples_to_move_ examples left. If its node is k times slower than the taking node,
-  // whose speed is `own`, that minimum is divided by k (by 16 if `own` is 0).
+  // All rows of the nodes in `away`, and those that are worth moving from nodes whose speed is
+  // below `slower_than`. `own` is the speed of the taking node.
   NumberSet rows_to_take(const UnassignedBlocks& left, const NumberSet& away, double own,
                          double slower_than) const;
   // Looks for a block although one or both of its groups are in use. Here `near` holds the rows

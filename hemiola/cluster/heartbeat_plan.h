@@ -1,30 +1,18 @@
-// Decides which links (connections between two nodes) carry heartbeats, so that a large job with n
-// nodes does not need n² of them. The job's current nodes are its *members*, and their ordered list
-// is the *membership*.
+// Decides which links carry heartbeats, so that a large job does not need n² of them.
 //
-// In a small job every node sends heartbeats to every other. In a large one (see is_large()), the
-// nodes do so only while something is wrong, or while a new membership is being set up. The job is
-// then *on alert*, and otherwise *calm*:
+// While a job is *on alert*, every node sends heartbeats to every other. A small job always is, and
+// a large one only while something is wrong or a membership is being set up.
 //
-//  - The leader, the node that coordinates the job, always exchanges heartbeats with all members.
-//    So it notices any node that stops, and all members notice if the leader stops.
-//  - In a calm job each other node *probes* up to two members with each heartbeat, in turn: it asks
-//    them for an answer. So every open link is tested in both directions from time to time.
-//  - An unanswered probe does not count as a failure, as it may wait behind data on a slow link.
-//    After at least three heartbeat periods, the node only reports the link to the leader as
-//    *overdue*.
-//  - If any link is overdue or has failed, the leader's heartbeats put the job on alert. A node
-//    whose link to the leader is overdue or has failed goes on alert by itself.
-//  - In a large job, two nodes other than the leader connect only when they need to. A link is *in
-//    doubt* while a node reports it as overdue, failed, or still being opened. If some link is in
-//    doubt at two of the leader's heartbeats in a row, the nodes also open the links that they have
-//    not needed yet (peer_connections.h).
+//  - The leader always exchanges heartbeats with all members.
+//  - Without an alert, each other node *probes* up to two members per heartbeat, in turn.
+//  - A probe may wait behind data, so a missing answer only makes the link *overdue*.
+//  - If any link is overdue or has failed, the leader puts the job on alert. A node whose link to
+//    the leader is in that state goes on alert by itself.
+//  - If some link is *in doubt* (overdue, failed or being opened) at two of the leader's heartbeats
+//    in a row, the nodes also open the links that they have not needed yet.
 //
-// A node therefore takes silence on a link for a failure only while both its ends send heartbeats
-// on it, and the decision to remove a node (roll_call.h) uses the same reports of failed links as
-// in a small job. What differs is the delay until a silent link between two healthy nodes is
-// noticed: it is longer by up to the time in which every link is probed once, which at the default
-// heartbeat period is one second per 16 members.
+// Silence thus counts as a failure only while both ends send heartbeats. A silent link between two
+// healthy nodes is noticed later than in a small job, by default by up to 1 s per 16 members.
 #pragma once
 
 #include <algorithm>
@@ -41,9 +29,6 @@ class HeartbeatPlan {
   // `options` must outlive this.
   explicit HeartbeatPlan(const ClusterOptions& options) : options_(options) {}
 
-  // Whether a job with this membership is large, and so can be calm. Membership::participants()
-  // counts the members and the nodes that are in the process of leaving the job. A job that is not
-  // configured to survive failures of nodes is always on alert.
   bool is_large(const Membership& membership) const {
     return options_.survives_failures &&
            membership.participants() > options_.max_nodes_always_alert;

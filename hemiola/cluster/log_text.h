@@ -18,11 +18,10 @@ std::string name_of(NodeId node);  // "node 2"
 // "node 2", "nodes 1 and 2", "nodes 1, 2, 3 and 17 more".
 std::string names_of(std::span<const NodeId> nodes);
 
-// "worker 5 on node 2"; "workers 4 and 5 on node 2, worker 7 on node 3 and 9 more". `membership` is
-// the list of the job's current nodes, which determines where each worker runs.
+// "worker 5 on node 2"; "workers 4 and 5 on node 2, worker 7 on node 3 and 9 more".
 std::string names_of(std::span<const WorkerId> workers, const Membership& membership);
 
-// The node that runs the worker. REQUIRES: that node is in `membership`.
+// REQUIRES: the worker's node is in `membership`.
 NodeId node_of(WorkerId worker, const Membership& membership);
 
 }  // namespace hemiola

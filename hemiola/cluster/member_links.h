@@ -1,11 +1,8 @@
-// What one node knows about its links (connections) to the other members of the job. The
-// *membership* is the ordered list of these nodes.
+// What one node knows about its links to the other members.
 //
-// A link can fail in one direction only, and the end that still receives messages (that *hears* the
-// other) cannot notice that by itself. So every heartbeat carries the sender's LinkReport, which
-// lists the links with which it has a problem, and this class combines the node's own observations
-// with what each peer last said. It only keeps this information; roll_call.h uses it to decide
-// which nodes are removed from the job.
+// A link can fail in one direction only, and the end that still hears the other cannot notice that.
+// So every heartbeat carries the sender's LinkReport, and this class combines the node's own
+// observations with what each peer last said.
 #pragma once
 
 #include <map>
@@ -20,14 +17,10 @@
 
 namespace hemiola {
 
-// How the report rates the link to `peer`. A LinkState has a Reception for each direction, which
-// ranges from good through overdue (nothing has come for three heartbeat periods) to failed. Links
-// that the report does not list are good.
+// Links that the report does not list are good.
 LinkState state_in(const LinkReport& report, NodeId peer);
 
-// Whether the link between two members is opened only when it is needed. In a large job, which by
-// default is one of more than 8 nodes (heartbeat_plan.h), that holds for all links but those of the
-// leader, which is the first member.
+// In a large job, this holds for all links but those of the leader.
 bool opens_on_demand(const Membership& membership, bool is_large_job, NodeId a, NodeId b);
 
 class MemberLinks {
@@ -46,44 +39,35 @@ class MemberLinks {
   // Describes a member that this node does not hear, which is called *lost*.
   struct Loss {
     Cause cause{};
-    std::string why;  // an explanation for messages to the user
+    std::string why;
     Instant since;
   };
 
-  // `detector` says which peers' heartbeats are missing. Both arguments must outlive this.
+  // Both arguments must outlive this.
   MemberLinks(const ClusterOptions& options, const FailureDetector& detector)
       : options_(options), detector_(detector) {}
 
-  // Call this when the membership changes. It keeps what is known of members that are still without
-  // a connection, and forgets all else. `from` is the old membership, `to` the new one, and
-  // `connected` has the peers to which this node has a connection. The other links are expected to
-  // be opened now, unless opens_on_demand() holds for them.
+  // Keeps what is known of members that are still not `connected`, and forgets all else. Their
+  // links are expected to be opened now, unless opens_on_demand() holds for them.
   void change_membership(const Membership& from, const Membership& to,
                          const std::set<NodeId>& connected, bool is_large_job, Instant now);
   // The members to which this node has had no reason to connect yet.
   const std::set<NodeId>& unopened() const { return unopened_; }
-  // Call this when this node begins to connect to a member in unopened().
   void begin_opening(NodeId member, Instant now);
   void forget(NodeId member);  // drops its Loss, its report and its entry in unopened()
-  // Call this when the members begin to train, and when they resume after a change of membership.
-  // From then on, this membership determines which node holds each row of the model, and which
-  // holds the row's backup (a second copy).
+  // From the start of work, this membership determines where each row and its backup are.
   void begin_work(const Membership& membership) { recent_rings_ = {membership.members}; }
-  // The lists of members of all memberships since the last begin_work(). Each list is treated as a
-  // ring, in which backups go to the next node. A row and its backup may still be on nodes that are
-  // neighbours in any of these rings; see Connectivity::recent_rings in survivors.h.
+  // See Connectivity::recent_rings in survivors.h.
   const std::vector<std::vector<Member>>& recent_rings() const { return recent_rings_; }
 
   // Notes that this node does not hear the member, unless stronger evidence is known already.
   void lose(NodeId member, Cause cause, const std::string& why, Instant now);
-  // Call this when a connection to the member has been made. If an earlier one had failed, the
-  // member stays lost until restore(), because only a heartbeat shows whether the same process is
-  // at the other end.
+  // If an earlier connection had failed, the member stays lost until restore(), because only a
+  // heartbeat shows whether the same process is at the other end.
   void connected(NodeId member);
   // Call this when the member is heard and has the same membership as this node. True if it counted
   // as lost until now.
   bool restore(NodeId member) { return losses_.erase(member) > 0; }
-  // Stores the report that came with a heartbeat of the member.
   void take_report(NodeId member, LinkReport report);
 
   // Returns nullptr unless the member is lost.
@@ -97,16 +81,14 @@ class MemberLinks {
   // True if this node has lost no member, and all peers' reports are empty. Heartbeats that are
   // merely overdue at this node do not count.
   bool all_good() const { return losses_.empty() && reports_.empty(); }
-  // True if this node or any peer reports a link as overdue, failed, or being opened. `own` is the
-  // result of report().
+  // True if `own` or any peer's report has a link that is overdue, failed, or being opened.
   bool any_in_doubt(const LinkReport& own) const;
-  // This node's own report.
   LinkReport report(const Membership& membership, Instant now) const;
   // The latest reports of the peers; empty ones are left out.
   const std::map<NodeId, LinkReport>& peer_reports() const { return reports_; }
 
  private:
-  Reception inbound(NodeId member, Instant now) const;  // how well this node hears it
+  Reception inbound(NodeId member, Instant now) const;
   LinkState state_of(NodeId member, Instant now) const;
   std::set<NodeId> accused_by_peers() const;  // the members to which a peer's link has failed
 

@@ -1,12 +1,6 @@
-// Collects the changes that the next membership (the list of the job's nodes) should make, and
-// proposes that membership. A proposal takes effect only if the membership store, the service that
-// holds the current list, accepts it in a compare-and-swap operation. In a job without such a
-// service, the proposal is sent directly to the nodes.
-//
-// Nodes ask to join, ask to leave, or are removed after a failure. At most one proposal is pending
-// at a time; changes that come up in the meantime go into the next one. The Coordinator
-// (coordinator.h), which runs on the node that leads the job, decides whether a change is allowed,
-// and what happens to the job if it is not.
+// Collects the joins, departures and removals for the next membership, and proposes it to the
+// membership store, or without one sends it directly to the nodes. At most one proposal is pending;
+// later changes go into the next. The Coordinator decides whether a change is allowed.
 #pragma once
 
 #include <map>
@@ -23,33 +17,25 @@ namespace hemiola {
 
 class MembershipPlanner {
  public:
-  // What the members of the current membership are doing: they wait for the first nodes to join,
-  // connect to each other, or train.
   enum class Stage : uint8_t { gathering, connecting, running };
 
   // Both arguments must outlive the planner. `membership` is always the coordinator's current one.
   MembershipPlanner(const ClusterOptions& options, const Membership& membership)
       : options_(options), membership_(membership) {}
 
-  // Forgets the changes that the new membership has made, and logs those changes. Here and below,
-  // `out` collects the proposals, messages and log lines that a method produces.
+  // Logs and forgets the changes that the new membership has made.
   void on_membership_changed(Outbox& out);
   // Proposes the next membership, unless nothing would change or is_blocked() is true.
   void propose(Stage stage, Instant now, Outbox& out);
-  // Proposes the next membership even if it has the same members. This lets the nodes redistribute
-  // the model's parameters more evenly, which they can do only when a membership begins. Does
-  // nothing if proposals are blocked.
+  // Proposes the next membership even if it has the same members, unless is_blocked().
   void propose_rebalancing(Instant now, Outbox& out);
   bool is_pending() const { return proposed_at_.has_value(); }
   bool is_blocked() const { return is_pending() || held_; }
-  // While `held` is true, nothing is proposed. After a failure, the coordinator keeps it true until
-  // it has been decided which nodes to remove.
   void set_held(bool held) { held_ = held; }
   // Forgets a proposal that has been pending for a second, because the membership store may have
   // missed it. Returns true if there was one.
   bool expire_proposal(Instant now);
 
-  // The nodes that have asked to join, and are not members yet, each with its request.
   const std::map<NodeId, Join>& joining() const { return joining_; }
   // Both return true if the set of joining nodes has changed.
   bool add_joining(NodeId node, const Join& join) {
@@ -62,19 +48,13 @@ class MembershipPlanner {
   void remove(NodeId node);
   // How many members would be left if `node` were removed too.
   size_t members_without(NodeId node) const;
-  // Notes that a *roll call* has chosen the node for removal, which makes it *excluded*. In a roll
-  // call (roll_call.h), one node asks all members which of their network links have failed, and
-  // chooses the members that can continue together. A later result of the roll call may retract the
-  // exclusion.
+  // Notes that a roll call has chosen the node for removal. A later result may retract that.
   void mark_excluded(NodeId node);
   bool is_excluded(NodeId node) const { return excluded_.contains(node); }
-  // `nodes` has the nodes that are now to be removed, each with the reason. Cancels the removal of
-  // every other excluded node.
   void retract_exclusions_except(const std::map<NodeId, std::string>& nodes);
   // Notes that messages of the node may have been lost under this membership. Its later messages
   // must be ignored, and a new membership follows even if it has the same members.
   void mark_interrupted(NodeId node) { interrupted_.insert(node); }
-  // Whether the coordinator must ignore the node's messages.
   bool ignores(NodeId node) const { return removed_.contains(node) || interrupted_.contains(node); }
 
   // Records that the node wants to leave. With `may_wait`, its departure is postponed while it
@@ -83,7 +63,7 @@ class MembershipPlanner {
   bool request_leave(NodeId node, bool may_wait, Instant now);
   struct Departure {
     std::vector<NodeId> leaving;
-    size_t staying = 0;  // the number of members that remain
+    size_t staying = 0;
     // The time of the oldest request. Requests that have already had to wait, because too few nodes
     // would have stayed, count only if there is no other.
     Instant first_request;

@@ -1,7 +1,4 @@
-// The status that nodes share in their heartbeats: which nodes are still loading their data, and
-// how long their workers have waited for others. The heartbeats of the leader, which coordinates
-// the job, add the *leader status*: how long the job has run, what the workers are waiting for (as
-// text for the user), and whether the job is shutting down.
+// The status that nodes share in their heartbeats.
 #pragma once
 
 #include <map>
@@ -15,7 +12,7 @@ namespace hemiola {
 
 class NodeStatus {
  public:
-  // `options` must outlive this object. options.self is this node's id.
+  // `options` must outlive this object.
   explicit NodeStatus(const ClusterOptions& options) : options_(options) {
     set_loading(options.self, options.loads_data_first);
   }
@@ -47,21 +44,14 @@ class NodeStatus {
   }
 
   uint64_t next_heartbeat_number() const { return heartbeats_ + 1; }
-  // Returns the next heartbeat of this node. The caller fills in the fields that are cleared here:
-  //   links            the state of this node's connections
-  //   roll_call        asks the receiver to reply at once with a heartbeat of its own
-  //   answers          in such a reply, the number of the heartbeat that asked for it
-  //   alert            the leader wants heartbeats on all connections (in a large job, nodes
-  //                    otherwise send them only to the leader and to a few others in turn)
-  //   opens_all_links  the leader tells every node to connect to all others (in a large job, nodes
-  //                    otherwise connect only when they need to)
+  // The caller fills in the fields that are cleared here.
   Heartbeat next_heartbeat(bool with_leader_status) {
     Heartbeat heartbeat = with_leader_status ? leader_status_ : Heartbeat{};
     heartbeat.links.clear();
     heartbeat.roll_call = heartbeat.alert = heartbeat.opens_all_links = false;
     heartbeat.answers = 0;
     heartbeat.number = ++heartbeats_;
-    heartbeat.instance = options_.instance;  // differs after each restart of the node
+    heartbeat.instance = options_.instance;
     heartbeat.is_loading_data = is_loading();
     heartbeat.waited = waited_[options_.self];
     return heartbeat;

@@ -1,5 +1,4 @@
-// The options of one node's cluster state machine (state_machine.h), which joins the job, detects
-// failed nodes and hands out work.
+// The options of one node's cluster state machine.
 #pragma once
 
 #include <cstdint>
@@ -13,16 +12,11 @@ namespace hemiola {
 // What to do about a connected but silent peer: wait and log it, end the job, or drop the peer.
 enum class OnSilence : uint8_t { wait, end, remove };
 
-// Where the membership (the list of the job's nodes) is stored; it changes only by
-// compare-and-swap. With `leader` it is in the leader, the first node of the list, whose failure
-// then ends the job. With `store` it is in a membership store outside of the nodes (etcd, a shared
-// folder, or a service of Hemiola's own launcher).
+// With `leader`, the leader's failure ends the job. `store` is a membership store outside of the
+// nodes: etcd, a shared folder, or the supervisor.
 enum class MembershipStorage : uint8_t { leader, store };
 
-// Deliberate defects, which tests enable to show that their checks would detect them. Blocks are
-// the parts of the training data that workers are assigned, and a link is a connection between two
-// nodes. A *large* job has more nodes than ClusterOptions::max_nodes_always_alert, whose comment
-// also explains "on alert".
+// Negative controls.
 enum class ClusterSabotage : uint8_t {
   none,
   reassigns_finished_blocks,  // after a membership change
@@ -31,7 +25,7 @@ enum class ClusterSabotage : uint8_t {
   // A new leader drops the requests to join or leave that came before it knew that it leads.
   drops_early_requests,
   ignores_quorum,  // any side of a network partition removes the others, however small it is
-  // The leader ends a pass over the data while reports of finished blocks are still in flight.
+  // The leader ends a pass while reports of finished blocks are still in flight.
   closes_pass_early,
   never_opens_all,  // a large job chooses whom to remove without testing its unopened links
   never_probes,     // a large job that is not on alert tests only links to the leader
@@ -42,8 +36,7 @@ struct TimeLimit {
   double seconds = 0;        // 0: none
   std::string name() const;  // in the form that parse_time_limit() reads
 };
-// Reads a text such as "none", "30 s", "10 min" or "8 h". Otherwise it throws an Error that lists
-// these forms.
+// Reads a text such as "none", "30 s", "10 min" or "8 h", or throws Error.
 TimeLimit parse_time_limit(std::string_view text);
 
 struct ClusterOptions {
@@ -66,24 +59,17 @@ struct ClusterOptions {
 
   Duration join_timeout = seconds(60);     // how long to wait for nodes to join, and to get ready
   Duration heartbeat = milliseconds(250);  // the time between two heartbeats
-  // A job is *on alert* while every node sends heartbeats to every other. It always is if it has at
-  // most this many nodes or does not survive failures. Otherwise most links are opened on demand
-  // (peer_connections.h), and the job is on alert only while its membership changes or something is
-  // wrong, such as a failed link or an unanswered probe (ping). At other times each node exchanges
-  // heartbeats with the leader, and probes other nodes in turn, up to two per heartbeat
-  // (heartbeat_plan.h).
+  // A job with more nodes that survives failures is *large*: it sends fewer heartbeats
+  // (heartbeat_plan.h) and opens most links on demand (peer_connections.h).
   uint32_t max_nodes_always_alert = 8;
   Duration silence_warn = seconds(3);     // a peer's silence is logged when it is this long
   Duration silence_repeat = seconds(10);  // the interval at which it is logged again
   // If the job survives failures, the runtime replaces this with OnSilence::remove.
   OnSilence on_silence = OnSilence::wait;
-  // Under OnSilence::end, the job ends after a silence of this length. Under OnSilence::remove, the
-  // peer is removed then, or sooner if the silence has lasted 2 s and also four times the longest
-  // gap between its heartbeats (a maximum that decays by 2 % with each heartbeat).
+  // See judge_silence() in failure_detector.h.
   Duration silence_limit = seconds(30);
-  // For how long a healthy node may be too busy to send heartbeats, for example in a loop over all
-  // parameters of a large model. This time is subtracted from a silence before the limits above
-  // apply.
+  // For how long a healthy node may be too busy to send heartbeats, for example in a loop over a
+  // large model. It extends the limits above.
   Duration busy_allowance{};
 
   // The job survives the failure of nodes, and new nodes may join.
@@ -91,29 +77,24 @@ struct ClusterOptions {
   uint32_t min_nodes = 1;  // the fewest nodes with which the job continues
   // The job continues even if a failure has reset some parameters to their initial values.
   bool allow_row_reset = false;
-  // The job promises to count each update once, so it cannot continue with parameters (rows of its
-  // tables) that may have lost updates, even if they were restored from a checkpoint.
+  // The job ends if rows may have lost updates, even if they were restored from a checkpoint.
   // `allow_row_reset` overrides this.
   bool needs_every_update = false;
   MembershipStorage membership_storage = MembershipStorage::leader;
-  // How long a job that cannot continue waits for the membership store, for a quorum (half of the
-  // nodes that may still be running) to be reachable, or for space on a disk.
+  // How long a blocked job waits for the membership store, for a quorum, or for space on a disk.
   Duration patience = seconds(600);
   TimeLimit time_limit;  // the job saves its progress and ends this long after it began or resumed
   // If it is unclear whether a node or only a link has failed, no node is removed until no link has
   // failed or recovered for this long.
   Duration link_recovery_timeout = seconds(1);
   Duration connect_timeout = seconds(10);  // how long the first connection to a peer may take
-  // How many of this node's other state machines, such as that of the parameter server, hold
-  // parameters of the model. Before work starts, each must report that workers can use its
-  // parameters.
+  // How many of this node's other state machines hold parameters. Each must report that it is ready
+  // before work starts.
   uint32_t state_machines = 0;
-  // The node is still loading its training data when it starts, and tells the state machine when it
-  // has finished (with the event Prepared of core/state_machine.h).
+  // The node starts while it is still loading its data, and the event Prepared follows.
   bool loads_data_first = false;
 
-  // Identifies this execution of the job. If this node creates the first membership, it stores the
-  // identifier there.
+  // Identifies the run. The node that creates the first membership stores it there.
   std::string run;
 
   Duration end_wait = seconds(1);  // how long nodes wait for each other when the job ends
@@ -127,8 +108,7 @@ inline uint32_t max_nodes(const ClusterOptions& o) {
   return o.max_nodes > 0 ? o.max_nodes : o.nodes;
 }
 
-// Registers in `s` those options that the user can set. They are settings of the section [cluster]
-// of a job's configuration file, except for `time_limit`, which is train.time.
+// Declares the settings of [cluster], and `time_limit` as train.time.
 void declare(Settings& s, ClusterOptions& o);
 
 // Throws Error when the settings make no sense.

@@ -1,20 +1,11 @@
-// The connections of one node: those that work, and those that it is still trying to make. A *link*
-// is the connection between two nodes of the job. MemberLinks (member_links.h) tracks the links
-// that this node has not needed yet.
+// The connections of one node: those that work, and those that it is still dialling.
 //
-// In a small job all nodes connect to each other before training begins. In a large one (by
-// default, above eight nodes; see heartbeat_plan.h), they connect only to the *leader*, the node
-// that coordinates the job. The other links are *unopened* until they are needed. Either end opens
-// such a link when it has a first message for the other (core/unopened_links.h). All links are
-// opened when a node from which a heartbeat or an answer is expected stays silent for three
-// heartbeat periods or somewhat longer, or when the leader has failed. The state of all links is
-// thus available for deciding which unreachable nodes to remove from the job (roll_call.h).
+// In a small job all nodes connect before training begins. In a large one they connect only to the
+// leader, and either end opens another link at its first message (core/unopened_links.h). All links
+// are opened when one stays in doubt (heartbeat_plan.h) or the leader fails, for the roll call.
 //
-// An attempt that fails is repeated after a pause, which doubles each time, up to 500 ms. This
-// class only tracks the attempts and asks the network layer, real or simulated, to *dial*, which
-// means to open a connection. Its caller, the state machine that manages the job's set of nodes,
-// decides when to give up. Methods put their effects (requests to dial, timers and log messages)
-// into the Outbox `out`.
+// A failed attempt is repeated after a pause that doubles up to 500 ms. The caller decides when to
+// give up.
 #pragma once
 
 #include <map>
@@ -39,11 +30,9 @@ class PeerConnections {
   // True from dial() until the connection works, including the pauses between attempts.
   bool is_dialling(NodeId peer) const { return dials_.contains(peer); }
   bool is_dialling(NodeId peer, const std::string& address) const;
-  // True if an attempt is under way. The network layer reports a broken or failed connection with a
-  // PeerLost event. During an attempt, such an event means that the attempt has failed.
+  // True if an attempt is under way, so that a PeerLost event means that it has failed.
   bool awaits_result(NodeId peer) const;
-  // True while an unopened link is being opened. The caller passes `has_listened` to dial() for
-  // such links.
+  // The caller passes `has_listened` to dial() for the links that it opens on demand.
   bool is_opening_on_demand(NodeId peer) const {
     return is_dialling(peer) && dials_.at(peer).has_listened;
   }

@@ -1,19 +1,10 @@
-// The record of which work a job has finished.
+// The record of which work a job has finished: the results of the *closed* passes, and the finished
+// blocks of the current one. Every node keeps a copy, so that the next leader can merge the copies
+// and resume from them. Checkpoints store it too.
 //
-// When a node fails or joins, the job must continue where it was: no block (part) of the training
-// data may be skipped, and none that is finished should be trained again. Work is organised in
-// passes, which run one after another, and each pass covers each of its blocks once. A collective
-// operation of all workers, such as a barrier, counts as a pass without blocks. A pass is *closed*
-// when all its blocks are finished and their results are summed. The log holds the results of the
-// closed passes and the finished blocks of the current one. Every node keeps a copy, so that
-// whichever node is the next *leader*, which coordinates the job, can merge the copies and resume
-// from them. Checkpoints store it too.
-//
-// A process that replaces a failed one catches up by *replaying* the user's training program: it
-// runs the program from the top, and closed passes return their logged results at once. To keep the
-// log small over millions of passes, the program can record a *restart point* in a loop, which is a
-// snapshot of the loop's variables. A replay then jumps to that point, so the results of the passes
-// since the loop's previous point are no longer needed and are forgotten.
+// A replacement process *replays* the program from the top, and closed passes return their logged
+// results at once. It jumps to each loop's latest restart point, so the log forgets the passes
+// since the loop's previous point and stays small.
 #pragma once
 
 #include <algorithm>
@@ -40,7 +31,7 @@ struct RestartPoint {
   // loop's restart point is dropped when the outer loop records a later one.
   static constexpr uint32_t kFirstInnerLoop = 3u << 30;
 
-  uint32_t loop = 0;  // the number that identifies the loop
+  uint32_t loop = 0;
   uint32_t pass = 0;  // the first pass after the point
   // The loop's variables, encoded. They replace those of the loop's previous point.
   std::string state;
@@ -51,10 +42,9 @@ struct RestartPoint {
   bool operator==(const RestartPoint&) const = default;
 };
 
-// The results of a pass.
 struct PassTotals {
   std::vector<double> blocks;   // the values of its blocks, summed in order of block number
-  std::vector<double> reduced;  // the result of the workers' all-reduce (sum) that ends the pass
+  std::vector<double> reduced;  // the result of the Reduce that ends the pass
   double ended = 0;             // when the pass ended, in seconds since the job began
   // The restart points recorded since the previous pass. Empty in the totals that a ProgressLog
   // stores.
@@ -68,8 +58,7 @@ enum class Concluded : uint8_t { not_yet, early, complete };
 class ProgressLog {
  public:
   ProgressLog() = default;
-  // Restores a log from a checkpoint. The current pass has no finished blocks yet, and the
-  // history() of changes in the set of nodes is empty.
+  // Restores a log from a checkpoint, without finished blocks and with an empty history().
   ProgressLog(uint32_t pass, double last_pass_ended, std::map<uint32_t, PassTotals> totals,
               const std::vector<RestartPoint>& restart_points);
 
@@ -79,7 +68,6 @@ class ProgressLog {
   bool ends_at_checkpoint() const { return ends_at_checkpoint_; }
   // Returns nullptr if the pass is not closed yet, or if its totals have been forgotten.
   const PassTotals* totals(uint32_t pass) const;
-  // All totals that are still stored, by pass.
   const std::map<uint32_t, PassTotals>& totals() const { return totals_; }
   // The latest point of each loop, by loop.
   const std::map<uint32_t, RestartPoint>& restart_points() const { return restart_points_; }
@@ -89,14 +77,11 @@ class ProgressLog {
   // A log with only pass() and done(), which is cheap to copy however many totals this one has.
   ProgressLog only_current_pass() const;
   Concluded concluded() const { return concluded_; }
-  // The counts of failures and of other changes in the set of nodes.
   History& history() { return history_; }
   const History& history() const { return history_; }
-  // When the last closed pass ended, in seconds since the job began. This time is kept even if the
-  // totals of that pass are forgotten.
+  // In seconds since the job began. It is kept even if the totals of that pass are forgotten.
   double last_pass_ended() const { return last_pass_ended_; }
-  // A lower bound on how long the job has run. It is the larger of last_pass_ended() and the job's
-  // running time at the checkpoint from which it resumed (History::resumed_at).
+  // A lower bound on how long the job has run.
   Duration elapsed() const { return std::max(history_.resumed_at, seconds(last_pass_ended_)); }
 
   // Records a finished block, unless `pass` is not the current one or the block is known already.
@@ -124,8 +109,7 @@ class ProgressLog {
   void start_over();
 
   void encode(Writer& out) const;
-  // The caller must check afterwards whether `in` has failed, which means that the bytes were
-  // malformed.
+  // The caller must check afterwards whether `in` has failed.
   static ProgressLog decode(Reader& in);
 
  private:

@@ -1,8 +1,5 @@
-// Adds up the vectors that a range of consecutively numbered workers contribute to a distributed
-// sum. Each sum is a numbered *round*, to which every worker contributes one vector. A *part*
-// (ReducePart in messages.h) is the contribution of one worker, or the sum over several consecutive
-// ones. The parts are added in order of WorkerId, so the result has the same bits whatever the
-// order in which they arrive.
+// Adds up the ReduceParts of a range of consecutive workers. The parts are added in order of
+// WorkerId, so the result has the same bits whatever the order in which they arrive.
 #pragma once
 
 #include <cstdint>
@@ -18,23 +15,19 @@ namespace hemiola {
 
 class Reducer {
  public:
-  // Sums over `workers` workers, of which `first` has the lowest number.
   explicit Reducer(uint32_t workers, WorkerId first = WorkerId{0})
       : first_(first), next_round_(workers) {}
 
-  // Whether all workers of the part are in this reducer's range.
   bool covers(const ReducePart& part) const;
 
   struct Result {
     std::optional<ReducePart> sum;  // of the whole range, if this was the round's last part
     std::string error;              // why the part is invalid; empty if it is not
   };
-  // Adds a part to its round. A part that was sent again after a broken connection (`part.resent`)
-  // is ignored if it has been added before. REQUIRES: covers(part).
+  // A `resent` part is ignored if it has been added before. REQUIRES: covers(part).
   Result add(ReducePart part, Instant now);
 
-  // The oldest incomplete round, when its first part arrived, and the workers whose parts are
-  // missing.
+  // The oldest incomplete round.
   struct Waiting {
     uint32_t round = 0;
     Instant since;

@@ -84,7 +84,6 @@ std::optional<Survivors> RollCall::decide(const LinkReport& own, bool has_state,
   return survivors;
 }
 
-// Returns nullopt while some member has neither answered nor failed.
 std::optional<Connectivity> RollCall::gather(const LinkReport& own, bool has_state) const {
   const bool leader_stores_membership = options_.membership_storage == MembershipStorage::leader;
   Connectivity known{.self = options_.self, .self_must_stay = leader_stores_membership};

@@ -1,42 +1,25 @@
-// Decides when nodes are removed from the membership (the ordered list of the job's nodes) after
-// links have failed. A *link* is the connection between two of these nodes, which are called
-// *members*.
+// Decides when nodes are removed after links have failed.
 //
-// A node that no longer hears from its peers cannot tell whether they have failed or it is cut off
-// itself. So the most senior node that can be reached (the earliest in the membership, usually the
-// leader, which coordinates the job) first holds a roll call: its heartbeats ask for an immediate
-// answer, and each answer shows that the link works in both directions and carries the peer's
-// LinkReport, which lists its links that do not work. When every member has answered or its link
-// has failed, choose_survivors() picks the next membership. After a crash this takes one round
-// trip.
+// A node that no longer hears its peers cannot tell whether they have failed or it is cut off
+// itself. So the most senior reachable node, the *caller*, holds a roll call: its heartbeats ask
+// for an immediate answer, which proves the link and carries the peer's LinkReport. When every
+// member has answered or its link has failed, choose_survivors() picks the next membership. After a
+// crash this takes one round trip.
 //
 // These rules keep outdated or incomplete reports from evicting healthy nodes:
-//  - Whenever the set of its own failed links changes, the *caller* (the node that holds the roll
-//    call) discards earlier answers.
-//  - The caller decides at once only if nobody, itself included, hears from the nodes to be
-//    removed. If some members cannot tell yet, because they are still opening their link to such a
-//    node (by default, jobs of more than 8 nodes open links on demand), a member besides the caller
-//    must also have lost contact with that node. If these conditions do not hold, the caller waits
-//    until no link has failed or recovered for the time ClusterOptions::link_recovery_timeout.
-//  - Each node's share of the model is backed up on the next node in the membership, so removing
-//    two *neighbours* in that list loses parameters. The caller therefore also waits for that time
-//    before it removes a node whose neighbour has left the membership since the nodes last trained.
-//    Such a node may now hold the only copy of some parameters. The wait gives other members time
-//    to report that they still reach it.
-//  - The caller does not choose between the two ends of a failed link while other links are still
-//    being opened (peer_connections.h), because those may fail too and show which end is at fault.
-//  - Before it removes both a node and the holder of its backups, it gives them 10 seconds to
-//    return, unless both are known to have exited. It waits equally long if its choice keeps two
-//    nodes that only other members can reach, and removing either would lose parameters. It cannot
-//    see whether the link between these two has failed too.
-//  - One side of a network partition may continue only with a quorum: at least half of the members
-//    that may be running. Members that closed or refused their connections count as not running,
-//    but a firewall can cause the same symptoms. A side that has a quorum only because it leaves
-//    out such members therefore waits 3 seconds, so that they can propose a membership first if
-//    they are running after all. The membership store, an external service, accepts only the first
-//    of several competing proposals.
-//  - A caller that has just joined and does not have the model yet waits 3 seconds too, so that a
-//    node that has the model can propose first. Otherwise it might remove the model's only holder.
+//  - Whenever the set of its own failed links changes, the caller discards earlier answers.
+//  - It decides at once only if nobody hears the nodes to be removed and, while members are still
+//    opening links to such a node, a second member has lost it too. Otherwise it waits until no
+//    link has failed or recovered for ClusterOptions::link_recovery_timeout.
+//  - It also waits that long before it removes a node whose neighbour has left since the nodes last
+//    trained, because that node may hold the only copy of some rows.
+//  - It does not choose between the ends of a failed link while other links are being opened,
+//    because those may show which end is at fault.
+//  - It waits 10 s if that may save rows (Survivors::waiting_may_save_rows).
+//  - Members that closed or refused their connections do not count towards the quorum, but a
+//    firewall looks the same. A side that needs this for its quorum therefore waits 3 s, so that
+//    they can propose first.
+//  - A caller without the model waits 3 s too, or it might remove the model's only holder.
 //
 // The waiting times of the last three rules add up, and apply only with a membership store.
 #pragma once
@@ -50,9 +33,8 @@
 
 namespace hemiola {
 
-// One roll call. It lasts until all links work again, a more senior node can be reached again, or
-// the membership changes. `links` is what this node knows about the links of all members. The
-// constructor's arguments must outlive the object.
+// A roll call lasts until all links work again, a more senior node can be reached again, or the
+// membership changes. The constructor's arguments must outlive it.
 class RollCall {
  public:
   RollCall(const ClusterOptions& options, const Membership& membership, const MemberLinks& links)

@@ -437,7 +437,6 @@ bool ClusterStateMachine::on_sum(const Envelope& message, Outbox& out) {
   return true;
 }
 
-// Handles the messages that only the leader may send. Returns false if the message is invalid.
 bool ClusterStateMachine::on_leader_message(const Envelope& message, Instant now, Outbox& out) {
   switch (message.kind) {
     case Kind::membership: {

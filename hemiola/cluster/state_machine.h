@@ -1,62 +1,31 @@
-// The cluster state machine of one node. It makes a set of processes into one job: it joins the
-// job, connects to the other nodes, exchanges heartbeats, serves the *calls* (blocking requests) of
-// its workers, and ends when the job ends. The *membership* is the ordered list of the job's nodes,
-// and the first of them is the *leader*. On the leader this state machine also hosts the
-// coordinator (coordinator.h), which *admits* nodes (accepts them into the membership) and assigns
-// *work*, the blocks of training data. A *worker* is a training thread, and a *link* is the
-// connection between two members. Successive memberships are numbered by their *Generation*.
-//
-// The event loop, real or simulated, starts the state machine with a timer event whose tag is 0
-// (Tag::begin). The state machine puts all its effects, such as messages to send, into an Outbox.
-// Among them are these notices, which are events for the rest of its own node:
+// The cluster state machine of one node joins the job, connects to the other nodes, exchanges
+// heartbeats and serves its workers' calls. On the leader it also hosts the Coordinator. The driver
+// starts it with a timer event whose tag is 0, and it emits these notices:
 //
 //   MembershipChanged -> Connected -> JobStarted -> JobOver
 //          ^                               |  (when the membership changes)
 //          |                               v
 //          +-------------------------- StopWorkers
 //
-// Connected means that messages can be sent to all members, and JobStarted that all members are
-// ready for work. The event loop answers StopWorkers with the event WorkersStopped. Workers may
-// post calls (calls.h) between JobStarted and StopWorkers or JobOver. Only the call Fail, which
-// reports an error, may come at any time; if it names no worker (kNoWorker), the whole node has
-// failed. JobOver is emitted once, and after it the state machine neither reads nor completes any
-// call.
+// Connected means that messages can be sent to all members, and JobStarted that all are ready. The
+// driver answers StopWorkers with WorkersStopped. Workers may post calls between JobStarted and
+// StopWorkers or JobOver. Only Fail may come at any time; with kNoWorker it concerns the whole
+// node. JobOver is emitted once, and no call is read or completed after it.
 //
-// A node can join while it is still loading its data (ClusterOptions::loads_data_first). The
-// initial members wait until all of them have loaded their data, however long that takes. A running
-// job admits a node only after its Prepared event, which says that the data are loaded, so that
-// training never waits for a newcomer's data.
+// The initial members wait without a limit until all have loaded their data. A running job admits a
+// node only after its Prepared event, so that training never waits for a newcomer's data.
 //
-// If the job survives failures (ClusterOptions::survives_failures), a roll call, which asks all
-// members which of their links work (roll_call.h), decides which nodes have failed, and the next
-// membership leaves them out. Otherwise a broken connection ends the job, unless there is no
-// membership yet; then the connection is made again.
+// If the job survives failures, a roll call decides which nodes to remove. Otherwise a broken
+// connection ends the job once it has a membership.
 //
-// The rows of the model's parameter tables (matrices) are divided among the nodes. They are
-// *rebalanced*, so that each node owns about the same share again, only when a new membership
-// begins. When rows have been copied to the nodes that should own them (the notice RebalanceReady),
-// the leader proposes a membership with the same members. The leader postpones this proposal during
-// another change of the membership or a shutdown, or while the membership store (see below) is
-// unavailable, because rebalancing is never urgent. If another membership begins first, the
-// rebalancing is no longer pending.
+// After the notice RebalanceReady, the leader proposes a membership with the same members. That is
+// never urgent, so it waits out other changes, a shutdown and an outage of the membership store.
+// Any new membership cancels it.
 //
-// The leader decides why a job ends, so that all nodes give the same reason. Other nodes report
-// what they observe and wait up to ClusterOptions::end_wait for its answer. A node ends on its own
-// if no answer comes, if it has been removed, if the job stays blocked for too long (see
-// BlockedJob), or if it has lost the leader and no member can take over. Taking over requires a
-// *membership store*: a service outside of the nodes, such as etcd, that holds the membership.
-//
-// This class holds the node's phase and makes the decisions. These classes keep the state on which
-// the decisions rest:
-//
-//   PeerConnections   the connections that work, and those that are being made (*dialled*)
-//   FailureDetector   which peers have gone silent
-//   HeartbeatPlan     which links carry heartbeats
-//   LinkMonitor       which links have failed, and the roll call
-//   StoreMonitor      whether the membership store answers and still has the membership
-//   NodeStatus        what heartbeats say about the nodes, such as who is still loading data
-//   WorkerCalls       the pending calls of this node's workers, and the record of finished work
-//   SumTree           all-reduces of a few numbers over all workers, along a tree of the nodes
+// The leader decides why a job ends, so that all nodes give the same reason. The others report what
+// they observe and wait up to ClusterOptions::end_wait. A node ends on its own if no answer comes,
+// if it has been removed, if the job stays blocked for too long, or if it has lost the leader and
+// no member can take over, which requires a membership store.
 #pragma once
 
 #include <functional>
@@ -102,37 +71,25 @@ class ClusterStateMachine : public StateMachine {
 
   // Returns a value once for each time that the job has been blocked for 3 seconds during training.
   std::optional<BlockedJob> take_blocked_job() { return std::exchange(blocked_job_, std::nullopt); }
-  // Sets ClusterOptions::busy_allowance, the time for which a healthy node may be too busy to send
-  // heartbeats. It depends on the size of the model, and so is not known at first.
+  // The allowance depends on the size of the model, and so is not known at first.
   void set_busy_allowance(Duration time) { options_.busy_allowance = time; }
-  // Sets the total time that a worker of this node has waited for other workers so far, averaged
-  // over the node's workers. Heartbeats carry the value to the leader.
+  // Sets Heartbeat::waited.
   void set_waited(Duration own) { status_.set_waited(options_.self, own); }
-  // How long the workers of each member have waited. Empty unless this node is the leader and the
-  // workers are running.
+  // Empty unless this node is the leader and the workers are running.
   std::map<NodeId, Duration> waited() const;
   // On the leader: whether the job has been asked to stop.
   bool is_shutting_down() const { return coordinates() && coordinator_->is_shutting_down(); }
   // While this is set on the leader, nodes that ask to leave have to wait.
   void defer_departures(bool defers) { defers_departures_ = defers; }
-  // Records that the job's results are on disk. Call it after each change of the membership, before
-  // the node is ready. All members then learn of it with the record of finished work, even if this
-  // node leaves.
+  // Call this in each generation, before the node is ready. All members then learn of it with the
+  // progress log, even if this node leaves.
   void record_conclusion(Concluded how) { calls_.record_conclusion(how); }
-  // Sets how to find out whether this node has joined a running job and still waits for the model.
-  // If such a node runs a roll call, it waits before it proposes a membership, so that a node that
-  // has the model can propose one first (roll_call.h).
+  // A node that lacks the model lets others propose a membership first (roll_call.h).
   void set_model_check(std::function<bool()> lacks_model) { lacks_model_ = std::move(lacks_model); }
-  // Sets whether the job must end if a failure may have lost updates of its tables
-  // (ClusterOptions::needs_every_update). That is known only when the training program has declared
-  // its tables. Call it before the first event.
+  // This is known only when the program has declared its tables. Call it before the first event.
   void set_needs_every_update(bool needs) { options_.needs_every_update = needs; }
-  // Sets the record of finished work from which the job resumes. Call it before the first event. If
-  // the node has other state machines that hold model parameters, such as that of the parameter
-  // server (ClusterOptions::state_machines), it may instead be called from the callback that
-  // recreates them for a new membership (NodeCore::on_renew in core/node_core.h).
-  // REQUIRES: this node has not reported that it is ready to start work under the current
-  // membership.
+  // Call this before the first event or, if ClusterOptions::state_machines is not 0, from
+  // NodeCore::on_renew. REQUIRES: this node has not sent Ready under the current membership.
   void resume_from(ProgressLog log) { calls_.resume_from(std::move(log)); }
 
  private:
@@ -140,30 +97,26 @@ class ClusterStateMachine : public StateMachine {
   // `connecting` until work starts under that membership. It is `stopping_workers` before it adopts
   // a new membership.
   enum class Phase : uint8_t { idle, joining, connecting, running, stopping_workers, over };
-  // The kinds of timer: the start, the periodic tick for heartbeats and timeouts, the next attempt
-  // to connect, and the end of the wait for the leader's answer to a reported failure.
   enum class Tag : uint64_t { begin = 0, tick = 1, dial = 2, end_wait = 3 };
 
-  // How this node gets into the job.
   struct Joining {
     NodeId leader{0};  // the presumed leader, used until this node has a membership
     std::string leader_address;
-    bool requested = false;  // this node has asked to join
-    Instant waiting_since;   // to be admitted, or for work to start under the current membership
-    Duration logged_wait;    // how long it had waited when that was last logged
+    bool requested = false;
+    Instant waiting_since;  // to be admitted, or for work to start under the current membership
+    Duration logged_wait;   // how long it had waited when that was last logged
   };
   // How far this node has come towards starting work under the current membership.
   struct Readiness {
     bool connected = false;       // Connected has been emitted
     uint32_t state_machines = 0;  // how many of the node's other state machines are ready for work
-    Ready message;                // tells the leader that this node is ready for work
-    bool sent = false;            // `message` has been sent
+    Ready message;
+    bool sent = false;
   };
   // On the leader, under the current membership.
   struct Rebalancing {
     bool wanted = false;  // RebalanceReady has arrived
-    // How many DeferRebalancing calls still postpone the rebalancing, for example because a
-    // checkpoint is being saved.
+    // The number of open DeferRebalancing periods.
     int deferrals = 0;
   };
   // A failure that is waiting to be reported to the leader, or for the leader's answer. At the
@@ -173,7 +126,6 @@ class ClusterStateMachine : public StateMachine {
     Failed failed;
     Instant deadline;
   };
-  // The job is blocked (see BlockedJob).
   struct Blocked {
     Instant since;
     std::optional<ProgressLog> log;  // as it was at `since`, until it is moved into a BlockedJob
@@ -182,10 +134,8 @@ class ClusterStateMachine : public StateMachine {
   // Events, timers and heartbeats: state_machine.cc.
   void on_timer(uint64_t tag, Instant now, Outbox& out);
   void on_message(const Envelope& message, Instant now, Outbox& out);
-  // Handles the messages that only the leader may send. Returns false if the message is invalid.
+  // These three return false if the message is invalid.
   bool on_leader_message(const Envelope& message, Instant now, Outbox& out);
-  // These two handle the messages of SumTree: a child's partial sum, and the total from the parent.
-  // They return false if the message is invalid.
   bool on_part_of_child(const Envelope& message, Instant now, Outbox& out);
   bool on_sum(const Envelope& message, Outbox& out);
   void add_to_sum(ReducePart part, Instant now, Outbox& out);
@@ -199,11 +149,7 @@ class ClusterStateMachine : public StateMachine {
   void begin(Instant now, Outbox& out);
   void tick(Instant now, Outbox& out);
   Heartbeat next_heartbeat(Instant now);
-  // Whether this node now exchanges heartbeats with all others. That is always so, except in a
-  // *large* job: one that survives failures and has more than
-  // ClusterOptions::max_nodes_always_alert nodes. There, nodes other than the leader do it only
-  // outside the phase `running`, or while some link has failed or has been unexpectedly silent for
-  // about three heartbeat periods (FailureDetector::is_overdue).
+  // Whether this node now exchanges heartbeats with all others (heartbeat_plan.h).
   bool is_on_alert(Instant now) const;
   // Tells the failure detector from whom to expect heartbeats, and returns those peers.
   std::vector<NodeId> choose_heartbeat_peers(Instant now);
@@ -220,18 +166,14 @@ class ClusterStateMachine : public StateMachine {
   void on_membership(Membership membership, Instant now, Outbox& out);
   void adopt(Membership membership, Instant now, Outbox& out);
   void connect_to_members(Instant now, Outbox& out);
-  // A large job opens most links only when they are needed. These two open such links.
   void open_link(NodeId peer, Instant now, Outbox& out);
   void open_all_links(Instant now, Outbox& out);
   void send_ready_if_due(Outbox& out);
   void start(const Start& start, Instant now, Outbox& out);
   void rebalance_if_due(Instant now, Outbox& out);
-  // `run` identifies one execution of the job, as in Membership::run.
   bool is_own_run(const std::string& run) const;
-  // Handles an answer of the membership store.
   void on_stored(const Membership& membership, Instant now, Outbox& out);
   void form_first_membership(Instant now, Outbox& out);
-  // Stores the membership again, after the store has lost it or gone back to generation `stored`.
   void restore_membership(Generation stored, Outbox& out);
 
   // Failed links in a job that survives failures: state_machine_failures.cc.
@@ -246,12 +188,8 @@ class ClusterStateMachine : public StateMachine {
   // Reacts to any change in the state of the links: reports it, or begins, continues or ends a roll
   // call.
   void review_links(Instant now, Outbox& out);
-  // Sends a heartbeat at once to the peers whose links have just failed or recovered, and to the
-  // longest-serving member that this node reaches, because that member runs the roll call.
   void announce_links(std::set<NodeId> changed, Instant now, Outbox& out);
   void end_roll_call(Instant now, Outbox& out);
-  // `survivors` is the roll call's decision on which members stay, and `own` is the state of this
-  // node's links.
   void act_on_roll_call(const Survivors& survivors, const LinkReport& own, Instant now,
                         Outbox& out);
   std::string why_blocked(Instant now) const;
@@ -260,9 +198,8 @@ class ClusterStateMachine : public StateMachine {
   // Leaving, and the end of the job: state_machine_end.cc.
   void report_failure(Failed failed, Instant now, Outbox& out);
   void report_load_failure(Instant now, Outbox& out);
-  bool others_can_continue() const;  // whether the job can continue without this node
+  bool others_can_continue() const;
   JobOver outcome_of(const Failed& cause, bool others_continue) const;
-  // Whether to accept the message End, which ends the job, from a node that is not the leader.
   bool may_end(NodeId sender) const;
   void on_end(const End& end, NodeId sender, Outbox& out);
   void on_leave_requested(const LeaveAsked& request, Outbox& out);
@@ -295,7 +232,7 @@ class ClusterStateMachine : public StateMachine {
   Joining joining_;
   Readiness readiness_;
   Rebalancing rebalancing_;
-  DataFingerprint data_;  // identifies this node's training data
+  DataFingerprint data_;
   std::vector<Envelope>
       future_messages_;  // sent under memberships that this node does not have yet
   // Requests to join or leave that arrived before this node knew that it is the leader.
@@ -303,7 +240,7 @@ class ClusterStateMachine : public StateMachine {
 
   std::optional<Blocked> blocked_;
   std::optional<BlockedJob> blocked_job_;
-  std::optional<LeaveAsked> leave_request_;  // asks this node, or the whole job, to shut down
+  std::optional<LeaveAsked> leave_request_;
   bool defers_departures_ = false;
   std::function<bool()> lacks_model_ = [] { return false; };
   // A failure to load the data that has not been reported yet, such as for lack of a connection.

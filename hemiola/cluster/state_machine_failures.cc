@@ -1,6 +1,4 @@
-// How the cluster state machine reacts to failed links in a job that survives failures: it reports
-// them, holds the roll call if it is the most senior node that it can reach, and waits while no
-// membership can be formed.
+// How the cluster state machine reacts to failed links in a job that survives failures.
 
 #include <utility>
 
@@ -60,7 +58,6 @@ void ClusterStateMachine::on_link_report(NodeId from, Generation generation,
   if (link_monitor_.take_report(from, generation, heartbeat)) review_links(now, out);
 }
 
-// Called whenever something may have changed about the links between members.
 void ClusterStateMachine::review_links(Instant now, Outbox& out) {
   if (!tracks_members() || (coordinates() && coordinator_->is_ending())) return;
   const MemberLinks& links = link_monitor_.links();

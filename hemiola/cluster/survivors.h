@@ -1,40 +1,23 @@
-// Which nodes should continue when some links between them have failed?
+// Chooses the nodes that continue when some links have failed.
 //
-// Every two members must be able to exchange messages, so one end of each failed link has to be
-// removed from the *membership*, the ordered list of the job's nodes. Removing a node as soon as
-// another reports it as silent would let one node that receives nothing evict all healthy ones.
-// Instead one node, the *deciding node*, makes the choice once, from the reports of all nodes that
-// it can reach. A node decides if it cannot reach any node that is earlier in the membership, so
-// failed links can lead to several deciding nodes. A report lists a node's *bad* links, which have
-// *failed* (the connection has broken, or has been silent for the whole timeout), have missed
-// heartbeats for a shorter time, or are not connected yet. Its other links are *good*. The choice
-// has two steps:
+// One end of each failed link must go. Removing every node that another reports as silent would let
+// one deaf node evict all healthy ones, so the deciding node chooses once, from all reports:
 //
-//  1. A node that has not reported, and to which none of the reporting nodes has a good link, is
+//  1. A node that has not reported, and to which no reporting node has a good link, is
 //     *unreachable*, and is removed.
-//  2. If failed links remain, one end of each is removed. The other bad links only help to choose
-//     the end. In order of importance, the choice keeps a quorum (see below), does not remove two
-//     neighbours in the membership, removes few nodes, and keeps the deciding node and the earliest
-//     members in the list.
+//  2. One end of each remaining failed link is removed; other bad links only help to choose the
+//     end. In order of importance, the choice keeps a quorum, does not remove two neighbours,
+//     removes few nodes, and keeps the deciding node and the most senior members.
 //
-// Neighbours matter because each member stores some *rows* of the model's parameters, and the next
-// member in the list holds their backup. The list is a ring, so the first member follows the last.
+// Neighbours matter because the members form a ring in which each backs up the previous one's rows.
 //
-// For example, if the links from node 0 to nodes 2 and 3 have failed, but all links of node 1 work,
-// only node 0 is removed.
+// The deciding node cannot see the links among nodes that have not reported. If it removes itself
+// and one of those has failed, another node must go before any row has a new backup. Therefore
+// former neighbours count too (recent_rings), and waiting_may_save_rows lets a better informed node
+// decide first.
 //
-// The deciding node has no report from the nodes that it cannot reach, so it cannot see the links
-// among them. If it removes itself and one of those links has failed, the next change of the
-// membership must remove another node, before any row has a new backup. Two rules keep that from
-// losing rows. First, two nodes count as neighbours if they were neighbours in any membership since
-// the workers last began to train, which they do anew after each change of the membership. Second,
-// waiting_may_save_rows is set if the choice keeps two nodes that have not reported, and removing
-// either of them as well would lose rows. The deciding node can then wait, so that another deciding
-// node, which may have more reports, decides first.
-//
-// The survivors have a quorum if they are at least half of the members that may still be running.
-// Two halves can both have one; the service that stores the membership then accepts only the new
-// membership of the half that proposes one first.
+// A *quorum* is at least half of the members that may still be running. If two halves both have
+// one, the membership store accepts only the first proposal.
 #pragma once
 
 #include <map>
@@ -50,8 +33,7 @@ struct Connectivity {
   NodeId self;  // the node that decides
   // The lists of bad links from `self` and from each node to which its link has not failed.
   std::map<NodeId, LinkReport> reports;
-  // Nodes that do not count towards the quorum if they are unreachable, because their processes are
-  // known to have exited.
+  // Nodes that are known to have exited. If unreachable, they do not count towards the quorum.
   std::set<NodeId> ended;
   bool self_must_stay = false;  // `self` hosts the service that stores the membership
   // The members with which `self` last began to train, and those of each later membership. After a
@@ -71,7 +53,7 @@ struct Survivors {
   // too or has left the membership since the workers last began to train. That also loses rows.
   // False if two current neighbours are removed.
   bool removes_former_neighbour = false;
-  uint32_t staying = 0;           // members that are not removed
+  uint32_t staying = 0;
   uint32_t possibly_running = 0;  // members that are not known to have exited
 
   bool has_quorum() const { return 2 * staying >= possibly_running; }

@@ -1,29 +1,14 @@
-// Codecs: lossy compression of float vectors, for networks that are slower than the computation.
+// Lossy compression of float vectors. kinds.h describes the individual codecs.
 //
 // A Codec is immutable and may be used by any thread. Both ends know the codec and the length of
-// the vector, so a message contains neither. These are the codecs (see kinds.h):
-//
-//   none       the floats as they are
-//   bf16       each value as a bfloat16
-//   quantise   each value rounded at random to 2, 4 or 8 bits, with one scale per *bucket*, a
-//              range of consecutive values
-//   topk       only the values of largest magnitude
-//   sign       one bit per value, times the mean magnitude of its bucket
-//
-// For example, with 4 bits per value:
-//
-//   const auto codec = make_codec("quantise(4)");
-//   std::vector<std::byte> message(codec->bytes_for(x.size()));
-//   message.resize(codec->encode(x, random, message));
-//   const DecodeError refusal = codec->decode(message, y);  // empty on success
+// the vector, so a message contains neither.
 //
 // Guarantees:
-// - For a given seed, all machines write the same bytes and decode the same floats, whatever their
-//   instruction set, so the nodes' copies of a model stay bitwise equal.
+// - For a given seed, all machines write the same bytes and decode the same floats.
 // - An infinity or NaN is not hidden. Under quantise and sign, its whole bucket decodes to values
 //   that are not finite.
-// - Decoding validates its input. A message of the wrong size, or with indices outside the vector,
-//   is refused and changes nothing.
+// - A message of the wrong size, or with indices outside the vector, is refused and changes
+//   nothing.
 #pragma once
 
 #include <cstddef>
@@ -69,7 +54,6 @@ class Codec {
   virtual size_t encode(std::span<const float> x, Random& random,
                         std::span<std::byte> out) const = 0;
 
-  // Decodes the message into `out`, which has the length of the vector.
   [[nodiscard]] DecodeError decode(std::span<const std::byte> message, std::span<float> out) const {
     return decode_into(message, out.size(), {out.data()});
   }
@@ -79,18 +63,14 @@ class Codec {
                                        std::span<float> out) const {
     return decode_into(message, out.size(), {out.data(), true, weight});
   }
-  // Implements both of the above, for a vector of n values. `into` has the destination, whether to
-  // add to it, and the weight.
   [[nodiscard]] virtual DecodeError decode_into(std::span<const std::byte> message, size_t n,
                                                 const DecodeInto& into) const = 0;
 
-  // The largest size in bytes of a message for a vector of n values.
   virtual size_t bytes_for(size_t n) const = 0;
   // For vectors of n values, an upper bound on |error|^2 / |x|^2. For an unbiased codec, it bounds
   // the expected value.
   virtual double error_bound(size_t n) const = 0;
-  // Whether the expected decoded vector differs from the input, so that error feedback (adding the
-  // error of each message to the next vector) is needed.
+  // A biased codec needs error feedback.
   virtual bool biased() const = 0;
 };
 

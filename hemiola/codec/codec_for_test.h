@@ -1,4 +1,4 @@
-// Helpers for the tests of the codecs, which compress float vectors (codec.h).
+// Helpers for the tests of the codecs.
 #pragma once
 
 #include <cmath>
@@ -17,10 +17,8 @@ inline const char* const kCodecs[] = {
     "none",      "bf16", "quantise(2, 256)", "quantise(4, 512)", "quantise(8, 512)",
     "topk(0.1)", "sign"};
 
-// The vector lengths to test. The codecs process values in groups, and a partial group takes a
-// different code path, so most lengths are at or near a multiple of a group's size. The groups are
-// SIMD registers, blocks of values whose bits are packed together, and buckets (the values that
-// share a scale).
+// A partial SIMD register, packed block or bucket takes a different code path, so most lengths are
+// at or near a multiple of their sizes.
 inline const size_t kLengths[] = {0,   1,   2,   3,   7,    8,    15,   16,   17,   31,  32,  33,
                                   63,  64,  65,  100, 127,  128,  129,  255,  256,  257, 511, 512,
                                   513, 640, 767, 768, 1000, 1023, 1024, 1025, 2049, 5000};
@@ -42,13 +40,12 @@ inline Message encoded(const Codec& codec, std::span<const float> x, uint64_t se
 }
 
 inline std::vector<float> decoded(const Codec& codec, const Message& message, size_t n) {
-  std::vector<float> out(n, 7.0f);                         // 7 is arbitrary; decode() overwrites it
-  const DecodeError refused = codec.decode(message, out);  // an error text; empty on success
+  std::vector<float> out(n, 7.0f);
+  const DecodeError refused = codec.decode(message, out);
   if (!refused.empty()) throw std::runtime_error(std::string(refused));
   return out;
 }
 
-// The sum of the squares of the values.
 inline double squares(std::span<const float> x) {
   double sum = 0;
   for (const double v : x) sum += v * v;

@@ -1,10 +1,7 @@
-// Error feedback, which makes a biased codec (a method of lossy compression) usable for training.
+// Error feedback for biased codecs. Each sequence of messages needs its own instance.
 //
-// A codec such as top-k would never send some components. The sender therefore keeps the error of
-// each message, the residual, and adds it to the next vector. Each sequence of messages needs its
-// own instance. See Seide, Fu, Droppo, Li, Yu: 1-Bit Stochastic Gradient Descent (Interspeech
-// 2014), and Karimireddy, Rebjock, Stich, Jaggi: Error Feedback Fixes SignSGD (ICML 2019),
-// algorithm 2.
+// See Seide, Fu, Droppo, Li, Yu: 1-Bit Stochastic Gradient Descent (Interspeech 2014), and
+// Karimireddy, Rebjock, Stich, Jaggi: Error Feedback Fixes SignSGD (ICML 2019), algorithm 2.
 #pragma once
 
 #include <string>
@@ -15,17 +12,15 @@
 namespace hemiola {
 
 // Invariant, up to rounding: the sum of all decoded vectors plus residual() equals the sum of all
-// inputs. The inputs are updates of the model, so losing the residual would lose progress. It is
-// therefore saved in checkpoints, and when the job's set of nodes changes, the caller adds it to
-// the model's parameters by means of drain_residual().
+// inputs. Losing the residual would lose progress, so it is saved in checkpoints, and the caller
+// drains it into the model when the membership changes.
 class ErrorFeedback {
  public:
   // `codec` must outlive this. Unbiased codecs do not need error feedback, and it amplifies the
   // noise of one whose error is as large as its input, such as random rounding to 2 bits.
   explicit ErrorFeedback(const Codec& codec) : codec_(&codec) {}
 
-  // Encodes x plus the residual into `out`, like Codec::encode, and keeps the error as the new
-  // residual. Returns the number of bytes written. All vectors must have the same length.
+  // Like Codec::encode. All vectors must have the same length.
   size_t encode(std::span<const float> x, Random& random, std::span<std::byte> out);
 
   // Adds the residual, multiplied by `times`, to x, and clears the residual. Set `unsent` if the

@@ -1,10 +1,5 @@
-// The inner loops of the codecs (lossy compression of float vectors; see codec.h), compiled once
-// per instruction set (hemiola/kernels/vec.h).
-//
-// All variants produce the same bytes and floats, so that copies of a model on different hardware
-// stay equal. Like hemiola/kernels/vec_kernels.h, this header must not include any inline
-// functions, because the linker could keep a copy that was compiled for an instruction set that the
-// CPU lacks.
+// The inner loops of the codecs, compiled once per instruction set. All variants produce the same
+// bytes and floats. This header must not include inline functions (see kernels/vec_kernels.h).
 #pragma once
 
 #include <cstddef>
@@ -19,26 +14,22 @@ struct DecodeInto {
   float weight = 1;
 };
 
-// Some rows of a parameter matrix, and the same rows of the *base*, an earlier copy from which
-// changes are measured. There are `rows` rows of `width` floats. Row k is at keys[k] * stride, or
-// at k * stride if `keys` is null. In encoded form the rows have no padding.
+// Rows of a matrix, and the same rows of its base. Row k is at keys[k] * stride, or at k * stride
+// if `keys` is null. In encoded form the rows have no padding.
 struct BasedRows {
   float *values, *base;
   const uint32_t* keys;
   size_t rows, width, stride;
 };
 
-// The encoded bytes need no alignment. A value is encoded as a small integer, its *code*, of `bits`
-// bits (2, 4 or 8). A *bucket* is a sequence of consecutive values that share one scale, called its
-// *step*. The parameter `bucket` is the number of values in a bucket, and is a multiple of
-// kCodecBlock.
+// A value is encoded as a code of `bits` bits (2, 4 or 8). Each `bucket` consecutive values share
+// one scale, their step, which `steps` holds as a float. The encoded bytes need no alignment.
 //
 // Packing: a block of 8 words of 32 bits holds 8 * 32 / bits values, with value i in word i % 8 at
 // bit i / 8 * bits. The values after the last whole block of a bucket are packed consecutively,
-// lowest bits first. `steps` holds the step of each bucket as a float.
+// lowest bits first.
 struct CodecKernels {
-  // The variants, of which kernels/vec.h selects one. `plain` is a scalar reference for tests, and
-  // `baseline` runs on any CPU.
+  // `plain` is a scalar reference for tests.
   static const CodecKernels plain, baseline, avx2, avx512;
 
   // Stochastic rounding: the code of x is the signed integer just below or above x / step, drawn so
@@ -57,8 +48,7 @@ struct CodecKernels {
   void (*from_signs)(const unsigned char* steps, const unsigned char* codes, size_t n,
                      size_t bucket, const DecodeInto& into) = nullptr;
 
-  // Conversions to and from bfloat16, whose 16-bit values are stored in `halves`. They round to the
-  // nearest, with ties to even, and NaN stays NaN.
+  // Rounds to the nearest, with ties to even. NaN stays NaN.
   void (*to_bf16)(const float* x, size_t n, unsigned char* halves) = nullptr;
   void (*from_bf16)(const unsigned char* halves, size_t n, const DecodeInto& into) = nullptr;
   // Encodes the changes, values - base.
@@ -66,7 +56,6 @@ struct CodecKernels {
   // Decodes the changes in `halves`, adds them to the base, and sets the values to the new base.
   void (*changes_from_bf16)(const unsigned char* halves, const BasedRows& rows) = nullptr;
 
-  // y[j] += a * x[j].
   void (*axpy)(float* y, float a, const float* x, size_t n) = nullptr;
 };
 

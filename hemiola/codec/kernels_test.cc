@@ -23,8 +23,6 @@ class CodecKernelsTest : public test::SimdTest {
   const CodecKernels& fast() const { return kernels_for<CodecKernels>(GetParam()); }
 };
 
-// One ordinary vector and the difficult cases: zeros of both signs, equal, tiny and huge values,
-// and buckets that contain an infinity or a NaN.
 std::vector<std::vector<float>> edge_case_vectors(size_t n) {
   std::vector<std::vector<float>> all;
   all.push_back(test::normal_vector(n, n));
@@ -58,8 +56,6 @@ void expect_same_floats(std::span<const float> got, std::span<const float> want)
   }
 }
 
-// Checks that `decode` gives the same floats with the fast kernels as with the plain ones, both
-// when it overwrites the output and when it adds to it.
 void expect_same_decoded(size_t n, const CodecKernels& fast, auto&& decode) {
   for (const bool add : {false, true}) {
     std::vector<float> got = test::normal_vector(n, 5), want = got;

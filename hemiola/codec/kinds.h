@@ -1,5 +1,4 @@
-// The individual codecs (methods for the lossy compression of float vectors), among which
-// make_codec() in codec.h chooses.
+// The codecs among which make_codec() chooses.
 #pragma once
 
 #include "hemiola/codec/codec.h"

@@ -40,7 +40,6 @@ struct Add {
   HEMIOLA_INLINE void scalar(float* to, float y) const { *to += weight * y; }
 };
 
-// Calls `decode` with a function object that stores or adds the decoded values.
 template <class Decode>
 HEMIOLA_INLINE void put_into(const DecodeInto& into, const Decode& decode) {
   if (into.add) {

@@ -73,8 +73,7 @@ std::byte* put_gap(std::byte* at, uint32_t gap) {
   return at;
 }
 
-// Reads consecutive gaps. next() returns false if the bytes run out or a gap takes more than 5
-// bytes.
+// next() returns false if the bytes run out or a gap takes more than 5 bytes.
 class GapReader {
  public:
   explicit GapReader(std::span<const std::byte> bytes)

@@ -12,7 +12,6 @@ using test::decoded;
 using test::encoded;
 using test::normal_vector;
 
-// The reference implementation: sorts by magnitude and keeps the first k values.
 std::vector<float> largest(std::span<const float> x, size_t k) {
   std::vector<size_t> order(x.size());
   std::iota(order.begin(), order.end(), 0u);

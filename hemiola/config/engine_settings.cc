@@ -65,8 +65,7 @@ void refuse_two_stores(const ConnectionOptions& connections) {
       "one of them");
 }
 
-// Whether the user has written a setting that only schemes with tables have. sync.copies does not
-// count for a workload with partitions, because its default scheme, rotate, has that setting too.
+// sync.copies does not count for a workload with partitions, whose default, rotate, has it too.
 bool asks_for_tables(const std::vector<NamedSetting>& named, const Workload& workload) {
   return std::ranges::any_of(named, [&](const NamedSetting& setting) {
     const bool fits_rotation = setting.key == "sync.copies" && workload.has_partitions;

@@ -1,5 +1,4 @@
-// Helpers for tests of EngineSettings, the settings of the Hemiola library itself, as opposed to
-// those of a model or its data.
+// Helpers for tests of EngineSettings.
 #pragma once
 
 #include <initializer_list>
@@ -11,8 +10,7 @@
 
 namespace hemiola {
 
-// Parses assignments of the form key=value, such as "cluster.nodes=3". Throws Error if they are
-// invalid. Its message names "the test" as their source.
+// Parses assignments such as "cluster.nodes=3".
 inline EngineSettings parsed(std::initializer_list<std::string> assignments) {
   std::vector<NamedSetting> written;
   for (const std::string& assignment : assignments) {
@@ -22,7 +20,6 @@ inline EngineSettings parsed(std::initializer_list<std::string> assignments) {
   return EngineSettings::parse(written);
 }
 
-// The message of the Error that parsed() throws, or an empty string if the assignments are valid.
 inline std::string parse_error(std::initializer_list<std::string> assignments) {
   try {
     parsed(assignments);

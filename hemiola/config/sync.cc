@@ -213,8 +213,7 @@ constexpr std::string_view kTableKeys[] = {"sync.updates",    "sync.tables",   "
                                            "sync.placements", "sync.sampling", "sync.copies",
                                            "sync.cache_mb"};
 
-// A strict job needs a scheme in which nothing depends on timing. Several nodes average a dense
-// workload at fixed intervals if they can, and all other jobs use tables.
+// A strict job needs a scheme in which nothing depends on timing.
 std::string default_strict_scheme(const SyncContext& context) {
   const Workload& workload = context.workload;
   const bool averages = context.nodes > 1 && !context.asks_for_tables && workload.is_dense &&
@@ -222,11 +221,8 @@ std::string default_strict_scheme(const SyncContext& context) {
   return averages ? "local(8)" : "bsp";
 }
 
-// The workers of a single node share its memory. Several nodes use tables if the user has written a
-// setting for tables or if replicas cannot be averaged. Otherwise they rotate partitions if the
-// workload has them, and merge their changes if it does not. There are three exceptions. Rotation
-// cannot compress, so tables are used with compression. Tables are also used if replicas do not fit
-// into a node. And a dense workload that is compressed needs a fixed number of steps between
+// Several nodes prefer rotation if the workload has partitions, and otherwise merging. Rotation
+// cannot compress, and a dense workload that is compressed needs a fixed number of steps between
 // averages.
 std::string default_scheme(const SyncOptions& o, const SyncContext& context) {
   if (o.strict) return default_strict_scheme(context);

@@ -1,13 +1,7 @@
-// Keeps NaN and infinity from spreading.
-//
-// One such value in an update turns every row of parameters that it is added to into NaN, and
-// within a few steps the whole model on all nodes. Afterwards nobody can tell where it came from.
-// So each node checks its own values at the moment when it puts them into a message or a file.
-// The node that finds one is then the node that computed it, and the other nodes' models stay
-// intact.
-//
-// A node runs its distributed protocols as state machines. If one of them throws NonFiniteValue,
-// the node (core/node_core.h) discards the messages that it was about to send and ends the job.
+// Keeps NaN and infinity from spreading. Each node checks its values when it puts them into a
+// message or a file, so the node that finds one has computed it, and the others stay intact. If a
+// state machine throws NonFiniteValue, NodeCore discards the messages that it was about to send and
+// ends the job.
 #pragma once
 
 #include <cstddef>
@@ -22,8 +16,7 @@ class NonFiniteValue : public Error {
   NonFiniteValue();
 };
 
-// These throw NonFiniteValue if any value is NaN or infinite. The second takes the bytes of an
-// array of bfloat16 numbers.
+// These throw NonFiniteValue.
 void require_finite(std::span<const float> values);
 void require_finite_bf16(std::span<const std::byte> values);
 

@@ -1,7 +1,5 @@
-// Message kinds (the numbers that identify the type of a message; core/message.h) for the toy
-// protocols of tests. A test node runs a toy protocol instead of the parameter server, so these
-// numbers are in the range of kinds that a node delivers to its parameter server. No real protocol
-// uses them.
+// Message kinds for the toy protocols of tests. They are unused numbers in the range of
+// StateMachineId::table, whose place a toy protocol takes.
 #pragma once
 
 #include "hemiola/core/message.h"

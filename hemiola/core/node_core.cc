@@ -8,7 +8,6 @@
 namespace hemiola {
 namespace {
 
-// These state machines live for one generation, and know nodes by their position in the membership.
 bool is_shared_state(StateMachineId id) {
   return id == StateMachineId::table || id == StateMachineId::average ||
          id == StateMachineId::steps;

@@ -1,29 +1,14 @@
-// Routes events to the state machines of one node, each of which implements one protocol
-// (core/state_machine.h). The events come from a *driver*, which also carries out their effects,
-// such as sending messages; the state machines collect these in an Outbox. There are two drivers:
-// net/ uses real sockets, and sim/ is the simulator.
+// Routes events to the state machines of one node, and hides membership changes from those of
+// *shared state* (table, average and steps):
 //
-// NodeCore also hides changes of the membership (the set of nodes in the job) from the
-// state machines that hold the model. The code calls them the state machines of *shared state*.
-// There is one each for parameter tables, for model copies that are trained separately and
-// averaged, and for synchronous steps that sum the gradients of all nodes:
-//
-// - They live for one generation, the time between two changes of the membership. Two *notices*
-//   (events that one state machine sends to the others of its node) mark the change. After
-//   StopWorkers the state machines of shared state get no more events, and on MembershipChanged the
-//   `renew` callback replaces them.
-// - They know nodes by their position in the membership (core/membership.h), so that members are
-//   always 0 to n - 1. Network links and the state machine that manages the membership use NodeIds,
-//   which stay the same while other nodes come and go. NodeCore translates between the two.
+// - They live for one generation. After StopWorkers they get no more events, and on
+//   MembershipChanged the `renew` callback replaces them.
+// - They know nodes by position, so that members are always 0 to n - 1. Links and the cluster state
+//   machine use NodeIds, and NodeCore translates between the two.
 // - They get only messages of their own generation. Older ones are dropped, and newer ones are kept
 //   until their generation begins.
-//
-// Some links (connections to other nodes) are opened only when there is a message for them.
-// NodeCore holds such messages back until their link is open (core/unopened_links.h).
-//
-// A node may join while it is still loading its data. Its first state machines of shared state are
-// then created when the event Prepared reports that the data are loaded, and receive the events of
-// the current generation that they have missed.
+// - If a node joins while it is still loading its data, they are created on Prepared, and then
+//   receive the events of the current generation that they have missed.
 #pragma once
 
 #include <array>
@@ -43,14 +28,12 @@ class EventObserver {
  public:
   virtual ~EventObserver() = default;
   virtual void before_event(const Event& event, Instant now) = 0;
-  // `sends` has the messages to other nodes that the event has caused, and `completions` has the
-  // requests (*calls*) of workers (training threads) that it has completed. The observer may add
-  // timing data to a message (Outbox::Send::trace), and note in a completed call which request,
-  // possibly another worker's, has led to its completion (Call::cause).
+  // `sends` has only the messages to other nodes. The observer may set Outbox::Send::trace and
+  // Call::cause.
   virtual void after_event(std::span<Outbox::Send> sends, std::span<Call* const> completions) = 0;
 };
 
-// Owns the state machines. Thread safety: use it from one thread at a time.
+// Thread safety: use it from one thread at a time.
 class NodeCore {
  public:
   explicit NodeCore(NodeId self) : self_(self) {}
@@ -80,20 +63,15 @@ class NodeCore {
   Generation generation() const { return membership_.generation; }
 
  private:
-  // The most messages of later generations that are kept. Further ones are dropped.
   static constexpr size_t kMaxEarlyMessages = 100'000;
 
   void handle(Event& event, Instant now, Outbox& out);
-  // These three route a notice, any event, and a message to the state machines that they concern.
   void notice(const Notice& notice, Instant now, Outbox& out);
   void deliver(Event& event, Instant now, Outbox& out);
   void arrived(MessageArrived& arrived, Instant now, Outbox& out);
-  // These pass an event to all state machines, or to one. dispatch_to_shared_state() also
-  // translates between NodeIds and positions.
   void dispatch_to_all(Event& event, Instant now, Outbox& out);
   void dispatch(StateMachineId target, Event& event, Instant now, Outbox& out);
   void dispatch_to_shared_state(StateMachine& machine, Event& event, Instant now, Outbox& out);
-  // Handles Prepared: creates the state machines of shared state, and gives them held_events_.
   void prepared(Instant now, Outbox& out);
   // Whether this state machine will be created only when Prepared arrives.
   bool awaited(StateMachineId id) const;

@@ -11,7 +11,6 @@ namespace {
 
 constexpr NodeId kSelf{1}, kOther{2};
 
-// A state machine that logs its events and passes them to the test's `script`.
 class Scripted : public StateMachine {
  public:
   Scripted(std::string name, std::vector<std::string>& log) : name_(std::move(name)), log_(log) {}

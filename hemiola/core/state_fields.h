@@ -1,9 +1,5 @@
-// Saves and restores the state, such as momentum, that a synchronisation scheme keeps from one
-// epoch to the next. A scheme is a method by which workers synchronise the model, such as DiLoCo.
-//
-// Separate functions for saving and loading tend to drift apart. A scheme therefore has one
-// function that passes each of its fields to a StateFields. One implementation copies the fields
-// into a checkpoint, and another overwrites them from one.
+// Saves and restores the state, such as momentum, that a scheme keeps between epochs. A scheme
+// passes its fields to a StateFields in one function, so saving and loading cannot drift apart.
 #pragma once
 
 #include <cstdint>

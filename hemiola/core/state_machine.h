@@ -1,18 +1,7 @@
-// The interface between the protocols and the outside world.
+// The interface between the state machines and their drivers: events, notices and the outbox.
 //
-// Distributed protocols fail in rare orders of events, which tests on real sockets hardly ever
-// produce. Every protocol is therefore a deterministic state machine without a clock, a thread, a
-// socket or a file. It receives an Event and the current time, and appends what should happen to an
-// Outbox, a list of effects such as messages to send and timers to set. A driver carries out these
-// effects: net/ does so with real sockets and threads, and sim/ in virtual time with injected
-// faults. Both run the same protocol code.
-//
-// For example, a worker (a training thread) that needs a row of parameters from another node posts
-// a Call. The state machine of the parameter tables gets CallPosted and appends a message to
-// `sends`. When the answer comes as MessageArrived, it appends the call to `completions`, and the
-// driver wakes the worker.
-//
-// The driver delivers one event at a time, and time does not advance while an event is handled.
+// A state machine is deterministic, and has no clock, thread, socket or file. The driver delivers
+// one event at a time, and time does not advance while an event is handled.
 #pragma once
 
 #include <atomic>
@@ -34,9 +23,7 @@ namespace hemiola {
 // Used instead of a worker's id for a thread that is not a worker, or for the node as a whole.
 inline constexpr WorkerId kNoWorker{UINT32_MAX};
 
-// A request of a worker to a state machine. Each protocol derives its calls from this type (see
-// cluster/calls.h). The worker submits a call with post() and waits for it with wait(), which are
-// methods of WorkerPort, its interface to the driver. The worker owns the call, but from post()
+// A request of a worker to a state machine. The worker owns the call, but from WorkerPort::post()
 // until it is done only the state machine may access it and its buffers.
 struct Call {
   explicit Call(StateMachineId t) : target(t) {}
@@ -46,8 +33,8 @@ struct Call {
   // Empty if the call has succeeded. Otherwise wait() throws an Error with this text and code.
   std::string error;
   ErrorCode error_code = ErrorCode::invalid_input;
-  // The request, possibly of another worker, that began the chain of events which completed this
-  // call. It is set only while the job measures who waits for whom, for its performance report.
+  // The call, possibly of another worker, that led to this one's completion. It is set only while
+  // the job measures who waits for whom.
   std::optional<Cause> cause;
 
   // Set by the driver when the state machine has completed the call, and reset by the next post().
@@ -58,9 +45,8 @@ struct Call {
 };
 
 struct MessageArrived {
-  Envelope envelope;  // the message, with header fields such as its sender and its type
+  Envelope envelope;
 };
-// A timer that the state machine `target` has set with this `tag` (Outbox::Wake) is due.
 struct TimerFired {
   StateMachineId target{};
   uint64_t tag = 0;
@@ -68,13 +54,12 @@ struct TimerFired {
 struct CallPosted {
   Call* call = nullptr;
 };
-// The link (connection) to a peer is established. `again` means that it was broken before, so
-// messages may have been lost.
+// `again` means that the link was broken before, so messages may have been lost.
 struct PeerUp {
   NodeId peer;
   bool again = false;
 };
-// The link to a peer has broken or could not be established. `why` is a human-readable reason.
+// The link has broken or could not be established.
 struct PeerLost {
   NodeId peer;
   std::string why;  // such as "the connection was reset"; whoever reports it adds the peer's name
@@ -86,27 +71,23 @@ struct PeerLost {
   ErrorCode code = ErrorCode::unavailable;
 };
 
-// A message to this peer is queued, because no link to the peer has been opened yet
-// (core/unopened_links.h).
+// A message to this peer waits for a link that is not open yet (core/unopened_links.h).
 struct LinkWanted {
   NodeId peer;
 };
 
 // All workers of this node have stopped, as StopWorkers has requested.
 struct WorkersStopped {};
-// This node has loaded its data, or has failed to, in which case `error` says why. Nodes compare
-// their digests (hashes of the data) to make sure that they have the same data; 0 means that there
-// is nothing to compare.
+// This node has loaded its data, or has failed with `error`. Nodes compare the digests of their
+// data; 0 means that there is nothing to compare.
 struct Prepared {
   std::string error;
   uint64_t digest = 0;
   uint64_t examples = 0;                      // training examples in one epoch
   ErrorCode code = ErrorCode::invalid_input;  // of the error
-  // How many of this node's state machines hold parameters of the model, and must report StateReady
-  // before work starts. That depends on the method by which workers synchronise the model, which
-  // may have been chosen only after loading. Unless this number is 0, it overrides the number that
-  // the node was started with (ClusterOptions::state_machines). Nodes check that they agree on it,
-  // as with the digest.
+  // How many state machines must report StateReady before work starts. Unless it is 0, it overrides
+  // ClusterOptions::state_machines, because the scheme may have been chosen only after loading.
+  // Nodes check that they agree on it.
   uint32_t state_machines = 0;
 };
 // This node, or the whole job, is asked to shut down gracefully, for example by SIGTERM.
@@ -116,9 +97,7 @@ struct LeaveAsked {
   // false, a job that cannot continue without the node writes a checkpoint and stops.
   bool may_wait = false;
 };
-// The current content of the membership store, the service that records which nodes belong to the
-// job. These nodes are the *members*, and their list is the *membership*. Its `generation` is its
-// sequence number, and 0 means that there is no membership yet.
+// The current content of the membership store. Generation 0 means that it is still empty.
 struct MembershipStored {
   Membership membership;
 };
@@ -127,41 +106,31 @@ struct StoreLost {
   std::string why;
 };
 
-// The model is kept in tables, whose rows are spread over the nodes, or in replicas, whole
-// copies that are averaged. The state machine of the tables or replicas has found a NaN or an
-// infinity, which it must not send to other nodes (core/finite.h).
+// A state machine has found a NaN or an infinity (core/finite.h).
 struct StateFailed {
   std::string why;
   ErrorCode code = ErrorCode::diverged;
 };
 
 // The following types are notices, which one state machine sends to all others on its node and to
-// the driver. Each generation (the time between two changes of the membership) goes through this
-// sequence:
+// the driver. Each generation goes through this sequence, and a membership change ends it with
+// StopWorkers:
 //
 //   MembershipChanged, Connected, StateReady (from the tables and any replicas), JobStarted
 //
-// When the membership changes, StopWorkers follows, and the sequence repeats for the new
-// generation.
-//
-// On StopWorkers, the driver stops this node's workers: it discards their calls, and wait() throws
-// the exception JobEnded. It then sends WorkersStopped. The state machines of the tables and
-// replicas get no more events, because new ones are created for the next generation
-// (core/node_core.h).
+// On StopWorkers, the driver discards the workers' calls, makes wait() throw JobEnded, and then
+// sends WorkersStopped.
 struct StopWorkers {};
-// A new generation begins with these nodes.
 struct MembershipChanged {
   Membership membership;
   // The members to which a link is opened only when there is a message for them.
   std::vector<NodeId> unopened_links{};
 };
-// Messages can be sent to all members, because their links are established or will be opened on
-// demand.
+// The links to all members are established or will be opened on demand.
 struct Connected {};
-// How many rows of failed nodes this node has taken over and restored, by where their values came
-// from.
+// How many rows of failed nodes this node has restored, by source.
 struct RowsRecovered {
-  uint64_t from_backups = 0;     // from the copies that other nodes keep
+  uint64_t from_backups = 0;
   uint64_t from_checkpoint = 0;  // their updates since that checkpoint are missing
   uint64_t initial = 0;          // no copy was left: they have their initial values again
   uint64_t maybe_stale = 0;      // from backups, but a failed node may have had newer values
@@ -179,16 +148,13 @@ struct RowsRecovered {
 };
 // The state machine of the tables or replicas is ready to work in this generation.
 struct StateReady {
-  StateMachineId from{};  // which of these two state machines
-  RowsRecovered rows{};   // restored by this node
-  // Rows are still migrating from nodes that are shutting down gracefully. The notice is sent again
-  // when the rows have arrived.
+  StateMachineId from{};
+  RowsRecovered rows{};  // restored by this node
+  // Rows are still migrating from leaving nodes. The notice is sent again when they have arrived.
   bool needs_leaving_nodes = false;
 };
-// Only on the leader (the node that coordinates the job): partitions (groups of rows) of the tables
-// have been copied to the nodes that should own (store and update) them for the load to be
-// balanced. Owners change only at the start of a generation, so the same members should begin a new
-// one.
+// Only on the leader: partitions have been copied to the nodes that should own them. Owners change
+// only between generations, so the same members should begin a new one.
 struct RebalanceReady {};
 
 // This node is not a member of the job yet, and asks `leader` to admit it.
@@ -198,8 +164,7 @@ struct JoiningThrough {
 
 // All nodes are ready: workers may start.
 struct JobStarted {};
-// The job has ended for this node, and wait() throws JobEnded in its workers. `ok` means that there
-// was no failure. core/exit_status.h turns this into an exit status.
+// The job has ended for this node, and wait() throws JobEnded in its workers.
 struct JobOver {
   bool ok = false;
   std::string reason;
@@ -229,18 +194,16 @@ using Event =
 struct Outbox {
   struct Send {
     NodeId to;
-    Kind kind{};  // the type of the message
+    Kind kind{};
     Bytes body;
-    StreamHead stream{};   // sequence numbers for resending; delivered as Envelope::stream
-    MessageTrace trace{};  // timing for profiling; set by EventObserver (core/node_core.h)
+    StreamHead stream{};
+    MessageTrace trace{};  // set by EventObserver (core/node_core.h)
   };
-  // A timer, which causes TimerFired{target, tag} at the time `when`.
   struct Wake {
     StateMachineId target{};
     uint64_t tag = 0;
     Instant when;
   };
-  // A request to connect to a peer.
   struct Dial {
     NodeId peer;
     std::string address;
@@ -254,7 +217,6 @@ struct Outbox {
     Generation after;
     Membership membership;
   };
-  // A line of the log.
   struct Line {
     Level level{};
     std::string text;
@@ -297,7 +259,6 @@ struct Outbox {
 class StateMachine {
  public:
   virtual ~StateMachine() = default;
-  // Handles one event, and appends its effects to `out`.
   virtual void on(Event& event, Instant now, Outbox& out) = 0;
 };
 

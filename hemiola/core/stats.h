@@ -1,10 +1,5 @@
-// A worker's statistics about its accesses to tables (matrices of parameters whose rows are spread
-// over the nodes): where the rows were, how stale they were, and which nodes it waited for. Each
-// row is stored by one node, its *owner*. The statistics go into the run's final results
-// (summary.json), where they help to explain a slow run.
-//
-// Each worker has its own counters, which are added up when it has finished. Counting therefore
-// costs only an increment without synchronisation, and is always on.
+// Statistics about accesses to tables, for summary.json. Each worker has its own counters, so
+// counting needs no synchronisation and is always on.
 #pragma once
 
 #include <algorithm>
@@ -17,10 +12,8 @@
 
 namespace hemiola {
 
-// How old the rows were when a worker read them. A worker's *clock* counts its training steps, and
-// the age of a row is the number of steps by which its contents lag behind the reader's clock.
-// Bucket i counts the reads of age i, and the last bucket also counts all older ones. The mean and
-// the maximum are exact nevertheless.
+// Bucket i counts the reads of rows that were i clocks behind the reader, and the last bucket also
+// counts all older ones. The mean and the maximum are exact nevertheless.
 class StalenessHistogram {
  public:
   static constexpr size_t kBuckets = 17;
@@ -50,12 +43,10 @@ class StalenessHistogram {
 };
 
 struct TableStats {
-  uint64_t local_rows = 0;   // accesses to rows that this node owns or has leased (see below)
+  uint64_t local_rows = 0;   // accesses to rows that this node owns or has leased
   uint64_t remote_rows = 0;  // accesses to rows of other nodes, cached or fetched
   uint64_t missed_rows = 0;  // rows that a worker waited for because this node had no fresh copy
-  // How often this node has obtained a lease on a row, which is the temporary right to update it
-  // without telling the owner. Under the synchronisation scheme `rotate`, which passes groups of
-  // rows from node to node, this counts the groups that have arrived.
+  // The leases that this node has obtained, or under `rotate` the partitions that have arrived.
   uint64_t moved_rows = 0;
   uint64_t pushed_rows = 0;  // updates of rows that were passed on to the rows' owners
   // The bytes of the requests and updates that were sent. The owners' answers count only in the
@@ -64,11 +55,9 @@ struct TableStats {
   StalenessHistogram staleness;
   Duration wait_rows;   // blocked until rows arrived
   Duration wait_clock;  // blocked until slower workers had advanced their clocks
-  // For each node, by its rank among the job's current nodes: the part of wait_rows and wait_clock
-  // that was spent waiting for it since the set of nodes last changed.
+  // By rank: each node's part of wait_rows and wait_clock in the current generation.
   std::vector<Duration> waited_for;
 
-  // Records that the worker has waited this long for `node`.
   void add_wait_for(NodeId node, Duration time) {
     if (node.value >= waited_for.size()) waited_for.resize(node.value + 1);
     waited_for[node.value] = waited_for[node.value] + time;
@@ -85,16 +74,13 @@ struct WorkerStats {
   WorkerStats& operator+=(const WorkerStats& other);
 };
 
-// Sums the workers' statistics with an all-reduce of vectors of doubles. Each worker packs its
-// statistics into such a vector, and the sum of these vectors unpacks to the statistics of the job.
-// The maximum staleness cannot be summed, so the vector has a separate element for each worker's
-// maximum. Counts are exact up to 2^53.
+// Packs statistics into vectors of doubles that an all-reduce can sum. The maximum staleness cannot
+// be summed, so each worker has its own element for it. Counts are exact up to 2^53.
 class StatsSum {
  public:
   StatsSum(size_t tables, size_t nodes, size_t workers)
       : tables_(tables), nodes_(nodes), workers_(workers) {}
 
-  // The number of doubles in a packed vector.
   size_t length() const;
 
   // REQUIRES: stats has at most `tables` tables and has waiting times only for node ids below

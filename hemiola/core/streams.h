@@ -1,25 +1,13 @@
-// Reliable, ordered delivery of messages between this node and each peer, across broken
-// connections.
+// Delivers messages to each peer exactly once and in order, across broken connections. The sender
+// keeps each message until it is acknowledged, and resends it over a new connection.
 //
-// TCP loses the messages in flight when a connection breaks, but an update must be applied exactly
-// once. The sender therefore numbers its messages, keeps each until the peer has acknowledged it,
-// and resends the rest over a new connection. The receiver accepts messages only in the order of
-// their numbers, without gaps.
+// Messages are numbered from 1 and wrap around after 32 bits. Each also says "when I wrote this, I
+// had your messages up to `acked`". The tables rely on that: `acked` tells a node which of its own
+// updates the rows in a message already include.
 //
-// The messages between two nodes are numbered from 1 and wrap around after 32 bits. Each message
-// also acknowledges those sent in the other direction: "when I wrote this, I had your messages up
-// to `acked`". Hemiola's parameter server relies on that: when a node receives rows of parameters,
-// `acked` tells it which of its own updates they already include.
-//
-// A message's own number and `acked` form its StreamHead (core/message.h). A protocol is written as
-// a state machine, which reacts to events and does no I/O itself. It uses one of two interfaces,
-// both of which append the messages to send to an Outbox, from which the transport takes them
-// (core/state_machine.h):
-// - With send() and accept(), the StreamHead is at the start of each message's body (payload).
-// - With admit() and send_all(), the StreamHead is outside the body, in the Envelope (a message
-//   with its header fields, such as the sender), so one body can go to many nodes. The state
-//   machine calls admit() before it handles an event, such as a message or a timer, and send_all()
-//   afterwards. The code between these calls sees links that never lose or repeat a message.
+// A state machine uses one of two interfaces:
+// - With send() and accept(), the StreamHead is at the start of the body.
+// - With admit() and send_all(), it is in the Envelope, so one body can go to many nodes.
 #pragma once
 
 #include <deque>
@@ -32,7 +20,6 @@ namespace hemiola {
 
 class Streams {
  public:
-  // A message that is kept until the peer has acknowledged it.
   struct Sent {
     uint32_t number = 0;
     Kind kind{};
@@ -41,9 +28,8 @@ class Streams {
     StreamHead envelope_head{};
   };
 
-  // Starts as if `before` messages had been exchanged with each peer in each direction. The
-  // parameter `acked` is not a message number, but the Kind (type of message) to use for a bare
-  // acknowledgement, which is a message that holds only a StreamHead.
+  // Starts as if `before` messages had been exchanged with each peer in each direction. `acked` is
+  // the kind of a bare acknowledgement.
   explicit Streams(uint32_t nodes, uint32_t before = 0, Kind acked = Kind::acked)
       : acked_(acked), peers_(nodes, Peer{before, before, before, before, 0, {}, 0}) {}
 
@@ -67,7 +53,7 @@ class Streams {
   // either `now` is set or kMessagesPerAck messages or kBytesPerAck bytes have accumulated.
   void acknowledge(NodeId to, bool now, Outbox& out);
 
-  // Our messages that the peer has not acknowledged yet, oldest first.
+  // Oldest first.
   std::deque<Sent>& unacked(NodeId to) { return peers_[to.value].unacked; }
   size_t unacked_bytes(NodeId to) const { return peers_[to.value].unacked_bytes; }
   // Whether the peer has acknowledged our message with this number.
@@ -75,7 +61,7 @@ class Streams {
     return !is_after(number, peers_[peer.value].acked);
   }
 
-  // Resends everything that is unacknowledged, after the link to the peer was restored.
+  // Call this when the link to the peer has been restored.
   void resend_unacked(NodeId peer, Outbox& out);
 
  private:

@@ -8,7 +8,6 @@
 namespace hemiola {
 namespace {
 
-// The Streams objects of two nodes that are connected to each other.
 class StreamsTest : public testing::Test {
  protected:
   static constexpr NodeId kHere{0}, kThere{1};

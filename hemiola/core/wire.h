@@ -1,14 +1,8 @@
-// Encodes and decodes message bodies as little-endian values with no padding between them.
+// Encodes and decodes message bodies as little-endian values without padding.
 //
-// A body comes from the network and may be truncated or malformed, but a check after every field
-// would make decoders hard to read. A Reader therefore never throws and never reads past its end.
-// After the first read that needs more bytes than are left, all reads return zeros and ok() is
-// false, so a decoder reads everything and checks once:
-//
-//   Reader in(body);
-//   const auto key = in.get<Key>();
-//   const auto values = in.get_all<float>();
-//   if (!in.finished()) return std::nullopt;
+// A Reader never throws and never reads past its end. After the first read that needs more bytes
+// than are left, all reads return zeros and ok() is false, so a decoder reads everything and checks
+// finished() once.
 #pragma once
 
 #include <bit>
@@ -30,11 +24,8 @@ static_assert(std::endian::native == std::endian::little, "the wire format is li
 template <class T>
 concept Packed = std::is_trivially_copyable_v<T>;
 
-// Writes into a growing buffer; take() gives the message. For large parts of known size, reserve
-// room with skip() and fill it in place.
 class Writer {
  public:
-  // `expected` is the initial size of the buffer in bytes.
   explicit Writer(size_t expected = 64) : block_(expected) {}
 
   template <Packed T>
@@ -43,7 +34,6 @@ class Writer {
     return *this;
   }
 
-  // Writes the number of values, and then the values.
   template <Packed T>
   Writer& put_all(std::span<const T> values) {
     put(static_cast<uint32_t>(values.size()));
@@ -63,16 +53,13 @@ class Writer {
 
   size_t size() const { return used_; }
 
-  // Drops what was written after the first `size` bytes.
   void rewind(size_t size) { used_ = size; }
 
-  // Overwrites a value written earlier, e.g. a count known only at the end.
   template <Packed T>
   void patch(size_t offset, const T& value) {
     std::memcpy(block_.data() + offset, &value, sizeof(T));
   }
 
-  // Returns what was written as an immutable buffer, without copying it.
   Bytes take() && { return std::move(block_).freeze(used_); }
 
  private:
@@ -136,8 +123,7 @@ class Reader {
     return count > left() / sizeof(T) ? skip(left() + 1) : skip(count * sizeof(T));
   }
 
-  // Marks the message as malformed, so that ok() is false. A decoder calls it when it has read an
-  // invalid value.
+  // A decoder calls this when it has read an invalid value.
   void fail() {
     ok_ = false;
     at_ = bytes_.size();
@@ -145,7 +131,6 @@ class Reader {
 
   size_t left() const { return bytes_.size() - at_; }
   bool ok() const { return ok_; }
-  // Whether all reads have succeeded and no bytes are left.
   bool finished() const { return ok_ && left() == 0; }
 
  private:

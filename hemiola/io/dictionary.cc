@@ -25,7 +25,7 @@ uint64_t load(const char* at) {
   return value;
 }
 
-// Packs up to eight characters into a word. The loads may overlap.
+// The loads may overlap.
 uint64_t pack_up_to_8_chars(const char* at, size_t size) {
   if (size >= 4) return load<uint32_t>(at) << 32 | load<uint32_t>(at + size - 4);
   if (size >= 2) return load<uint16_t>(at) << 16 | load<uint16_t>(at + size - 2);
@@ -93,9 +93,8 @@ uint32_t Dictionary::add(std::string_view name, uint64_t hash) {
 
 uint32_t Dictionary::add(std::string_view name) { return add(name, hash_of(name)); }
 
-// Each name costs three cache misses: for its slot, its offset in begin_, and its text. The loop
-// therefore prefetches the slot kFar names ahead, the offset kMiddle names ahead, and the text
-// kNear names ahead.
+// Each name costs three cache misses, so the loop prefetches the slot kFar names ahead, the offset
+// kMiddle names ahead, and the text kNear names ahead.
 void Dictionary::add_all(const Dictionary& other, std::vector<uint32_t>& numbers) {
   constexpr uint32_t kFar = 32, kMiddle = 16, kNear = 8;
   const uint32_t count = other.size();

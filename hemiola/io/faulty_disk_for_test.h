@@ -1,6 +1,5 @@
-// A file system for use in tests. It fails or crashes at a chosen call of one of its methods, and
-// it can simulate a power failure, which may lose whatever was not synced. It writes real files,
-// but does not really sync, because syncing would take most of the time of such tests.
+// A file system that fails or crashes at a chosen call, and can simulate a power failure. It writes
+// real files but does not really sync, which would take most of a test's time.
 #pragma once
 
 #include <cerrno>
@@ -21,8 +20,7 @@
 
 namespace hemiola::test {
 
-// What happens at the chosen call. If that call is a write, half of its bytes are written before it
-// fails.
+// If the chosen call is a write, half of its bytes are written before it fails.
 enum class Fault : uint8_t {
   none,
   crash,       // this call and all later ones fail with EIO
@@ -30,9 +28,7 @@ enum class Fault : uint8_t {
   stays_full,  // this call and all later ones fail with ENOSPC
 };
 
-// Wraps disk(), the real file system. The calls that change or sync the disk are numbered from 0.
-// Each returns 0 or an errno value.
-// Thread safety: any thread may call any method.
+// The calls that change or sync the disk are numbered from 0. The class is thread-safe.
 class FaultyDisk final : public FileStore {
  public:
   struct Plan {
@@ -110,8 +106,7 @@ class FaultyDisk final : public FileStore {
     return std::filesystem::is_directory(path) ? 0 : ENOENT;
   }
 
-  // Simulates a power failure. It undoes a random number of the latest unsynced changes to each
-  // folder, and cuts a random number of bytes off the end of each unsynced file.
+  // Undoes a random number of each folder's latest unsynced changes, and truncates unsynced files.
   void lose_power() const {
     const std::lock_guard lock(mutex_);
     for (const auto& [path, synced] : unsynced_) {
@@ -154,7 +149,6 @@ class FaultyDisk final : public FileStore {
     }
 
    private:
-    // Writes only the first half of `bytes`.
     void half(std::span<const std::byte> bytes) {
       HEMIOLA_CHECK(real_->write(bytes.first(bytes.size() / 2)) == 0);
     }
@@ -175,11 +169,9 @@ class FaultyDisk final : public FileStore {
     return EIO;
   }
 
-  // The key of a folder in undo_.
   static std::string key_of(const std::string& folder) {
     return std::filesystem::weakly_canonical(folder).string();
   }
-  // Records how lose_power() can undo a change to `path`, until its folder is synced.
   void undo_in(const std::string& path, std::function<void()> undo) const {
     const std::string folder = std::filesystem::path(path).parent_path();
     undo_[key_of(folder.empty() ? "." : folder)].push_back(std::move(undo));
@@ -191,7 +183,7 @@ class FaultyDisk final : public FileStore {
 
   const Plan plan_;
   mutable std::mutex mutex_;
-  mutable Random random_;  // for lose_power(); seeded with a hash of the plan's `seed` and `at`
+  mutable Random random_;
   mutable uint64_t calls_ = 0;
   mutable bool dead_ = false;                         // a crash has occurred
   mutable std::map<std::string, uint64_t> unsynced_;  // by file: how many bytes are durable
@@ -199,7 +191,6 @@ class FaultyDisk final : public FileStore {
   mutable std::map<std::string, std::vector<std::function<void()>>> undo_;
 };
 
-// The real file system, except that a test may replace the function that renames files.
 struct DiskWithOwnRename final : FileStore {
   // Change it only while no file is being written.
   std::function<int(const std::string& from, const std::string& to)> replacement;

@@ -60,7 +60,6 @@ std::string header_text(const std::vector<TensorInfo>& tensors, const TextPairs&
   return text;
 }
 
-// A tensor in the header.
 struct Entry {
   std::string name;
   NamedType type;

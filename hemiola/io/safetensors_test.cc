@@ -15,7 +15,6 @@ using test::error_of;
 using test::read_all;
 using test::TempFolder;
 
-// A file with this header and this many bytes of data.
 std::string file_with(const std::string& header, size_t data_bytes) {
   const uint64_t length = header.size();
   std::string bytes(8, '\0');
@@ -199,8 +198,6 @@ TEST(Safetensors, A_missing_tensor_or_a_wrong_dtype_or_rank_is_reported_by_name)
   EXPECT_EQ(tensor_error("x", DType::f32, 2), "no error");
 }
 
-// With changed, missing or extra bytes, the reader must either throw a one-line error or return
-// only data that lie within the file.
 TEST(Safetensors, Randomly_damaged_files_are_rejected_or_read_within_their_bounds) {
   const TempFolder folder;
   const std::string path = folder.path("a.safetensors");

@@ -1,5 +1,4 @@
-// Helpers for tests that read files: compressing text, running tasks on threads, capturing error
-// messages and finding data sets.
+// Helpers for tests that read files.
 #pragma once
 
 #include <bzlib.h>
@@ -23,8 +22,7 @@ inline std::string read_all(const std::string& path) {
   return {std::istreambuf_iterator<char>(file), {}};
 }
 
-// Compresses at level 6. The argument 15 + 16 asks zlib for a window of 2^15 bytes and a gzip
-// header, and 8 is its default memory level.
+// 15 + 16 asks zlib for a window of 2^15 bytes and a gzip header.
 inline std::string gzip(const std::string& text) {
   z_stream zip{};
   HEMIOLA_CHECK(deflateInit2(&zip, 6, Z_DEFLATED, 15 + 16, 8, Z_DEFAULT_STRATEGY) == Z_OK);
@@ -39,7 +37,6 @@ inline std::string gzip(const std::string& text) {
   return out;
 }
 
-// Compresses at level 3.
 inline std::string zstd(const std::string& text) {
   std::string out(ZSTD_compressBound(text.size()), '\0');
   out.resize(ZSTD_compress(out.data(), out.size(), text.data(), text.size(), 3));
@@ -56,14 +53,12 @@ inline std::string bzip2(const std::string& text) {
   return out;
 }
 
-// Calls task(0) .. task(count - 1), each in a thread of its own, and waits for them.
 inline void on_threads(size_t count, const std::function<void(size_t)>& task) {
   std::vector<std::thread> threads;
   for (size_t i = 0; i < count; ++i) threads.emplace_back([&task, i] { task(i); });
   for (std::thread& thread : threads) thread.join();
 }
 
-// The text of the Error that the function `doing` throws, or "no error".
 template <class Doing>
 std::string error_of(Doing&& doing) {
   try {
@@ -74,8 +69,7 @@ std::string error_of(Doing&& doing) {
   return "no error";
 }
 
-// The path of a public data set in a folder named shared/data, which is looked for in each ancestor
-// of the working directory. Returns an empty string if the data set is missing.
+// Returns an empty string if the data set is missing.
 inline std::string shared_data(const std::string& name) {
   std::filesystem::path folder = std::filesystem::current_path();
   for (; folder.has_relative_path(); folder = folder.parent_path()) {

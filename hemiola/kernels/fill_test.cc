@@ -55,8 +55,7 @@ Floats rows_of(bool normal, size_t rows, size_t length, uint64_t seed = 3) {
 
 double normal_cdf(double x) { return 0.5 * std::erfc(-x / std::sqrt(2.0)); }
 
-// The Kolmogorov-Smirnov statistic: the largest distance between the distribution of the values and
-// `cdf`, times sqrt(n). It exceeds 1.95 for one seed in a thousand; the tests use a fixed seed.
+// Scaled by sqrt(n), the statistic exceeds 1.95 for one seed in a thousand.
 template <class Cdf>
 double ks_statistic(Floats values, const Cdf& cdf) {
   std::sort(values.begin(), values.end());
@@ -100,8 +99,7 @@ TEST(Fill, Dropout_is_reproducible_for_a_seed_and_preserves_the_mean) {
   EXPECT_EQ(*std::max_element(values.begin(), values.end()), 1 / 0.75F);
 }
 
-// Sums the products of values that are `lag` positions apart, and divides by sqrt(n). For
-// independent values with mean 0 and variance 1, the result is approximately standard normal.
+// For independent values with mean 0 and variance 1, the result is approximately standard normal.
 double scaled_autocorrelation(const Floats& values, size_t lag) {
   double sum = 0;
   for (size_t i = lag; i < values.size(); ++i) sum += double{values[i]} * values[i - lag];

@@ -1,6 +1,4 @@
-// Helpers that run a test of numerical kernels (vectorised inner loops) once for each instruction
-// set that this machine has. Simd::baseline is what the compiler targets without extra flags, and
-// simd_here() is the widest set that both this machine and this build support.
+// Helpers that run a test once for each instruction set that this machine has.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -24,13 +22,11 @@ class SimdTest : public testing::TestWithParam<Simd> {
   }
 };
 
-// Runs each test of `Suite`, a fixture derived from SimdTest, once for each instruction set.
+// `Suite` must derive from SimdTest.
 #define HEMIOLA_FOR_EVERY_SIMD(Suite)                                                              \
   INSTANTIATE_TEST_SUITE_P(Simd, Suite, testing::Values(Simd::baseline, Simd::avx2, Simd::avx512), \
                            Suite::name_of)
 
-// K is a struct of pointers to kernel functions, with one instance for each instruction set.
-// Returns the scalar reference version K::plain, and every SIMD version that this machine can run.
 template <class K>
 std::vector<const K*> all_kernels() {
   std::vector<const K*> all = {&K::plain};

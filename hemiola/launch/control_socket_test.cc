@@ -17,7 +17,6 @@ using What = ControlRequest::What;
 
 class ControlSocketTest : public testing::Test {
  protected:
-  // Returns the request that the control socket received, and the answer that the client got.
   std::pair<ControlRequest, ControlResponse> ask(const ControlRequest& request,
                                                  const ControlResponse& answer) {
     ControlSocket control_socket(socket_, out_);

@@ -1,7 +1,5 @@
-// The table that is printed after a job in which nodes were killed, left the job, were restarted,
-// or failed without ending the job. The supervisor (supervisor.h), which is the process that starts
-// the nodes, prints it. The table has one line for each process, so a node that was restarted has
-// several.
+// The list of how each process ended, which is printed after a job in which nodes were killed,
+// left, were restarted or failed without ending the job.
 #pragma once
 
 #include <cstdint>
@@ -10,7 +8,6 @@
 
 namespace hemiola {
 
-// How and when one process of a node ended.
 struct NodeEnd {
   uint32_t node = 0;
   int process = 0;  // its process id

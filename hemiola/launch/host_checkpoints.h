@@ -1,18 +1,9 @@
-// The supervisor, the process that starts and restarts the nodes of a job on several hosts, may not
-// *see* the checkpoints, that is, find them in the file system of its own machine. They are written
-// on the host of the leader (the node that coordinates the job), and the hosts need not share a
-// folder. The supervisor would then restart the job from an outdated checkpoint or from the
-// beginning, and so would a later `--resume`.
+// Tracks checkpoints that the supervisor cannot see, because the leader writes them on its own host
+// and the hosts need not share a folder. Otherwise a restart or `--resume` would miss them.
 //
-// The leader therefore reports each checkpoint to the supervisor, which keeps the latest reports in
-// a HostCheckpoints object. If the supervisor does not see the newest checkpoint, a note in the
-// run's output folder on its own machine names the host (note_checkpoint_host() in
-// storage/run_files.h).
-//
-// The supervisor cannot check that a checkpoint which it does not see is still intact. So at a
-// restart it starts node 0 on the host that has the checkpoint, and that node verifies it. If the
-// checkpoint is damaged or missing, its report is discarded, and the job restarts once more from
-// the previous checkpoint.
+// The leader reports each checkpoint. If the newest is not visible here, a note in the run's folder
+// names its host. At a restart, node 0 runs on that host and verifies the checkpoint. If it is
+// damaged or missing, the job restarts once more from the previous one.
 #pragma once
 
 #include <cstdint>
@@ -25,18 +16,15 @@ namespace hemiola {
 
 class HostCheckpoints {
  public:
-  // `run_folder` and `checkpoint_folder` are the run's folders on the supervisor's machine.
+  // Both folders are on the supervisor's machine.
   HostCheckpoints(std::string run_folder, std::string checkpoint_folder);
 
-  // The leader, which runs on `host`, has completed a checkpoint. `checkpoint` has its path, its
-  // number and all else that a node needs to resume from it.
   void on_report(const std::string& host, const ResumeFlags& checkpoint);
   bool has_report() const { return !reports_.empty(); }
 
-  // For a restart of all nodes. `flags.resume` is the checkpoint that the supervisor has found
-  // itself, and is replaced if a newer one was reported. The other nodes get the checkpoint from
-  // node 0, so the host that has it moves to the front of `hosts`. If `may_reorder` is false, only
-  // the reports of the first host count. REQUIRES: `hosts` has all hosts that have reported.
+  // Replaces `flags.resume` if a newer checkpoint was reported, and moves its host to the front of
+  // `hosts`, because the other nodes get it from node 0. Without `may_reorder`, only the reports of
+  // the first host count. REQUIRES: `hosts` has all hosts that have reported.
   void prepare_restart(Flags& flags, std::vector<std::string>& hosts, bool may_reorder) const;
   // Node 0, on `host`, has found this checkpoint to be damaged or missing.
   void discard(const std::string& host, const ResumeFlags& checkpoint);

@@ -1,10 +1,5 @@
-// Determines the exit code of a training job and explains its failure to the user. This is done by
-// the *supervisor*, the process that starts the processes of the job's nodes and waits for them.
-//
-// When a job fails, most of its processes end with an error, but usually one of them is the cause
-// and the others fail as a consequence. The supervisor fills in a JobResult while the job runs.
-// Once all processes have ended, report_job_result() finds the cause and reports each distinct
-// reason once.
+// Determines a job's exit code and explains its failure. Most processes of a failed job end with an
+// error, but usually only one of them is the cause.
 #pragma once
 
 #include <string>
@@ -15,8 +10,8 @@
 namespace hemiola {
 
 struct JobResult {
-  bool user_program = false;  // the nodes run a user's own program, not one of Hemiola's
-  uint32_t nodes = 1;         // at the start of the job
+  bool user_program = false;
+  uint32_t nodes = 1;  // at the start of the job
   NodeProcess::Clock::time_point start_time = NodeProcess::Clock::now();
 
   bool done = false;           // some node has reported that the job has ended without failure
@@ -26,10 +21,8 @@ struct JobResult {
   const NodeProcess* first_failed = nullptr;  // the first process whose failure ended the job
 };
 
-// True if the process was killed by a signal (for a user's program, only SIGKILL and SIGTERM
-// count), has lost its ssh connection, was removed from the job, or has reported a temporary
-// failure, such as lost contact with the other nodes or a full disk. The job's program and settings
-// may then be correct, so that another attempt can succeed.
+// Whether another attempt may succeed: the process was killed(), was removed from the job, or has
+// reported a temporary failure, such as lost contact or a full disk.
 bool failed_transiently(const NodeProcess& process);
 
 // Returns the job's exit code (core/exit_status.h). If the job has failed, `on_failure` gets a

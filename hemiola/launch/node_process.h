@@ -1,19 +1,8 @@
-// The process that runs a node of a training job, as seen by the supervisor (supervisor.h), which
-// starts and restarts such processes. The process is a child on this machine, or an ssh client that
-// stands for a process on another machine. On that other host, a *wrapper* process starts the node
-// and relays its messages.
+// A node's process as the supervisor sees it: a local child, or the ssh client of a remote one.
 //
-// The class starts the process, sends it its start-up message (the job's settings,
-// startup_message.h) and later requests, and reads its reports. The last report is its *outcome*,
-// such as that it has finished the job, left it or failed (node_outcome.h). The class combines this
-// with the exit status into one answer to "how has this node ended?":
-//  - If it has reported an outcome, the outcome decides, whatever the exit code is. The exception
-//    is a non-zero exit after it has reported that it finished the job, which counts as a failure.
-//  - Otherwise a *user program* (a user's own training code) has succeeded if it exits with 0 and
-//    has never *joined* the job, that is, reported that it takes part in it. It was killed if
-//    SIGKILL or SIGTERM has ended it, and in all other cases it has failed.
-//  - A built-in node (the command `hemiola node`, which trains one of Hemiola's own models) counts
-//    as killed whenever a signal has ended it.
+// A reported outcome (node_outcome.h) decides how the node has ended, except that a non-zero exit
+// after a report of success is a failure. Without an outcome, a user program has succeeded only if
+// it exits with 0 and has never joined the job.
 //
 // A user program runs in a process group of its own, so that signals reach the children of a script
 // and these end with it. A built-in node stays in the supervisor's group, where Ctrl-Z reaches it.
@@ -35,7 +24,6 @@
 
 namespace hemiola {
 
-// What to run, and where.
 struct NodeCommand {
   std::vector<std::string> words;  // the executable and its arguments
   int output = -1;      // the descriptor for its standard output; -1: that of this process
@@ -48,8 +36,7 @@ struct NodeCommand {
 class NodeProcess {
  public:
   using Clock = std::chrono::steady_clock;
-  // What the supervisor can ask of a node: to leave the job gracefully while the others continue,
-  // or to stop the whole job. Each is sent as one byte (net/leave_requests.h).
+  // Each request is sent as one byte (net/leave_requests.h).
   enum class Request : char { leave = 'l', end_job = 'e' };
 
   // Starts the process, which is killed if the calling process ends. Throws Error.
@@ -73,19 +60,16 @@ class NodeProcess {
   // Descriptors to poll, or -1: readable when the process has ended, and when it reports something.
   int exit_fd() const { return running_ ? pidfd_.get() : -1; }
   int report_fd() const { return may_report_ && !has_output_backlog() ? control_.get() : -1; }
-  // Takes in what the process has reported. Does not block.
+  // Does not block.
   void read_reports();
   // Returns true once, when the process has ended. Does not block.
   bool reap();
 
-  // As of the last read_reports(). joined() means that the node has joined the job, and is always
-  // true for a built-in node. finishing() means that the node has learnt that the job has ended and
-  // is writing its results. Over ssh only the outcome is known, and only after the process has
-  // ended.
+  // These are as of the last read_reports(). Over ssh only the outcome is known, and only after the
+  // process has ended.
   bool joined() const { return !user_program_ || reports_.joined(); }
   bool finishing() const { return reports_.finishing(); }
   const std::optional<NodeOutcome>& outcome() const { return reports_.outcome(); }
-  // Whether the node's outcome names this cause of failure.
   bool reported(ErrorCode code) const { return outcome() && error_code() == code; }
 
   void request(Request request);
@@ -100,19 +84,14 @@ class NodeProcess {
   // Kills the process and waits for it.
   void kill();
 
-  // These do nothing unless the process runs on another host. remote_link.h has the protocol with
-  // the wrapper there. The first three return what read_reports() has collected: the node's
-  // standard output, its events (lines of JSON that report progress), and its proposals to change
-  // the membership (the list of the job's nodes). Reading pauses while 64 KiB or more of output
-  // wait for take_output(). The supervisor stores the membership, and send_membership() passes it
-  // to the node. keep_link_alive() sends heartbeats to the wrapper.
+  // These do nothing unless the process is remote (remote_link.h). The first three return what
+  // read_reports() has collected. Reading pauses while 64 KiB or more wait for take_output().
   std::string take_output() { return std::exchange(output_, {}); }
   std::string take_events() { return std::exchange(events_, {}); }
   std::vector<Outbox::Proposal> take_proposals() { return std::exchange(proposals_, {}); }
   void send_membership(const Membership& membership);
   void keep_link_alive();
 
-  // Keeps the failure of this process from affecting the job's result.
   void ignore_failure() { failure_ignored_ = true; }
   bool failure_ignored() const { return failure_ignored_; }
 
@@ -125,12 +104,10 @@ class NodeProcess {
   int exit_code() const;  // as a shell shows it: 128 plus the number for a signal
   // How the node has ended, as one of the exit codes in core/exit_status.h; -1 if it was killed.
   int status() const;
-  // The cause of the failure that the node has reported. For a remote process, prefer this to the
-  // code in outcome(), which is derived from the wrapper's exit code and is less exact.
+  // For a remote process this is more exact than the code in outcome().
   ErrorCode error_code() const;
   bool ended_as(int wanted) const { return status() == wanted; }
   bool ended_gracefully() const;  // the job is done or was ended early, or this node has left
-  // True if the exit status decides how the node has ended, and not a reported outcome.
   bool exit_status_decides() const;
   // True for a user program that has exited with 0 and has never joined the job.
   bool succeeded_without_job() const;
@@ -142,9 +119,7 @@ class NodeProcess {
   [[noreturn]] void exec_in_child(int control, pid_t parent, const StartupMessage& startup,
                                   const NodeCommand& command) const;
   bool has_own_group() const { return user_program_ && !remote_; }
-  // Whether reading pauses until take_output() is called.
   bool has_output_backlog() const { return running_ && output_.size() >= WriteQueue::kCapacity; }
-  // Reads what the wrapper on the remote host has sent.
   void read_link();
   void record_end();
 
@@ -155,7 +130,7 @@ class NodeProcess {
   pid_t pid_ = -1;
   net::Fd control_;  // carries the start-up message and requests out, and reports in
   net::Fd pidfd_;
-  NodeReports reports_;             // all that the node has reported so far
+  NodeReports reports_;
   std::optional<RemoteLink> link_;  // on control_, while a remote process runs
   std::string output_, events_;
   std::optional<ErrorCode> relayed_code_;  // the error code that the remote wrapper has forwarded

@@ -33,7 +33,6 @@ uint32_t random_port() {
   return kLowest + random_value<uint32_t>() % kCount;
 }
 
-// An address on the loopback interface whose port is free at the moment.
 std::string free_loopback_address() { return net::Listener::open("tcp:127.0.0.1:0").address(); }
 
 }  // namespace

@@ -1,15 +1,8 @@
-// Brings the events of a node on another host into the log file that the user has named with the
-// option `--events`. That file is on the machine of the supervisor, the process that has started
-// the nodes. An event is a line of JSON that reports the progress of training.
-//
-// The node writes its events into a FIFO (a named pipe) instead of that file. Its wrapper, the
-// process that runs it on that host (remote_link.h), reads them and sends them to the supervisor,
-// which appends them to the file:
+// Brings a remote node's events into the `--events` file on the supervisor's machine:
 //
 //   node -- EventFifo -- wrapper -- ssh -- supervisor -- RelayedEventFile
 //
-// Only whole lines travel, so the events of different nodes never mix, and a node that is killed in
-// the middle of a line leaves nothing of it.
+// Only whole lines travel, so the events of different nodes never mix, even if one is killed.
 #pragma once
 
 #include <string>
@@ -19,13 +12,11 @@
 
 namespace hemiola {
 
-// The wrapper's end of the FIFO.
 class EventFifo {
  public:
   // Creates the FIFO. Throws Error.
   explicit EventFifo(const std::string& path);
 
-  // A descriptor to poll for POLLIN.
   int fd() const { return fd_.get(); }
   // The lines that have become complete since the last call. Does not block.
   std::string take_lines();

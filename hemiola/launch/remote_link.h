@@ -1,21 +1,11 @@
-// The link between the supervisor, which starts and restarts the nodes (processes) of a training
-// job, and the *wrapper* of a node on another host. The wrapper is the process that ssh starts
-// there, and it starts the node.
-//
-// When a job runs on several hosts, the supervisor stores its membership (the list of nodes) and
-// accepts or rejects changes to it, so that the job survives the loss of any node. The hosts may
-// not be able to connect to the supervisor's machine, which can be a laptop behind a firewall. A
-// node's proposals to change the membership, as after a failure, therefore travel over the ssh
-// connection that has started the node, which is also authenticated and encrypted already:
+// The link between the supervisor and a *wrapper*, which ssh starts on another host to run a node:
 //
 //   supervisor -- ssh -- wrapper -- Unix socket -- node
 //
-// ssh offers one stream in each direction. The supervisor first sends the node's *start-up message*
-// with the job's settings (startup_message.h). After that, both streams carry frames: a byte for
-// the kind, the payload's size in four bytes, and the payload. Two kinds carry the node's standard
-// output and its *events*, which are lines of JSON that report the progress of the job. A login
-// script may print text before the wrapper starts, so the wrapper begins with a fixed text, the
-// *greeting*, and whatever precedes that is treated as the node's standard output.
+// It also carries the membership and proposals, because the hosts may be unable to connect to the
+// supervisor's machine. After the start-up message, both directions carry frames: a byte for the
+// kind, the payload's size in four bytes, and the payload. A login script may print text first, so
+// the wrapper begins with a fixed greeting, and whatever precedes that counts as the node's output.
 //
 // Both ends send heartbeats, because ssh may take many minutes to notice that a machine is gone.
 // While the node runs, neither end blocks on the other.
@@ -32,13 +22,11 @@
 
 namespace hemiola {
 
-// Buffers bytes until they can be written to a file descriptor without blocking. They are dropped
-// if the descriptor's reader is gone.
+// Buffers bytes until they can be written without blocking. It drops them if the reader is gone.
 class WriteQueue {
  public:
   explicit WriteQueue(int fd) : fd_(fd) {}
 
-  // Writes as much as possible without blocking, and keeps the rest.
   void write(std::string_view bytes = {});
   // Blocks until everything is written.
   void drain();
@@ -58,12 +46,11 @@ class WriteQueue {
 
 struct LinkFrame {
   enum class Kind : char {
-    // In both directions. The wrapper's heartbeat has a payload only while the node's process is
-    // suspended, as by SIGSTOP.
+    // In both directions. The wrapper's has a payload only while the node is suspended.
     heartbeat = 'h',
     request = 'r',     // to the wrapper: asks the node to leave the job, or to end the job
     membership = 'm',  // to the wrapper: the current membership; also answers a proposal
-    proposal = 'p',    // to the supervisor: the membership that the node proposes
+    proposal = 'p',    // to the supervisor
     output = 'o',      // to the supervisor: what the node has written to its standard output
     // To the supervisor: the node's log of events, in whole lines (remote_events.h).
     events = 'e',
@@ -74,8 +61,6 @@ struct LinkFrame {
   std::string payload;
 };
 
-// These encode a membership, and a node's proposal to change it. (An Outbox collects the actions
-// that a node's state machines have decided on, and such a proposal is one kind of action.)
 LinkFrame membership_frame(const Membership& membership);
 LinkFrame proposal_frame(const Outbox::Proposal& proposal);
 // These return nothing for a frame of another kind or with a malformed payload.
@@ -91,7 +76,6 @@ class RemoteLink {
   static constexpr auto kHeartbeatInterval = std::chrono::milliseconds(500);
   static constexpr auto kSilenceLimit = std::chrono::seconds(10);
 
-  // `input` and `output` are the file descriptors from which this end reads and to which it writes.
   RemoteLink(End end, int input, int output);
 
   void send(const LinkFrame& frame);

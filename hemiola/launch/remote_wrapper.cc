@@ -1,15 +1,9 @@
-// The process that ssh starts on another host.
+// The process that ssh starts on another host (remote_link.h). ssh offers only the standard streams
+// and an exit code, which a user program needs for itself, so the wrapper acts as the local
+// supervisor and membership store of one process.
 //
-// ssh offers only the standard streams and an exit code, and a user program needs them for itself.
-// The wrapper therefore acts as a local supervisor for one process: it reads the start-up message
-// from its input, starts the command with a control connection, relays requests and signals to it,
-// and translates its outcome into an exit code (node_outcome.h). It also stands in for the
-// membership store, which is the supervisor, and relays the node's standard output, events and
-// reports of checkpoints (remote_link.h).
-//
-// When the input closes, the supervisor or the connection is gone, and the command is killed. When
-// the supervisor is only silent, the wrapper stops serving the membership. The node then continues
-// as it does whenever its store does not answer.
+// When its input closes, it kills the process. When the supervisor is only silent, the wrapper
+// stops serving the membership, and the node continues as whenever its store does not answer.
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>

@@ -16,7 +16,6 @@ namespace {
 constexpr uint64_t kFirstPort = 20000;
 constexpr uint64_t kPorts = 10000;
 
-// Reads the variables of one launcher, and names that launcher in errors.
 class VariableReader {
  public:
   VariableReader(const Environment& environment, std::string launcher)
@@ -84,7 +83,6 @@ bool started_by_pmi(const Environment& e) {
   return e.contains("PMI_RANK") || e.contains("PMI_SIZE");
 }
 bool started_by_kubernetes(const Environment& e) { return e.contains("JOB_COMPLETION_INDEX"); }
-// Whether the variable says that there are several nodes; `otherwise` if it is not set.
 bool has_several_nodes(const Environment& e, const char* size, bool otherwise) {
   return e.contains(size) ? e.at(size) != "1" : otherwise;
 }
@@ -200,7 +198,6 @@ const std::vector<Launcher>& launchers() {
   return all;
 }
 
-// Reads the rank, the size and the local rank, but not the address.
 LaunchPlace read_ranks_and_size(const Launcher& launcher, const VariableReader& in,
                                 const LaunchHints& hints) {
   LaunchPlace place{.launcher = launcher.name};

@@ -1,7 +1,4 @@
-// Finding a node's rank and the address of node 0 in the environment variables of an external
-// launcher such as srun or mpirun. The function that does so, find_place(), is declared in the
-// public header hemiola/launch.h, and this file declares only a helper. find_place() is a pure
-// function of the variables, so every launcher can be tested without being installed.
+// A helper of find_place() (hemiola/launch.h), which reads the variables of external launchers.
 #pragma once
 
 #include <string>

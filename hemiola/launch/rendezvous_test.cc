@@ -7,7 +7,6 @@
 namespace hemiola {
 namespace {
 
-// Describes the result of find_place() in one line, or returns its error message.
 std::string outcome(const Environment& environment, const LaunchHints& hints) {
   try {
     const auto p = find_place(environment, hints);

@@ -1,7 +1,5 @@
-// The helper process that stores the membership (the list of current nodes) of a job whose nodes
-// all run on one machine (net/membership/membership_store.h). It is separate from the supervisor,
-// which starts the nodes, so that it can be restarted if it fails; the new process reads the
-// membership from a file.
+// The helper process that stores the membership of a job on one machine. It is separate from the
+// supervisor so that it can be restarted, in which case it reads the membership from a file.
 #pragma once
 
 #include <sys/types.h>
@@ -12,8 +10,7 @@ namespace hemiola {
 
 class StoreProcess {
  public:
-  // Starts the executable `program` as the helper process, which listens on the Unix socket
-  // `socket`. Throws Error.
+  // Starts `program`, which listens on the Unix socket `socket`. Throws Error.
   StoreProcess(std::string program, std::string socket);
   ~StoreProcess();  // kills the process
   StoreProcess(const StoreProcess&) = delete;

@@ -185,7 +185,6 @@ class Supervisor {
     return static_cast<int>(std::clamp<int64_t>(left.count(), 0, kCheckIntervalMs));
   }
 
-  // Passes on the events and output of the nodes on other hosts, and stores their membership.
   void serve_remote_nodes() {
     std::optional<Membership>& held = places_.held_membership();
     output_.write();
@@ -373,8 +372,7 @@ class Supervisor {
     if (!deadline_) deadline_ = Clock::now() + kFailureGrace;
   }
 
-  // Handles the endings that are specific to user programs. Returns false if the general rules in
-  // on_end() apply.
+  // Returns false if the general rules in on_end() apply.
   bool handle_program_end(NodeProcess& p) {
     if (p.succeeded_without_job()) return true;
     const bool too_late = p.reported(ErrorCode::job_over) && !p.ended_gracefully();
@@ -411,7 +409,6 @@ class Supervisor {
     if (config_.survives() && !is_ending() && no_member_runs()) abandon_attempt();
   }
 
-  // The job continues. Restarts the node, unless it was asked to leave or keeps failing early.
   void replace(NodeProcess& p) {
     const uint32_t node = p.node();
     const std::string cause = p.end_message();
@@ -519,8 +516,7 @@ class Supervisor {
   bool store_unanswered_ = false;
 };
 
-// Appends the supervisor's events to the events file if there is one, and prints failures. This is
-// not an EventStream, whose terminal listener may start a thread.
+// This is not an EventStream, whose terminal listener may start a thread.
 EventListener supervisor_listener(const Flags& flags) {
   const EventListener file =
       flags.events_file.empty() ? EventListener() : json_lines_listener(flags.events_file);

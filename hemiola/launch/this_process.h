@@ -9,14 +9,13 @@
 namespace hemiola {
 
 double process_cpu_seconds();  // of all threads, including their time in the kernel
-double thread_cpu_seconds();   // of the calling thread
-double resident_bytes();       // the physical memory that this process occupies
-uint32_t usable_cores();       // the cores in this process's CPU affinity mask; 0 if unknown
+double thread_cpu_seconds();
+double resident_bytes();
+uint32_t usable_cores();  // the cores in this process's CPU affinity mask; 0 if unknown
 std::string host_name();
 double unix_time();  // in seconds
 
-// Kills this process with SIGKILL after `seconds`, unless the timer is destroyed first. It is used
-// to test fault tolerance.
+// Kills this process with SIGKILL after `seconds`, unless the timer is destroyed first.
 class KillTimer {
  public:
   // Throws Error if the system has no timer to spare.

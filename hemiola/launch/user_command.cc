@@ -14,8 +14,7 @@ bool is_python(const std::string& word) {
   return name.starts_with("python") && name.find_first_not_of("0123456789.", 6) == name.npos;
 }
 
-// The word that says what Python runs: a script, or the module after -m. Returns an empty text if
-// there is none.
+// Returns the script, the module after -m, or an empty string.
 std::string python_target(const std::vector<std::string>& command) {
   const std::string first = file_name_of(command[0]);
   if (first.ends_with(".py")) return first;

@@ -22,7 +22,6 @@ struct Address {
   std::string text() const;
 };
 
-// An address in the kernel's form.
 struct SocketAddress {
   sockaddr_storage storage{};
   socklen_t size = sizeof(sockaddr_storage);
@@ -38,15 +37,12 @@ struct SocketAddress {
 // Throws Error for a path that does not fit into sockaddr_un::sun_path.
 SocketAddress unix_address(const std::string& path);
 
-// Returns the one or more socket addresses that `address` stands for. Resolving a host name may
-// need DNS and can block; numeric addresses and Unix paths never block. At most one of the results
-// is a loopback address. Throws Error.
+// Returns at least one address, and at most one loopback address. Only host names can block, on
+// DNS. Throws Error.
 std::vector<SocketAddress> resolve(const Address& address);
 
-// Drops all loopback addresses but one, which is an IPv4 address if possible. A name such as
-// localhost stands for several, and a node listens at only one of them. Another user of the machine
-// could listen at a second one, relay the handshake, and take over the connection, which is not
-// encrypted.
+// Keeps one loopback address, if possible IPv4. A node listens at only one, so another user could
+// listen at a second, relay the handshake, and take over the unencrypted connection.
 std::vector<SocketAddress> with_one_loopback_address(std::vector<SocketAddress> addresses);
 
 }  // namespace hemiola::net

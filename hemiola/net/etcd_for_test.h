@@ -1,5 +1,4 @@
-// Runs a real etcd cluster on this machine, whose members (server processes) tests can kill and
-// restart.
+// Runs a real etcd cluster on this machine, whose members tests can kill and restart.
 #pragma once
 
 #include <fcntl.h>
@@ -39,7 +38,6 @@ class EtcdForTest {
   EtcdForTest(const EtcdForTest&) = delete;
   EtcdForTest& operator=(const EtcdForTest&) = delete;
 
-  // The URLs at which clients reach the members, separated by commas.
   std::string endpoints() const {
     std::string all;
     for (size_t i = 0; i < members_; ++i) all += (i == 0 ? "" : ",") + urls_[2 * i];

@@ -1,17 +1,9 @@
-// Chooses which unauthenticated connection ("stranger") to close when a node has reached its limit
-// on such connections.
+// Chooses which unauthenticated connection to close when there are too many. If the newest were
+// refused, anybody could keep peers out by holding idle connections.
 //
-// If the newest were refused, anybody could keep a node's peers out by holding idle connections.
-// So the node closes the one that is least likely to be a peer:
-//
-//  1. The oldest, if it has been open for at least a second, which is longer than authentication
-//     normally takes. Idle connections are therefore closed first, even if they come from many
-//     different hosts.
-//  2. Otherwise the oldest from the host that has the most strangers, so that a host that floods
-//     the node loses its own connections.
-//
-// It does not matter whether a stranger has sent the first message of the authentication handshake,
-// because anybody can send that without knowing the job's shared secret.
+// The choice is the oldest if it has been open for a second, longer than a normal handshake.
+// Otherwise it is the oldest from the host that has the most, so that a flooding host loses its
+// own. Having sent a hello does not count, because that needs no secret.
 #pragma once
 
 #include <cstddef>
@@ -24,7 +16,7 @@ namespace hemiola::net {
 
 struct EvictionCandidate {
   std::string_view address;  // of the other end; "tcp:HOST:PORT" for TCP
-  Duration age;              // the time since the connection was accepted
+  Duration age;
 };
 
 // Returns the index of the connection to close in `oldest_first`, which must not be empty.

@@ -21,7 +21,6 @@ std::string frame(const std::string& body, Kind kind = kToyRequest, NodeId from 
   return std::string(reinterpret_cast<const char*>(header.data()), header.size()) + body;
 }
 
-// Feeds the stream in steps of at most `step` bytes, and returns the bodies.
 std::vector<Bytes> feed(FrameParser& parser, std::string_view stream, size_t step) {
   std::vector<Bytes> bodies;
   while (!stream.empty() && parser.error().empty()) {

@@ -1,7 +1,4 @@
-// The handshake in which two nodes prove to each other that they know the job's secret, a password
-// that all nodes of the job share. No message buffers are allocated for a connection until the
-// handshake has succeeded, so unauthenticated clients cannot exhaust memory. The *dialler* is the
-// node that opens the connection, and the *acceptor* is the other one.
+// The handshake in which two nodes prove to each other that they know the job's secret:
 //
 //   dialler                      acceptor
 //   hello, nonce d    ------->
@@ -10,12 +7,9 @@
 //                     <-------   proof a           both hellos and the role of the sender
 //   commit            ------->                     only if the dialler has the lower NodeId
 //
-// At any step, either side may send `refuse` with a reason instead, and close the connection. Each
-// message is one Block of 64 bytes. The node with the lower NodeId decides which connection the two
-// keep, so exactly one remains when both dial at the same moment. If that node is the dialler, it
-// announces its decision to keep this connection with `commit`.
-//
-// The class does no I/O and takes its nonce as an argument, so it is deterministic.
+// At any step, either side may send `refuse` instead and close. The node with the lower NodeId
+// decides which connection to keep, so exactly one remains when both dial at once. The class does
+// no I/O and is deterministic.
 #pragma once
 
 #include <array>
@@ -28,10 +22,8 @@
 
 namespace hemiola::net {
 
-// Why a connection is refused. Most values name the property on which the two nodes disagree;
-// `version` is that of the wire protocol, `job` the job's name, and `nodes` the number of nodes in
-// the job. `rank` means that a NodeId in a hello is invalid or is not the expected one. `busy`
-// means that the two already have a connection.
+// Most values name what the nodes disagree on. `rank` means an invalid or unexpected NodeId, and
+// `busy` that the two already have a connection.
 enum class Refusal : uint8_t { none, version, job, nodes, secret, rank, encryption, busy };
 
 // One message of the handshake, packed and little-endian. `magic`, `version` and `step` keep their
@@ -43,9 +35,9 @@ struct Block {
   uint16_t version = kWireVersion;
   Step step = Step::hello;
   Refusal refusal = Refusal::none;
-  uint32_t from = 0;               // the sender's NodeId
-  uint32_t to = 0;                 // the receiver's NodeId
-  uint32_t nodes = 0;              // the number of nodes in the job
+  uint32_t from = 0;
+  uint32_t to = 0;
+  uint32_t nodes = 0;
   uint32_t encrypted = 0;          // whether the sender wants TLS after the handshake
   uint32_t job = 0;                // digest of the job's name
   std::array<uint8_t, 32> data{};  // hello: nonce; proof: the proof; refuse, commit: zeros
@@ -100,12 +92,9 @@ class Handshake {
   Outcome on_hello(const Block& block);
   Outcome on_proof(const Block& block, bool taken);
   Outcome refuse(Refusal refusal, const Block& theirs) const;
-  // Why the peer's hello must be refused, or Refusal::none.
   Refusal check_hello(const Block& hello) const;
-  // The text for Outcome::why. `by_them` is set if it is the peer that has refused.
   std::string refusal_text(Refusal refusal, const Block& theirs, bool by_them) const;
-  // The HMAC of `purpose`, the job's name and both hellos. `purpose` is a label that makes the two
-  // proofs and the session key differ.
+  // Covers the job's name, both hellos and `purpose`, which makes the proofs and the key differ.
   std::array<uint8_t, 32> compute_hmac(const char* purpose) const;
   Block block(Block::Step step) const;
   bool has_lower_id() const { return identity_->self < peer_; }

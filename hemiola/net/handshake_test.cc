@@ -22,7 +22,6 @@ struct HandshakePair {
   bool low_done = false, high_done = false;
   bool same_key = false;
 
-  // Passes blocks between the two sides until one of them has no reply.
   void run() {
     auto a = low_dials ? Handshake::dial(low, high.self, low_encrypts, random_nonce())
                        : Handshake::accept(low, low_encrypts, random_nonce());

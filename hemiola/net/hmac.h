@@ -1,5 +1,4 @@
-// HMAC-SHA256, the message authentication code with which a node proves that it knows a secret
-// without revealing it.
+// HMAC-SHA256, computed by OpenSSL.
 #pragma once
 
 #include <array>
@@ -14,7 +13,6 @@ using HmacTag = std::array<uint8_t, 32>;
 // Throws std::bad_alloc if OpenSSL runs out of memory.
 HmacTag hmac_sha256(std::span<const uint8_t> key, std::span<const uint8_t> message);
 
-// The bytes of a text, for use as a key or a message.
 inline std::span<const uint8_t> bytes_of_text(std::string_view text) {
   return {reinterpret_cast<const uint8_t*>(text.data()), text.size()};
 }

@@ -1,7 +1,5 @@
-// Receives requests that this process leave the training job, or that the whole job end: SIGINT,
-// SIGTERM, SIGHUP, SIGUSR1, or a command from the launcher, the process that has started the nodes.
-// The first request makes the process shut down gracefully. The effect of a second signal depends
-// on who started the process.
+// Turns SIGINT, SIGTERM, SIGHUP, SIGUSR1 and the supervisor's commands into requests that this node
+// leave, or that the whole job end.
 #pragma once
 
 #include <chrono>
@@ -24,7 +22,6 @@ class SignalTimes {
   using Clock = std::chrono::steady_clock;
   enum class Occurrence : uint8_t { first, repeated, second };
 
-  // Says whether a signal is the first request, a repetition of it, or a second request.
   Occurrence classify(Clock::time_point now) {
     if (!first_) {
       first_ = now;
@@ -38,53 +35,45 @@ class SignalTimes {
   std::optional<Clock::time_point> first_;
 };
 
-// Thread safety: the object has a thread of its own, which waits for the signals and calls the
-// listener (see set_handler()).
+// The handler is called in the object's own thread.
 class LeaveRequests {
  public:
   enum class StartedBy : uint8_t {
-    // Started by a user, or by an external system such as Slurm: any of the signals asks this node
-    // to leave, and a second one ends the process at once.
+    // Also covers external launchers. A signal asks this node to leave, and a second one ends the
+    // process at once.
     user,
-    // Started by Hemiola's launcher: SIGINT asks to end the job, because the terminal sends it to
-    // all nodes, and so do SIGHUP and SIGUSR1. SIGTERM asks this node to leave. A second signal is
-    // just another request, and it is left to the launcher to kill the process.
+    // SIGTERM asks this node to leave. The others ask to end the job; the terminal sends SIGINT to
+    // all nodes. Killing the process after a second signal is left to the supervisor.
     launcher
   };
 
-  // `control` is a file descriptor to which the launcher writes 'l' (leave as soon as the other
-  // nodes number at least the setting `cluster.min_nodes`), 'p' (leave in any case, because the
-  // machine is being preempted) or 'e' (end the job). End of file means that the launcher is gone,
-  // and this process ends at once. Pass -1 if there is no launcher.
+  // `control` is -1, or a descriptor on which the supervisor sends 'l' (leave once enough nodes
+  // remain), 'p' (preempted: leave in any case) or 'e' (end the job). End of file ends the process.
   explicit LeaveRequests(StartedBy started_by, int control = -1);
   ~LeaveRequests();
   LeaveRequests(const LeaveRequests&) = delete;
   LeaveRequests& operator=(const LeaveRequests&) = delete;
 
-  // Makes `to` the listener, the function that receives each request. A LeaveAsked holds
-  // `whole_job` and `may_wait`, as in request_leave(). While there is no listener, a signal ends a
-  // StartedBy::user process at once, because there is nothing to shut down yet. A
-  // StartedBy::launcher process keeps the request for the listener.
+  // Until there is a handler, a signal ends a StartedBy::user process at once, and a
+  // StartedBy::launcher process keeps the request.
   void set_handler(std::function<void(LeaveAsked)> to);
-  // Call this when the job has ended on this node. The process is then shutting down anyway, so
-  // later requests no longer reach the listener, and the launcher is told to wait until the process
-  // exits. A second signal still ends a StartedBy::user process at once.
+  // Call it when the job has ended here. Later requests are dropped, and the supervisor is told to
+  // wait for the exit. A second signal still ends a StartedBy::user process.
   void finish();
   static constexpr char kFinishing = 'f';  // the byte that finish() sends to the launcher
 
  private:
-  void watch();                    // the main loop of the thread
+  void watch();
   void read_commands(bool& open);  // clears `open` if control_ should not be read again
   void signalled(int signal);
-  // Makes a request that this node leaves, or that the whole job ends. With `may_wait` the node
-  // stays for as long as the job would have fewer than `cluster.min_nodes` nodes without it.
+  // With `may_wait` the node stays while the job would fall below `cluster.min_nodes` without it.
   void request_leave(bool whole_job, bool may_wait = false);
 
   const StartedBy started_by_;
   const int control_;
-  std::optional<StopSignals> signals_;  // catches the signals while it exists
-  Fd stop_;                             // becomes readable when the thread should end
-  std::mutex mutex_;                    // guards listener_ and waiting_
+  std::optional<StopSignals> signals_;
+  Fd stop_;           // becomes readable when the thread should end
+  std::mutex mutex_;  // guards listener_ and waiting_
   std::function<void(LeaveAsked)> listener_;
   std::optional<LeaveAsked> waiting_;  // a request that is kept until there is a listener
   SignalTimes times_;                  // for the thread only

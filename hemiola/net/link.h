@@ -1,14 +1,9 @@
-// One authenticated connection to a peer, which sends and receives frames (messages with a header;
-// see framing.h) with or without TLS.
+// One authenticated connection to a peer, with or without TLS. It never blocks, and only the holder
+// of the loop lock may use it.
 //
-// Synchronous training (hemiola/exact_steps.h) keeps megabytes of model data in flight, and a
-// heartbeat that waited behind them would make a healthy node look silent. The messages of such
-// training are therefore "bulk": they keep their order among themselves, but they reach the socket
-// only when no other message waits. Any other message waits at most for the bulk frame whose
-// sending has begun, and for the bytes in the kernel's send buffer.
-//
-// Thread safety: only the thread that is running the node's event loop (loop_lock.h) may use a
-// Link. Its methods never block.
+// Exact steps keep megabytes in flight, and a heartbeat behind them would make a healthy node look
+// silent. Their messages are therefore *bulk*: they keep their order among themselves, but other
+// messages overtake every bulk frame whose sending has not begun.
 #pragma once
 
 #include <cstdint>
@@ -24,17 +19,15 @@
 
 namespace hemiola::net {
 
-// `kind` is the type of a message. The bulk ones are those that the component for synchronous
-// training (StateMachineId::steps) handles.
 constexpr bool is_bulk(Kind kind) { return machine_of(kind) == StateMachineId::steps; }
 
 // A message that has not been framed yet.
 struct WaitingMessage {
   Kind kind;
-  Generation generation;  // the version number of the job's set of nodes at the time of sending
+  Generation generation;
   Bytes body;
-  StreamHead stream;   // its sequence number, and an acknowledgement for the other direction
-  MessageTrace trace;  // for profiling: when it was sent, and which thread's request caused it
+  StreamHead stream;
+  MessageTrace trace;
 };
 
 class Link {
@@ -43,10 +36,9 @@ class Link {
   // frame whose body is longer than `max_frame_bytes` breaks the link.
   Link(int fd, NodeId self, NodeId peer, size_t max_frame_bytes, std::unique_ptr<TlsSession> tls);
 
-  // True if messages can be sent, which with TLS requires that the handshake is complete.
   bool ready() const { return !tls_ || tls_->ready(); }
 
-  // Queues a message for flush(). The arguments other than `body` are fields of the frame's header.
+  // Queues a message for flush().
   void add(Kind kind, Generation generation, const Bytes& body, StreamHead stream = {},
            MessageTrace trace = {});
 
@@ -57,29 +49,24 @@ class Link {
   // Bytes that wait to be sent, without bulk messages, whose sender has its own flow control.
   size_t backlog() const { return queue_.bytes(); }
 
-  // Receives at most about kTurnBytes, so that other links get their turn, and passes each message
-  // with its header fields (an Envelope) to `sink`. Returns true if there may be more. Set
-  // `to_the_end` if the socket has reported a hang-up. The function then keeps reading even after a
-  // read that has returned fewer bytes than it asked for.
+  // Receives about kTurnBytes at most, so that other links get their turn, and returns true if
+  // there may be more. Set `to_the_end` after a hang-up, to continue past a short read.
   bool receive(bool to_the_end, const std::function<void(Envelope&&)>& sink);
   // Whether a bulk frame, or a part of one, has been received since the last call.
   bool take_bulk_progress() { return std::exchange(bulk_progress_, false); }
 
   // Why the link cannot be used any more; empty while it works.
   const std::string& broken() const { return broken_; }
-  // The link is broken because the other end closed or reset the connection.
   bool closed_by_peer() const { return closed_by_peer_; }
-  // Marks the link as broken. Only the first reason is kept.
   void fail(std::string why) {
     if (broken_.empty()) broken_ = std::move(why);
   }
 
-  // Closes the sending direction, so that the peer reads the end of the stream. Call this when all
-  // bytes are sent.
+  // Half-closes the connection. Call it when all bytes are sent.
   void end_sending();
 
  private:
-  static constexpr size_t kTurnBytes = 4 << 20;  // receive() stops after about this much
+  static constexpr size_t kTurnBytes = 4 << 20;
   // The most that the kernel holds unsent once the link has carried a bulk message. Bytes that are
   // in flight do not count, so this does not limit the TCP window.
   static constexpr int kUnsentBytes = 256 << 10;
@@ -88,7 +75,6 @@ class Link {
   SendQueue* next_queue();
   bool receive_plain(bool to_the_end, const std::function<void(Envelope&&)>& sink);
   bool receive_tls(const std::function<void(Envelope&&)>& sink);
-  // Tells parser_ that `bytes` new bytes are in its buffer, and passes complete messages to `sink`.
   void parse(size_t bytes, const std::function<void(Envelope&&)>& sink);
   void flush_plain();
   void flush_tls();

@@ -10,7 +10,6 @@
 namespace hemiola::net {
 namespace {
 
-// Nodes 0 and 1, joined by a socket pair or by TCP.
 struct LinkPair {
   explicit LinkPair(bool encrypted, bool tcp = false) {
     tcp ? connect_tcp() : connect_pair();

@@ -51,9 +51,9 @@ struct Links::Connection {
   bool has_ended_sending = false;
   // Set if the handshake failed in a way that retrying cannot fix.
   std::optional<ErrorCode> refused;
-  std::string why;             // why it failed
-  std::string goodbye;         // the reason in the peer's Kind::goodbye
-  Block incoming;              // the handshake block that is being received
+  std::string why;
+  std::string goodbye;  // the reason in the peer's Kind::goodbye
+  Block incoming;
   size_t received_bytes = 0;   // how much of `incoming` has arrived
   std::unique_ptr<Link> link;  // null until the connection is authenticated
   size_t backlog_bytes = 0;    // its share of backlog_
@@ -248,8 +248,7 @@ void Links::connected(Connection& connection) {
   }
 }
 
-// Reads handshake blocks. It never reads beyond the current block, because the bytes after the
-// handshake belong to the Link.
+// This never reads beyond the current block, because what follows the handshake is the Link's.
 void Links::read_handshake(Connection& connection, Instant now) {
   while (!connection.failed && !connection.link) {
     auto* into = reinterpret_cast<std::byte*>(&connection.incoming) + connection.received_bytes;
@@ -526,8 +525,7 @@ void Links::stranger_failed(const Connection& connection) {
       connection.retry && claimed.value < peers_.size() &&
       (peers_[claimed.value].connection || peers_[claimed.value].dialling);
   if (is_second_connection || connection.closed_without_hello) return;
-  // After this many refusals only every thousandth is logged, so that a port scan cannot flood the
-  // log.
+  // A port scan must not flood the log.
   constexpr uint64_t kLoggedInFull = 20;
   if (++strangers_refused_ > kLoggedInFull && strangers_refused_ % 1000 != 0) return;
   // These two cases are normal when a job ends, so they do not cause a warning.

@@ -21,7 +21,6 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// Lines that describe a node's events and log messages, for which the test thread can wait.
 struct NodeLog {
   std::mutex mutex;
   std::condition_variable changed;
@@ -126,7 +125,6 @@ class FakePeer {
     return block;
   }
 
-  // Performs the handshake with node 0 as `identity`. Returns true if it succeeds.
   bool authenticate(const Identity& identity) {
     auto handshake = Handshake::dial(identity, NodeId{0}, false, random_nonce());
     std::optional<Block> block = handshake.opening();

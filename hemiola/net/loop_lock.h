@@ -1,10 +1,7 @@
-// The lock on a node's event loop, which different threads run at different times (node.h). Only
-// its holder may touch the node's connections, its timers and the state machines that handle its
-// messages.
+// The lock on a node's event loop (node.h). It guards the connections, timers and state machines.
 //
-// All operations are sequentially consistent, and the class Node, which implements the loop, relies
-// on that: a thread that queues a request for the loop and fails to take the lock need not wait for
-// it, because the holder checks the queue again after it has released the lock.
+// Node relies on its sequential consistency: a thread that queues a call and fails to take the lock
+// need not wait, because the holder checks the queue again after unlocking.
 #pragma once
 
 #include <atomic>

@@ -31,7 +31,6 @@ LinksOptions links_options(const NodeOptions& from) {
 
 }  // namespace
 
-// A worker's port and thread, and the call that it waits for.
 class Node::WorkerThread final : public WorkerPort {
  public:
   WorkerThread(Node& node, WorkerId worker) : node_(node), worker_(worker) {}
@@ -436,7 +435,6 @@ void Node::wait(WorkerThread& worker_thread, Call& call) {
   if (!call.error.empty()) throw Error(call.error, call.error_code);
 }
 
-// Gives the loop back to its own thread.
 void Node::return_loop() {
   if (!driver_) poller_.open_gate(true);
   if (links_.has_more()) poller_.kick_loop();
@@ -456,8 +454,6 @@ size_t Node::spin_for_events(std::span<epoll_event> events) {
   return count;
 }
 
-// Makes this worker the driver for one iteration of the loop, in which it waits in the poller and
-// takes the events.
 void Node::drive(WorkerThread& worker_thread, Call& call) {
   std::array<epoll_event, kMaxEventsPerPoll> events;
   poller_.open_gate(false);

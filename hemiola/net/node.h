@@ -1,18 +1,9 @@
-// Runs a node's protocols, which are the state machines in its NodeCore (core/node_core.h), on real
-// sockets, timers and worker threads. In the simulator, sim::World does the same job. The
-// *membership* is the list of the job's nodes, and a *link* is the connection to another node (a
-// *peer*).
+// Runs a NodeCore on real sockets, timers and worker threads.
 //
-// Whichever thread holds the loop lock (loop_lock.h) runs the event loop: it takes events from the
-// poller (an epoll wrapper), passes them to the NodeCore, and carries out the effects that its
-// state machines collect in an Outbox, such as messages to send. Usually that is the thread in
-// run(). But a worker that posts a call (a blocking request to a state machine) takes the lock if
-// it is free, and runs the loop itself until the call is complete, so that no thread has to wake
-// another between a request and its answer. Such a worker is called the driver, and there is at
-// most one.
-//
-// Threads sleep in the poller or on a futex. Only the driver may busy-wait briefly before it sleeps
-// (spin_policy.h).
+// Whichever thread holds the loop lock runs the event loop, usually the one in run(). But a worker
+// that posts a call takes the lock if it is free and runs the loop until the call is complete, so
+// that no thread has to wake another. Here that worker is called the *driver*. There is at most
+// one, and only it may busy-wait (spin_policy.h).
 #pragma once
 
 #include <atomic>
@@ -39,70 +30,61 @@ namespace hemiola::net {
 struct NodeOptions {
   NodeId self;
   uint32_t nodes = 1;
-  std::string job;     // the job's name; nodes of different jobs refuse each other
-  std::string secret;  // the password with which the job's nodes authenticate each other
+  std::string job;  // the job's name; nodes of different jobs refuse each other
+  std::string secret;
   TlsSettings tls;
 
-  // Back pressure: when more than this is queued for sending, the loop accepts no calls from
-  // workers until the queue has shrunk to half of it. The messages of synchronous data-parallel
-  // training ("bulk" messages, link.h) have their own flow control, and do not count.
+  // Above this backlog, which excludes bulk messages (link.h), the loop accepts no calls from
+  // workers until the backlog has shrunk to half of it.
   size_t high_water_bytes = size_t{64} << 20;
-  size_t max_frame_bytes = size_t{256} << 20;  // the longest message
-  int join_ms = 60'000;                        // the time allowed for connecting to a peer
-  int hello_ms = 5'000;                        // the time allowed for authenticating a connection
+  size_t max_frame_bytes = size_t{256} << 20;
+  int join_ms = 60'000;       // the time allowed for connecting to a peer
+  int hello_ms = 5'000;       // the time allowed for authenticating a connection
   int silence_ms = 15'000;    // a TCP link fails if the peer's machine is silent for this long
   int spin_us = 20;           // how long the driver may busy-wait before it sleeps
   int flush_ms = 2'000;       // the time to send queued data and close links at the job's end
   size_t max_strangers = 64;  // limits the connections that are not authenticated yet (links.h)
-  uint16_t wire_version = kWireVersion;  // the message format's version; only tests change it
+  uint16_t wire_version = kWireVersion;  // only tests change it
 
   // Called by the thread that runs the loop, so it must not block. Empty: no log.
   std::function<void(Level, std::string_view)> log;
-  // Asks the service that stores the membership, such as etcd, to store a new membership by
-  // compare-and-swap. The answer comes through Node::post_event. Must not block.
+  // Passes a proposal to the membership store, which answers through post_event(). Must not block.
   std::function<void(Outbox::Proposal)> propose;
 };
 
-// Counts the messages between nodes and their bytes, headers included. May be read at any time;
-// numbers only grow.
+// Bytes include the headers. The counters may be read at any time.
 struct NodeStats {
   std::atomic<uint64_t> bytes_sent{0};
   std::atomic<uint64_t> messages_sent{0};
   std::atomic<uint64_t> bytes_received{0};
   std::atomic<uint64_t> messages_received{0};
-  // Queued for sending, without bulk messages (link.h). This is the only one that also shrinks.
+  // Queued for sending, without bulk messages.
   std::atomic<uint64_t> backlog_bytes{0};
 };
 
 class Node final : private LinkSink {
  public:
-  // `listener` is the socket that accepts connections from peers. worker_main runs in a separate
-  // thread for each of this node's workers, and again in new threads after each change of the
-  // membership. Its WorkerPort is the worker's interface to the node.
+  // `worker_main` runs in a new thread for each worker in each generation.
   Node(NodeOptions options, Listener listener, std::unique_ptr<NodeCore> core,
        std::function<void(WorkerPort&)> worker_main);
   ~Node() override;
   Node(const Node&) = delete;
   Node& operator=(const Node&) = delete;
 
-  // Runs the job in the calling thread. It first sends a timer event to the cluster state machine,
-  // which manages the membership, so that the node joins the job. When run() returns, all workers
-  // have ended and all links are closed, and the result says how the job has ended. Call it once.
+  // Runs the job in the calling thread, beginning with a timer event for the cluster state machine.
+  // On return, all workers have ended and all links are closed. Call it once.
   JobOver run();
 
-  // Ends the job on this node as failed, so that run() returns `reason`. From any thread, also
-  // before run().
+  // Fails the job on this node. Any thread may call it, also before run().
   void stop(std::string reason);
   // Like stop("interrupted"), but safe in a signal handler.
   void interrupt();
 
-  // Gives the node an event from outside, such as the answer of the service that stores the
-  // membership (MembershipStored). From any thread, also before run().
+  // Any thread may call it, also before run().
   void post_event(Event event);
 
-  // Makes a blocking call, as a worker does with WorkerPort::call, from a thread that is not a
-  // worker. The call is not interrupted by a membership change. Throws Error if the call fails, and
-  // JobEnded if the job ends first.
+  // A blocking call from a thread that is not a worker. A membership change does not interrupt it.
+  // Throws Error if the call fails, and JobEnded if the job ends first.
   void call(Call& call);
   // Runs `work` in a separate thread, which may use call() and must return when that throws
   // JobEnded. Any other exception that escapes terminates the process. Call this before run(),
@@ -119,14 +101,12 @@ class Node final : private LinkSink {
     Instant when;
     uint64_t order = 0;  // timers of the same instant fire in the order they were set
     StateMachineId target{};
-    uint64_t tag = 0;  // tells the state machine `target` which of its timers has fired
+    uint64_t tag = 0;
     friend bool operator>(const Timer& a, const Timer& b) {
       return a.when != b.when ? a.when > b.when : a.order > b.order;
     }
   };
 
-  // The interface LinkSink, through which links_ reports what happens on the connections. `again`
-  // means that the peer has been connected before.
   void message(Envelope&& envelope) override;
   void peer_up(NodeId peer, bool again) override;
   void peer_lost(PeerLost loss) override;
@@ -134,30 +114,25 @@ class Node final : private LinkSink {
 
   // These require the loop lock.
   void handle(Event event);
-  void apply_effects();       // performs the effects that the state machines have put into out_
-  void complete(Call& call);  // marks the call as done, and wakes the thread that waits for it
-  // A Notice is an event that a state machine emits for its own node, such as JobStarted.
+  void apply_effects();
+  void complete(Call& call);
   void on_notice(const Notice& notice);
   void start_workers();
   void stop_workers();
-  // Joins the workers that stop_workers() has told to stop, and tells the state machines that they
-  // have stopped.
   void finish_stopping_workers();
-  // When the membership changes, the state machines that hold the model (the *shared state*) are
-  // replaced. This cancels their timers; keeps_timers() in core/message.h says which timers stay.
   void forget_timers_of_shared_state();
   void take_external_events();
   bool halted() const { return over_ || stopping_workers_; }
   void job_over(JobOver how);
   void process();                 // does all work that is pending, by repeating process_once()
   void process_once(bool& more);  // sets `more` if it should be called again
-  // Moves the calls in posted_ to taken_, and handles them. Returns true if it has handled any.
+  // Returns true if it has handled any.
   bool take_calls();
   void poll_events();
   void take_events(std::span<const epoll_event> events);
   void fire_timers();
   void arm_timer();
-  void publish_stats();  // updates stats_ from the counters of links_
+  void publish_stats();
   void shut_down();
   // Releases the loop lock, and makes sure that any call posted in the meantime is handled.
   void release();
@@ -166,8 +141,7 @@ class Node final : private LinkSink {
   void post(WorkerThread& worker_thread, Call& call);
   void wait(WorkerThread& worker_thread, Call& call);
   void sleep(Duration time);
-  // Makes the worker the driver for one iteration of the loop: waits in the poller, and takes the
-  // events. wait() repeats this until the call is complete.
+  // Makes the worker the driver for one iteration of the loop.
   void drive(WorkerThread& worker_thread, Call& call);  // requires the loop lock
   size_t spin_for_events(std::span<epoll_event> events);
   void return_loop();  // hands the loop back to the thread in run(), and releases the loop lock
@@ -190,20 +164,18 @@ class Node final : private LinkSink {
   // Calls taken from posted_, in order; those before taken_first_ are handled.
   std::vector<Call*> taken_;
   size_t taken_first_ = 0;
-  // The number of this node's workers, and the id of the first one.
   uint32_t workers_ = 0;
   WorkerId first_worker_;
   std::vector<std::unique_ptr<WorkerThread>> worker_threads_;  // by worker - first_worker_
   JobOver result_;
-  // The driver, while it waits in the poller. During that time, events do not wake the thread in
-  // run().
+  // Set while the driver waits in the poller. Events then do not wake the thread in run().
   WorkerThread* driver_ = nullptr;
-  SpinPolicy spin_policy_;  // for the driver
+  SpinPolicy spin_policy_;
 
   const std::function<void(WorkerPort&)> worker_main_;
   std::atomic<Call*> posted_{nullptr};  // a stack: the last call comes first
   std::atomic<bool> throttled_{false};  // back pressure is on; see NodeOptions::high_water_bytes
-  std::atomic<bool> over_{false};       // the job has ended on this node
+  std::atomic<bool> over_{false};
   std::atomic<bool> stopping_workers_{false};  // because the membership changes
   std::atomic<uint32_t> live_workers_{0};
   std::atomic<bool> interrupted_{false};
@@ -217,7 +189,7 @@ class Node final : private LinkSink {
   std::string stop_reason_;
   std::vector<Event> external_events_;
   std::atomic<bool> has_external_events_{false};
-  std::vector<std::thread> other_threads_;  // started by run_in_background()
+  std::vector<std::thread> other_threads_;
   NodeStats stats_;
 };
 

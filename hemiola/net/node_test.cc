@@ -32,7 +32,6 @@ void finish(WorkerPort& port) {
   port.call(done);
 }
 
-// Sends bodies of various sizes to random nodes and checks the echoes.
 void echo_random_bodies(WorkerPort& port, uint32_t nodes, int rounds) {
   Random random(port.worker().value);
   for (int i = 0; i < rounds; ++i) {

@@ -6,7 +6,6 @@
 
 namespace hemiola::net {
 
-// Throws std::bad_alloc unless the call of such a function has `succeeded`.
 inline void require_openssl_memory(bool succeeded) {
   if (!succeeded) throw std::bad_alloc();
 }

@@ -19,11 +19,9 @@ class SendQueue {
   // A body of this size or more is not copied, because keeping a reference to it costs less.
   static constexpr size_t kMinZeroCopyBytes = 4 << 10;
 
-  // Appends a message, which consists of a header and a body. `Bytes` is reference-counted.
   void add(std::span<const std::byte> header, const Bytes& body);
 
-  // Fills `into` with the first contiguous ranges of unsent bytes, for one vectored write. Returns
-  // how many entries it has filled.
+  // Fills `into` for one vectored write, and returns the number of entries.
   size_t parts(std::span<iovec> into) const;
   // Removes the first `bytes` bytes, which were sent.
   void sent(size_t bytes);
@@ -32,7 +30,6 @@ class SendQueue {
   bool empty() const { return bytes_ == 0; }
 
  private:
-  // A contiguous range of bytes to send.
   struct Segment {
     Bytes hold;  // keeps the memory alive
     const std::byte* data;
@@ -46,8 +43,7 @@ class SendQueue {
   size_t first_ = 0;  // segments before it are sent
   size_t bytes_ = 0;
 
-  // The current buffer for small messages. Invariant: no segment refers to its bytes from
-  // chunk_used_ on.
+  // Invariant: no segment refers to its bytes from chunk_used_ on.
   std::shared_ptr<std::byte[]> chunk_;
   size_t chunk_used_ = 0;
 };

@@ -34,8 +34,7 @@ class Fd {
 // Throws Error if there is no route.
 std::string own_host_towards(const std::string& host);
 
-// Starts to connect a non-blocking socket. Returns an empty Fd and sets errno if that fails at
-// once.
+// Does not block. Returns an empty Fd and sets errno on an immediate failure.
 Fd start_connect(const SocketAddress& to);
 
 // For TCP, disables Nagle's algorithm and makes the connection fail when the peer's machine has not
@@ -46,12 +45,10 @@ void configure_connection(int fd, bool tcp, int silence_ms);
 // does nothing to a Unix socket, whose bytes reach the receiver as soon as they are written.
 void limit_unsent_bytes(int fd, int bytes);
 
-// The socket on which a node accepts connections. It is opened before the Node object (node.h) is
-// constructed, so that the port that the system chooses for "tcp:host:0" is known by then.
+// It is opened before the Node is constructed, so that the port for "tcp:host:0" is known by then.
 class Listener {
  public:
-  // `address` is "tcp:host:port" or "unix:/path". Throws Error if it is in use, does not belong to
-  // this machine, or has a path that is too long for a Unix socket.
+  // Throws Error if the address is in use, is not this machine's, or is too long.
   static Listener open(const std::string& address);
   // Returns a listener without a socket, for a job that has only one node.
   static Listener none() { return Listener(Fd(), "", ""); }
@@ -63,11 +60,9 @@ class Listener {
   const std::string& address() const { return address_; }
   int fd() const { return fd_.get(); }
 
-  // Accepts a connection without blocking, and sets `from` to the peer's address. Returns an empty
-  // Fd and sets errno if there is none.
+  // Does not block. Returns an empty Fd and sets errno if no connection waits.
   Fd accept(SocketAddress& from);
 
-  // Accepts no more connections, and frees the address.
   void close();
 
  private:

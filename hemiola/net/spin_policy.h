@@ -1,10 +1,6 @@
-// Decides whether a worker thread that waits for an answer from another node polls (spins) before
-// it sleeps. By default, polling lasts up to 20 microseconds.
-//
-// Sleeping and being woken costs the waiting process and the answering one a few microseconds, and
-// tens of microseconds on an idle core, which is often more than the answer takes. But polling
-// without success wastes the whole polling time. After four unsuccessful polls in a row, a worker
-// therefore polls only at every 32nd wait.
+// Decides whether a worker that waits for an answer spins before it sleeps. Sleeping and being
+// woken costs up to tens of microseconds, often more than the answer takes. But a spin without
+// success is wasted, so after several in a row the worker tries only occasionally.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +11,7 @@ class SpinPolicy {
  public:
   // Call this before each wait.
   bool should_spin() { return failures_ < kMaxFailures || ++skipped_ % kRetryEvery == 0; }
-  // Call this after polling. `succeeded` says whether the answer or another event arrived.
+  // `succeeded` says whether any event arrived during the spin.
   void record_spin(bool succeeded) { failures_ = succeeded ? 0 : failures_ + 1; }
 
  private:

@@ -5,7 +5,6 @@
 namespace hemiola::net {
 namespace {
 
-// Counts how many of `waits` waits begin by spinning. `answered` is the outcome of every spin.
 int count_spins(SpinPolicy& policy, int waits, bool answered) {
   int spins = 0;
   for (int i = 0; i < waits; ++i) {

@@ -1,17 +1,10 @@
-// Catches the signals that ask a process to stop: SIGINT, SIGTERM, SIGHUP and SIGUSR1. SIGHUP is
-// left alone if it is ignored, as under nohup.
+// Catches SIGINT, SIGTERM, SIGUSR1 and, unless it is ignored as under nohup, SIGHUP. A handler
+// writes them into a process-wide pipe. A signalfd would miss them, because a program may already
+// have threads that do not block them, such as those of PyTorch.
 //
-// The kernel delivers a signal to any thread that has not blocked it, and a program may have
-// threads before it joins a training job as a node, for example because it has imported PyTorch.
-// Blocking the signals and reading a signalfd would therefore miss them. Instead a handler writes
-// each signal's number into a pipe.
-//
-// Terminals and cluster schedulers send these signals to all processes of a job, including the
-// helper processes that a node has forked, such as the workers of a data loader. The node needs its
-// helpers until it has shut down, so the helpers ignore the signals. The exceptions are a signal
-// that the node or the helper itself has sent, and any signal after the node's process has exited.
-//
-// Signal handlers belong to the whole process, so the pipe and all other state are global too.
+// Terminals and cluster schedulers also signal a node's forked helpers, such as the workers of a
+// data loader, which it needs until it has shut down. Helpers therefore ignore the signals, except
+// those that they or the node have sent, and those after the node's exit.
 #pragma once
 
 #include <signal.h>
@@ -20,8 +13,7 @@
 
 namespace hemiola::net {
 
-// The signals are caught while an object of this class exists. Afterwards the earlier handlers are
-// restored.
+// The earlier handlers are restored when the last object is destroyed.
 class StopSignals {
  public:
   StopSignals();  // throws Error
@@ -35,7 +27,6 @@ class StopSignals {
   std::optional<int> take() const;
 };
 
-// The signals that are caught, as listed at the top.
 sigset_t stop_signal_set();
 
 }  // namespace hemiola::net

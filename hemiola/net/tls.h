@@ -1,12 +1,9 @@
-// Encrypts a connection between two nodes with TLS 1.3.
+// TLS 1.3 between two nodes. It starts after our own handshake (handshake.h), and by default uses
+// that handshake's session key as a pre-shared key.
 //
-// TLS starts after Hemiola's own handshake (handshake.h), in which both nodes have proved that they
-// know the job's secret, a password that all its nodes share. By default TLS uses a pre-shared key
-// that this handshake derives from the secret. Alternatively, both sides present certificates.
-// A certificate does not show that its holder knows the secret, because the holder may have relayed
-// the handshake between two nodes. With certificates, each side therefore begins by sending a *key
-// proof*: an HMAC, under the derived key, of a value that is unique to this TLS connection (channel
-// binding, RFC 9266).
+// A certificate does not show that its holder knows the secret, because it may have relayed the
+// handshake. With certificates, each side therefore first sends a *key proof*: an HMAC of the
+// connection's channel binding (RFC 9266) under the session key.
 #pragma once
 
 #include <array>
@@ -30,10 +27,7 @@ struct TlsSettings {
   };
   Use use = Use::automatic;
 
-  // Paths of PEM files: this node's certificate, its private key, and the certificate authority.
-  // Set all three or none. With them, each side presents `cert` and accepts a peer whose
-  // certificate `ca` has signed. Without them, TLS uses a pre-shared key (SessionKey) that is
-  // derived from the job's secret.
+  // Paths of PEM files; set all three or none. Any peer certificate that `ca` has signed is valid.
   std::string cert;
   std::string key;
   std::string ca;
@@ -57,8 +51,7 @@ class TlsContext {
 // buffers, so that one write carries many TLS records.
 class TlsSession {
  public:
-  // The context must outlive the session. `client` says whether this side is the TLS client, and
-  // `key` is the key that only the two nodes know.
+  // The context must outlive the session.
   TlsSession(const TlsContext& context, bool client, const SessionKey& key);
   ~TlsSession();
   TlsSession(const TlsSession&) = delete;
@@ -72,29 +65,24 @@ class TlsSession {
   void sent(size_t bytes);
 
   enum class Status : uint8_t { done, blocked, broken };
-  // Continues the TLS handshake. `blocked` means that more bytes must be sent or received first.
-  // ready() is true once the handshake is complete.
+  // `blocked` means that more bytes must be sent or received first.
   Status continue_handshake();
   bool ready() const { return ready_; }
 
-  // Encrypts the beginning of `plain`, and sets `taken` to the number of bytes consumed. `blocked`
-  // means that outgoing() must be sent first.
+  // Encrypts the first `taken` bytes. `blocked` means that outgoing() must be sent first.
   Status write(std::span<const std::byte> plain, size_t& taken);
-  // Decrypts into `plain`, and sets `given` to the number of bytes written. `blocked` means that
-  // more bytes must arrive first. `broken` with an empty error() means that the peer has closed the
-  // connection.
+  // Decrypts `given` bytes into `plain`. `blocked` means that more must arrive first. `broken` with
+  // an empty error() means that the peer has closed the connection.
   Status read(std::span<std::byte> plain, size_t& given);
 
   const std::string& error() const { return error_; }
 
  private:
   friend struct TlsPipe;  // OpenSSL's callbacks, which access the buffers and the key
-  // Converts the result of an OpenSSL call. `doing` describes the call for the error message.
   Status to_status(int result, const char* doing);
 
   using KeyProof = std::array<uint8_t, 32>;
   KeyProof key_proof_of(bool client) const;
-  // Sends this side's key proof, and receives and checks the peer's.
   Status exchange_key_proofs();
 
   static constexpr size_t kBufferBytes = 64 << 10;

@@ -1,8 +1,4 @@
-// For tests and benchmarks of the network layer: minimal state machines that connect, echo messages
-// and end, and a way to run several nodes in one process. A state machine handles the events of a
-// node's event loop, and appends its messages and other actions to an Outbox. A worker thread makes
-// a request to a state machine by posting (submitting) a Call through its WorkerPort, its interface
-// to the event loop.
+// Minimal state machines for tests and benchmarks of the network layer.
 #pragma once
 
 #include <unistd.h>
@@ -20,19 +16,13 @@
 
 namespace hemiola::net {
 
-// The nodes of a test job.
 struct Toy {
   std::vector<std::string> addresses;  // of all nodes, by NodeId
   uint32_t workers = 1;                // on each node
 };
 
-// Replaces the cluster state machine, which manages the set of nodes in a real job. It connects all
-// nodes and starts their workers. The job ends when all workers have posted a Finish.
-//
-// A node starts when its event loop delivers an initial TimerFired event, and then connects to the
-// nodes with lower ids. It sends Kind::ready to all nodes once it is connected to all, and starts
-// its workers when it has received that message from all. It sends Kind::finished to node 0 once
-// its workers have finished. When all nodes have finished, node 0 sends them Kind::end.
+// Stands in for the cluster state machine. It connects all nodes and starts their workers, and ends
+// the job when all workers have posted a Finish.
 class ToyCluster : public StateMachine {
  public:
   struct Finish : Call {
@@ -64,13 +54,10 @@ class ToyCluster : public StateMachine {
   }
 
  private:
-  // Adopts the list of all nodes as the job's membership (its set of nodes), with the generation
-  // (version number) 1. Workers start only when all nodes have done so, because messages of another
-  // generation are dropped.
+  // Workers start only when all nodes have done this, because other generations' messages are lost.
   void adopt_membership(Outbox& out) {
     Membership membership{Generation{1}, {}};
     for (uint32_t i = 0; i < toy_.addresses.size(); ++i) {
-      // The node, its address, its number of workers, and the id of its first worker.
       membership.members.push_back(
           {NodeId{i}, toy_.addresses[i], toy_.workers, WorkerId{i * toy_.workers}});
     }
@@ -91,10 +78,7 @@ class ToyCluster : public StateMachine {
   std::vector<Call*> finished_;
 };
 
-// Replaces the state machine of the parameter server. For each Echo that a worker posts, it sends
-// the payload `body` to the node `peer`, which sends it back. A message of the kind kToyRequest is
-// answered with kToyAnswer. If Echo::copies is above 1, the additional copies have the kind
-// kToyUpdate, and the receiver ignores them.
+// Stands in for the table state machine. It sends each Echo's body to `peer`, which returns it.
 class ToyEcho : public StateMachine {
  public:
   struct Echo : Call {
@@ -102,7 +86,7 @@ class ToyEcho : public StateMachine {
     NodeId peer;
     Bytes body;
     uint32_t copies = 1;  // how many times it is sent; only the last copy is sent back
-    Bytes answer;         // the result: the payload as it came back
+    Bytes answer;
   };
 
   void on(Event& event, Instant, Outbox& out) override {
@@ -137,7 +121,6 @@ class ToyEcho : public StateMachine {
   std::map<uint32_t, Echo*> calls_;
 };
 
-// The set of state machines for one node.
 inline std::unique_ptr<NodeCore> toy_core(NodeId self, const Toy& toy) {
   auto core = std::make_unique<NodeCore>(self);
   core->add(StateMachineId::cluster, std::make_unique<ToyCluster>(self, toy));
@@ -155,7 +138,6 @@ inline std::string toy_address(Transport transport, const std::string& name) {
 // Several nodes in this process, each with its event loop in a thread.
 class ToyNodes {
  public:
-  // Main is the code of each worker, and Adjust may change a node's options before it is created.
   using Main = std::function<void(WorkerPort&)>;
   using Adjust = std::function<void(NodeOptions&)>;
 
@@ -173,7 +155,7 @@ class ToyNodes {
       options.self = NodeId{i};
       options.nodes = nodes;
       options.job = "toy";
-      options.secret = "shared";  // the password with which the nodes authenticate each other
+      options.secret = "shared";
       if (adjust) adjust(options);
       nodes_.push_back(
           std::make_unique<Node>(options, std::move(listeners[i]), toy_core(NodeId{i}, toy), main));
@@ -188,7 +170,6 @@ class ToyNodes {
     }
   }
 
-  // Waits until all nodes have ended, and returns for each whether it succeeded and why it ended.
   const std::vector<JobOver>& join() {
     for (auto& thread : threads_) thread.join();
     threads_.clear();

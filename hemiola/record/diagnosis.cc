@@ -121,8 +121,7 @@ class Examination {
   // For each node, 1 / cost_of(its totals), relative to the median of the other nodes.
   template <class Cost>
   std::map<uint32_t, double> relative_speeds(const Cost& cost_of) const;
-  // The share of all workers' time in which they were blocked, without the blocking that
-  // blamed_nodes_ have caused.
+  // The blocked share of all workers' time, without what blamed_nodes_ have caused.
   double unexplained_blocking() const;
   double share_of_job(double seconds) const {
     return quotient(seconds, all_.usage.total_seconds());
@@ -131,8 +130,7 @@ class Examination {
     const auto found = all_.usage.waited_for.find(node);
     return found == all_.usage.waited_for.end() ? 0 : found->second;
   }
-  // Exact steps can occupy only as many workers as a batch has micro-batches. For other schemes,
-  // this returns infinity.
+  // Exact steps can occupy only as many workers as a batch has micro-batches.
   double max_useful_workers() const {
     const double in_batch = all_.step_times.micro_batches_per_step;
     return facts_.scheme == "exact" && in_batch > 0 ? in_batch : HUGE_VAL;
@@ -238,8 +236,7 @@ Finding Examination::slow_node(uint32_t id, double speed) const {
   return finding;
 }
 
-// The finding for a slow node whose micro-batches are as fast as those of the others, which means
-// that its machine is not to blame.
+// This node's micro-batches are as fast as the others', so its machine is not to blame.
 Finding Examination::slow_between_steps(uint32_t id) const {
   const auto per_step = [](const NodeTotals& node) {
     return quotient(node.step_times.optimizer_seconds, node.step_times.optimizer_steps);
@@ -440,8 +437,7 @@ std::optional<Finding> Examination::hot_row(double blocked) const {
                  .advice = advice_against_hot_row()};
 }
 
-// Looks for a node that causes most of the waiting, although its steps are as fast as those of the
-// others.
+// Looks for a node that causes most of the waiting, although its steps are not slow.
 std::optional<Finding> Examination::busy_between_steps() const {
   constexpr double kMostOfTheWaiting = 0.75;
   for (const auto& [id, node] : job_.nodes) {

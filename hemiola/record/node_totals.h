@@ -1,7 +1,4 @@
-// Adds up the *record* of a training run, which holds measurements of how each worker has spent its
-// time and of the traffic on each link between nodes (record.h). There are totals for each node and
-// for the whole job. A node's totals cover all its processes, of which it has several if it was
-// restarted. The diagnosis of what has slowed the run down (diagnosis.h) is made from these totals.
+// Adds up a run's record for each node, over all its processes, and for the whole job.
 #pragma once
 
 #include <map>
@@ -12,13 +9,9 @@
 namespace hemiola::record {
 
 struct NodeTotals {
-  // The fraction of the workers' time that went into an activity, such as computing or saving.
   double share(Activity activity) const { return ratio(usage[activity], usage.total_seconds()); }
-  // The fraction of the time in which the workers were blocked, either by the transfer of messages
-  // (`communicating`) or by another worker that had not yet done what they needed (`waiting`).
   double blocked_share() const { return share(Activity::communicating) + share(Activity::waiting); }
-  // The number of training steps. A step that is split into micro-batches counts once here, whereas
-  // `usage` counts each micro-batch as a step.
+  // A step with several micro-batches counts once here, whereas `usage` counts each of them.
   double whole_steps() const;
 
   static double ratio(double part, double whole) { return whole > 0 ? part / whole : 0; }
@@ -27,20 +20,19 @@ struct NodeTotals {
   uint32_t cores = 0, workers = 0;
   bool uses_network = false;  // false if its links are Unix sockets, or if it has none
   double seconds = 0;         // for how long its processes have run
-  WorkerUsage usage;          // the workers' seconds in each activity, and their examples and steps
-  ProcessUsage process;       // the processes' CPU time, traffic and number of parameter reads
-  StepTimes step_times;       // the steps' computing time: the total, and a sample of steps
-  std::map<uint32_t, Peer> peers;  // by node: time spent waiting for it, bytes received from it
+  WorkerUsage usage;
+  ProcessUsage process;
+  StepTimes step_times;
+  std::map<uint32_t, Peer> peers;
 };
 
 struct JobTotals {
   explicit JobTotals(const RunRecord& record);
 
-  // The time that the workers of other nodes have waited for `node`, as a fraction of those
-  // workers' total time.
+  // The share of their time that the other nodes' workers have waited for `node`.
   double waiting_caused_by(uint32_t node) const;
 
-  std::map<uint32_t, NodeTotals> nodes;  // by the number of the node
+  std::map<uint32_t, NodeTotals> nodes;
   // The whole job. Its `host`, `cores`, `uses_network` and `peers` are not set.
   NodeTotals all;
 };

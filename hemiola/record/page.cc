@@ -7,8 +7,7 @@
 namespace hemiola::record {
 namespace {
 
-// Returns the page's data as JSON. The character `<` is escaped, so that no string can close the
-// HTML element that contains the data.
+// `<` is escaped, so that no string can close the HTML element that contains the data.
 std::string data_text(const std::vector<ReportedRun>& runs, bool is_live) {
   Json::Array digests;
   for (const ReportedRun& run : runs) {

@@ -18,7 +18,7 @@ constexpr size_t kResourceIntervals = 48;  // finer curves of rates would show m
 constexpr size_t kMinTimelineIntervals = 32;
 constexpr size_t kMaxNodesWithLinkDetails = 32;
 
-// Rounds to `digits` significant digits, which keeps the JSON text short.
+// Rounding keeps the JSON text short.
 Json short_number(double value, int digits = 4) {
   const std::string text = fmt::format("{:.{}g}", value, digits);
   std::from_chars(text.data(), text.data() + text.size(), value);
@@ -37,8 +37,7 @@ struct TimeGrid {
   double seconds = 0;
   size_t size = 0;
 
-  // Makes the finest grid that has at most `max_intervals` intervals and does not split any
-  // interval of the record.
+  // Makes the finest grid within `max_intervals` that splits no interval of the record.
   TimeGrid(const RunRecord& record, size_t max_intervals)
       : seconds(interval_seconds_at(record.seconds())) {
     for (const ProcessRecord& process : record.processes) {
@@ -72,7 +71,6 @@ std::vector<Processes> processes_by_node(const RunRecord& record) {
   return nodes;
 }
 
-// The examples and the resource use of a set of processes in one interval of a grid.
 struct Resources {
   double examples = 0;
   ProcessUsage usage;
@@ -199,7 +197,6 @@ Json timeline_data(const RunRecord& record, const JobTotals& totals) {
   return data;
 }
 
-// Returns the ids of the peers for which get(peer) is positive, and those values.
 template <class Get>
 Json peer_values(const NodeTotals& node, const Get& get) {
   Json::Array ids, values;

@@ -1,7 +1,5 @@
-// The report of a training run is one HTML page, which must work without any other file. The
-// Hemiola library therefore contains the HTML, CSS and JavaScript from which it builds that page.
-// They are ordinary files in hemiola/record/page/ and third_party/uplot/ (a plotting library),
-// which the build turns into string constants (cmake/embed_page_sources.cmake).
+// The files in page/ and third_party/uplot/, which cmake/embed_page_sources.cmake embeds in the
+// library so that a report is one self-contained page.
 #pragma once
 
 #include <string_view>

@@ -18,8 +18,7 @@ void keep_largest(std::map<uint32_t, double>& waited_for) {
   }
 }
 
-// Adds the times of `other` to `rows`. Keeps the rows with the longest times, as many as the longer
-// of the two lists has.
+// Keeps the rows with the longest times, as many as the longer list has.
 void add_hot_rows(std::vector<HotRow>& rows, const std::vector<HotRow>& other) {
   const size_t kept = std::max(rows.size(), other.size());
   for (const HotRow& row : other) {

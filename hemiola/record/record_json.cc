@@ -66,8 +66,7 @@ double rounded(double value, int digits) {
   return shift >= 0 ? std::round(value * power) / power : std::round(value / power) * power;
 }
 
-// Converts a time or a count to a rounded JSON number. Values near zero become 0, because
-// corrections (worker_meter.h) can leave tiny remainders of either sign.
+// Values near zero become 0, because corrections (worker_meter.h) can leave tiny remainders.
 Json amount_json(double value) {
   value = value < 1e-10 ? 0 : rounded(value, 4);
   return value == std::floor(value) && value < 1e15 ? Json(static_cast<uint64_t>(value)) : value;
@@ -177,8 +176,7 @@ Json facts_json(const RunFacts& facts) {
 
 // Reading.
 
-// The fields of one object. A missing field is zero or empty, and one of the wrong type is an
-// error.
+// A missing field is zero or empty, and one of the wrong type is an error.
 class Fields {
  public:
   Fields(const Json& json, const std::string& place) : json_(json), place_(place) {

@@ -99,8 +99,6 @@ void RecordStateMachine::on_job_started(Instant now, Outbox& out) {
   tick(now, out);
 }
 
-// Returns the earliest time at which the last message of a failed member arrived. If no member has
-// failed, returns the time at which the workers were stopped.
 Instant RecordStateMachine::earliest_failure_time() const {
   Instant first = *paused_at_;
   for (const Member& member : training_members_) {

@@ -1,21 +1,11 @@
-// Brings the records of all nodes together, so that they survive the failure of any one node. A
-// *record* holds measurements of a training run over time, such as how workers spent their time and
-// how many bytes were sent. The run's HTML report is made from the records.
+// Collects the records of all nodes, so that they survive the failure of any one node.
 //
-// Every node keeps the record of its own process (node_recorder.h), and regularly sends what has
-// changed to the *collectors*. These are the leader, which coordinates the job and writes all
-// records to the file record.json, and the node that would become the leader if the leader failed.
-// A node that becomes a collector, or whose connection to the sender was broken, gets the whole
-// record again, and the previous collectors send it the records that they have collected. So what a
-// failed node has already sent is lost only if both collectors fail before they are replaced, and
-// even then the file has what the leader had written.
+// Every node regularly sends its changes to the two *collectors*, the leader and its successor. A
+// new or reconnected collector gets the whole record again, and what earlier collectors have
+// collected. No message is acknowledged, so recording cannot hold up a job. Messages have whole
+// values and not increments, so a repetition is harmless.
 //
-// No message is acknowledged and nobody waits for one, so recording cannot hold up a job. A message
-// has the complete values of the time intervals that it covers, not increments, so a repetition is
-// harmless.
-//
-// The leader also answers the requests by which the others synchronise their clocks
-// (shared_clock.h), and notes which nodes have failed, left and joined.
+// The leader also serves the shared clock, and notes which nodes have failed, left and joined.
 #pragma once
 
 #include <functional>
@@ -29,25 +19,19 @@
 
 namespace hemiola::record {
 
-// Asks the state machine to send this node's record to the collectors now. The caller does not wait
-// for the delivery.
+// Sends this node's record to the collectors now, without waiting for its delivery.
 struct SendRecord : Call {
   SendRecord() : Call(StateMachineId::record) {}
 };
 
-// Deliberate defects, which tests switch on to prove that they can detect such defects. With
-// `single_collector` only the leader collects. With `nothing_passed_on` a new collector does not
-// get what the earlier ones have collected.
+// Negative controls. With `nothing_passed_on` a new collector gets nothing from earlier ones.
 enum class RecordSabotage : uint8_t { none, single_collector, nothing_passed_on };
 
-// Collects and sends the records on one node, as a handler of events such as messages and timers.
 class RecordStateMachine final : public StateMachine {
  public:
   struct Options {
     NodeId self;
-    // The *period* is the time between two transmissions of the record. This is its length at the
-    // start of a run. It then grows to one second. Every period is multiplied by 1 + nodes / 16,
-    // rounded down.
+    // The initial time between transmissions. It grows to 1 s, and is multiplied by 1 + nodes / 16.
     Duration shortest_period = milliseconds(50);
     // Called on the leader after each period.
     std::function<void()> on_period = {};
@@ -68,19 +52,14 @@ class RecordStateMachine final : public StateMachine {
     bool has_others = false;  // it was sent the records that this node has collected
   };
 
-  // A Notice is a message from another state machine of this node, and the Membership is the list
-  // of the job's current nodes (members).
   void on_notice(const Notice& notice, Instant now, Outbox& out);
   void on_membership(const Membership& membership);
   void on_job_started(Instant now, Outbox& out);
   void on_message(const Envelope& message, Instant now, Outbox& out);
-  // Handles the timer: takes measurements, and sends the record if a period has ended.
   void tick(Instant now, Outbox& out);
   void send_records(Instant now, Outbox& out);
-  // Asks the leader for its time, to synchronise this node's clock.
   void ask_for_time(Instant now, Outbox& out);
-  // Returns the earliest of the times that last_heard_ has for the members that have failed.
-  // Returns paused_at_ if no member has failed.
+  // The earliest last_heard_ of the failed members, or paused_at_ if there are none.
   Instant earliest_failure_time() const;
   // Adds to the record which nodes have failed, left and joined since paused_at_.
   void note_changed_members(Instant now);
@@ -99,8 +78,7 @@ class RecordStateMachine final : public StateMachine {
   std::vector<Member> leaving_;           // those that have asked to leave since then
   // When the workers were stopped for the change.
   std::optional<Instant> paused_at_;
-  // For each node, when its last message to this state machine arrived before the workers were
-  // stopped.
+  // When each node's last message arrived before the workers were stopped.
   std::map<NodeId, Instant> last_heard_;
 };
 

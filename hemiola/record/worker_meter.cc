@@ -6,9 +6,7 @@
 namespace hemiola::record {
 namespace {
 
-// A step has stalled if it takes longer than kStallFactor times its usual time plus kShortestStall
-// seconds. The added seconds keep ordinary delays of the operating system's scheduler from
-// counting.
+// kShortestStall, in seconds, keeps ordinary scheduling delays from counting as stalls.
 constexpr double kStallFactor = 4, kShortestStall = 0.02;
 constexpr uint32_t kWarmUpSteps = 3;
 constexpr size_t kMaxSamples = 64, kMaxHotRows = 8;

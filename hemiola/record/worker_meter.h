@@ -1,16 +1,8 @@
-// Measures how one worker (a training thread) spends its time.
+// Measures how one worker spends its time, in short spans that the event loop takes.
 //
-// The worker reports each change of its Activity, such as computing, communicating, waiting or
-// saving, and the meter adds the time up in short spans. The node's event loop takes these spans
-// several times a second, and adds them to the measurements from which the report of the training
-// run is made (process_recorder.h). A *call* is a request of the worker to that event loop, which
-// blocks the worker until it is answered.
-//
-// Two things are known only afterwards: whether a blocked worker was waiting for another worker or
-// for messages, and whether a step has *stalled*, that is, has taken longer than 4 times its usual
-// time plus 20 ms. The usual time is the step's number of examples times a running estimate of the
-// time per example. Time that was already reported to the event loop is corrected afterwards by a
-// further span, in which one activity has a negative time.
+// Two things are known only afterwards: whether a blocked worker was waiting or communicating, and
+// whether a step has *stalled* by taking more than 4 times its usual time plus 20 ms. Time that was
+// already taken is corrected by a further span, in which one activity has a negative time.
 #pragma once
 
 #include <atomic>
@@ -29,10 +21,8 @@ class WorkerMeter {
  public:
   struct Span {
     Instant begin, end;
-    WorkerUsage usage;  // the seconds of each activity, and the numbers of examples and steps
+    WorkerUsage usage;
   };
-  // A row of a table of model parameters, and the time for which the worker was blocked until the
-  // row arrived.
   struct BlockingRow {
     TableId table;
     Key key;
@@ -41,8 +31,8 @@ class WorkerMeter {
   // `spans` and `row_reads` are what is new since the last take(); the others are totals.
   struct Reading {
     std::vector<Span> spans;
-    ProcessUsage row_reads;  // how many rows were stored on this node, cached or fetched
-    StepTimes step_times;    // the computing time of all steps, and of a sample of single steps
+    ProcessUsage row_reads;
+    StepTimes step_times;
     // An estimate of which rows, at most 8, have blocked the worker longest.
     std::vector<BlockingRow> hot_rows;
     double fetch_seconds = 0;  // the time for which any row has blocked it, in hot_rows or not
@@ -52,35 +42,25 @@ class WorkerMeter {
   // The first use of this method starts the measurement. Returns the previous activity.
   Activity switch_to(Activity activity, Instant now);
 
-  // These mark the beginning and the end of a call. The answer to a call results from a chain of
-  // messages. `cause` says when and on which node a call began that chain. That may be another
-  // worker's call, such as the last arrival at a barrier. The time before then counts as waiting
-  // for that node, and the rest as communicating. end_call() returns how long the worker was
-  // blocked. A call while the worker is saving, or paused because the set of nodes is changing,
-  // counts as that activity, and end_call() then returns 0.
+  // The time before `cause` (message_tracer.h) counts as waiting for its node, and the rest as
+  // communicating. end_call() returns how long the worker was blocked. A call while the worker is
+  // saving or paused counts as that activity, and gives 0.
   void begin_call(Instant now);
   Duration end_call(Instant now, const std::optional<Cause>& cause);
-  // The call has ended without an answer, because the set of nodes changes.
+  // A membership change has ended the call without an answer.
   void abort_call(Instant now);
-  // Returns the start time of the last aborted call, if one was aborted since this method was last
-  // used.
   std::optional<Instant> take_start_of_aborted_call();
 
   // Ends a training step, which consists of the computing since the last end_step() or
   // forget_step(), or since the begin_micro_batch() that began a new batch.
   void end_step(size_t examples, Instant now);
-  // A micro-batch (a part of a batch) begins. The meter treats it as a step of its own, which
-  // end_step() ends. `optimizer_steps` is the number of whole batches that have ended since the
-  // previous micro-batch. If there are any, the computing in between counts as the optimizer's
-  // time. `in_step` is the number of micro-batches in the current batch, on all nodes together.
+  // A micro-batch counts as a step of its own. If `optimizer_steps` batches have ended since the
+  // previous one, the computing in between is the optimizer's. `in_step` is the number of
+  // micro-batches in the current batch, on all nodes.
   void begin_micro_batch(uint64_t optimizer_steps, uint32_t in_step, Instant now);
-  // Excludes the computing since the previous step from the statistics of steps. It is used at a
-  // collective operation, before which a program may do other work, such as an evaluation.
+  // Excludes the computing since the previous step, such as an evaluation, from the step times.
   void forget_step();
-  // The worker has trained on a block, an assigned part of the training data, which takes one step
-  // or more.
   void count_block();
-  // How long the worker has computed in its current step.
   Duration computed_in_step(Instant now);
 
   void add_row_reads(const ProcessUsage& reads);
@@ -98,10 +78,9 @@ class WorkerMeter {
     double stalled_seconds(double seconds, double examples);
 
    private:
-    double usual_ = 0;    // in seconds per example
-    uint32_t steps_ = 0;  // how many steps it has seen
+    double usual_ = 0;  // in seconds per example
+    uint32_t steps_ = 0;
   };
-  // The computing of the current step.
   struct Step {
     Duration computed;
     Instant longest_begin, longest_end;  // its longest part without a call
@@ -109,20 +88,16 @@ class WorkerMeter {
 
   // Counts the current activity up to `now`.
   void advance(Instant now);
-  // Adds this time to the activity in `open_`, the span that is being filled. `cause` is the node
-  // that was waited for.
   void add_time(Instant begin, Instant end, Activity activity, std::optional<NodeId> cause = {});
   void close_span();
-  // Cancels the time that take() has already reported for the current call, and returns the time at
-  // which the call began.
+  // Cancels what take() has reported for the current call, and returns when the call began.
   Instant withdraw_call();
   // Ends the current step, and returns its computing time minus any stalled time.
   double close_step(StallDetector& detector, double examples);
   // Keeps the time per example of up to 64 evenly spaced steps.
   void sample_step(double seconds_per_example);
 
-  // See set_resolution(). A run's performance record (record.h) divides time into intervals, which
-  // become longer as the run goes on. The default is their initial length.
+  // The default is the initial length of the record's intervals.
   std::atomic<int64_t> resolution_ns_ = seconds(interval_seconds_at(0)).ns;
   std::mutex mutex_;  // guards all that follows
   bool is_running_ = false;
@@ -136,7 +111,6 @@ class WorkerMeter {
   // Set when end_step() ends a step, and cleared by begin_micro_batch() and forget_step().
   bool follows_micro_batch_ = false;
   StallDetector step_stalls_, optimizer_stalls_;
-  // sample_step() counts the steps, and keeps the time of one in every steps_per_sample_.
   uint64_t steps_ = 0, steps_per_sample_ = 1;
   Reading reading_;
 };

@@ -7,8 +7,7 @@
 namespace hemiola {
 namespace {
 
-// Returns the detector's reports over 30 seconds, in which node n waits for the fraction
-// `shares[n]` of the time.
+// Node n waits for the fraction `shares[n]` of 30 seconds.
 std::vector<double> reports_for(const std::vector<double>& shares) {
   CommunicationDetector detector;
   std::vector<double> reports;

@@ -15,7 +15,6 @@
 namespace hemiola {
 namespace {
 
-// An in-memory file whose contents a test can read.
 class CapturedOutput {
  public:
   CapturedOutput() : file_(open_memstream(&text_, &size_)) {}

@@ -11,7 +11,6 @@
 namespace hemiola {
 namespace {
 
-// Lets a test search for a fragment of JSON regardless of its formatting.
 std::string without_whitespace(std::string text) {
   std::erase_if(text, [](char c) { return c == ' ' || c == '\n'; });
   return text;

@@ -1,11 +1,6 @@
-// The results of a run (one execution of a training job), and the two files in its folder that
-// record them.
-//
-// metrics.jsonl gets a line after each epoch, so that a run can be followed and a failed run leaves
-// its history. summary.json is written once at the end and appears atomically. The leader, which is
-// the node that coordinates the job, writes both. A leader that seems to have failed is replaced,
-// but its process may only have been suspended. Both files are therefore written in a way that
-// keeps a former leader from overwriting its successor's file.
+// The results of a run. The leader appends a line to metrics.jsonl after each epoch, and writes
+// summary.json atomically at the end. A former leader may only have been suspended, so both are
+// written in a way that keeps it from overwriting its successor's files.
 #pragma once
 
 #include <cstdint>
@@ -24,9 +19,7 @@
 
 namespace hemiola {
 
-// Seconds, summed over workers (training threads). `wait_rows` is the wait for parameters from
-// other nodes, `wait_clock` the wait for slower workers, and `average` the time in model averaging.
-// `idle` is the time in other waits, such as for collective operations and checkpoints.
+// Seconds, summed over workers. `idle` covers other waits, as for collectives and checkpoints.
 struct TimeSpent {
   double compute = 0, evaluate = 0, wait_rows = 0, wait_clock = 0, average = 0, idle = 0;
 
@@ -38,22 +31,17 @@ struct TimeSpent {
   }
 };
 
-// The counters of one worker, or their sum over several workers or generations. A generation lasts
-// from one change of the set of nodes to the next.
+// The counters of one worker, or their sum over several workers or generations.
 struct WorkerTotals {
   // Its `wait_rows` and `wait_clock` are not filled in, because `tables` counts these waits.
   TimeSpent time;
-  WorkerStats tables;  // accesses to each table (matrix) of parameters
-  // Under model averaging: a histogram over steps of how many times averaging changed a worker's
-  // replica while the worker computed the step.
+  WorkerStats tables;
+  // How often averaging changed a worker's replica while it computed a step.
   DelayHistogram delays;
-  // The number of averaging rounds (exchanges between workers) on this node. The key is a phrase
-  // that says why a round stopped waiting for more workers, such as "all that had work left were
-  // ready", where *ready* means that a worker has finished the steps that precede the round.
+  // This node's averaging rounds, by the reason why they stopped waiting for more workers.
   std::map<std::string, uint64_t> rounds;
 
-  // Adds the counters of an earlier generation. The breakdown of the waiting times in `tables` by
-  // node is left out, because the nodes had other ranks then.
+  // Leaves out the waiting times by node, because an earlier generation had other ranks.
   void add_earlier(const WorkerTotals& earlier);
 };
 
@@ -63,7 +51,7 @@ struct WorkerTotals {
 struct PartialEpoch {
   // The fraction of the next epoch that was trained.
   double share = 0;
-  double seconds = 0;  // that this work took
+  double seconds = 0;
   // The last checkpoint excludes this work, so a resumed run repeats it and stays bit-identical.
   bool is_repeated_on_resume = false;
   // The saved model includes this work.
@@ -79,18 +67,16 @@ struct RunTotals {
   uint64_t samples = 0;  // the training examples of all complete epochs
   double cpu_seconds = 0;
   TimeSpent time;
-  // Not a sum: one worker's computing time per example, as the median over the last 65,536 parts of
-  // the data that it has processed.
+  // Not a sum, but the median over one worker's last 65,536 blocks.
   double ns_per_example = 0;
   uint64_t bytes_sent = 0;
   uint64_t messages = 0;
-  // How often nodes have joined, left or failed, or the same nodes have redistributed the tables'
-  // rows among themselves.
+  // This includes the generations that only redistribute partitions.
   uint64_t membership_changes = 0;
-  History::Counts history;  // how many nodes and table rows were lost, and similar counts
+  History::Counts history;
   // The run was asked to stop and has shut down gracefully.
   bool ended_early = false;
-  PartialEpoch partial_epoch;  // the work after the last complete epoch
+  PartialEpoch partial_epoch;
   WorkerStats tables;
   DelayHistogram delays;                   // as in WorkerTotals
   std::map<std::string, uint64_t> rounds;  // as in WorkerTotals, for the leader's node only
@@ -108,17 +94,15 @@ struct CheckpointTotals {
   bool has_last = false;
 };
 
-// The checkpoint that the run was resumed from.
 struct ResumedFrom {
   std::string checkpoint;
   uint32_t epoch = 0;
 };
 
 struct Summary {
-  // `job` is the job's name, and `model` the kind of model, such as "word2vec". `sync` is the
-  // method by which workers synchronise the model, such as "ssp(3)" for stale synchronous parallel.
+  // For example "wordnet", "mf" and "ssp(3)".
   std::string job, model, sync;
-  bool simulated = false;  // the run took place in the simulator
+  bool simulated = false;
   uint64_t seed = 0;
   uint32_t nodes = 1;       // at the start
   uint32_t workers = 1;     // in the whole job, at the start
@@ -129,11 +113,8 @@ struct Summary {
   uint64_t membership_changes = 0;
   std::vector<std::string> table_names;  // in order of TableId
   std::vector<EpochRecord> epochs;
-  // The replicas of the model were arrays that the user's training program had allocated, and not
-  // Hemiola's tables.
   bool has_borrowed_replicas = false;
-  // The epoch in which the program last saved the model with Run::save(), as it does to keep the
-  // best one; 0 if it never did.
+  // The epoch of the program's last Run::save(), or 0.
   uint32_t kept_epoch = 0;
   // The data that the metrics refer to, such as "9.9 k held-out ratings".
   std::string evaluated_on;
@@ -151,16 +132,13 @@ struct Summary {
   // The metrics of the delivered model. These are those of `totals.partial_epoch` if that was
   // saved, and otherwise those of result(), or of the last evaluated epoch before it.
   std::vector<Metric> final_metrics() const;
-  // Whether the workers trained replicas of the model that were averaged, rather than shared tables
-  // on a parameter server.
   bool has_replicas() const;
   uint32_t replicas_per_node() const;  // 0 unless has_replicas()
   // Replicas that failed with their nodes. What they had learnt since their last exchange is lost.
   uint32_t replicas_lost() const;
 };
 
-// The event that tells the user and other listeners that a run has ended. `folder` is the run's
-// folder, or empty if the event should not name it.
+// `folder` is empty if the event should not name the run's folder.
 RunFinished run_finished(Summary summary, std::string folder);
 
 std::string to_json(const Summary& summary);         // indented
@@ -188,13 +166,9 @@ class EarlierSummary {
   const std::string text_;  // empty if there is no file
 };
 
-// Writes metrics.jsonl in the run's folder, with a line for each epoch as soon as it has finished.
-//
-// Each leader of a job starts a new file, because a former leader that was considered failed may
-// wake up and append to the file that it has open. The new file begins as a copy of the old one, so
-// that no line is lost if the job ends before the new leader adds anything. The first add()
-// replaces the copied lines, so it must be given all epochs that have finished until then. If
-// the disk is too full for the copy, it is tried again on destruction.
+// Writes metrics.jsonl. Each leader starts a new file, because a former one may wake up and append
+// to the file that it has open. The new file begins as a copy, so that no line is lost if the job
+// ends at once. The first add() replaces the copied lines, so it must get all finished epochs.
 class MetricsFile {
  public:
   // A new run passes `keep_lines` = false, since lines in the folder are from another run. Throws
@@ -204,8 +178,7 @@ class MetricsFile {
   MetricsFile(const MetricsFile&) = delete;
   MetricsFile& operator=(const MetricsFile&) = delete;
 
-  // Returns an empty text if the lines were written. Otherwise it returns the reason, and the next
-  // call tries these lines again.
+  // Returns an empty string, or the reason for a failure. The next call then retries these lines.
   std::string add(std::span<const EpochRecord> epochs);
   std::string add(const EpochRecord& epoch) { return add(std::span(&epoch, 1)); }
   // Whether another leader has replaced the file since.

@@ -81,7 +81,6 @@ std::string survived_line(const Summary& s) {
   return text + "; " + lost_rows_text(h.rows) + "\n";
 }
 
-// "epoch 3/10", or "epoch 3" where the number of epochs is not known in advance.
 std::string epoch_text(uint32_t epoch, uint32_t epochs) {
   return epochs > 0 ? fmt::format("epoch {}/{}", epoch, epochs) : fmt::format("epoch {}", epoch);
 }

@@ -1,6 +1,4 @@
-// Models how long work takes on each simulated computer, including stragglers. A step of work is
-// any one computation whose duration a worker (a training thread) reports to the simulator, such as
-// a training step.
+// Models how long work takes on each simulated computer. A step of work is one call of spend().
 #pragma once
 
 #include <vector>
@@ -20,11 +18,10 @@ struct ComputerModel {
 
   double speed(NodeId node) const { return node.value < speeds.size() ? speeds[node.value] : 1.0; }
 
-  // How long a step of work takes on the node, if it takes `cost` at speed 1. Each worker passes
-  // its own random generator as `chance`, so that its stalls do not depend on the other workers.
+  // `cost` is the time at speed 1. Each worker has its own `chance`, so its stalls are independent.
   Duration time_for(Duration cost, NodeId node, Random& chance) const;
 
-  // Throws Error if a field is out of range, such as a speed of 0 or a probability above 1.
+  // Throws Error if a field is out of range.
   void validate() const;
 };
 

@@ -1,6 +1,4 @@
-// The priority queue of the discrete-event simulator, which runs a whole cluster in virtual time.
-// The earliest event comes first, and a random number (`tie`), derived from the simulation's seed,
-// decides the order of events at the same instant.
+// The simulator's priority queue. A seeded random number orders events at the same instant.
 #pragma once
 
 #include <cstddef>
@@ -9,8 +7,7 @@
 
 namespace hemiola::sim {
 
-// An entry of the queue: when an event is due, and its slot (its index in the simulator's array of
-// events). It has 16 bytes, so the four children of a heap node have the size of one cache line.
+// An entry has 16 bytes, so the four children of a heap node have the size of one cache line.
 struct QueueEntry {
   int64_t when = 0;    // nanoseconds
   uint64_t order = 0;  // a random number in the high half, the event's slot in the low half
@@ -25,7 +22,7 @@ struct QueueEntry {
   }
 };
 
-// A 4-ary min-heap. Invariant: no element comes before its parent; the parent of i is (i - 1) / 4.
+// A 4-ary min-heap.
 class EventQueue {
  public:
   bool empty() const { return heap_.empty(); }
@@ -54,7 +51,7 @@ class EventQueue {
   }
 
  private:
-  static constexpr size_t kWidth = 4;  // the number of children of a heap node
+  static constexpr size_t kWidth = 4;
 
   // Puts `due` in place of the root, and sifts it down.
   void sink(QueueEntry due) {

@@ -115,8 +115,6 @@ Fault draw_fault(FaultRandomizer& draw, Fault::Kind kind) {
   return fault;
 }
 
-// Clogs all outgoing links of a random subset of the nodes. The clogs begin one after another, and
-// end in an independent order.
 void add_clog_burst(FaultRandomizer& draw, std::vector<Fault>& faults) {
   const Instant start = draw.moment();
   for (uint32_t node = 0; node < draw.options.nodes; ++node) {

@@ -1,13 +1,8 @@
-// A function that runs on a stack of its own, and that can be suspended and resumed. The simulator,
-// which runs a whole distributed job in one process, uses fibers to run the blocking code of many
-// workers in one thread, in a reproducible order.
+// Fibers, on which the simulator runs the blocking code of many workers in a reproducible order.
 //
-// Fibers may be nested. The body of an outer fiber may resume an inner one, and code on the inner
-// stack may call outer.yield(). That suspends both, and the next outer.resume() continues on the
-// inner stack. An inner fiber that has yielded may later be resumed from a different outer fiber.
-//
-// Thread safety: one thread creates, resumes and destroys a fiber. AddressSanitizer and
-// ThreadSanitizer are told of every switch between stacks.
+// They may be nested: code on an inner fiber's stack may call outer.yield(), which suspends both
+// until outer.resume(). An inner fiber that has yielded may be resumed from a different outer one.
+// One thread creates, resumes and destroys a fiber.
 #pragma once
 
 #include <cstddef>
@@ -18,8 +13,7 @@ namespace hemiola::sim {
 
 class Fiber {
  public:
-  // The stack's pages take memory only once they are touched. Below the stack lies a protected
-  // page, so an overflow crashes the process at the point where it happens.
+  // Stack pages take memory only once they are touched. A guard page catches overflows.
   Fiber(size_t stack_bytes, std::function<void()> body);
   // REQUIRES: the fiber is finished or was never resumed. In the latter case the body never runs.
   ~Fiber();
@@ -56,9 +50,8 @@ class Fiber {
     void* fiber = nullptr;  // ThreadSanitizer's handle for this side
   };
 
-  void run();  // runs the body on the fiber's stack
-  // Switches from the side `from` to the side `to`, and returns when `from` is entered again.
-  // `last` is true if `from` will never be entered again, because the body has ended.
+  void run();
+  // Returns when `from` is entered again. `last` says that it never will be.
   void switch_over(Shadow& from, Shadow& to, bool last);
   // Tells the sanitizers that a switch is complete.
   void arrived(Shadow& here, Shadow& came_from);
@@ -72,10 +65,9 @@ class Fiber {
   size_t mapping_bytes_ = 0;
   void* other_ = nullptr;  // the saved stack pointer of the side that is not running
   Exceptions exceptions_;  // of the side that is not running
-  // The two sides: the body, and the caller of resume().
   Shadow inside_;
   Shadow outside_;
-  [[maybe_unused]] void* own_tsan_fiber_ = nullptr;  // ThreadSanitizer's handle for this fiber
+  [[maybe_unused]] void* own_tsan_fiber_ = nullptr;
 
   friend struct FiberEntry;  // has the first function that runs on a new stack
 };

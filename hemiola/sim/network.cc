@@ -45,8 +45,7 @@ std::optional<Instant> Network::depart(NodeId from, NodeId to, size_t body_bytes
   const size_t bytes = wire_bytes(body_bytes);
   const int64_t card_ns = transfer_ns(bytes, model_.nic_bytes_per_second);
   const int64_t link_ns = transfer_ns(bytes, model_.link_bytes_per_second);
-  // A busy link delays only its own messages, because each link has its own queue behind the
-  // network card.
+  // Each link has its own queue behind the card, so a busy link delays only its own messages.
   const int64_t start = std::max(at.ns, out_free_[from.value]);
   out_free_[from.value] = start + card_ns;
   out_busy_[from.value] += card_ns;

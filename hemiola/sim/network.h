@@ -1,7 +1,5 @@
-// Models the network of a simulated job: whether a message can be sent, and when it arrives. The
-// delay is made up of queueing at the sender's network card, the bandwidth and latency of the link,
-// and queueing at the receiver's card. The model holds neither messages nor the current time; the
-// simulator (world.h) consults it when a message departs and when it arrives.
+// Models when a message arrives, after queueing at the sender's network card, the link's bandwidth
+// and latency, and queueing at the receiver's card. The messages and the clock are in the World.
 #pragma once
 
 #include <cstdint>
@@ -30,35 +28,30 @@ struct NetworkModel {
   Duration tail = milliseconds(1);       // by up to this much
   double link_bytes_per_second = 0;      // of each link and direction; 0: no limit
   double nic_bytes_per_second = 1.25e9;  // of each node and direction; 0: no limit
-  // Header bytes, added to the size of each message. Outside the simulator a header has 44 bytes,
-  // which is 12 more (kFrameHeaderBytes in core/message.h).
+  // Added to the size of each message. A real header has kFrameHeaderBytes, which is 44.
   uint32_t frame_bytes = 32;
   Duration detection_delay = milliseconds(1);  // a node notices a lost connection within this time
 
-  // Throws Error if a time or a bandwidth is negative, or `tail_chance` is outside [0, 1].
+  // Throws Error if a field is out of range.
   void validate() const;
 };
 
-// One direction of the link between two nodes. It keeps the order of its messages. Plain integer
-// times are in nanoseconds. A *slot* is the index of a message in the simulator's array of events.
-// The *sending end* is the node from which this direction starts.
+// One direction of a link. Integer times are in nanoseconds, and slots index the World's events.
 struct Link {
   int64_t free_at = 0;        // when the sender may start the next message
   int64_t last_arrival = 0;   // later messages arrive after this
   int64_t last_admitted = 0;  // when the receiver's card is done with this link's latest message
-  // A clog is an injected fault that temporarily raises the latency.
   int64_t clogged_until = 0;
   int64_t clog = 0;      // added to the latency until clogged_until
   Instant held_until{};  // a fault in this direction delays all arrivals until then
   Instant down_until{};  // no connection before this
-  // Grows when the messages in flight are lost. Messages that were sent under an older value are
-  // dropped.
+  // Messages in flight that were sent under an older value are lost.
   uint32_t generation = 0;
-  uint32_t ended = 0;             // how often the sending end has closed its connection
-  bool open = false;              // the sending end has a connection
-  bool connecting = false;        // an attempt to set up a connection is under way
-  bool dialled = false;           // the sending end wants a connection; messages queue until then
-  bool was_open = false;          // there has been a connection before
+  uint32_t ended = 0;  // how often the sending end has closed its connection
+  bool open = false;   // the sending end has a connection
+  bool connecting = false;
+  bool dialled = false;  // the sending end wants a connection; messages queue until then
+  bool was_open = false;
   bool is_half_open = false;      // the sending end has not noticed yet that its connection is gone
   std::vector<uint32_t> waiting;  // slots of messages that wait for the connection, in order
   std::vector<uint32_t> held;     // slots of messages that wait for `held_until`, in order
@@ -72,13 +65,11 @@ class Network {
   // nullopt if there is no connection. The arrival times on one link strictly increase.
   std::optional<Instant> depart(NodeId from, NodeId to, size_t body_bytes, Instant at);
 
-  // Returns the time at which node `to` has completely received a message that reached its card at
-  // `at`. The card handles one message at a time. Call this in order of arrival; the results for
-  // one node then never decrease.
+  // Returns when a message that reached the card at `at` has been received completely. Call this in
+  // order of arrival; the results for one node then never decrease.
   Instant admit(NodeId to, size_t body_bytes, Instant at);
 
-  // Returns the latency and jitter of a packet that leaves at `at`, without any time for its
-  // transmission or for queueing. That is all that opening or closing a connection takes.
+  // Only the latency and jitter, which is all that opening or closing a connection takes.
   Duration delay(const Link& link, Instant at);
   // A random duration from [0, most].
   Duration up_to(Duration most);

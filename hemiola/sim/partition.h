@@ -1,5 +1,4 @@
-// Network partitions for the simulator: several links that fail at the same moment and heal
-// together, while every node keeps running.
+// Network partitions: several links that fail and heal together, while every node keeps running.
 #pragma once
 
 #include <set>
@@ -28,15 +27,14 @@ struct Partition {
 
   Shape shape{};
   Symptom symptom{};
-  Instant at;                                // when it begins
-  Duration span;                             // how long it lasts
+  Instant at;
+  Duration span;
   NodeId node;                               // the deaf or mute one
   std::set<std::pair<NodeId, NodeId>> cuts;  // the links that fail, as (from, to)
 
   bool separates(NodeId a, NodeId b) const {
     return cuts.contains({a, b}) || cuts.contains({b, a});
   }
-  // The faults of single links that make up this partition.
   std::vector<Fault> faults() const;
 };
 

@@ -1,5 +1,4 @@
-// For tests of the simulator: a state machine that answers messages, and a simulated job (World)
-// whose nodes run it.
+// A state machine that answers messages, and a World of nodes that run it, for tests.
 #pragma once
 
 #include <map>
@@ -13,8 +12,7 @@
 
 namespace hemiola::sim {
 
-// A worker's request (a Call) to the Echo on its own node. A call names the state machine that
-// handles it by an id. Echo has no id of its own, so it uses StateMachineId::table.
+// Echo has no id of its own, so it uses StateMachineId::table.
 struct EchoCall : Call {
   EchoCall(NodeId whom, uint64_t v) : Call(StateMachineId::table), to(whom), value(v) {}
   NodeId to;
@@ -24,8 +22,7 @@ struct EchoCall : Call {
   bool refused = false;  // if the test sets it, the call fails at once
 };
 
-// Sends each call's value to node `to`, which answers with value + 1. It keeps lists of the
-// requests and connection events that it has seen, for tests to check.
+// Sends each call's value to node `to`, which answers with value + 1.
 class Echo : public StateMachine {
  public:
   void on(Event& event, Instant now, Outbox& out) override {
@@ -62,18 +59,15 @@ class Echo : public StateMachine {
     }
   }
 
-  uint64_t next = 0;                                  // the id of the next request
-  std::map<uint64_t, EchoCall*> waiting;              // the calls that await an answer, by id
+  uint64_t next = 0;
+  std::map<uint64_t, EchoCall*> waiting;
   std::vector<std::pair<NodeId, uint64_t>> requests;  // the sender and value of each request
-  std::vector<Instant> arrivals;                      // when each request arrived
-  // For each change of a connection to a peer: "up" if it was established, "again" if it was
-  // re-established, or the reason why it was lost.
+  std::vector<Instant> arrivals;
+  // "up", "again", or the reason why the link was lost.
   std::vector<std::string> link_events;
-  std::vector<Instant> link_times;  // when each of these changes happened
+  std::vector<Instant> link_times;
 };
 
-// Returns a membership (the list of a job's nodes) with `workers_each` workers on each node. Its
-// generation, which numbers the successive lists of a job, is 1.
 inline Membership membership_of(uint32_t nodes, uint32_t workers_each) {
   Membership membership{Generation{1}, {}};
   for (uint32_t n = 0; n < nodes; ++n) {
@@ -82,9 +76,7 @@ inline Membership membership_of(uint32_t nodes, uint32_t workers_each) {
   return membership;
 }
 
-// A simulation of nodes that run Echo. Their membership is fixed, because they do not run the
-// protocol by which nodes join and failures are detected. Each worker runs `main`, whose argument
-// is the interface through which the worker makes calls to its node.
+// Nodes that run Echo under a fixed membership.
 struct Toy {
   Toy(WorldOptions options, uint32_t nodes, uint32_t workers_each,
       std::function<void(WorkerPort&)> main)
@@ -103,21 +95,19 @@ struct Toy {
   std::vector<Echo*> echoes;
 };
 
-// Options under which simulated times are exactly predictable. A message takes 100 microseconds.
-// There are no random delays, and nothing else takes time unless a test sets it.
+// A message takes exactly 100 microseconds, and nothing else takes time.
 inline WorldOptions exact_options() {
   WorldOptions options;
   options.network.latency = microseconds(100);
   options.network.jitter = {};
   options.network.nic_bytes_per_second = 0;  // no limit on the bandwidth
-  options.network.frame_bytes = 0;           // the size of a message header
-  options.network.detection_delay = {};      // the time to notice a lost connection
-  // The time that a node's event loop needs for each message, and for each byte of its body.
+  options.network.frame_bytes = 0;
+  options.network.detection_delay = {};
   options.loop_cost_per_message = {};
   options.loop_ns_per_byte = 0;
-  options.call_cost = {};     // the time that a worker needs to submit a call
-  options.hand_over = {};     // the time to pass a call between a worker and its node's event loop
-  options.start_spread = {};  // the time within which nodes and workers start
+  options.call_cost = {};
+  options.hand_over = {};
+  options.start_spread = {};
   return options;
 }
 

@@ -1,5 +1,4 @@
-// Records what happened in a deterministic simulation of a training job. The hash shows whether two
-// runs were identical, and the optional text shows where they differ.
+// The trace of a simulation. Its hash shows whether two runs differ, and its text shows where.
 #pragma once
 
 #include <cstdint>
@@ -18,8 +17,7 @@ class Trace {
 
   // Mixes a number into the hash, which depends on all numbers and on their order.
   void note(uint64_t word) { hash_ = (hash_ ^ word) * 0x9fb21c651e98df25ULL, hash_ ^= hash_ >> 32; }
-  // Adds a line in fixed columns: the time in microseconds, the node, the kind of event (`what`)
-  // and its details (`rest`). This affects only the text, not the hash.
+  // This affects only the text, not the hash.
   void line(Instant at, NodeId node, std::string_view what, std::string_view rest);
 
   bool recording() const { return record_; }

@@ -1,19 +1,6 @@
-// A deterministic simulator for whole distributed training jobs.
-//
-// Failures of distributed protocols depend on timing, and are hard to reproduce with real
-// processes. World runs the same state machines and worker code as a real node (net::Node) does,
-// but runs all nodes, their workers and the network in one thread and in virtual time. All
-// randomness comes from one seed, so a seed reproduces a run bit for bit. For this to hold,
-// simulated code must not depend on a real clock, on memory addresses, or on the order of a hash
-// table.
-//
-// The *membership* is the list of the job's current nodes. Each node's *cluster state machine*
-// manages it, and starts and ends the job. A worker makes a request to its node's state machines by
-// posting a *call* through its WorkerPort. A blocked call throws JobEnded when the worker must
-// stop.
-//
-// A test creates a World with the faults to inject, calls add_node() for each node, and checks the
-// Outcome of run(). WorldOptions::after_event can check invariants after every event.
+// The deterministic simulator. It runs all nodes, their workers and the network in one thread and
+// in virtual time, and a seed reproduces a run bit for bit. For this to hold, simulated code must
+// not depend on a real clock, on memory addresses, or on the order of a hash table.
 #pragma once
 
 #include <deque>
@@ -38,49 +25,41 @@ namespace hemiola::sim {
 
 struct WorldOptions {
   uint64_t seed = 1;
-  NetworkModel network;    // latency and bandwidth
-  ComputerModel computer;  // how fast the nodes compute
+  NetworkModel network;
+  ComputerModel computer;
   std::vector<Fault> faults;
 
   Instant deadline{seconds(1e6).ns};  // the run stops here, finished or not
   size_t max_events = SIZE_MAX;       // and after this many events
 
-  // The time that a node's event loop needs to handle an event or to send a message, and the
-  // additional time for each byte of a message's body.
+  // The loop's time to handle an event or send a message, and for each byte of its body.
   Duration loop_cost_per_message = microseconds(1);
   double loop_ns_per_byte = 0.1;
   Duration call_cost = nanoseconds(100);  // how long a worker needs to post a call
-  // The time to pass a call from a worker to the event loop, or back. Each such delay is drawn at
-  // random between this and twice as much.
+  // Passing a call to the event loop, or back, takes between this and twice as long.
   Duration hand_over = microseconds(1);
   Duration start_spread = milliseconds(1);  // nodes and workers start within this time
 
-  // If it is set, the network and the event loops treat the body of a message as if it had the size
-  // that this returns. Kind is the type of the message.
+  // If set, it replaces the size of a message's body in the models of the network and the loops.
   std::function<size_t(Kind, size_t body_bytes)> modelled_size;
   // Called whenever a message leaves a node, with its size including its header.
   std::function<void(uint64_t bytes)> on_departure;
 
   size_t stack_bytes = 256 << 10;  // of each worker
-  // Keep the trace (the log of all events) as text, not only as a hash.
+  // Keeps the trace as text, not only as a hash.
   bool record_trace = false;
-  // Whether the trace's hash covers the contents of messages. Hashing large messages takes up to a
-  // tenth of the simulator's running time.
+  // Hashing the contents of large messages takes up to a tenth of the running time.
   bool hashes_messages = true;
 
-  // Simulates an external membership store, the service that records which nodes are in the job and
-  // accepts or rejects their proposals to change that. Each node gets the stored membership when it
-  // starts.
+  // Simulates an external membership store.
   bool membership_store = false;
-  bool store_accepts_all = false;  // a deliberate defect: the store accepts every proposal
-  // Creates the new process of a node that is restarted: its NodeCore (which owns its state
-  // machines) and its workers' code.
+  bool store_accepts_all = false;  // a negative control
+  // Creates the NodeCore and the workers' code of a restarted node.
   std::function<std::pair<std::unique_ptr<NodeCore>, std::function<void(WorkerPort&)>>(NodeId)>
       create_process;
 
   std::function<void(Instant, NodeId, Level, std::string_view)> log;
-  // Called after each event that a node's state machines have handled, for example to check
-  // invariants. run() passes its exceptions on.
+  // Called after each event of a state machine, to check invariants. run() passes exceptions on.
   std::function<void()> after_event;
 };
 
@@ -112,27 +91,20 @@ class World {
   World(const World&) = delete;
   World& operator=(const World&) = delete;
 
-  // Adds a node, whose workers each run `worker_main`. Nodes must be added in the order of their
-  // ids (core->self()), from 0.
+  // Nodes must be added in the order of their ids, from 0.
   void add_node(std::unique_ptr<NodeCore> core, std::function<void(WorkerPort&)> worker_main);
 
-  // Adds a node that is absent at the start. A Fault of the kind `restart` can start it later
-  // (WorldOptions::create_process).
+  // Adds a node that is absent until a `restart` fault starts it.
   void add_absent();
 
-  // Runs with a fixed membership and without the cluster state machines, for tests of other state
-  // machines. Call it before run(). Each node gets the membership, a PeerUp (the link is
-  // established) for every other node, and JobStarted, which starts its workers. The run ends when
-  // all workers have returned. If `when_ready` is set, nodes first get Connected (all links are
-  // up), and JobStarted only after every node has sent StateReady, which says that the state
-  // machine that holds its parameters is initialised.
+  // Call it before run() to use a fixed membership without cluster state machines. Each node gets
+  // the membership, every PeerUp and JobStarted, and the run ends when all workers have returned.
+  // With `when_ready`, nodes first get Connected, and JobStarted once all have sent StateReady.
   void start_without_cluster(Membership membership, bool when_ready = false);
 
-  // Starts each node's cluster state machine by giving it a TimerFired with the tag 0, and runs
-  // until the job is over on all nodes, nothing more can happen, or a limit is reached. Once the
-  // job is over on a node, its state machines get no more events and its workers get JobEnded. All
-  // workers have ended when this returns. Rethrows what a worker's code threw, except for JobEnded.
-  // REQUIRES: it is called only once.
+  // Starts each cluster state machine with a TimerFired of tag 0, and runs until the job is over
+  // everywhere, nothing more can happen, or a limit is reached. All workers have then ended.
+  // Rethrows what a worker threw, except for JobEnded. Call it once.
   Outcome run();
 
   // Adds a fault. It may also be called during the run.
@@ -144,7 +116,6 @@ class World {
   const NodeCounters& counters(NodeId id) const { return nodes_[id.value]->counters; }
   const Network& network() const { return *network_; }  // REQUIRES: run() has been called
   bool alive(NodeId id) const { return !nodes_[id.value]->killed; }
-  // What the membership store holds.
   const Membership& membership_in_store() const { return stored_; }
   const Trace& trace() const { return trace_; }
   const WorldOptions& options() const { return options_; }
@@ -152,26 +123,25 @@ class World {
  private:
   friend class Worker;
 
-  // The types of event. The first nine, up to `leave_asked`, go to a node's event loop, and the
-  // World handles the others itself.
+  // The types up to `leave_asked` go to a node's event loop, and the World handles the others.
   enum class EventType : uint8_t {
     message,
     timer,
     call,
-    peer_up,          // a connection to another node is established
-    peer_lost,        // such a connection has ended, or could not be made
-    workers_stopped,  // all workers of the node have stopped for a membership change
-    stored,           // the membership store reports its content
-    store_lost,       // the membership store does not answer
-    leave_asked,      // the node is asked to leave the job gracefully
-    loop,             // a node's event loop has time for its next event
-    resume,           // a worker continues
-    connect,          // a request for a connection reaches the peer
+    peer_up,
+    peer_lost,  // such a connection has ended, or could not be made
+    workers_stopped,
+    stored,  // the membership store reports its content
+    store_lost,
+    leave_asked,
+    loop,  // a node's event loop has time for its next event
+    resume,
+    connect,  // a request for a connection reaches the peer
     fault,
     release,         // a link delivers the messages that cut() has held back
     ask_store,       // the membership store gets a proposal, or sends its content after a fault
     half_open_ends,  // see half_open()
-    freeze_ends      // a suspended node continues
+    freeze_ends
   };
 
   // A pending event. Its index in records_ is called its slot.
@@ -180,28 +150,23 @@ class World {
     bool admitted = false;  // message: Network::admit() has added the time to receive it
     bool again = false;     // peer_up: the peer was connected before
     bool closed = false;    // peer_lost: the other end has closed the connection
-    Kind kind{};            // message: its type
-    NodeId node;            // the node that gets the event
-    NodeId peer;            // the sender of a message, or the other end of a connection
-    // For a timer, the id of its state machine. Otherwise a copy of a counter; the event is
-    // outdated once that counter has changed. The type of the event decides which one it is:
-    //   Link::generation     how often the link has lost its messages in flight
-    //   Node::freeze_number  how often the node was suspended
-    //   Worker::turn_        how often the worker has waited
+    Kind kind{};
+    NodeId node;  // the node that gets the event
+    NodeId peer;  // the sender of a message, or the other end of a connection
+    // For a timer, its state machine. Otherwise a copy of Link::generation, Node::freeze_number or
+    // Worker::turn_, depending on the type. The event is outdated once that counter has changed.
     uint32_t number = 0;
-    // A copy of a second counter, whose change also makes the event outdated: Node::generation for
-    // calls and timers, but Node::incarnation for timers that a membership change does not cancel
-    // (keeps_timers()). For events of a connection it is Link::ended, which counts how often `node`
-    // has itself closed its connection to `peer`.
+    // A second such copy: Link::ended for events of a connection, Node::incarnation for timers that
+    // survive a membership change, and Node::generation for other timers and for calls.
     uint32_t age = 0;
     std::shared_ptr<const Outbox::Proposal> proposal = nullptr;  // ask_store: the new membership
-    Generation generation;  // message: the version of the membership under which it was sent
-    uint64_t tag = 0;       // TimerFired::tag for a timer; else the index of a worker or a fault
+    Generation generation;
+    uint64_t tag = 0;  // TimerFired::tag for a timer; else the index of a worker or a fault
     Call* call = nullptr;
-    const char* why = "";  // peer_lost: the reason
+    const char* why = "";
     Bytes body;
-    StreamHead stream;   // message: its sequence number and acknowledgement
-    MessageTrace trace;  // message, for profiling: when it was sent, and which call led to it
+    StreamHead stream;
+    MessageTrace trace;
   };
 
   // Invariant: while the inbox is not empty and the node not frozen, a `loop` event is scheduled.
@@ -212,24 +177,22 @@ class World {
     Instant busy_until;
     bool loop_due = false;  // a `loop` event is scheduled
     bool killed = false;
-    bool started = false;           // has seen JobStarted
-    bool over = false;              // the job has ended on it
+    bool started = false;  // has seen JobStarted
+    bool over = false;
     bool stopping_workers = false;  // for a membership change
     uint32_t incarnation = 0;       // numbers the processes that ran as this node
     uint32_t generation = 0;        // counts its kills, its restarts and the stops of its workers
     JobOver result;                 // how the job has ended, if `over`
-    Member self;                    // its entry in the membership
+    Member self;
     std::vector<uint32_t> workers;  // indices into workers_
     NodeCounters counters;
-    // A *freeze* suspends the node's process. These fields describe the current freeze.
     bool frozen = false;
-    uint32_t freeze_number = 0;  // numbers the freezes
+    uint32_t freeze_number = 0;
     Instant frozen_since;
     Instant frozen_until;
     int64_t frozen_ns = 0;  // the total length of earlier freezes
     // The slots of the `resume` events that became due during the freeze, and their due times.
     std::vector<std::pair<uint32_t, Instant>> stalled;
-    // Until this time, a fault makes its computations take `slow_factor` times as long.
     Instant slow_until;
     double slow_factor = 1;
   };
@@ -245,40 +208,35 @@ class World {
   void push_call(NodeId node, Call& call, Instant at);
   void push_resume(const Worker& worker, Instant at);
   Instant hand_over(Instant at);  // `at` plus a delay; see WorldOptions::hand_over
-  Duration time_for(Duration cost, Worker& worker);  // how long this worker needs for that work
+  Duration time_for(Duration cost, Worker& worker);
   size_t modelled_size(Kind kind, const Bytes& body) const {
     return options_.modelled_size ? options_.modelled_size(kind, body.size()) : body.size();
   }
 
   // The steps of run().
   void start();
-  void dispatch(uint32_t slot);  // handles an event whose time has come
-  void arrive(uint32_t slot);    // a message reaches the receiver's end of its link
-  void enqueue(uint32_t slot);   // puts the event into its node's inbox
+  void dispatch(uint32_t slot);
+  void arrive(uint32_t slot);   // a message reaches the receiver's end of its link
+  void enqueue(uint32_t slot);  // puts the event into its node's inbox
   void schedule_loop(NodeId id, Node& node);
-  void run_loop_once(NodeId id);  // handles the next event in its inbox
+  void run_loop_once(NodeId id);
   void handle(NodeId id, uint32_t slot);
   Event event_of(Record& record);
   void note(const Record& record);  // adds it to the trace
-  // Performs the actions, such as sends and timers, that the state machines have put into out_.
-  // `cost_ns` is the time that the event loop has already spent on the event.
+  // Performs the effects in out_. The loop has already spent `cost_ns` on the event.
   void carry_out(NodeId id, int64_t cost_ns);
   // Sends a message with depart(), or queues it while its connection is being established.
   void transmit(NodeId from, Outbox::Send& send, Instant at);
-  void depart(uint32_t slot, Instant at);            // hands a message to the network
-  void complete(NodeId id, Call& call, Instant at);  // reports to the worker that its call is done
-  // Reacts to a Notice, which is a state machine's announcement to the rest of its node, for
-  // example that the job has started.
+  void depart(uint32_t slot, Instant at);  // hands a message to the network
+  void complete(NodeId id, Call& call, Instant at);
   void act_on(NodeId id, Notice& notice);
   void start_workers(NodeId id);
-  // A membership change stops a node's workers. Once all have ended, the node gets a
-  // `workers_stopped` event.
   void stop_workers(NodeId id);
   void report_if_workers_stopped(NodeId id);
   bool is_stale(const Record& record);  // a call or timer that is outdated; see Record::age
   void ask_store(const Record& record);
-  void notify_of_store(NodeId id);           // schedules a `stored` event for the node
-  void update_outcome(const JobOver& over);  // takes one node's result into account in over_
+  void notify_of_store(NodeId id);  // schedules a `stored` event for the node
+  void update_outcome(const JobOver& over);
   void end_job(NodeId id, const JobOver& over);
   void resume(uint32_t slot);
   bool done() const;
@@ -287,21 +245,16 @@ class World {
   // Ends the remaining workers by throwing JobEnded out of their waits.
   void unwind_workers(const std::string& reason);
 
-  // Connections and faults. A Link (network.h) is one direction of the path between two nodes, and
-  // outlives the connections that use it.
+  // Connections and faults. A Link outlives the connections that use it.
 
-  // Begins to connect. `has_listened` says that `to` is known to have listened for connections
-  // before. A refusal then shows that its process has ended, and is reported as a closed
-  // connection.
+  // If `to` has listened before, a refusal shows that it has ended and is reported as `closed`.
   void dial(NodeId from, NodeId to, Instant at, bool has_listened = false);
   void connect(const Record& record);
   void peer_up(uint32_t slot);
-  // Schedules the event that tells the node `at_end` that it has lost its connection to `peer`.
   void schedule_peer_lost(NodeId at_end, NodeId peer, const char* why, Instant at,
                           bool closed = false);
   void apply(const Fault& fault);
-  // Breaks the connection until `down_until`. With `reset`, each end is told that the other has
-  // closed it (Record::closed).
+  // With `reset`, each end is told that the other has closed the connection.
   void drop_connection(NodeId a, NodeId b, Instant down_until, bool reset);
   // Breaks the connection such that `a` notices at once, and `b` only at `end`.
   void half_open(NodeId a, NodeId b, Instant end);
@@ -311,7 +264,7 @@ class World {
   void cut(NodeId from, NodeId to, Instant end);  // holds messages back until release()
   void release(NodeId from, NodeId to);
   void freeze_node(NodeId id, Instant end);
-  void thaw_node(NodeId id);  // ends a freeze
+  void thaw_node(NodeId id);
   void kill_node(NodeId id);
   void restart_node(NodeId id);
   void leave(NodeId id);  // closes the connections of a node whose job is over
@@ -332,18 +285,18 @@ class World {
   std::vector<Fault> faults_;
   std::vector<std::unique_ptr<Worker>> workers_;  // in order of their start
   Membership stored_;                             // in the membership store
-  Instant store_outage_until_;                    // the store is unreachable until then
-  Outbox out_;             // the actions that the state machines request while they handle an event
-  uint64_t events_ = 0;    // becomes Outcome::events
-  uint64_t popped_ = 0;    // events taken from the queue
-  bool ran_ = false;       // run() has been called
-  size_t nodes_left_ = 0;  // live nodes on which the job is not over
+  Instant store_outage_until_;
+  Outbox out_;
+  uint64_t events_ = 0;
+  uint64_t popped_ = 0;  // events taken from the queue
+  bool ran_ = false;
+  size_t nodes_left_ = 0;                         // live nodes on which the job is not over
   size_t workers_left_ = 0;                       // running workers on live nodes
   std::unique_ptr<Membership> fixed_membership_;  // the membership of start_without_cluster()
-  size_t not_ready_ = 0;        // for start_without_cluster(): nodes yet to send StateReady
-  size_t not_started_ = 0;      // for start_without_cluster(): nodes yet to get JobStarted
-  bool any_over_ = false;       // the job has ended on some node
-  JobOver over_;                // becomes Outcome::over
+  size_t not_ready_ = 0;    // for start_without_cluster(): nodes yet to send StateReady
+  size_t not_started_ = 0;  // for start_without_cluster(): nodes yet to get JobStarted
+  bool any_over_ = false;
+  JobOver over_;
   std::string ended_;           // the reason that unwind_workers() gives to the workers
   std::exception_ptr failure_;  // what a worker's code has thrown
 };

@@ -18,8 +18,6 @@ constexpr Duration kGoodbyeGracePeriod = milliseconds(1000);
 
 // ---- message delivery
 
-// A message has reached the receiver's end of a link. It is held back if the link is cut, and
-// otherwise passes through the network card.
 void World::arrive(uint32_t slot) {
   Record& record = records_[slot];
   Link& path = network_->link(record.peer, record.node);
@@ -165,8 +163,7 @@ void World::peer_up(uint32_t slot) {
   enqueue(slot);
 }
 
-// Schedules PeerLost for an end that notices the loss by itself, so the event does not travel over
-// the link.
+// This end notices the loss by itself, so the event does not travel over the link.
 void World::schedule_peer_lost(NodeId at_end, NodeId peer, const char* why, Instant at,
                                bool closed) {
   push(at + network_->up_to(options_.network.detection_delay), {.type = EventType::peer_lost,
@@ -377,7 +374,6 @@ void World::leave(NodeId id) {
   }
 }
 
-// One side closes the connection; the other learns of it after all messages that were sent.
 void World::close(NodeId id, NodeId peer, Duration later, const char* why) {
   Link& out = network_->link(id, peer);
   Link& in = network_->link(peer, id);

@@ -43,8 +43,6 @@ void World::run_loop_once(NodeId id) {
 void World::handle(NodeId id, uint32_t slot) {
   Node& state = node(id);
   Record& record = records_[slot];
-  // Drops the event if the job is over on this node, or if its worker or state machine no longer
-  // exists.
   if (state.over || is_stale(record)) return release_slot(slot);
   note(record);
   const auto cost =
@@ -211,8 +209,6 @@ void World::act_on(NodeId id, Notice& notice) {
   }
 }
 
-// Updates the outcome of the job with one node's result. The result of a node that has left or was
-// removed counts only if there is no other, and a failure takes precedence over a success.
 void World::update_outcome(const JobOver& over) {
   const auto priority = [](const JobOver& o) {
     return (o.node_only_failure || o.fenced || o.left ? 0 : 2) + (o.ok ? 0 : 1);
@@ -336,8 +332,7 @@ void World::resume(uint32_t slot) {
     state.stalled.emplace_back(slot, now_);
     return;
   }
-  // A computation that was in progress when the node froze is prolonged by the length of the
-  // freeze.
+  // A freeze prolongs the computation that was in progress.
   const int64_t frozen_delay_ns = state.frozen_ns - worker.frozen_ns_;
   if (worker.state_ == Worker::State::spending && frozen_delay_ns > 0 && !worker.over_) {
     worker.frozen_ns_ = state.frozen_ns;

@@ -1,21 +1,13 @@
-// The all-reduce of a synchronous training step, whose whole protocol is in steps/state_machine.h.
-// Each node has summed the gradients of its own micro-batches. This class adds up these sums and
-// gives each node the result, without a central node and in bounded memory.
+// The all-reduce of an exact step: a reduce-scatter and an all-gather in bounded memory.
 //
-// The gradient tensors are treated as one long array, which is cut into chunks. The chunks are
-// assigned to the nodes round-robin, and a chunk's node is its *owner*. Every node sends its sum of
-// a chunk to the owner (in a message of Kind::partial_sum). The owner adds them, converts the total
-// to floats, and sends these to everybody (Kind::summed_chunk). That is a reduce-scatter and an
-// all-gather, so however many nodes there are, each sends and receives about 12 bytes per value: 8
-// for a sum in 64-bit fixed point, and 4 for a float.
+// The nodes own the chunks round-robin. Every node sends its sum of a chunk to the owner
+// (Kind::partial_sum), which sends the total to all as floats (Kind::summed_chunk). In fixed point
+// a node thus sends and receives about 12 bytes per value. Both messages consist of the chunk's
+// number and its values, which a node omits if it has computed nothing.
 //
-// A node sends its sum of chunk i only when it has the results of all chunks up to i - w. The
-// *window* w is Tuning::window, or the number of nodes if that is larger.
-// Since a result needs the sums of all nodes, the slowest one sets the pace, and nobody buffers
-// more than w chunks. A node that has computed nothing sends *empty* messages, which have no
-// values.
-//
-// Both kinds of message consist of the chunk's number and its values.
+// A node sends chunk i only when it has the results of all chunks up to i - w, where w =
+// max(Tuning::window, nodes). A result needs the sums of all nodes, so nobody buffers more than w
+// chunks.
 #pragma once
 
 #include <cstdint>
@@ -30,17 +22,12 @@ namespace hemiola::steps {
 
 class ChunkedSum {
  public:
-  // `tuning` gives the largest number of values in a chunk, and the window. `accumulator` holds
-  // this node's sums and receives the result. It must outlive this object.
+  // `accumulator` receives the result, and must outlive this.
   ChunkedSum(NodeId self, uint32_t nodes, const Tuning& tuning, Accumulator& accumulator);
 
-  // Starts the all-reduce of a step, whose other results, such as its number of examples, are
-  // already in `outcome`. `ranges` holds for each tensor the scale of its fixed-point numbers
-  // (fixed_point.h). `contributes` says whether this node's sums contain any micro-batch of this
-  // step. All methods append their outgoing messages to `out`.
+  // `contributes` says whether this node's sums contain any micro-batch of this step.
   void begin(const StepOutcome& outcome, std::vector<Range> ranges, bool contributes, Outbox& out);
-  // These handle the two kinds of message. Other nodes may begin earlier, so on_partial_sum() may
-  // be called before begin().
+  // Other nodes may begin earlier, so on_partial_sum() may be called before begin().
   void on_partial_sum(const Bytes& body, Outbox& out);
   void on_summed_chunk(const Bytes& body, Outbox& out);
 
@@ -69,10 +56,10 @@ class ChunkedSum {
   bool contributes_ = false;
   StepOutcome outcome_;
   std::vector<Range> ranges_;
-  std::vector<Chunk> chunks_;         // by number; omits those for which no node has a gradient
-  std::vector<bool> has_result_;      // by chunk
-  uint32_t first_unsent_ = 0;         // the first chunk whose sum this node has not sent
-  uint32_t first_unfinished_ = 0;     // the first chunk whose result it does not have
+  std::vector<Chunk> chunks_;     // by number; omits those for which no node has a gradient
+  std::vector<bool> has_result_;  // by chunk
+  uint32_t first_unsent_ = 0;
+  uint32_t first_unfinished_ = 0;
   std::map<uint32_t, Total> totals_;  // by the chunk's number
 };
 

@@ -1,19 +1,12 @@
-// The range of the fixed-point numbers in which a gradient tensor is summed over the micro-batches
-// of a training step.
+// The range of the fixed-point numbers in which a gradient tensor is summed.
 //
-// Floating-point addition rounds, so a sum depends on the order of its terms. Integer addition does
-// not. Each value is therefore converted to a 64-bit integer, and all nodes must agree on the
-// *unit*, the value that the integer 1 stands for, before they have seen the values. The unit is a
-// power of two that is chosen for each tensor from the largest value of earlier steps, with a
-// margin for larger values.
+// A sum of 64-bit integers does not depend on the order of its terms, but all nodes must agree on
+// the unit before they have seen the values. It is a power of two, chosen for each tensor from the
+// largest value of earlier steps. If the actual largest value overflows or keeps too few bits, the
+// step is repeated with a range that fits. That decision depends only on the micro-batches, so the
+// result is still the same for any number of nodes.
 //
-// Afterwards the nodes know the largest value that there really was. If it was too large for the
-// range, or so small that too few bits were left for it, the step is repeated with a range that
-// fits. That decision depends only on the micro-batches and not on which nodes computed them, so
-// the result is still the same for any number of nodes.
-//
-// "Large" and "small" refer to absolute values, which are measured by the biased exponent of an
-// IEEE float: a value with the exponent e is below 2^(e - 126).
+// Magnitudes are biased IEEE exponents: a value with the exponent e is below 2^(e - 126).
 #pragma once
 
 #include <cstdint>
@@ -42,18 +35,15 @@ struct Range {
   // The largest exponent that fits. Before the first step, gradients are assumed to be about 1.
   int16_t limit = 127 + kHeadroom;
 
-  // A range for values whose largest has this exponent.
   static Range around(Exponent largest);
 
-  // Returns the exponent of the floats that would be converted to integers between 2^62 and 2^63,
-  // which determines the unit. That exponent is limit + ceil(log2(terms)), which leaves room for a
-  // sum of `terms` values, one from each micro-batch.
+  // The exponent of the floats that become integers between 2^62 and 2^63. It is limit +
+  // ceil(log2(terms)), which leaves room for a sum of `terms` values.
   int top(uint32_t terms) const;
   // The value of the integer 1.
   double unit(uint32_t terms) const;
-  // Whether a sum of `terms` values, whose largest has the exponent `largest`, neither overflows
-  // nor loses too many bits in this range. A loss of bits is accepted if around(largest) would keep
-  // no more of them.
+  // Whether the sum neither overflows nor loses too many bits. A loss is accepted if
+  // around(largest) would keep no more of them.
   bool fits(Exponent largest, uint32_t terms) const;
   // The range for the next step, given the largest exponent of this step.
   Range after(Exponent largest) const;
@@ -61,7 +51,6 @@ struct Range {
   bool operator==(const Range&) const = default;
 };
 
-// Whether a tensor whose largest exponent is `largest` has a sum to compute.
 constexpr bool has_sum(Exponent largest) { return largest != kUnused && largest != kNotFinite; }
 
 }  // namespace hemiola::steps

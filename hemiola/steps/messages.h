@@ -1,19 +1,6 @@
-// The messages of the protocol for *exact steps* (state_machine.h). An exact step is a synchronous
-// training step whose result does not depend on which nodes computed it. Its batch is cut into
-// *micro-batches*. Each node adds up the gradient tensors of the micro-batches that it computes, in
-// fixed point, and these sums are then added across the nodes. A NodeId here is a node's index
-// among the job's current nodes. Node 0 is the *leader*, which coordinates the others. A *program*
-// is the user's training loop on one node. The *open* step is the current one, and a step is
-// *committed* when every node has its result. A *collective operation* is a call, such as a
-// barrier, that all programs make together.
-//
-// The messages LocalStepBegun and LocalStepPlan serve *local steps* instead, in which each node
-// trains its own copy of the model on its share of the micro-batches, without waiting for the
-// others.
-//
-// All messages travel over channels that neither lose nor reorder them (core/streams.h). `Kind::`
-// names a message's type on the wire. decode() throws Error for a body that is malformed. The
-// messages that carry tensors and state are described in chunked_sum.h and state_transfer.h.
+// The messages of exact and local steps, except those in chunked_sum.h and state_transfer.h. They
+// travel over reliable streams. A NodeId here is a rank. decode() throws Error for a malformed
+// body.
 #pragma once
 
 #include <cstdint>
@@ -34,18 +21,16 @@ inline constexpr NodeId kLeader{0};
 // committed.
 struct OpenStep {
   uint64_t step = 0;
-  // How often the step was repeated because a gradient overflowed in fixed point, or a tensor's
-  // largest value kept fewer than 28 bits (Range::kMinBits).
+  // How often the step was repeated because a tensor did not fit its range.
   uint32_t repeats = 0;
-  std::vector<Range> ranges;  // by tensor: the scale of its fixed-point numbers (fixed_point.h)
+  std::vector<Range> ranges;  // by tensor
 
   void write(Writer& out) const;
   static OpenStep read(Reader& in);
 };
 
-// Describes a micro-batch that a node has added to its sum. `largest` has, for each tensor, the
-// floating-point exponent of the largest absolute value that was added, which includes the factor
-// `weight` if the step computes the tensor's weighted mean and not its plain sum.
+// A micro-batch that a node has added to its sum. For an averaged tensor, `largest` includes the
+// factor `weight`.
 struct MicroBatchReport {
   uint32_t index = 0;
   uint64_t examples = 0;
@@ -66,17 +51,14 @@ struct MicroBatchesAdded {
   static MicroBatchesAdded read(Reader& in);
 };
 
-// The leader plans each node's share of a local step in advance (local_planner.h). This says how
-// far ahead the leader has planned.
+// How far ahead the leader has planned local steps.
 struct LocalPlanning {
   uint64_t planned_steps = 0;  // all steps below this number are planned
-  // The programs pause when they have done this many steps, to average their models. It is 0 until
-  // the first pause is planned.
+  // The programs pause when they have done this many steps. It is 0 until a pause is planned.
   uint64_t pause_at = 0;
 };
 
-// Kind::step_status, node -> leader, after each change of the set of nodes: how far the node has
-// come.
+// Kind::step_status, node -> leader, at the start of each generation.
 struct StepStatus {
   bool has_model = false;  // false in a new process, until it has received the model
   OpenStep open;
@@ -87,7 +69,6 @@ struct StepStatus {
   static StepStatus read(Reader& in);
 };
 
-// Why a program announces the hash of its model.
 enum class HashPurpose : uint8_t {
   // To find nodes that have drifted apart. The hash counts as a vote for the right model, and the
   // program gets another model if it is outvoted.
@@ -108,7 +89,7 @@ struct ModelHash {
 // Kind::arrival, node -> leader: the node's program has reached a step or a collective operation.
 struct Arrival {
   // The next three members are the position in the program, which must be equal on all nodes.
-  uint32_t operations_done = 0;  // the number of completed collective operations
+  uint32_t operations_done = 0;
   uint64_t steps_done = 0;
   uint32_t micro_batches = 0;  // how many the step has; 0 at a collective operation
 
@@ -120,8 +101,7 @@ struct Arrival {
   static Arrival read(Reader& in);
 };
 
-// Kind::send_state, leader -> a node whose program waits after its Arrival: send the program's
-// state (its model and optimiser) to these nodes.
+// Kind::send_state, leader -> a node whose program waits after its Arrival.
 struct SendState {
   std::vector<NodeId> to;
 
@@ -132,15 +112,14 @@ struct SendState {
 // Kind::steps_failed, leader -> all: the job cannot continue.
 struct StepsFailed {
   std::string why;
-  bool model_is_lost = false;  // the reason is that no remaining node has the model
+  bool model_is_lost = false;
 
   void write(Writer& out) const;
   static StepsFailed read(Reader& in);
 };
 
 // Kind::assignment, leader -> node: compute the micro-batches `leased` of the open step, and then
-// `index`. A *lease* reserves micro-batches for one node, which adds them to its sum without asking
-// the leader, so only `index` needs a Claim (see below).
+// `index`. Only `index` needs a Claim.
 struct Assignment {
   uint32_t index = 0;
   // The micro-batches that are planned for this node later, so that it can prefetch their data.
@@ -151,11 +130,9 @@ struct Assignment {
   static Assignment read(Reader& in);
 };
 
-// Kind::lease_returned, node -> leader, answers Kind::revoke_lease, a message without a body by
-// which the leader takes work back from a slow node. The node keeps the first unfinished
-// micro-batch of its Assignment, because it may have begun it, and will send a Claim for that one.
-// It gives up the `count` micro-batches that follow. A node does not answer if it has already sent
-// the Claim for its last micro-batch.
+// Kind::lease_returned, node -> leader, answers Kind::revoke_lease, which has no body. The node
+// keeps its first unfinished micro-batch, which it will claim, and gives up the `count` that
+// follow. It does not answer if it has already claimed its last micro-batch.
 struct LeaseReturned {
   uint32_t count = 0;
 
@@ -163,9 +140,7 @@ struct LeaseReturned {
   static LeaseReturned read(Reader& in);
 };
 
-// Kind::claim, node -> leader: the node has computed a micro-batch, and asks whether to add it to
-// its sum, because another node may have computed it too. Kind::claim_answer is the same message
-// with the answer.
+// Kind::claim, node -> leader, and Kind::claim_answer, leader -> node.
 struct Claim {
   uint64_t step = 0;
   uint32_t index = 0;
@@ -175,12 +150,11 @@ struct Claim {
   static Claim read(Reader& in);
 };
 
-// Kind::begin_sum, leader -> all: every micro-batch is in the sum of one node, so the nodes can
-// begin to add up their sums. The message has all results of the step except for the tensors.
-// `largest` is as in MicroBatchReport.
+// Kind::begin_sum, leader -> all: every micro-batch is in the sum of one node. The message has all
+// results of the step except the tensors.
 struct StepOutcome {
   uint32_t micro_batches = 0;
-  StepTotals totals;              // examples, weight and mean values of the whole step
+  StepTotals totals;
   std::vector<Exponent> largest;  // by tensor
   // All programs should wait for each other before the next step, to write a checkpoint or to stop.
   bool pause = false;
@@ -189,7 +163,7 @@ struct StepOutcome {
   static StepOutcome read(Reader& in);
 };
 
-// Kind::local_step_begun, node -> leader: the node's program has come to a local step.
+// Kind::local_step_begun, node -> leader.
 struct LocalStepBegun {
   uint64_t step = 0;
   uint32_t micro_batches = 0;  // of the whole step
@@ -214,8 +188,8 @@ struct Share {
 };
 
 // Kind::local_step_plan, leader -> node: the node's share of step planning.planned_steps - 1. After
-// a change of the set of nodes, the leader repeats `planning` with an empty share, which does not
-// replace a share that the node already has.
+// a membership change the leader repeats `planning` with an empty share, which does not replace a
+// share that the node already has.
 struct LocalStepPlan {
   LocalPlanning planning;
   Share share;
@@ -224,11 +198,9 @@ struct LocalStepPlan {
   static LocalStepPlan read(Reader& in);
 };
 
-// Three more messages have no body. Kind::proceed, leader -> node, lets a program continue after
-// its Arrival. Kind::has_result and Kind::state_received, node -> leader, confirm that the node has
-// the step's result (the summed gradients), or the state that another node has sent it.
+// Kind::proceed (leader -> node, answering an Arrival), Kind::has_result and Kind::state_received
+// (both node -> leader) have no body.
 
-// Throws Error unless `is_valid`.
 void require_well_formed(bool is_valid);
 
 template <class Message>

@@ -1,22 +1,13 @@
-// Decides which node computes which micro-batch, so that a synchronous training step
-// (state_machine.h) ends as early as it can.
+// Decides which node computes which micro-batch, so that an exact step ends as early as it can.
 //
-// If each node's share of the micro-batches is fixed in advance, every wrong estimate of a speed
-// delays the step. If micro-batches are assigned on demand, nodes cannot prefetch their data. So
-// the scheduler combines the two. One step ahead it plans a share for each node, in proportion to
-// the measured speeds. A node works through its own share, and then takes micro-batches from the
-// end of the share with the longest remaining computing time.
+// Fixed shares suffer from every wrong estimate of a speed, and assignment on demand prevents
+// prefetching. So the scheduler plans shares one step ahead, in proportion to the measured speeds.
+// A node works through its own, and then steals from the end of the share with the most time left.
 //
 // Near the end of a step, a slow node gets no micro-batch that the faster ones would finish sooner.
-// When nothing is left to assign, an idle node (one that is waiting for work) duplicates a
-// micro-batch that another node is computing, if the other node is expected to need over 25 %
-// longer to finish it. A node that has finished a micro-batch *claims* it, that is, asks the
-// scheduler for permission to add the result to the gradient. Only the first claim is granted.
-//
-// If micro-batches are so short or nodes so many that their claims would overload the scheduler, a
-// node gets several micro-batches of its share at once, as a *lease*, and need not claim them one
-// by one (lease.h). Leased micro-batches cannot be duplicated, so when an idle node could help with
-// them, the lease is *revoked* first: its node is asked to give back those that it has not begun.
+// When nothing is left to assign, an idle node duplicates a micro-batch whose node is expected to
+// need over 25 % longer to finish it. Only the first claim is granted. Leased micro-batches cannot
+// be duplicated, so their lease is revoked first.
 #pragma once
 
 #include <algorithm>
@@ -32,29 +23,23 @@ namespace hemiola::steps {
 
 class MicroBatchScheduler {
  public:
-  // The number of micro-batches in a lease is chosen such that the scheduler makes about one
-  // assignment per `time_between_assignments`. With zero there are no leases.
+  // See Tuning::time_between_assignments. With zero there are no leases.
   explicit MicroBatchScheduler(uint32_t nodes, Duration time_between_assignments = {});
 
-  // Begins a step, or begins it again after a failure or after an overflow of the fixed-point
-  // numbers in which gradients are summed. `accepted` says for each micro-batch whether some node
-  // has already added its gradient to that node's part of the sum.
+  // Begins a step, or begins it again after a failure or an overflow. `accepted` says for each
+  // micro-batch whether some node has already added it.
   void open(uint64_t step, std::vector<bool> accepted);
-  // The node's training loop has reached the open (current) step, and is not computing anything.
+  // The node's program has reached the open step, and is not computing anything.
   void set_idle(NodeId node);
-  // The node has computed micro-batch number `index` of `step`. Returns whether it may add the
-  // result, which requires that `step` is the open one, and that no other node has claimed or
-  // leased the micro-batch.
+  // Returns true if `step` is open and no other node has claimed or leased the micro-batch.
   bool claim(NodeId node, uint64_t step, uint32_t index, Instant now);
   // The node has answered a revocation, and gives up the last `count` of its micro-batches.
   void on_lease_returned(NodeId node, uint32_t count, Instant now);
 
-  // The result of assign().
   struct Decisions {
     std::vector<std::pair<NodeId, Assignment>> assignments;
-    std::vector<NodeId> revocations;  // the nodes whose leases are revoked
-    // When to call assign() again if nothing else happens, because an idle node may then be
-    // expected to finish a micro-batch sooner than the busy nodes.
+    std::vector<NodeId> revocations;
+    // When to call assign() again if nothing else happens.
     std::optional<Instant> ask_again;
 
     void ask_again_by(Instant when) { ask_again = std::min(when, ask_again.value_or(when)); }
@@ -89,11 +74,9 @@ class MicroBatchScheduler {
   double seconds_of(const Node& node) const {
     return node.seconds > 0 ? node.seconds : default_seconds_;
   }
-  // Divides `count` micro-batches into the nodes' shares of the next step.
   void plan_next_step(uint32_t count);
-  // Updates the node's estimate with the time that one micro-batch took.
   void update_estimate(Node& node, double seconds);
-  // When the node is expected to finish its task. REQUIRES: it has one.
+  // REQUIRES: the node has a task.
   Instant expected_finish(const Node& node) const;
   Duration time_left(const Node& node, Instant now) const;
   // If faster nodes would finish all unassigned micro-batches before this node finishes one,
@@ -102,8 +85,6 @@ class MicroBatchScheduler {
   uint32_t take_unassigned(Node& node);          // REQUIRES: unassigned_ > 0
   std::vector<uint32_t> take_lease(Node& node);  // may be empty; leaves at least one in its share
   Node* fastest_idle_node();
-  // Lets the fastest idle node duplicate a micro-batch under the rule at the top of this file, and
-  // returns whether it did.
   bool duplicate_one(Instant now, Decisions& decisions);
   void revoke_leases(Instant now, Decisions& decisions);
   void assign_task(Node& node, std::vector<uint32_t> leased, uint32_t index, Instant now,
@@ -112,13 +93,11 @@ class MicroBatchScheduler {
     return NodeId{static_cast<uint32_t>(&node - nodes_.data())};
   }
 
-  // The most computing time that a task with a lease should take: the constructor's
-  // `time_between_assignments` times the number of nodes.
+  // The most computing time that a task with a lease should take.
   const double seconds_per_assignment_;
   std::vector<Node> nodes_;
   uint64_t step_ = 0;
-  // By micro-batch: it has been claimed, or belongs to a task with a lease. Once this is set,
-  // claim() returns false for that micro-batch, except to the node that holds the lease.
+  // By micro-batch: it has been claimed, or belongs to a task with a lease.
   std::vector<bool> accepted_;
   uint32_t unassigned_ = 0;     // the number of micro-batches in all shares
   double default_seconds_ = 0;  // the latest Node::seconds of any node, for unmeasured nodes

@@ -1,6 +1,5 @@
-// A background thread that runs posted tasks in order, so that training does not wait for the disk.
-// Data are handed over in buffers from a bounded pool, which limits memory use: a producer that
-// outruns the disk blocks until a buffer is free.
+// A thread that runs posted tasks in order, so that training does not wait for the disk. Data pass
+// through a bounded pool of buffers, so a producer that outruns the disk blocks.
 #pragma once
 
 #include <condition_variable>
@@ -19,7 +18,6 @@ class Background {
  public:
   using Buffer = std::vector<std::byte>;
 
-  // At most `buffers` buffers are in use at a time.
   Background(size_t buffers, size_t buffer_bytes)
       : buffers_(buffers), buffer_bytes_(buffer_bytes) {}
   // Finishes the posted work first.
@@ -27,12 +25,11 @@ class Background {
   Background(const Background&) = delete;
   Background& operator=(const Background&) = delete;
 
-  // Waits for a free buffer with a capacity of buffer_bytes(). Pass it to post(). It goes back to
-  // the pool when the posted task has run.
+  // Waits for a free buffer. Pass it to post(), whose task returns it to the pool.
   Buffer buffer();
   size_t buffer_bytes() const { return buffer_bytes_; }
 
-  // post() queues a task that calls `work` with `buffer`. `work` must not throw.
+  // `work` must not throw.
   using Work = std::function<void(const Buffer&)>;
   void post(Work work, Buffer buffer = {});
 
@@ -41,7 +38,6 @@ class Background {
   using Sink = std::function<void(std::span<const std::byte>)>;
   void stream(const std::function<void(const Sink&)>& feed, const Work& work);
 
-  // True if all posted work is done.
   bool idle() const;
   // Blocks until idle() is true.
   void wait() const;

@@ -112,14 +112,13 @@ bool Checkpoints::due(const Point& point, WorkerPort& port, const Sum& sum) cons
   return sum({port.worker().value == 0 && is_due ? 1.0 : 0.0})[0] > 0;
 }
 
-// Agrees with all nodes on the checkpoint to write now.
 Checkpoints::Next Checkpoints::agree(const Point& point, bool acts_for_node, const Sum& sum) {
   // The values are the checkpoint's number, whether a node is still writing, whether a node's
   // last part has failed, and whether the folder was created.
   std::vector<double> own(4);
   const bool is_leader = acts_for_node && point.tables.place().self.value == 0;
   if (is_leader) {
-    // Never reuse the number of an abandoned checkpoint, because a paused node may still write to
+    // An abandoned checkpoint's number is never reused, because a paused node may still write to
     // it.
     const uint32_t sequence =
         std::max(next_sequence(options_.folder), begun_.empty() ? 0 : begun_.back() + 1);
@@ -155,8 +154,7 @@ bool Checkpoints::make_folder(const std::string& path) const {
   }
 }
 
-// Checks that every node sees node 0's new folder or can upload files to it. Otherwise node 0 would
-// wait in vain for parts that were written elsewhere.
+// Without this check, node 0 would wait in vain for parts that were written elsewhere.
 Checkpoints::Visibility Checkpoints::check_visibility(const Point& point, uint32_t sequence,
                                                       bool acts_for_node, const Sum& sum) {
   const Place& place = point.tables.place();
@@ -215,8 +213,6 @@ void Checkpoints::write_in_no_virtual_time(Writing* writing, const Sum& sum) {
   end_of_writing(*writing);
 }
 
-// Returns what this node has to write, which is empty for all workers but the node's first. Returns
-// nothing if partitions keep moving, so that no consistent snapshot can be found.
 std::optional<Checkpoints::Contents> Checkpoints::content(const Point& point, WorkerPort& port,
                                                           const Sum& sum) {
   if (!point.replicas) {

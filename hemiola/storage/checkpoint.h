@@ -1,22 +1,14 @@
-// Writes consistent checkpoints of a distributed training run, in bounded memory. The model is
-// either in *tables*, matrices of parameters whose rows are spread over the nodes, or in
-// *replicas*, the workers' own copies of it. A checkpoint consists of *shards*, which are files
-// with one node's share of the state, and a *manifest* that lists them. A node's *part* consists of
-// its shards and a partial manifest that lists only them. Training pauses while the state is copied
-// into a pool of buffers. If a node's state is larger than the pool, the pause lasts until enough
-// has been written to disk for the rest to fit.
-//
-// A checkpoint is taken at a point where no worker trains, usually between epochs:
+// Writes consistent checkpoints in bounded memory, at points where no worker trains:
 //
 //   1. The nodes agree on the checkpoint's number, and node 0 creates its folder.
-//   2. Each node copies its state into buffers, and training continues.
-//   3. In the background, each node writes and syncs its shards and then a partial manifest.
+//   2. Each node copies its state into buffers, and training continues. If the state exceeds the
+//      buffers, this waits for the disk.
+//   3. In the background, each node syncs its *part*: its shards, and then a partial manifest.
 //   4. When node 0 has found all partial manifests, it writes the full manifest, which completes
 //      the checkpoint. Only then does it remove older checkpoints.
 //
-// Every node must either see the folder in its file system, or upload its files to it over the
-// network (FileStore::is_remote). Otherwise no checkpoints are written and a warning is logged. A
-// disk failure loses that one checkpoint and logs a warning, but training continues.
+// Every node must see the folder or upload to it (FileStore::is_remote). Otherwise, or if a disk
+// fails, the checkpoint is lost with a warning, and training continues.
 #pragma once
 
 #include <atomic>
@@ -43,9 +35,7 @@
 
 namespace hemiola {
 
-// Each node has one instance for the whole run, which its workers share. The node's first worker
-// copies the node's state; the others only take part in the all-reduce sums (`Sum`) that
-// synchronise the steps above. A `port` is a worker's interface to its node.
+// A node's workers share one instance. The first copies the state; the others only join the sums.
 class Checkpoints {
  public:
   using Log = std::function<void(Level, const std::string&)>;
@@ -53,10 +43,8 @@ class Checkpoints {
   // the call comes from the background thread.
   using OnSaved = std::function<void(const std::string& folder)>;
 
-  // `base_manifest` holds the fields of the manifest that are the same in all checkpoints of the
-  // run. `data` describes the tables and the training data. It does not own the names of the
-  // tables' rows, so they must outlive this object. `store` is the file system to write to.
-  // `elapsed` is the training time in seconds before the run was resumed.
+  // `base_manifest` has the fields that all checkpoints share. The row names in `data` must outlive
+  // this object. `elapsed` is the training time in seconds before the run was resumed.
   Checkpoints(CheckpointOptions options, Manifest base_manifest, JobData data, double elapsed,
               Log log, const FileStore& store = disk(), OnSaved on_saved = {});
   // Waits for the checkpoint that is being written.
@@ -67,64 +55,49 @@ class Checkpoints {
 
   // The state of the run at the moment of a checkpoint.
   struct Point {
-    // Returns the run's progress, including which blocks (units of work) of the current pass over
-    // the data are finished. The first worker of a node calls it.
+    // The first worker of a node calls it.
     std::function<ProgressLog()> log;
     uint32_t epoch = 0;   // how many epochs are finished
     double elapsed = 0;   // seconds since the run began, including those before it was resumed
     bool last = false;    // whether this is the run's final checkpoint
     bool forced = false;  // it is written even if none is due
     const TableSet& tables;
-    ReplicaSet* replicas = nullptr;  // whole copies of the model, if the job averages them
+    ReplicaSet* replicas = nullptr;  // null unless the job averages replicas
     uint64_t examples = 0;           // the number of examples in a pass over the data
-    // If it is set, all workers call it before the state is copied. It prepares the model for
-    // saving, for example by averaging the replicas, and may throw if the model is not finite.
+    // If set, all workers call it before the copy, for example to average the replicas. It may
+    // throw.
     std::function<void()> prepare_model;
-    std::function<std::vector<EpochRecord>()> epochs;  // returns each epoch's times and metrics
-    // How many rows of failed nodes have been restored from copies on other nodes or from a
-    // checkpoint, or reset to initial values. It is saved so that a resumed run still reports the
-    // rows whose updates were lost.
+    std::function<std::vector<EpochRecord>()> epochs;
+    // It is saved so that a resumed run still reports the rows whose updates were lost.
     RowsRecovered recovered{};
     const Contents* snapshot = nullptr;  // if set, it is written instead of the current state
-    // Returns the state of the user's training code. If it is set, the first worker of node 0 calls
-    // it, but only if take_if_due() takes a checkpoint. The byte ranges that it returns must stay
-    // valid until take_if_due() returns.
+    // If set, the first worker of node 0 calls it when a checkpoint is taken. The byte ranges must
+    // stay valid until take_if_due() returns.
     std::function<ProgramState()> program_state;
   };
-  // A function that adds up a vector of doubles over all workers of the job.
   using Sum = WorkerSum;
-  // Takes a checkpoint if one is due according to the configured interval. This is a collective:
-  // every worker of the job must call it at the same points. REQUIRES: no worker trains, all
-  // updates have been applied to the tables, and no averaging of replicas is in progress.
+  // This is a collective. REQUIRES: no worker trains, all updates have been applied to the tables,
+  // and no averaging is in progress.
   void take_if_due(const Point& point, WorkerPort& port, const Sum& sum);
-  // A collective like take_if_due(), which copies the state into memory for later use as
-  // Point::snapshot. A bitwise reproducible run calls it at the start of each epoch, so that a
-  // checkpoint taken during the epoch lets a resumed run repeat the whole epoch. Returns nothing if
-  // rows kept moving between nodes, so that they could not be copied.
+  // A collective that copies the state for Point::snapshot, so that a strict run can resume from
+  // the start of an interrupted epoch. Returns nothing if partitions stay in transit.
   std::optional<Contents> make_snapshot(const Point& point, WorkerPort& port, const Sum& sum);
-  // A collective that waits for the checkpoint being written. Returns true on all workers if
-  // writing has failed because a disk was full. `place` gives this node's rank and its number of
-  // workers.
+  // A collective. Returns true on all workers if writing has failed because a disk was full.
   bool wait_until_written(const Place& place, WorkerPort& port, const Sum& sum);
-  // On node 0: whether workers that have trained for `seconds` without interruption should pause
-  // for a checkpoint. `elapsed` is as in Point. The answer is false if the interval between
-  // checkpoints is given in epochs, and while `seconds` is less than a quarter of the interval.
+  // On node 0: whether workers that have trained for `seconds` without a break should pause for a
+  // checkpoint.
   bool is_overdue(double elapsed, double seconds) const {
     const double every = options_.every.seconds;
     return every > 0 && elapsed - last_elapsed_ >= every && seconds >= every / 4;
   }
 
-  // Call this when the set of nodes changes. For the checkpoint that is being written, node 0 then
-  // waits at most CheckpointOptions::short_part_timeout_seconds for each other node's part, because
-  // the part of a failed node never arrives.
+  // Makes node 0 use the short timeout for the current parts, since a failed node's never arrives.
   void on_membership_change() { short_timeout_ = true; }
-  // Call this when the run has ended, successfully or not. Waits for the checkpoint being written.
-  // Unless `ok`, node 0 uses the same short timeout as after on_membership_change().
+  // Waits for the checkpoint being written when the run ends, with the short timeout unless `ok`.
   void finish(bool ok);
 
-  // Numbers of the checkpoints that this node began to write, in order. Some may have failed or
-  // been deleted.
-  // REQUIRES: no worker is in take_if_due(), which changes the list.
+  // The checkpoints that this node began to write, in order. Some may have failed or been deleted.
+  // REQUIRES: no worker is in take_if_due().
   const std::vector<uint32_t>& begun() const { return begun_; }
   const std::string& folder() const { return options_.folder; }
   const Manifest& base_manifest() const { return base_manifest_; }
@@ -133,14 +106,13 @@ class Checkpoints {
   CheckpointTotals totals() const;
 
  private:
-  // A checkpoint that is being written.
   struct Writing {
     Manifest manifest;  // with the shards of this node, once they are written
     std::string path;
     std::vector<std::shared_ptr<ShardFile>> files;   // one per table, or one for all replicas
     std::shared_ptr<ProgramStateFile> program_file;  // null without Point::program_state
     uint32_t node = 0;
-    bool last = false;  // Point::last
+    bool last = false;
   };
 
   bool due(const Point& point, WorkerPort& port, const Sum& sum) const;
@@ -152,14 +124,11 @@ class Checkpoints {
   Next agree(const Point& point, bool acts_for_node, const Sum& sum);
   std::string path_of(uint32_t sequence) const;
   bool make_folder(const std::string& path) const;
-  // Whether all nodes can see the checkpoint's folder. `by_transfer` means that some of them upload
-  // their files instead.
+  // `by_transfer` means that some nodes upload their files instead of seeing the folder.
   enum class Visibility : uint8_t { not_by_all, by_all, by_transfer };
   Visibility check_visibility(const Point& point, uint32_t sequence, bool acts_for_node,
                               const Sum& sum);
-  // Step 2. Returns false if no consistent snapshot was found, because rows were still in transit
-  // between nodes after about a minute. That can happen under the synchronisation scheme "rotate",
-  // which moves rows to the node that needs them next.
+  // Step 2. Returns false if rotating partitions are still in transit after about a minute.
   bool copy(const Point& point, uint32_t sequence, WorkerPort& port, const Sum& sum);
   // A collective that returns what this node has to write, or nothing if rows stay in transit.
   std::optional<Contents> content(const Point& point, WorkerPort& port, const Sum& sum);
@@ -182,7 +151,7 @@ class Checkpoints {
   const FileStore& store_;
   const OnSaved on_saved_;
   // Only the first worker of the node writes these.
-  std::vector<uint32_t> begun_;       // in order
+  std::vector<uint32_t> begun_;
   std::atomic<double> last_elapsed_;  // Point::elapsed of the last checkpoint
   // The statistics, except for the three counters below, which the background thread updates.
   CheckpointTotals totals_;
@@ -193,8 +162,8 @@ class Checkpoints {
   // Whether the latest checkpoint failed because the disk was full, and whether the run's final one
   // is complete.
   std::atomic<bool> was_full_{false}, has_last_{false};
-  bool warned_of_unshared_folder_ = false;  // that is, a folder that some node cannot see
-  Background background_;                   // the background thread and its pool of buffers
+  bool warned_of_unshared_folder_ = false;
+  Background background_;
 };
 
 }  // namespace hemiola

@@ -1,6 +1,4 @@
-// For tests of checkpointing: imitates the nodes of a job within one process, without any training.
-// After each epoch, one thread for each node plays that node's worker and takes part in the
-// checkpoint. The model consists of tables, which are matrices of parameters.
+// Imitates the nodes of a job with one thread each, which take checkpoints but do not train.
 #pragma once
 
 #include <condition_variable>
@@ -19,7 +17,6 @@
 
 namespace hemiola {
 
-// Adds up vectors over `members` threads, like an all-reduce over the workers of a real job.
 class ThreadAllReduce {
  public:
   explicit ThreadAllReduce(size_t members) : members_(members) {}
@@ -44,13 +41,11 @@ class ThreadAllReduce {
   const size_t members_;
   std::mutex mutex_;
   std::condition_variable changed_;
-  size_t arrived_ = 0;  // threads that have arrived in this round
+  size_t arrived_ = 0;
   uint64_t round_ = 0;
   std::vector<double> sum_, result_;
 };
 
-// A stub of a worker's interface to its node. It fails the test if the worker sends the node a
-// request with post(), and now() advances by a millisecond with each call.
 class QuietPort final : public WorkerPort {
  public:
   explicit QuietPort(WorkerId worker) : worker_(worker) {}
@@ -59,7 +54,7 @@ class QuietPort final : public WorkerPort {
   void wait(Call&) override {}
   Instant now() override { return time_ = time_ + milliseconds(1); }
   Instant peek_time() override { return time_; }
-  void spend(Duration) override {}  // ignored; it would advance a simulator's clock
+  void spend(Duration) override {}
   void sleep(Duration) override {}
 
  private:
@@ -70,8 +65,6 @@ class QuietPort final : public WorkerPort {
 // A job whose tables show in which epoch they were saved. In epoch e every float of row k,
 // including the optimiser's state, is k + 1000 e.
 struct CheckpointedJob {
-  // Checkpoints are written to `folder` in the file system `store`, with the options `wanted`. By
-  // default there is one after every epoch, and it is written through buffers of only 64 bytes.
   CheckpointedJob(std::string folder, uint32_t nodes, const FileStore& store = disk(),
                   CheckpointOptions wanted = {.every = {.epochs = 1}, .buffer_bytes = 64})
       : options(std::move(wanted)) {
@@ -93,16 +86,12 @@ struct CheckpointedJob {
     }
   }
 
-  // The two tables: "words" has 23 rows of 3 parameters and 2 floats of optimiser state, and
-  // "plain" has 5 rows of 1 parameter.
   static std::vector<TestTable> shapes() {
     return {{.name = "words",
              .rows = std::vector<std::vector<float>>(23, {0, 0, 0}),
              .state_columns = 2},
             {.name = "plain", .rows = std::vector<std::vector<float>>(5, {0})}};
   }
-  // The description of the job that each checkpoint stores. The values are arbitrary: the model is
-  // matrix factorisation, and the synchronisation scheme is bulk synchronous parallel.
   static Manifest base_manifest() {
     Manifest m;
     m.job = "job";
@@ -112,8 +101,6 @@ struct CheckpointedJob {
     m.tables = stored_tables(data());
     return m;
   }
-  // The same two tables, in the form in which checkpoints describe them. `value_columns` is how
-  // many of a row's floats are parameters, by default all.
   static JobData data() {
     return {.tables = {{.spec = {.name = "words", .rows = 23, .row_length = 5, .value_columns = 3}},
                        {.spec = {.name = "plain", .rows = 5, .row_length = 1}}}};
@@ -122,12 +109,9 @@ struct CheckpointedJob {
     return static_cast<float>(key + 1000 * epoch);
   }
 
-  // Simulates one more epoch of this many `seconds`, and then lets all nodes begin a checkpoint if
-  // one is due. `last` says that it is the final epoch of the job.
+  // Simulates one more epoch, and then lets all nodes begin a checkpoint if one is due.
   void epoch(bool last = false, double seconds = 1) {
     elapsed += seconds;
-    // Each epoch adds two finished *passes* (loops over the data) to `progress_log`. The first
-    // records two arbitrary sums, 0.5 and 10, and the second records none. Both end at `elapsed`.
     progress_log.close(progress_log.pass(), {.blocks = {0.5, 10}, .ended = elapsed});
     progress_log.close(progress_log.pass(), {.ended = elapsed});
     const uint32_t now = progress_log.pass() / 2;
@@ -157,26 +141,23 @@ struct CheckpointedJob {
     }
     for (std::thread& thread : threads) thread.join();
   }
-  // The same, and waits until its checkpoint is written.
   void epoch_and_wait() {
     epoch();
     wait_until_written();
   }
-  // Waits for the checkpoint that is being written, as at the end of a successful run.
   void wait_until_written() {
     for (const auto& c : checkpoints) c->finish(true);
   }
 
   CheckpointOptions options;
-  std::vector<std::unique_ptr<TableSet>> sets;  // by node: its parameter tables
-  // Optional: supplies what a user's training program would save in addition to the tables.
+  std::vector<std::unique_ptr<TableSet>> sets;  // by node
   std::function<ProgramState()> program_state;
-  std::mutex mutex;                 // guards logged and saved
-  std::vector<std::string> logged;  // log lines
-  std::vector<std::string> saved;   // the folders of the checkpoints that were reported as saved
-  std::vector<std::unique_ptr<Checkpoints>> checkpoints;  // by node: its writer of checkpoints
-  ProgressLog progress_log;  // the record of finished work, which each checkpoint stores
-  double elapsed = 0;        // the simulated training time in seconds
+  std::mutex mutex;  // guards logged and saved
+  std::vector<std::string> logged;
+  std::vector<std::string> saved;  // the folders of the checkpoints that were reported as saved
+  std::vector<std::unique_ptr<Checkpoints>> checkpoints;  // by node
+  ProgressLog progress_log;
+  double elapsed = 0;  // the simulated training time in seconds
 };
 
 }  // namespace hemiola

@@ -86,7 +86,6 @@ bool same_state(const StoredTable& saved, const StoredTable& now) {
   return saved.state_columns == wanted + saved.stamp_columns;
 }
 
-// How many floats at the start of each row are taken from the checkpoint.
 uint32_t restored_length(const StoredTable& saved, const StoredTable& now) {
   if (!same_state(saved, now) || saved.optimizer != now.optimizer) return now.columns;
   // In a table that is not exact, the stamp is the age of the row. It does not refer to blocks, so

@@ -13,9 +13,8 @@ namespace {
 
 constexpr uint64_t kBytesPerTurn = uint64_t{16} << 20;
 
-// True if training went through `old` on its way to `newer`. In that case both agree exactly, even
-// in their timestamps, on everything that both still record: the totals of passes, the records of
-// loops and the finished epochs.
+// If training went through `old` on its way to `newer`, they agree exactly, even in their
+// timestamps, on everything that both still record.
 bool is_ancestor_of(const Manifest& old, const Manifest& newer) {
   const ProgressLog& a = *old.progress_log;
   const ProgressLog& b = *newer.progress_log;
@@ -62,7 +61,6 @@ uint32_t CheckpointRows::newest() {
   return 0;
 }
 
-// The paths of the checkpoints to try, the newest last.
 std::vector<std::string> CheckpointRows::candidates(uint32_t number) const {
   std::vector<std::string> paths;
   if (number > 0 && !accepts_outdated_ && !has_manifest(folder_ + "/" + checkpoint_name(number))) {

@@ -1,8 +1,5 @@
-// Verifies the checksums of a checkpoint's files, a limited number of bytes at a time.
-//
-// When a node fails and a part of the model's parameters is lost with it, the running job reloads
-// that part from a checkpoint. Reading gigabytes in one call would keep the reading node from
-// sending heartbeats, and the other nodes would conclude that it has failed too.
+// Verifies a checkpoint's checksums a little at a time. Reading gigabytes in one call during
+// recovery would hold up the node's heartbeats, and it would be taken for failed.
 #pragma once
 
 #include <cstdint>
@@ -16,7 +13,6 @@ namespace hemiola {
 
 class GradualVerifier {
  public:
-  // `folder` holds the checkpoint, and `manifest` lists the checkpoint's files and their checksums.
   GradualVerifier(std::string folder, const Manifest& manifest);
 
   // Reads at most `max_bytes`, and returns true when all files have been verified. Throws Error,

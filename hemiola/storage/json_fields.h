@@ -50,7 +50,6 @@ class JsonWriter {
   void operator()(const char* key, const T& value) {
     object_.emplace_back(key, json_of(value));
   }
-  // Writes an optional field only if `is_present` is true.
   template <class T>
   void maybe(const char* key, const T& value, bool is_present) {
     if (is_present) (*this)(key, value);
@@ -65,8 +64,7 @@ class JsonReader {
  public:
   static constexpr bool kReads = true;
 
-  // Error messages begin with `error_prefix`, which says which file is malformed, for example
-  // "DIR/manifest.json is not a valid manifest".
+  // `error_prefix` names the file, as in "DIR/manifest.json is not a valid manifest".
   JsonReader(std::string error_prefix, const Json& json)
       : error_prefix_(std::move(error_prefix)), json_(json) {}
 
@@ -78,8 +76,7 @@ class JsonReader {
     if (!found) fail("`" + std::string(key) + "` is missing");
     read_value(*found, key, value);
   }
-  // Reads an optional field, and changes nothing if it is missing or null. The last argument
-  // matters only to JsonWriter.
+  // Changes nothing if the field is missing or null.
   template <class T>
   void maybe(const char* key, T& value, bool) const {
     const Json* found = json_.find(key);
@@ -87,7 +84,7 @@ class JsonReader {
   }
 
  private:
-  // Each read_value() converts `json` to `value`. `name` is the field's name for error messages.
+  // `name` is for error messages.
   void read_value(const Json& json, const std::string& name, std::string& value) const;
   void read_value(const Json& json, const std::string& name, bool& value) const;
   void read_value(const Json& json, const std::string& name, uint64_t& value) const;

@@ -1,9 +1,5 @@
-// Finds a row of a saved dense table, which is a matrix of parameters whose rows have the keys 0 to
-// n - 1, without an index entry for each key.
-//
-// Each node saves its rows in a file called a shard. A shard lists the rows in groups called
-// partitions, and the keys of a partition are evenly spaced, for example 5, 1029, 2053. A few
-// thousand such sequences, called *runs*, therefore describe a table of any size.
+// Finds a row of a saved dense table without an index entry for each key. A partition's keys are
+// evenly spaced, such as 5, 1029, 2053, so a few thousand such *runs* describe a table of any size.
 #pragma once
 
 #include <cstdint>
@@ -18,8 +14,7 @@ class KeyRuns {
     uint32_t row = 0;  // within the shard
   };
 
-  // Adds a key. Call it for all keys in the order in which the shards store them. Returns false if
-  // there are more than 2^18 runs.
+  // Call it for all keys in their stored order. Returns false beyond 2^18 runs.
   bool add(uint32_t key, Position position);
   // Call it after the last add(). Returns whether it has proved that all keys are distinct and
   // below `rows`. It may also return false for valid keys, if runs with different spacings have

@@ -59,7 +59,6 @@ std::string refusal(const std::string& text) {
   return error_message_of([&] { parse_manifest(text, "m.json"); });
 }
 
-// The error for the example with `from` replaced by `to`.
 std::string error_after_replacing(const std::string& from, const std::string& to) {
   std::string text = first_version(to_json(example()));
   const size_t at = text.find(from);

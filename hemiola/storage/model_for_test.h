@@ -1,7 +1,4 @@
-// For tests: saves small models as if any number of nodes had trained them, without running a job.
-// A model consists of *tables*, which are matrices of parameters. The rows of a *dense* table have
-// the keys 0 to n - 1, and those of a *sparse* table have arbitrary 64-bit ids as keys. Each node
-// *owns* (stores and saves) some *partitions*, which are groups of rows.
+// Saves small models as if any number of nodes had trained them, without running a job.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -52,8 +49,6 @@ inline std::vector<TestTable> example_model(uint32_t rows = 7) {
   return {words, plain};
 }
 
-// A manifest is the metadata file of a saved model. Its `facts` are named numbers that predictions
-// need.
 inline Manifest example_manifest() {
   Manifest m;
   m.job = "job";
@@ -63,19 +58,16 @@ inline Manifest example_manifest() {
   return m;
 }
 
-// The declaration of a TestTable: its name, shape and optimiser.
 inline TableSpec spec_of(const TestTable& table) {
   const auto values = static_cast<uint32_t>(table.rows[0].size());
   const auto rows = static_cast<uint32_t>(table.ids.empty() ? table.rows.size() : 0);
   return {table.name, rows, values + table.state_columns, values, {}, table.optimizer};
 }
 
-// Supplies the rows of TestTables to a node's tables (TableSet::load()), as a checkpoint would.
 class TestRows final : public RowSource {
  public:
   explicit TestRows(const std::vector<TestTable>& tables) : tables_(tables) {}
 
-  // Returns the source's name for log messages. The argument, a checkpoint's number, is ignored.
   std::string open(uint32_t) override { return "a test"; }
   // Copies one row to `row`. `key` is its index in TestTable::rows, also for a sparse table.
   bool fill(TableId table, Key key, std::span<float> row) override {
@@ -97,8 +89,7 @@ class TestRows final : public RowSource {
   const std::vector<TestTable>& tables_;
 };
 
-// The part of the tables that node `self` holds in a job of `nodes` nodes with one worker each. The
-// rows have their initial values.
+// The part of the tables that node `self` holds, with initial values.
 inline std::unique_ptr<TableSet> initial_tables(const std::vector<TestTable>& tables, uint32_t self,
                                                 uint32_t nodes) {
   TableSetup setup;
@@ -122,7 +113,6 @@ void for_each_owned_row(const TableSet& tables, uint32_t table, const Visit& vis
   }
 }
 
-// What a saved model records about the tables besides their values: their shapes and row names.
 inline JobData test_data(const std::vector<TestTable>& tables) {
   JobData data;
   for (uint32_t t = 0; t < tables.size(); ++t) {
@@ -135,10 +125,7 @@ inline JobData test_data(const std::vector<TestTable>& tables) {
   return data;
 }
 
-// Performs the steps of ModelSaver's protocol for saving a model, as the workers of a job would,
-// but one node after the other. In each step every node returns a vector, and the next step gets
-// the sum of these vectors over all nodes, as from an all-reduce. `sums` receives the last such
-// sum.
+// Takes ModelSaver's steps for one node after the other. `sums` receives the last step's sums.
 inline void take_steps(const std::vector<std::unique_ptr<ModelSaver>>& nodes,
                        std::vector<double>& sums) {
   for (uint32_t s = 0; s < ModelSaver::kSteps; ++s) {
@@ -151,9 +138,7 @@ inline void take_steps(const std::vector<std::unique_ptr<ModelSaver>>& nodes,
   }
 }
 
-// Saves the tables in `folder`, with the metadata in `base_manifest`. `known` is the content of the
-// model's known.txt, which holds what predictions need to know of the training data, such as the
-// items that each user has rated.
+// `known` is the content of the model's known.txt.
 inline void save_model(const std::string& folder, const Manifest& base_manifest,
                        const std::vector<TestTable>& tables, uint32_t nodes = 1,
                        const std::string& known = {}) {
@@ -170,15 +155,13 @@ inline void save_model(const std::string& folder, const Manifest& base_manifest,
   for (const auto& saver : savers) saver->finish(sums);
 }
 
-// Converts the text of a manifest to version 1 of the format. That version has no checksum, so
-// tests may edit the text.
+// Version 1 of the format has no checksum, so tests may edit the text.
 inline std::string first_version(std::string manifest) {
   manifest.resize(manifest.rfind(",\n  \"checksum\""));
   manifest.replace(manifest.find("\"version\": 3"), 12, "\"version\": 1");
   return manifest + "\n}\n";
 }
 
-// Calls the function `doing`, and returns the text of the Error that it throws, or "no error".
 template <class Doing>
 std::string error_message_of(Doing&& doing) {
   try {

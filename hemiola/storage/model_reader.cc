@@ -70,8 +70,7 @@ Matrix ModelReader::values(const StoredTable& table) const {
                 "`values` of its safetensors files in " +
                 folder_ + ", or call ModelReader::each_row()");
   }
-  // Verify the files before allocating, because a forged manifest could ask for a matrix of any
-  // size.
+  // Verify the files before allocating, because a forged manifest could ask for any size.
   const StoredRows rows = verified_rows(folder_, table);
   Matrix matrix(table.rows, table.columns);
   std::vector<float> row(table.columns);

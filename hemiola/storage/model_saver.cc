@@ -53,8 +53,6 @@ uint32_t ModelSaver::epoch_in_folder() const {
   }
 }
 
-// Deletes the temporary files, so that a node that was removed from the job has nothing left to
-// rename.
 void ModelSaver::fence() {
   fenced_ = text_in(folder_ + "/" + std::string(kManifestFile));
   for (const std::string& name : names_in(folder_)) {

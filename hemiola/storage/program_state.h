@@ -1,8 +1,5 @@
-// The user's training program may keep its model outside the parameter tables that Hemiola manages,
-// as a PyTorch program does. Its checkpoints then need that state too. The program hands it over as
-// a list of byte ranges, which become one file of the checkpoint. Hemiola does not interpret the
-// file, but lists it in the manifest (the checkpoint's table of contents), so it is verified, sent
-// between nodes and removed like every other file.
+// State that a program keeps outside of tables, such as a PyTorch model. It becomes one opaque file
+// of the checkpoint, which is verified, transferred and removed like the others.
 #pragma once
 
 #include <cstddef>
@@ -28,38 +25,32 @@ struct ProgramState {
   std::string note;
 };
 
-// A ProgramState as it is read back from a checkpoint: the content of its file, and its note.
 struct StoredProgramState {
   Bytes bytes;
   std::string note;
 };
 
-// Throws Error if a program may not give its file this name. The message says which names are
-// allowed.
+// Throws Error, which says which names are allowed.
 void require_valid_state_file(const std::string& name);
 
-// Maps the program's file into memory, if the checkpoint in `folder` has one. The checksum is not
-// verified. Throws Error if the file is missing, is not a regular file, or has another size than
-// the manifest says.
+// Does not verify the checksum. Throws Error if the manifest lists a file that is missing, is not a
+// regular file, or has another size.
 std::optional<StoredProgramState> map_program_state(const std::string& folder,
                                                     const Manifest& manifest);
 
-// Writes a program's state to `path` in the background. `store` is the interface to the file
-// system.
+// Writes a program's state in the background.
 class ProgramStateFile {
  public:
   ProgramStateFile(std::string path, const FileStore& store)
       : path_(std::move(path)), store_(store) {}
 
-  // Hands `parts` to `background`, the thread that writes checkpoints, and returns when all of them
-  // have been copied. They pass through a bounded pool of buffers, so a large state is never held
-  // twice in memory. The background thread shares the ownership of `file`.
+  // Returns when `parts` have passed into the bounded buffers of `background`, so a large state is
+  // never held twice.
   static void send(const std::shared_ptr<ProgramStateFile>& file,
                    std::span<const std::span<const std::byte>> parts, Background& background);
 
-  // Run this on the background thread after send(). It flushes the file to disk, renames it from
-  // its temporary name to `path`, and returns its entry for the manifest. If a write has failed,
-  // it throws the Error of that write.
+  // Run it on the background thread after send(). It syncs the file and renames it to `path`, or
+  // throws the Error of a failed write.
   StoredFile finish();
 
  private:

@@ -23,8 +23,7 @@ uint32_t row_of_number(uint32_t number, const std::string& kind, const Dictionar
   return row == Dictionary::kNone ? names.find(text) : row;
 }
 
-// A row whose name is empty, such as a row of biases, can only be the saved row that has the same
-// position within its kind. `same_position` is the number of that saved row.
+// A row without a name, such as one of biases, can only match the same position within its kind.
 uint32_t row_of_name(std::string_view name, uint32_t same_position, const Dictionary& names) {
   return name.empty() ? names.find(name_of_unnamed_row(same_position)) : names.find(name);
 }

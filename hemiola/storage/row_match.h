@@ -1,7 +1,5 @@
-// A *table* is a matrix of model parameters with a row for each user, word or similar thing. When
-// the training data change, the same user or word may get another row number. RowMatch maps the
-// job's current rows to the rows of a saved table by their names, such as the user's id or the word
-// itself (row_names.h).
+// Maps the job's rows to those of a saved table by their names (row_names.h), because a user or
+// word may get another row when the data change.
 #pragma once
 
 #include <cstdint>
@@ -20,10 +18,8 @@ class RowMatch {
 
   // The identity mapping.
   RowMatch() = default;
-  // `saved` lists the saved table's *kinds*, which are ranges of rows such as the users or the
-  // items, and `now` describes the job's table. `names` are the names of the saved rows. If only
-  // one of the two tables has names, a name such as "17" or "user 17" matches the other table's row
-  // at position 17 within the kind. If neither has names, rows are matched by that position.
+  // `names` are those of the saved rows. If only one table has names, "17" or "user 17" matches the
+  // other's row at position 17 within its kind. If neither has, rows are matched by that position.
   RowMatch(std::span<const RowKind> saved, const Dictionary& names, const JobTable& now);
 
   // The row's number in the saved table, or kNew.
@@ -34,8 +30,7 @@ class RowMatch {
   // How many of the saved rows were matched; 0 if same().
   uint32_t found() const { return found_; }
 
-  // Describes the changes for the user, for example "212 new entities, 3 are gone" for the entities
-  // of a knowledge graph. Empty if only the order of the rows has changed.
+  // For example "212 new entities, 3 are gone"; empty if only the order has changed.
   const std::string& text() const { return text_; }
 
  private:

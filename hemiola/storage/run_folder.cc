@@ -114,9 +114,7 @@ bool lock(int file, int command, short type) {
 }
 bool lock_exclusively(int file) { return lock(file, F_OFD_SETLK, F_WRLCK); }
 
-// If `folder` is a copy of a run whose checkpoints are in a checkpoint.dir, the link to them has
-// been copied too. Returns the folder of the original run in that case, and otherwise an empty
-// string.
+// A copy of a run shares the link to its checkpoint.dir. Returns the original's folder, or "".
 std::string original_with_same_checkpoints(const std::string& folder) {
   std::istringstream lines(read_regular_file(lock_in(folder)));
   std::string run_id, original;
@@ -341,8 +339,7 @@ std::vector<std::string> runs_in(const std::string& folder) {
     const std::string latest = numbered(folder_of(entry), number_of(target));
     return is_link(latest) ? std::vector<std::string>() : runs_in(latest);
   }
-  // Hemiola creates the entries with these names, so the user has not chosen where such a link
-  // leads.
+  // Hemiola creates these entries, so the user has not chosen where such a link leads.
   if (!error && (fs::path(entry).filename() == "latest" || number_of(entry) > 0)) {
     throw Error(entry + " is a symbolic link to " + target.string() +
                 ", outside of its job's folder; name that run directly if you mean it");

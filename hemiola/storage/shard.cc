@@ -192,8 +192,7 @@ std::optional<std::vector<ShardContent>> tables_at_rest(const TableSet& tables, 
   const bool acts_for_node = port.worker() == tables.place().first_worker();
   for (int tries = 1; tries <= kTries; ++tries) {
     std::vector<ShardContent> shards;
-    // For each rotated table, the shortfall in the number of rows and in the checksum of their
-    // keys.
+    // For each rotated table, the shortfall in the number of rows and in their key_sum().
     std::vector<double> missing;
     for (TableId t{0}; t.value < tables.model_table_count(); ++t.value) {
       if (acts_for_node) shards.emplace_back(tables, t);

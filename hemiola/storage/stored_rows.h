@@ -1,10 +1,5 @@
-// Reads the rows of a saved parameter table (a matrix, such as one of embeddings) with a bounded
-// amount of memory. The rows are spread over *shards*, the files that the nodes have saved.
-//
-// The files are memory-mapped, and their pages are returned to the operating system each time that
-// 16 MiB have been read. A *key* is the id of a row. A dense table, whose keys are 0 to n - 1, is
-// read by key (key_runs.h). A sparse table, whose keys are any 64-bit ids, is read by partition (a
-// fixed group of keys). shard.h describes the files.
+// Reads a saved table's shards in bounded memory: they are memory-mapped, and their pages are
+// released after every 16 MiB. A dense table is read by key, and a sparse one by partition.
 #pragma once
 
 #include <cstdint>
@@ -21,13 +16,11 @@
 
 namespace hemiola {
 
-// A stored row consists of its parameter values, followed by the optimiser's state. The methods
-// copy its first row.size() floats, and `row` must not be longer than a stored row. Not
-// thread-safe.
+// The methods copy the first row.size() floats of a row's values and optimiser state, so `row` must
+// not be longer than those. The class is not thread-safe.
 class StoredRows {
  public:
-  // REQUIRES: the checksums of the files in `folder` have been verified. Throws Error if the files
-  // contradict `table`, their description in the saved model.
+  // REQUIRES: the checksums have been verified. Throws Error if the files contradict `table`.
   StoredRows(const std::string& folder, const StoredTable& table);
 
   // REQUIRES: the table is dense.
@@ -41,7 +34,6 @@ class StoredRows {
   void each_in_partition(uint32_t partition, std::span<float> row, const Visit& visit) const;
 
  private:
-  // A shard, and the index of a row within it.
   using Position = KeyRuns::Position;
   struct OpenShard {
     std::string path;
@@ -60,11 +52,8 @@ class StoredRows {
 
   StoredTable table_;
   std::vector<OpenShard> shards_;
-  // For a dense table: finds the position of a key without an entry for each key. It relies on the
-  // shards listing their keys in *runs*, which are evenly spaced sequences such as 5, 1029, 2053.
   KeyRuns runs_;
-  // The position of each key, which is only stored if the keys do not form runs. That can happen in
-  // small tables, and in files from earlier versions of Hemiola, in which rows moved between nodes.
+  // By key, but only if the keys do not form runs, as in small tables or files of earlier versions.
   std::vector<Position> positions_;
   mutable size_t bytes_since_release_ = 0;
 };

@@ -1,20 +1,12 @@
-// Finds the clock of the slowest worker of the job, and implements barriers.
+// Finds the clock of the job's slowest worker, and implements barriers. A node's mark has the clock
+// of its slowest worker that is not waiting at a barrier, or infinity if all of them are.
 //
-// Bounded staleness needs to know which updates a row of parameters is certain to contain. A
-// worker's clock is the number of steps that it has completed, and each node announces a *mark*:
-// the clock of its slowest worker that is not waiting at a barrier, or infinity if all of them are.
+// - With up to kFanOut nodes, every node sends its mark to every other, after its pushes. A node's
+//   rows therefore contain all updates below the smallest mark that it has received.
+// - More nodes form a tree, which sends minima up and the overall minimum down. A mark can then
+//   overtake pushes, so worker_at() may report a clock only when they have been acknowledged.
 //
-// - With up to kFanOut nodes, every node sends its mark to every other. A mark arrives after the
-//   node's earlier pushes (messages with updates). The rows that a node owns (those for which it
-//   acts as the parameter server) therefore contain all updates that were made at a clock below the
-//   smallest mark that it has received.
-// - With more nodes that would cost too many messages. The nodes then form a tree: each sends its
-//   parent the minimum of its subtree, and the root sends the overall minimum back down. A mark can
-//   then overtake the pushes, so worker_at() may report a worker's clock only when the receivers
-//   have acknowledged its pushes (needs_push_acks()).
-//
-// Invariants: between two barriers marks only grow, and the numbers of barriers that two nodes have
-// passed differ by at most one.
+// Invariants: between two barriers marks only grow, and two nodes are at most one barrier apart.
 #pragma once
 
 #include <vector>
@@ -26,22 +18,17 @@ namespace hemiola::table {
 class ClockTree {
  public:
   static constexpr uint32_t kFanOut = 8;
-  // `place` has this node's rank and the numbers of nodes and workers.
   static bool needs_push_acks(const Place& place) { return place.nodes > kFanOut; }
 
   // With `only_barriers`, this node sends a mark only when all its workers (in a tree, all workers
   // of its subtree) are waiting at a barrier.
   ClockTree(const Place& place, Frames& frames, bool only_barriers);
 
-  // A worker of this node has reached `clock`, or has come to a barrier at that clock.
   void worker_at(WorkerId worker, Clock clock);
   void worker_at_barrier(WorkerId worker, Clock clock);
-  // Handles a message with a node's mark, or with the overall minimum from the parent in the tree
-  // (Section::progress in messages.h). A *section* is one typed part of a network message. Returns
-  // false if the section is malformed.
+  // Handles `mark` and `progress`. Returns false if the section is malformed.
   bool handle(const ReceivedSection& section);
-  // Acts on what the three methods above have reported: sends new marks to other nodes, and passes
-  // the barrier if all workers are there.
+  // Sends new marks, and passes the barrier if all workers are there.
   void update();
 
   // The clock of the job's slowest worker as far as this node knows, and that worker's node.
@@ -68,7 +55,7 @@ class ClockTree {
   void advance(const ClockMark& job);
 
   const Place place_;
-  Frames& frames_;  // the message streams to the other nodes
+  Frames& frames_;
   const bool only_barriers_;
   const bool is_tree_;
   // The clocks of this node's workers. kClockNever stands for a worker that waits at the barrier.

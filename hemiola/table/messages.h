@@ -1,24 +1,9 @@
-// The messages of the parameter server. Its *tables* are matrices of parameters whose rows are
-// distributed over the nodes and identified by integer *keys*. Several messages travel together in
-// one network message, a *frame* (frames.h). Each message is a *section* of its frame. The receiver
-// handles each section exactly once, and those of one sender in the order in which they were sent.
+// The messages of the tables, which travel as sections of frames (frames.h). The receiver handles
+// each exactly once, and those of one sender in order.
 //
-// The comment on each kind of section below begins with its contents. A "list" is a count followed
-// by the elements. "Keys" and "records" fill the rest of the section. A record is a key followed by
-// a row or an update (store/row_format.h).
-//
-// Rows are grouped into *partitions*. Each is stored by one node, its *owner*, and has a *version*
-// that increases as it changes. Other nodes keep *backups* of it in case the owner fails. These are
-// sent as *snapshots*, which have either all rows or those that have changed since an earlier
-// version.
-//
-// A node reads rows from their owner with a *pull*, and updates them with a *push*. A push is
-// *safe* once the backups contain it. A node may cache a row as a *subscription*, which means that
-// the owner sends it new values (*refreshes*). The only subscriber of a row may get a *lease*, the
-// right to delay sending its changes until the owner *recalls* the lease.
-//
-// A worker's *clock* counts its steps, and a copy of a row is *complete* through a clock if it has
-// all updates of earlier clocks.
+// The comment on each kind begins with its contents. A "list" is a count followed by the elements.
+// "Keys" and "records" fill the rest of the section. A record is a key followed by a row or an
+// update (store/row_format.h).
 #pragma once
 
 #include <cstdint>
@@ -29,8 +14,7 @@
 namespace hemiola::table {
 
 enum class Section : uint16_t {
-  // Finding the slowest worker's clock. In jobs of more than eight nodes, the nodes combine their
-  // clocks along a tree (clock_tree.h).
+  // Clocks (clock_tree.h)
   mark,      // ClockMark: the clock of the sender, or of its subtree
   progress,  // ClockMark, from a parent in the tree: the clock of the whole job
 
@@ -48,16 +32,12 @@ enum class Section : uint16_t {
   grant,        // keys whose subscriptions become leases
   push_status,  // PushStatus
 
-  // Backups of partitions, which an owner sends in numbered batches of snapshots
-  // (recovery/replicator.h). *Watermarks* are the number of each node's last push that the
-  // snapshots contain.
+  // Backups (recovery/replicator.h)
   backup,      // the number of a batch, watermarks, then snapshots (recovery/snapshot.h)
   drop,        // the number of a batch, then a list of partitions that the receiver should drop
   backup_ack,  // the number of a batch that has arrived
 
-  // *Rotated* partitions, which move as a whole to the node that needs them (rotation/rotation.h).
-  // Each has a fixed *home*, the node that forwards requests to its current owner. A worker can
-  // *reserve* a partition, and then gets it after the workers that have asked earlier.
+  // Rotated partitions (rotation/rotation.h)
   partition_request,       // PartitionRequest
   partition,               // PartitionHead, floats: the receiver is its new owner
   partition_copy,          // PartitionHead, floats: for one worker to read
@@ -67,24 +47,20 @@ enum class Section : uint16_t {
   partition_quiet_backup,  // as `partition_backup`, but only the sender gets `partition_safe`
   partition_reservation,   // PartitionRequest, to reserve it (rotation/reservations.h)
 
-  // A round trip to the node that follows the sender in the ring of nodes, which keeps the sender's
-  // backups. It shows that all earlier messages have arrived there (safe_points.h)
+  // A round trip to the backup node, to show that all earlier messages have arrived (safe_points.h)
   ping,  // nothing; answered by `pong`
   pong,
 
-  // The start of a *generation*, which is the time between two changes of the set of nodes. Nodes
-  // list their copies of partitions, and send them to their new owners (recovery/recovery.h).
+  // The start of a generation (recovery/recovery.h)
   inventory,    // InventoryHead, then each table's inventory as a list of bytes
   handover,     // watermarks, then a snapshot of a partition that changes its owner
   handed_over,  // nothing: the sender has sent all its `handover` sections
   resent,       // PushHead::number of the sender's last push: it has resent all unsafe pushes
-  // Sent to the leader, the node of rank 0, which coordinates the job, and only if partitions must
-  // still move to even out the load.
+  // Sent to the leader, and only if partitions must still move to even out the load.
   replicated,  // nothing: all partitions that the sender owns are backed up
 };
 
-// How far the workers of a node, a subtree or the job have come. Barriers are points at which all
-// workers wait for each other.
+// How far the workers of a node, a subtree or the job have come.
 struct ClockMark {
   uint32_t barriers = 0;  // how many barriers the sender has passed
   Clock start;            // the clock at which workers continued after the last barrier
@@ -103,8 +79,7 @@ enum class CopyMode : uint32_t {
 
 struct PullHead {
   uint32_t request = 0;  // identifies the pull; never 0
-  // Which of the sender's caches the rows are for. There is one for each worker under the
-  // synchronisation scheme `bsp strict`, bulk synchronous training that is reproducible bit by bit.
+  // An index into the sender's NodeTable::caches.
   uint32_t cache = 0;
   CopyMode mode{};
   Clock needed;  // the answer waits until the rows have all updates of earlier clocks
@@ -120,11 +95,11 @@ struct RowsHead {
 
 struct PushHead {
   uint64_t number = 0;  // counts the sender's pushes to this table, through all generations
-  UpdateKind kind{};    // whether the updates are deltas, gradients, etc.
+  UpdateKind kind{};
   uint32_t resent = 0;  // 1: resent in a new generation, so it may be a duplicate
   Clock clock;          // `bsp strict` applies pushes in the order of (clock, worker)
   WorkerId worker;
-  OptimizerStep step;  // the learning rate with which gradients are applied
+  OptimizerStep step;
 };
 
 // An owner's acknowledgement of a node's pushes. Both fields are values of PushHead::number.
@@ -135,7 +110,7 @@ struct PushStatus {
 
 struct PartitionRequest {
   uint32_t partition = 0;
-  NodeId origin;  // the node that has made the request
+  NodeId origin;
   // The worker that reserves the partition or wants a copy of it. It is kNoWorker if `origin` wants
   // to own the partition at once.
   WorkerId worker;
@@ -147,7 +122,6 @@ struct PartitionHead {
   WorkerId worker;  // who gets the copy, or whose reservation is granted; otherwise kNoWorker
 };
 
-// Begins an inventory, a node's list of the partitions of which it has copies.
 struct InventoryHead {
   uint64_t identity = 0;       // identifies the sending process; never 0
   uint64_t newest_source = 0;  // the number of the sender's newest checkpoint, or 0
@@ -157,7 +131,7 @@ struct InventoryHead {
 // rotated, the inventory has the number of the node's last push, and then a list of these.
 struct CopyRecord {
   uint32_t partition = 0;
-  uint32_t rows = 0;  // how many rows the copy has
+  uint32_t rows = 0;
   uint64_t version = 0;
   // Another copy whose version is at least base_version can be brought up to this one's version by
   // sending it only the changed rows.

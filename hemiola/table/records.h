@@ -1,7 +1,4 @@
-// Reads and writes the lists of keys and of records (a key with a row) in the messages of the
-// parameter server (messages.h). That server stores the model as tables, whose rows of parameters
-// are addressed by keys. A RowFormat says how the keys and rows of one table are encoded, and
-// Reader and Writer are cursors in a message's bytes.
+// Reads and writes the lists of keys and of records in the tables' messages.
 #pragma once
 
 #include <map>
@@ -38,7 +35,6 @@ class Records {
   std::vector<Key> keys = {};
 };
 
-// Consumes and returns the bytes that `reader` has not read yet.
 inline std::span<const std::byte> rest_of(Reader& reader) {
   const size_t size = reader.left();
   return {reader.skip(size), size};
@@ -49,9 +45,7 @@ inline void put_keys(Writer& writer, const RowFormat& format, std::span<const Ke
   for (const Key key : keys) to = format.put_key(key, to);
 }
 
-// Collects keys for several nodes, and sends each its list in one message. In send(), `frames` is
-// the buffer of outgoing messages, and `kind` is the type of the messages (Section is the enum of
-// these types). Frames::open() starts a message of the given size, and returns a Writer for it.
+// Collects keys for several nodes, and sends each its list in one section.
 class KeyLists {
  public:
   void add(NodeId to, Key key) { lists_[to].push_back(key); }

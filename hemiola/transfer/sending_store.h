@@ -1,17 +1,8 @@
-// Each run (one execution of a training job) has a *run folder*, the directory for its output. The
-// saved model and the checkpoints must end up on the machine of the leader, the node that
-// coordinates the job, even if other nodes cannot access that machine's folders. SendingStore is a
-// FileStore (the interface through which files are written) that works with or without such access.
-// Without it, a file is written locally under a temporary name, and the rename that would give it
-// its final name uploads it to the leader instead. If the upload fails, for example because the
-// leader has left the job, the file is renamed locally. But if the leader's disk is full, rename()
-// throws Error with ErrorCode::disk_full, so that the job can free space or wait for it.
+// A thread-safe FileStore that gets models and checkpoints onto the leader's machine.
 //
-// To detect a shared folder, each node writes a marker file into its run folder. The file holds a
-// number that identifies the node's process. A node that finds the leader's marker in its own
-// folder does not upload anything.
-//
-// Thread-safe.
+// Each node writes a marker file into its run folder. On a node that does not see the leader's
+// marker, rename() uploads the file. If the upload fails, the file is renamed locally, but a full
+// disk on the leader throws Error with ErrorCode::disk_full, so that the job can wait for space.
 #pragma once
 
 #include <mutex>
@@ -26,24 +17,17 @@ namespace hemiola {
 
 class SendingStore final : public FileStore {
  public:
-  // `run_call` posts a request to the node's event loop and waits until it is complete. `instance`
-  // is the number that identifies this process.
   SendingStore(CallRunner run_call, NodeId self, uint64_t instance)
       : run_call_(std::move(run_call)), self_{.node = self, .instance = instance} {}
-  // Removes the marker file, and the local folders that are empty because their files were deleted
-  // after being uploaded.
+  // Removes the marker file, and the local folders that uploads have emptied.
   ~SendingStore() override;
 
-  // Sets the local paths of the run folder and of the checkpoint folder, and writes the marker
-  // file.
+  // Also writes the marker file.
   void set_folders(const std::string& run, const std::string& checkpoints);
-  // Sets the leader, to which files are uploaded from now on.
   void set_leader(const Member& leader);
-  // Returns the local path for a file that another node uploads under `name`, while this node is
-  // the leader.
+  // On the leader: the path for a file that another node uploads as `name`.
   std::string local_path_of(const std::string& name) const;
 
-  // These return 0, or an errno value. disk() is the FileStore of the local file system.
   int create(const std::string& path, std::unique_ptr<File>& file) const override;
   int rename(const std::string& from, const std::string& to) const override;
   int remove(const std::string& path) const override { return disk().remove(path); }
@@ -61,8 +45,7 @@ class SendingStore final : public FileStore {
   const Member self_;
   mutable std::mutex mutex_;
   Member leader_ = self_;
-  // The name of an uploaded file begins with "run/" or "checkpoints/". This maps each of the two
-  // prefixes to its local folder.
+  // The local folders for the two prefixes of uploaded names, "run/" and "checkpoints/".
   std::map<std::string, std::string> folders_;
   mutable std::set<std::string> emptied_;  // folders from which uploads have removed files
 };

@@ -1,11 +1,7 @@
-// Blocks: the units of work that the engine (Hemiola's library) assigns to workers.
+// Blocks: the units of work that Run::blocks() and Run::for_each_block() assign to workers.
 //
-// Machines differ in speed and may fail, so the data are not split among the workers in advance.
-// Instead they are cut into many blocks, and each worker asks for the next one when it is free. If
-// a node fails, the blocks that it had not finished are assigned again. In a job that keeps backups
-// of the parameters, a block counts as finished only when its updates are on two nodes.
-// Run::blocks() and Run::for_each_block() are the two loops over blocks; Run is the object through
-// which a worker's training code uses the engine.
+// A worker asks for the next block when it is free. If a node fails, its unfinished blocks are
+// assigned again. With backups, a block counts as finished only when its updates are on two nodes.
 #pragma once
 
 #include <cstdint>
@@ -42,11 +38,9 @@ struct Totals {
   double operator[](size_t which) const { return which < sums.size() ? sums[which] : 0; }
 };
 
-// The rows of one partition of a table, in the engine's own memory. A *table* is a matrix of
-// parameters whose rows are numbered by *keys*, and a *partition* is one of the
-// TableShape::partitions groups into which its rows are divided. rows[i] is the row with the key
-// i * (number of partitions) + (number of this partition). The pointers are valid until the next
-// Run::step(), which ends a training step.
+// The rows of one partition, in the engine's own memory. rows[i] is the row with the key i *
+// TableShape::partitions + (number of this partition). The pointers are valid until the next
+// Run::step().
 class PartitionRows {
  public:
   float* operator[](size_t i) const { return base_ ? base_ + i * stride_ : scattered_[i]; }
@@ -59,24 +53,19 @@ class PartitionRows {
   std::vector<float*> scattered_;  // used if the rows are not in one array
 };
 
-// A block of Run::for_each_block(), in which the training code gets pointers to the rows instead of
-// copies.
+// A block of Run::for_each_block(), which gives pointers to rows instead of copies.
 class Block {
  public:
-  // The block's position in the *plan* (BlockPlan::blocks), the list of all blocks that the
-  // training code passes to the loop.
+  // The block's position in BlockPlan::blocks.
   uint32_t index() const { return work_.block; }
   // More about this block: its epoch, and the blocks that this worker will get next.
   const Work& work() const { return work_; }
 
-  // Gives pointers to the rows of any table, prefetches rows, and draws random keys such as
-  // negative samples. Do not write through them to a table that must apply each update exactly once
-  // (TableShape::exact), because a repeated block would count twice. When partitions move between
-  // several nodes (the synchronisation scheme "rotate"), a key stands for a whole partition, so use
-  // partition() or Table::pull().
+  // Gives pointers to the rows of any table. Do not write through them to a table with
+  // TableShape::exact, because a repeated block would count twice. Under "rotate" on several nodes,
+  // a key stands for a whole partition, so use partition() or Table::pull().
   Parameters& parameters() const { return parameters_; }
-  // Returns this block's partition of `table`, for writing. The plan must come from Run::grid(),
-  // which makes blocks that each use one partition of each of two tables.
+  // Returns this block's partition of `table`, for writing. The plan must come from Run::grid().
   PartitionRows partition(const Table& table) const;
 
   // Reports how many examples the block had, if the plan gives a different number.
@@ -103,11 +92,9 @@ struct Evaluation {
   std::function<void(uint32_t part, Parameters& rows, std::span<double> sums)> evaluate;
   // Computes the metrics from the sums over all parts.
   std::function<std::vector<Metric>(std::span<const double> sums)> metrics;
-  // Optional, for the synchronisation scheme "rotate", under which partitions of rows move between
-  // nodes: returns the number of the partition that a part reads, as a Key. It is a partition of
-  // the first table that the program has created. The part then runs on the node that has this
-  // partition. The copies of other nodes' partitions that it reads are kept for the worker's next
-  // parts, unless it calls Parameters::release_rows().
+  // Optional, for "rotate": returns the partition of the program's first table that a part reads,
+  // so that the part runs on the node that has it. Copies of other partitions that it reads are
+  // kept for the worker's next parts, unless it calls Parameters::release_rows().
   std::function<Key(uint32_t part)> partition_of = {};
 };
 

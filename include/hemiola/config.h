@@ -1,8 +1,5 @@
-// The configuration of a training job: how its workers synchronise, where it writes, how it reports
-// its progress, and which faults are injected for experiments. A program passes a Config to join()
-// or run(), which make this process a node of a job, or to simulate(), which runs all nodes in
-// virtual time. They give each worker a Run, its handle on the job (run.h). A *run* is one
-// execution of a job. Every field has a default, so `join({})` is a valid job.
+// The configuration that a program passes to join(), run() or simulate() (run.h). Every field has a
+// default, so `join({})` is a valid job.
 #pragma once
 
 #include <cstdint>
@@ -32,8 +29,7 @@ struct Faults {
   uint32_t throwing_node = 0;                  // the node whose workers throw an exception
   uint64_t throwing_step = 0;  // the step in which they throw, counted from 1; 0: never
 
-  // The following are for real runs. A simulated run uses Simulation::speeds and Simulation::kills
-  // instead.
+  // The following are for real runs. A simulation uses Simulation::speeds and Simulation::kills.
   uint32_t slow_node = 0;    // the node that is slowed down
   double slowdown = 1;       // each of its steps takes this many times as long
   uint32_t killed_node = 0;  // the node that gets SIGKILL; not again after it has restarted
@@ -51,9 +47,9 @@ struct Simulation {
   // A *miniature* is a small model that stands for a large one, whose timing can thus be simulated
   // with little memory. Its messages are timed as if they had the large model's size.
   struct Miniature {
-    // How many floats each float of a gradient or a replica (a full copy of the model) stands for.
+    // How many floats each float of a gradient or a replica stands for.
     double dense_scale = 1;
-    double row_scale = 1;  // the same for the rows of the parameter server's tables in messages
+    double row_scale = 1;  // the same for rows of tables
     // How many floats of a replica or a gradient go into one message (`chunk_values`), and how many
     // such messages may be under way on a link when replicas are averaged (`window`). With 0 they
     // are as in a real run.
@@ -89,44 +85,37 @@ struct Simulation {
   std::function<void(uint64_t bytes)> on_message = {};
 };
 
-// For an application that reads its own configuration files or command line, such as
-// `hemiola train`, which trains the built-in models.
+// For an application that parses its own configuration, such as `hemiola train`.
 struct Frontend {
   // All of Hemiola's own settings, already parsed. The fields of Config from `name` to `settings`
   // are then not used.
   EngineSettings settings;
-  // Which node of the job this process is and where it meets the others, if an external launcher
-  // such as Slurm has started it; see find_place() in launch.h.
+  // Set if an external launcher has started this process; see find_place() in launch.h.
   std::optional<LaunchPlace> place = {};
   uint32_t epochs = 0;  // planned epochs, for log output and reserving disk space; 0: unknown
-  // Throws Error if the job must not start from the checkpoint or saved model that the Manifest
-  // describes.
+  // Throws Error if the job must not start from this checkpoint or saved model.
   std::function<void(const Manifest&)> check_resume = {};
-  // Called before any node trains, in the one process that has chosen the run's folder (see
-  // Config::folder): Hemiola's launcher, the simulator, or else node 0. `resumes` says whether the
-  // run starts from a checkpoint or saved model. Node 0 does not call it if the list of the job's
-  // nodes is kept in etcd or in a shared folder (EngineSettings::has_external_store()), because the
-  // job may then be running already.
+  // Called before any node trains, in the one process that has chosen the run's folder: the
+  // supervisor, the simulator, or else node 0. `resumes` says whether the run starts from a
+  // checkpoint or saved model. Node 0 does not call it if EngineSettings::has_external_store(),
+  // because the job may then be running already.
   std::function<void(const std::string& folder, bool resumes)> on_folder = {};
 };
 
 struct Config {
-  std::string name = {};  // of the job; the default is the name of the program
-  int nodes = 1;          // in simulate(); a real job has as many as its launcher starts
-  int workers = 1;        // threads in each node; for more than one use run(), not join()
-  // How the workers synchronise. Under "shared" the threads of one process share the model. Under
-  // "ssp(3)" (stale synchronous parallel) a worker may be 3 steps ahead of the slowest.
+  std::string name = {};    // of the job; the default is the name of the program
+  int nodes = 1;            // in simulate(); a real job has as many as its launcher starts
+  int workers = 1;          // threads in each node; for more than one use run(), not join()
   std::string scheme = {};  // the default is "shared" on one node and "ssp(3)" on more
   uint64_t seed = 1;        // of initial values and of the order in which the data are assigned
   // "key=value" for any setting of job.*, sync.*, cluster.* and checkpoint.* that `hemiola options
-  // --all` lists. They override the fields above, and are in turn overridden by settings on the
-  // command line of `hemiola run`, the launcher that starts a program once for each node.
+  // --all` lists. They override the fields above, and are in turn overridden by the command line of
+  // `hemiola run`.
   std::vector<std::string> settings = {};
 
-  // The run's folder, which gets summary.json (the run's results), metrics.jsonl, checkpoints/ and
-  // model/. The default is runs/NAME/N, with the job's name and the next free number, or
-  // runs/NAME/sim/N in simulate(). Under `hemiola run`, that command's --out and --resume take the
-  // place of this field and the next.
+  // The folder for summary.json, metrics.jsonl, checkpoints/ and model/. The default is runs/NAME/N
+  // with the next free number, or runs/NAME/sim/N in simulate(). Under `hemiola run`, --out and
+  // --resume take the place of this field and the next.
   std::string folder = {};
   // The folder of a run, a checkpoint or a saved model to continue from. If it is unset, the job
   // starts from the beginning. An empty string means the run in `folder`, or without a `folder` the
@@ -147,8 +136,7 @@ struct Config {
   EventListener listener = {};
 
   // Ends the job gracefully, after writing a checkpoint and summary.json. The job stops at its next
-  // collective operation (a call that all workers make together). It can also stop between two of
-  // the portions of data that Run::blocks() hands out, or two synchronous steps of ExactSteps.
+  // collective operation, or between two blocks or exact steps.
   std::stop_token stop = {};
   // Ends this node at once. Nothing more is saved.
   std::stop_token cancel = {};

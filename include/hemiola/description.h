@@ -1,7 +1,5 @@
-// What a user's training program may tell Hemiola about its model and data. All of it is optional.
-// It makes saved models self-describing, lets Hemiola notice changed data, and tunes the
-// synchronisation scheme "merge", under which each node trains its own replica of the model and the
-// nodes merge their changes several times per epoch.
+// What a program may tell Hemiola about its model and data. All of it is optional. It makes saved
+// models self-describing, lets Hemiola notice changed data, and tunes the scheme "merge".
 #pragma once
 
 #include <cstdint>
@@ -18,7 +16,7 @@
 
 namespace hemiola {
 
-struct Manifest;  // the contents of the file that describes a checkpoint or a saved model
+struct Manifest;
 
 // How a run continues from a checkpoint.
 struct ResumeChoice {
@@ -27,14 +25,11 @@ struct ResumeChoice {
 };
 
 struct Description {
-  // The next three are stored in the manifest, the file that describes a checkpoint or a saved
-  // model.
+  // The next three are stored in the manifest of a checkpoint or saved model.
   std::string kind = "user program";  // the name of the type of model
-  // The program's own settings, such as hyperparameters, by name. They are stored in addition to
-  // Hemiola's settings for the run.
+  // The program's own settings, such as hyperparameters.
   std::map<std::string, std::string> settings = {};
-  // Named numbers that are needed to make predictions with the saved model, such as the mean
-  // rating.
+  // Numbers that predictions need, such as the mean rating.
   std::map<std::string, double> facts = {};
   // Produces known.txt, a file that is saved with the model and holds what predictions need to know
   // about the training data, such as the items that each user has seen. The program chooses its
@@ -44,21 +39,17 @@ struct Description {
   // A hash of the training data. Nodes with different hashes refuse to train together, and a
   // resumed run knows from it whether the data have changed.
   uint64_t data_digest = 0;
-  // The number of examples in an epoch. The scheme "merge" needs it to space the merges of the
-  // nodes' replicas over the epoch.
+  // The number of examples in an epoch, by which "merge" spaces its rounds.
   uint64_t examples = 0;
-  // How often the scheme "merge" merges each row of the parameter matrices, and how it weights the
-  // nodes' changes.
+  // How often "merge" merges each row, and how it weights the nodes' changes.
   MergePlan merge = {};
 
-  // The next three are only shown to the user. `text` is free text that is printed when the run
-  // starts. The other two go into summary.json, the file with the run's results.
+  // `text` is printed when the run starts, and the next two go into summary.json.
   std::string text = {};
   double load_seconds = 0;  // spent on reading the data
   // Given the results of the run's epochs, says in words on which data their metrics were computed.
   std::function<std::string(std::span<const EpochRecord>)> evaluated_on = {};
-  // Set this if the program may stop early. The planned number of epochs is then only an upper
-  // limit, so the progress display does not show that number.
+  // Set this if the program may stop early, so that the planned number of epochs is not displayed.
   bool stops_early = false;
   // Set this if the program never calls Run::save(), but may resume a run that has called it, for
   // example to keep the model of its best epoch. If the program trains further epochs,

@@ -1,17 +1,7 @@
-// The settings that tell the engine (the Hemiola library) how the nodes of a job work together: the
-// sections [job], [sync], [cluster] and [checkpoint] of a job's configuration. They say nothing
-// about a model or its data. The engine keeps a model in *tables*, which are matrices of
-// parameters, and the *scheme* (sync.scheme) is the method by which the workers synchronise them.
+// The sections [job], [sync], [cluster] and [checkpoint] of a job's settings. EngineSettings checks
+// what the user has written, chooses the rest, and refuses contradictions.
 //
-// Users write settings as text and leave most of them out. EngineSettings checks what was written,
-// chooses the rest, and refuses combinations that contradict each other. A training program without
-// settings of its own needs one call:
-//
-//   const auto settings = EngineSettings::parse({{"cluster.nodes", "4", "main.cc"},
-//                                                {"sync.scheme", "ssp(2)", "main.cc"}});
-//
-// An application with settings of its own, such as a learning rate, keeps both kinds in one list.
-// Here `engine` is an EngineSettings, and `written` holds the settings that the user has written:
+// A program without settings of its own calls parse(). Others keep both kinds in one list:
 //
 //   Settings all;
 //   engine.declare(all);
@@ -41,14 +31,12 @@ struct NamedSetting {
   std::string where;  // for error messages: "job.toml:12", "the command line"
 };
 
-// Describes a model and its training. This decides which synchronisation schemes (sync.scheme) can
-// be used.
+// The properties of a model that decide which schemes can be used.
 struct Workload {
   std::string name = "this program";  // what error messages call it
-  bool can_average = true;            // the mean of two trained copies (replicas) is a useful model
+  bool can_average = true;            // the mean of two trained replicas is a useful model
   bool is_dense = false;              // every step changes all parameters
-  // Each block (part) of the training data needs only a few partitions (groups) of the tables'
-  // rows, as in matrix factorisation.
+  // Each block needs only a few partitions, as in matrix factorisation.
   bool has_partitions = false;
   // No update may be lost or rounded, as in a topic model, whose parameters are counts.
   bool needs_exact_sums = false;
@@ -64,16 +52,13 @@ class EngineSettings {
   EngineSettings& operator=(const EngineSettings& other);
   ~EngineSettings();
 
-  // Returns the complete settings for a program that has no settings of its own. If a key occurs
-  // twice, the later entry wins. Unknown keys are refused. A setting that has no effect, given the
-  // other settings, is refused too, unless its value is the default.
+  // Returns the complete settings for a program that has none of its own. If a key occurs twice,
+  // the later entry wins. Unknown keys are refused, and so is a setting that has no effect, unless
+  // its value is the default.
   //
-  // The default scheme is "shared" if max_nodes() is 1; the workers then update the same rows in
-  // memory. Otherwise it is "ssp(3)": stale synchronous parallel, with rows that are at most 3
-  // steps stale. Under both, sync.updates defaults to "exact": threads do not overwrite each
-  // other's updates to tables (this is not TableShape::exact). It defaults to "lockfree", as in
-  // Hogwild, under schemes that average replicas and under "rotate", which moves partitions to the
-  // node that works on them.
+  // The default scheme is "shared" if max_nodes() is 1, and otherwise "ssp(3)". Under both,
+  // sync.updates defaults to "exact" (this is not TableShape::exact). Under averaging schemes and
+  // "rotate" it defaults to "lockfree".
   static EngineSettings parse(const std::vector<NamedSetting>& written);
 
   // The four steps for an application with settings of its own, in this order.
@@ -82,8 +67,7 @@ class EngineSettings {
   void declare(Settings& all);
   // Assigns the values in `written` to those settings that `all` has, and records them in named().
   void apply(const WrittenSettings& written, Settings& all);
-  // Chooses the scheme, the placement (which nodes hold and cache each row) and whatever else the
-  // user has not set.
+  // Chooses the scheme, the placement and whatever else the user has not set.
   void complete(const Workload& workload);
   // Records the final value of every setting of `all` in values().
   void record_values(Settings& all);
@@ -94,19 +78,16 @@ class EngineSettings {
   uint32_t workers() const;    // threads on each node
   uint32_t max_nodes() const;  // at any time, including nodes that join later
   bool survives() const;       // the job continues when it loses nodes
-  // Whether the current set of nodes is recorded in etcd or a shared folder, rather than by the
-  // process that starts the nodes.
+  // Whether the membership is stored in etcd or a shared folder.
   bool has_external_store() const;
 
   // The following functions describe the scheme. REQUIRES: complete() has been called.
   std::string scheme() const;  // "ssp(3)"
   bool shares_memory() const;  // "shared": one node, whose workers update the same rows
   bool averages() const;       // workers average whole replicas instead of sharing tables
-  // "merge": each node trains one replica, and the nodes periodically combine their changes. The
-  // combined change lies between the sum and the mean of the nodes' changes.
+  // The scheme is "merge".
   bool merges() const;
-  // "outer(H)" or "diloco": after every H local steps, an optimiser with momentum applies the
-  // replicas' mean change.
+  // The scheme is "outer(H)" or "diloco".
   bool has_outer_optimizer() const;
   bool rotates() const;  // partitions of rows move to the node that works on them
   bool strict() const;   // sync.strict: two runs give the same result bit by bit

@@ -1,16 +1,5 @@
-// The exception that Hemiola throws.
-//
-// A person needs to know what is wrong, where, and how to correct it. A program needs to know
-// whether to try again, and must not break when a message is reworded. An Error therefore has a
-// sentence for people and a code for programs. When an Error in a worker (a training thread) ends a
-// job, its code reaches all nodes.
-//
-//   try {
-//     train();
-//   } catch (const Error& error) {
-//     std::cerr << error.what() << "\n";
-//     return exit_code(error.code());
-//   }
+// The exception that Hemiola throws. It has a sentence for people, which may be reworded, and a
+// code for programs. When an Error in a worker ends a job, its code reaches all nodes.
 #pragma once
 
 #include <cstdint>
@@ -30,7 +19,7 @@ enum class ErrorCode : uint8_t {
   other_job,      // the node that this one connected to belongs to another job
   cut_off,        // this node reaches fewer than half of the nodes that may still be running
   state_lost,     // the job must resume from a checkpoint, because the nodes have lost its model
-  rows_lost,      // rows of a parameter matrix were lost together with all their backups
+  rows_lost,      // rows of a table were lost together with all their backups
   removed,        // the other nodes continue without this one, because it did not answer
   left,           // this node has left the job because it was asked to; the others continue
   job_over,       // this process joined too late: the job had finished
@@ -39,8 +28,7 @@ enum class ErrorCode : uint8_t {
 };
 inline constexpr ErrorCode kLastErrorCode = ErrorCode::out_of_memory;
 
-// The enumerator's name, such as "disk_full". The JSON log of a job's events and the Python API use
-// these names.
+// The enumerator's name, such as "disk_full", as the events file and the Python API use it.
 std::string_view to_string(ErrorCode code);
 
 // The exit status of a process whose job has ended for this reason:

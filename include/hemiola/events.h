@@ -1,19 +1,12 @@
-// Typed events: how a *run* (one execution of a training job) tells the outside world what it is
-// doing.
-//
-// A terminal, a notebook, a test and a dashboard all want to follow a run. If they read its printed
-// text, every change of wording would break them. A run therefore emits events to one EventStream,
-// and everything that shows or records the run is a listener of that stream. Printed text is only
-// one rendering of the events, and a file with one JSON object per line is another.
+// Typed events, by which a run reports what it is doing. Printed text and the JSON form
+// (docs/reference/events.md) are renderings of them.
 //
 //   EventStream events({.quiet = true}, [](const RunEvent& event) {
 //     if (const auto* done = std::get_if<EpochFinished>(&event)) plot(done->record.loss);
 //     if (const auto* saved = std::get_if<ModelSaved>(&event)) upload(saved->folder);
 //   });
 //
-// Each process has its own stream. Events about the whole job (epochs, changes of the nodes, the
-// end of the run) come from the leader, the process that coordinates the job at that moment.
-// docs/reference/events.md has the JSON form.
+// Each process has its own stream. Events about the whole job come from the current leader.
 #pragma once
 
 #include <atomic>
@@ -34,20 +27,18 @@
 
 namespace hemiola {
 
-struct Summary;  // the run's final results, which are also written to summary.json
+struct Summary;
 
-// The result of one pass over the training data.
+// The result of one epoch.
 struct EpochRecord {
   uint32_t epoch = 0;  // counted from 1
   double seconds = 0;  // spent on training, without evaluation
   double elapsed = 0;  // seconds since training began, including evaluations
-  // The mean of the losses that the epoch's examples had when they were trained on. 0 if there is
-  // no loss.
+  // The mean loss of the examples when they were trained on; 0 if there is no loss.
   double loss = 0;
   uint64_t samples = 0;         // the number of examples trained on
   std::vector<Metric> metrics;  // empty if this epoch was not evaluated
-  // Set if the workers train replicas of the model and average them: the replicas' root mean square
-  // distance from their mean, relative to the mean's norm.
+  // Under averaging: the replicas' RMS distance from their mean, relative to the mean's norm.
   std::optional<double> spread = std::nullopt;
 };
 
@@ -56,13 +47,12 @@ struct LiveState {
   uint32_t epoch = 0;      // counted from 1
   uint32_t epochs = 0;     // planned; 0 if the number is not known in advance
   double epoch_share = 0;  // the finished fraction of this epoch
-  // The mean over the examples that the leader's first worker thread has processed in this epoch.
-  // If all workers sum their gradients in every step (exact_steps.h), it is the last step's loss. 0
-  // if there is no loss.
+  // The mean over this epoch's examples on the leader's first worker, or under exact steps the last
+  // step's loss; 0 if there is no loss.
   double loss = 0;
   double samples_per_second = 0;  // of the whole job
   uint32_t nodes = 1;
-  // The mean number of steps by which the parameters that workers have read were out of date.
+  // The mean staleness of reads, in steps.
   double staleness = 0;
   double seconds_left = 0;  // an estimate; 0 if unknown
 };
@@ -73,7 +63,7 @@ struct RunStarted {
   std::string resumed_from;  // a checkpoint; empty if the run starts from the beginning
   uint32_t nodes = 1;
   uint32_t workers = 1;  // in the whole job
-  std::string scheme;    // how the workers synchronise, such as "ssp(3)" (SSP with a bound of 3)
+  std::string scheme;    // such as "ssp(3)"
 };
 
 // Emitted up to five times a second during training.
@@ -86,8 +76,7 @@ struct EpochFinished {
   uint32_t epochs = 0;  // planned; 0 if the number is not known in advance
 };
 
-// The training program on the leader has called Run::plot(), which adds points to the learning
-// curves in the run's performance report (see ReportWritten).
+// The program on the leader has called Run::plot().
 struct MetricsPlotted {
   std::vector<Metric> metrics;
 };
@@ -123,8 +112,7 @@ struct CheckpointSaved {
   std::string folder;  // of this one checkpoint
 };
 
-// A signal has ended the process of a node, for example because it has crashed. Hemiola's
-// supervisor, the separate process that starts the nodes, emits this event, so it appears only in
+// A signal has ended a node's process. The supervisor emits this event, so it appears only in
 // Output::events_file.
 struct NodeKilled {
   uint32_t node = 0;
@@ -140,17 +128,15 @@ struct WaitingForDiskSpace {
 // 10 seconds. This event is emitted at most once.
 struct CommunicationBound {
   double share = 0;           // the fraction of time spent waiting, on the node that waited least
-  std::string scheme_to_try;  // a way to synchronise that sends less; empty if there is none
+  std::string scheme_to_try;  // one that sends less; empty if there is none
   std::string advice;         // for people
 };
 
 // This process was asked to stop, for example with Ctrl-C, and has begun to shut down gracefully.
-// If Hemiola's supervisor process has started the job's nodes (launch.h), the supervisor emits this
-// event.
+// If the job has a supervisor, the supervisor emits this event.
 struct StopRequested {};
 
-// The run's performance report, an HTML page, is on disk. RunFinished follows, unless the run has
-// failed.
+// The run's HTML report is on disk. RunFinished follows, unless the run has failed.
 struct ReportWritten {
   std::string path;
   std::string cause;             // the bottleneck, such as "slow_link" (record::Bottleneck)
@@ -177,8 +163,7 @@ struct RunFinished {
 };
 
 // The run has failed, or could not start. The command `hemiola`, the supervisor and Python's
-// train() emit this event. A program that starts training with the C++ function hemiola::join() or
-// hemiola::run() gets an exception instead.
+// train() emit this event. In C++, join() and run() throw instead.
 struct RunFailed {
   ErrorCode code = ErrorCode::job_failed;
   std::string text;

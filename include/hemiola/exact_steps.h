@@ -1,11 +1,8 @@
 // Exact steps: synchronous data-parallel training whose result does not depend on how many workers
 // there are, how fast they are, or which of them fail.
 //
-// Each node (process) has exactly one worker, which has the whole model and its optimizer in its
-// own memory. The batch of a step is cut into micro-batches, which the workers take on demand.
-// Hemiola's runtime, the *engine*, adds up their gradients in fixed point, so that the order does
-// not matter, and gives every worker the same mean. Each worker then applies the same update. Here
-// `run` is the worker's handle on the job (run.h):
+// Each node has one worker, which holds the whole model and its optimizer. Workers take
+// micro-batches on demand, and the engine sums their gradients in fixed point:
 //
 //   ExactSteps exact = run.exact_steps({.tensors = {{"weights", weights.size()}},
 //                                       .save = save_weights, .load = load_weights});
@@ -19,35 +16,16 @@
 //     }
 //   }
 //
-// What a micro-batch contributes must depend only on the model and on the numbers of its epoch,
-// step and micro-batch, because it may be computed more than once, and by any worker. Exactly one
-// of these computations counts.
+// A contribution must depend only on the model and on the numbers of its epoch, step and
+// micro-batch, because any worker may compute it again. Exactly one of these computations counts.
 //
-// A process that joins a running job, or resumes from a checkpoint, *catches up*: it runs the
-// program from the top, but skips what the job has already done (run.h), and steps() jumps to the
-// job's current step. To reach the point in the program at which another worker has copied its
-// model with ExactModel::save, the process may first have to go through the previous step. There it
-// gets no micro-batches and updates an outdated model with gradients of zero. This has no effect,
-// because ExactModel::load then overwrites the model at that point.
+// A process that catches up (run.h) may first go through the job's previous step, with no
+// micro-batches and gradients of zero. ExactModel::load then overwrites its model.
 //
-// The setting sync.scheme can instead select an *averaging scheme*, under which the workers train
-// their models separately and average them from time to time. Examples are "diloco" (local SGD with
-// an outer optimizer) and "gossip". The same loops then take *local steps*, which need no message
-// from other workers. In such a step, a worker updates its model only with the gradient of its own
-// micro-batches (it may get none). The scheme averages the models between the steps:
-//
-//   for (uint64_t step : exact.steps(steps_per_epoch)) {
-//     for (uint32_t micro_batch : exact.micro_batches(32)) {
-//       ...
-//       if (exact.is_local()) add(own_gradient, gradient);
-//     }
-//     update(weights, exact.is_local() ? own_gradient : exact.result(0));
-//   }
-//
-// Every worker still goes through every step, so a learning rate schedule that counts steps
-// advances equally in all workers. Every model is replaced by the mean of all models when the loop
-// of steps ends, and in every collective operation (a call that all workers make together, such as
-// Run::barrier()) other than Run::sum().
+// Under an averaging scheme the same loops take local steps. While is_local() is true, a worker
+// updates its model with the gradient of its own micro-batches (it may get none) instead of
+// result(). Every worker still goes through every step. All models become their mean at the end of
+// the loop of steps, and in every collective operation other than Run::sum().
 //
 // docs/protocols/exact-steps.md and local-steps.md explain the protocols. Thread safety: like a
 // Run, an ExactSteps belongs to one thread.
@@ -82,10 +60,8 @@ enum class SumPrecision : uint8_t {
   float32,  // needs two thirds of the traffic and memory, but the last bits depend on timing
 };
 
-// The part of a model that is averaged under an averaging scheme. The program keeps its parameters
-// in `values`, and the engine averages them between steps. The initial values may differ between
-// workers. (A program that does not use ExactSteps calls Run::replica() instead, which requires
-// equal initial values.)
+// The parameters that an averaging scheme averages between steps. Unlike with Run::replica(), the
+// initial values may differ between workers.
 struct AveragedValues {
   std::span<float> values;
   // How many values at the end of `values` are not trained, such as the running variance of batch
@@ -96,10 +72,9 @@ struct AveragedValues {
   std::function<void()> copy_from_model = {}, copy_to_model = {};
 };
 
-// The state that all workers keep equal by applying the same updates: the model, its optimizer, and
-// whatever else the steps change. The functions are called on the thread that runs the training
-// loop, from within a call to the engine such as steps(), micro_batches() or a collective operation
-// (see run.h), and must not use the Run.
+// The state that all workers keep equal: the model, its optimizer, and whatever else the steps
+// change. The functions are called on the program's thread, from within its calls to the engine,
+// and must not use the Run.
 struct ExactModel {
   std::vector<SummedTensor> tensors;
 
@@ -129,8 +104,7 @@ struct Contribution {
   // tensor. A local step ignores all entries.
   std::vector<std::span<const float>> tensors;
   uint64_t examples = 0;
-  // The weight in the mean, for example the number of tokens. If it is negative, `examples` is used
-  // as the weight.
+  // The weight in the mean, such as the number of tokens. If it is negative, `examples` is used.
   double weight = -1;
   // Any numbers, such as the loss. StepTotals has their weighted means. The first one is reported
   // as the training loss.
@@ -180,8 +154,7 @@ class ExactSteps {
   // number of epochs, inside Run::epochs()), and sync.warm_start_limit caps it.
   bool is_local() const;
 
-  // The micro-batches that this worker will probably get next, in order, so that it can prefetch
-  // their data.
+  // The micro-batches that this worker will probably get next, in order, for prefetching.
   std::span<const UpcomingMicroBatch> upcoming() const;
   // The number of steps that the job has committed, over all loops.
   uint64_t steps_done() const;

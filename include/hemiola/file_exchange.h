@@ -1,25 +1,10 @@
-// The nodes of a job do not always share a file system, so the training data may exist on only some
-// of them. A FileExchange lets a node offer files by name and fetch the files that its peers offer.
-// It uses the job's own connections, so it serves only nodes that have authenticated themselves
-// with the job's shared secret.
-//
-//   if (has_data) {
-//     files.offer([](const std::string& name) -> std::string {
-//       if (name != "corpus") throw Error("there is no file `" + name + "`");
-//       return "/data/corpus.bin";
-//     });
-//   } else {
-//     files.offer({});
-//     files.fetch("corpus", "/tmp/corpus.bin");
-//   }
+// Lets nodes without a shared file system offer files by name and fetch them from each other, over
+// the job's authenticated connections.
 //
 // A name must stand for the same bytes on every node that offers it, because a transfer whose
-// sender fails continues from another node. Include a hash of the content in the name if nodes may
-// have different versions.
+// sender fails continues from another node. Include a hash of the content if versions may differ.
 //
-// Thread safety: all methods may be called from any thread other than a worker (a training thread).
-// They stay safe after the job has ended, so a thread that is still loading data does not need to
-// be stopped.
+// Thread safety: any thread other than a worker may call all methods, even after the job has ended.
 #pragma once
 
 #include <functional>

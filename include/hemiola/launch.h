@@ -1,19 +1,8 @@
-// Starting the processes of a job, and finding out how this process was started.
+// Starts and supervises the processes of a job, on this machine or over ssh, and finds out how this
+// process was started.
 //
-// A job on several nodes needs somebody to start one process per node, to tell each process where
-// the others are, to replace processes that fail, and to make sure that none outlives the job.
-// Hemiola's *supervisor*, the process that calls launch(), does this for any command, on this
-// machine or over ssh. The commands `hemiola train` (for a built-in model) and `hemiola run` (for a
-// user's program) both call it:
-//
-//   LaunchOptions options{.command = {"./mine", "ratings.tsv"}, .program = "/usr/bin/hemiola"};
-//   return launch(config, options);
-//
-// A job can also be started by an external launcher such as srun, mpirun, torchrun or Kubernetes.
-// Each process then reads its rank from the environment with find_place().
-//
-// A training program needs nothing from this header, because hemiola::join() in run.h handles both
-// ways of being started. It is for programs that offer a command line like that of `hemiola`.
+// This header is for programs with a command line like that of `hemiola`. A training program needs
+// only join() in run.h.
 #pragma once
 
 #include <cstdint>
@@ -26,23 +15,21 @@
 
 namespace hemiola {
 
-struct Config;  // the settings of a job (config.h)
+struct Config;
 
 // ---- Supervising a job
 
 struct LaunchOptions {
-  // The program and arguments of every node. Empty means the `hemiola` executable (`program` below)
-  // with the argument "node", which trains a built-in model. Every other command is treated as a
-  // user program: its exit codes need not have the meanings of those of `hemiola`, and it may keep
-  // running after the job has ended.
+  // The command of every node. Empty means `program` with the argument "node", which trains a
+  // built-in model. Any other is a user program: its exit codes need not have the meanings of those
+  // of `hemiola`, and it may keep running after the job has ended.
   std::vector<std::string> command;
   // Nodes are assigned to these machines round-robin. Empty: all nodes run on this machine.
   std::vector<std::string> hosts;
   // Runs a command on another host. It is split at spaces.
   std::string ssh = "ssh -o BatchMode=yes";
-  // The `hemiola` executable, which serves the membership store (the service that records which
-  // nodes currently belong to the job) and runs the command on other hosts (run_remote_wrapper()).
-  // It must exist under this path on every host, and so must the current working directory.
+  // The `hemiola` executable, which serves the membership store and wraps the command on other
+  // hosts. It must exist under this path on every host, and so must the current working directory.
   std::string program;
 };
 
@@ -80,18 +67,15 @@ struct ControlResponse {
   std::string text;  // complete lines for the user
 };
 
-// Sends the request to the supervisor of the newest run (execution of a job) that is still running
-// in `folder`. That is either the output folder of one run, or the folder runs/NAME, which contains
-// the output folders of all runs of the job NAME. Returns nothing if no such run is supervised on
-// this machine, or if the run cannot be resized because its setting cluster.on_loss is "end".
-// Throws Error if the supervisor does not answer.
+// Sends the request to the supervisor of the newest live run in `folder`, which is a run's folder
+// or runs/NAME. Returns nothing if no such run is supervised on this machine, or if its
+// cluster.on_loss is "end". Throws Error if the supervisor does not answer.
 std::optional<ControlResponse> ask_running_job(const std::string& folder,
                                                const ControlRequest& request);
 
 // ---- In a process that Hemiola's supervisor has started
 
-// Both functions throw Error if the message with which the supervisor configures this process
-// cannot be read.
+// Both functions throw Error if the supervisor's configuration message cannot be read.
 bool has_supervisor();
 // The settings that the supervisor was given. Empty if there is no supervisor.
 const std::vector<NamedSetting>& launcher_settings();
@@ -113,8 +97,7 @@ struct LaunchPlace {
   bool later = false;       // it is not one of the first `size` nodes, but joins a running job
 };
 
-// Values that some launchers do not provide. The names cluster.* are the user's settings from which
-// they come. If the launcher also gives the number of nodes, it must equal `size`.
+// Values that some launchers do not provide. A launcher's number of nodes must equal `size`.
 struct LaunchHints {
   std::optional<uint32_t> size;  // cluster.nodes
   std::string rendezvous;        // cluster.rendezvous, which overrides the launcher's address

@@ -1,7 +1,5 @@
-// Loop is the range that Run::epochs(), Run::blocks() and similar methods return. A Run (run.h) is
-// a worker's handle on its training job, and blocks are the parts of the training data that the job
-// assigns to workers. Each iteration asks the job what this worker is to do next, so the values are
-// not known in advance.
+// The range that Run::epochs(), Run::blocks() and similar methods return. Each iteration asks the
+// job what this worker is to do next, so the values are not known in advance.
 #pragma once
 
 #include <functional>

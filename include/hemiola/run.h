@@ -1,12 +1,5 @@
-// Run: one worker's handle on a distributed training job. Everything that your training program
-// does with Hemiola goes through it, and the built-in models use nothing else. Below, the *engine*
-// is the Hemiola library, and a *run* is one execution of a job.
-//
-// A job consists of nodes (processes), each with one or more workers (training threads). The model
-// is kept in tables that all workers share, which are matrices whose rows are addressed by integer
-// keys. The data are cut into blocks that are assigned to workers on demand. The *scheme* says how
-// workers synchronise; "ssp(3)" below is stale synchronous parallel with a bound of 3 steps. All
-// workers run the same program. They may differ in speed, fail, and join at any time:
+// Run: one worker's handle on a distributed training job. All workers run the same program. They
+// may differ in speed, fail, and join at any time:
 //
 //   Run run = hemiola::join({.scheme = "ssp(3)"});
 //   Table items = run.table("items", {.rows = 1000, .dim = 64, .init = normal(0.1)});
@@ -21,22 +14,19 @@
 //   }
 //   run.finish();
 //
-// There are two levels of access to the tables. At the *copying level*, Table::pull() returns
-// copies of rows and push() sends updates, and neither is ever aborted. At the *zero-copy level*,
-// for_each_block() gives pointers into the engine's memory. The drawback is that a block is aborted
-// and repeated if the membership changes while it runs, that is, if a node fails, leaves or joins.
+// At the *copying level*, Table::pull() returns copies of rows and push() sends updates, and
+// neither is ever aborted. At the *zero-copy level*, for_each_block() gives pointers into the
+// engine's memory, but a membership change aborts and repeats the block.
 //
 // *Collective operations* are the loops over blocks, evaluate(), sum(), barrier(), once(),
 // count_rows(), owned_keys(), checkpoint(), save() and finish(). All workers must call them in the
 // same order, and after each of them all workers see the same values in the tables.
 //
-// A process that replaces a failed one, or resumes from a checkpoint, starts the program from the
-// top and catches up with the job. When it reaches epochs() or commit(), the variables registered
-// with state() are restored, and it jumps to the current iteration. Collective operations that the
-// job has already completed return their recorded results at once. Pushes that the program makes on
-// its way to such a completed operation are ignored, because the tables contain them already.
-// Unregistered variables are not restored, so everything that must outlive an iteration belongs in
-// a table, a replica() or state().
+// A replacement or resumed process starts the program from the top and *catches up*. At epochs() or
+// commit(), its state() variables are restored, and it jumps to the current iteration. Collective
+// operations that the job has completed return their recorded results at once, and pushes on the
+// way to them are ignored. Everything that must outlive an iteration therefore belongs in a table,
+// a replica() or state().
 //
 // Thread safety: a Run belongs to one thread. Calls throw Error when the job has ended.
 #pragma once
@@ -93,52 +83,32 @@ class Run {
   // Declarations. All workers make the same ones, before any other call.
 
   Table table(const std::string& name, const TableShape& shape);
-  // Declares a table from a TableSpec, the lower-level form of TableShape. `details` can give the
-  // rows names, such as words or user ids, and cut ranges of rows into partitions (groups of rows).
+  // The lower-level form, in which `details` can name the rows and cut them into partitions.
   Table table(TableSpec spec, TableDetails details = {});
-  // Registers `values` as a *replica*, this worker's copy of a dense model. The program updates it
-  // in place, and step() averages it with the other workers' copies at the intervals that the
-  // scheme sets. After a collective operation all copies are their exact mean. `values` must start
-  // equal in all workers, and its memory must stay valid until finish().
+  // Registers `values` as a replica. The program updates it in place, step() averages it as the
+  // scheme says, and after a collective operation all replicas are their exact mean. `values` must
+  // start equal in all workers, and stay valid until finish(). The last `statistics` values, such
+  // as running variances, are not trained and are averaged only in collective operations.
   //
-  // The schemes that average replicas, such as local SGD and gossip, work directly on this memory
-  // while the program is inside a Hemiola function such as step(). If the program has replicas,
-  // such a scheme averages only those; otherwise it averages each worker's own copy of the tables.
-  // The tables of a program with replicas stay distributed over the nodes, as in a parameter
-  // server, and use the scheme "async", in which workers do not wait for each other. The last
-  // `statistics` values are not trained (an example is the running variance of batch
-  // normalisation). They are averaged only in collective operations, also under other schemes.
-  // Under the schemes of a parameter server, each worker counts in proportion to its steps since
-  // the last average.
-  //
-  // The averaging scheme "merge" is an exception to the previous paragraph. Under it, each node
-  // trains one copy of all tables and replicas, and the nodes combine their changes.
+  // An averaging scheme works directly on this memory during calls such as step(). The program's
+  // tables, which it would otherwise average, then stay distributed under "async". The exception is
+  // "merge", under which each node trains one copy of all tables and replicas. Under the schemes of
+  // a parameter server, each worker counts in proportion to its steps since the last average.
   void replica(const std::string& name, std::span<float> values, size_t statistics = 0);
-  // Declares a model that is trained in exact steps: synchronous steps whose result does not depend
-  // on the number of workers or on failures (exact_steps.h). Such a program has no tables and no
-  // replicas.
+  // Declares a model for exact steps (exact_steps.h). Such a program has no tables and no replicas.
   ExactSteps exact_steps(ExactModel model);
   // Declares a sampler that draws random keys of a table in proportion to `weights`, or uniformly
   // if there are none.
   KeySampler sampler(const Table& table, std::vector<float> weights = {});
   KeySampler sampler(SamplerSpec spec);  // the same for a range of a table's keys
-  // Registers a *hook*: maintenance on the tables, which runs while nobody trains. `when` selects
-  // the moments; for example, `start` is whenever training starts or resumes, or the membership has
-  // changed. At each such moment, every worker calls `action` once per round, for `rounds` rounds.
-  // A barrier follows each round, so a round sees what all workers have written in the one before.
-  // The `Parameters` argument gives zero-copy access to the tables. For example, a topic model
-  // rebuilds its counts, which a failure may have left half updated:
-  //
-  //   run.hook(Hook::When::start, 2, [](const Hook& hook, Parameters& rows) {
-  //     if (hook.round == 0) clear_counts(rows, hook.worker, hook.workers);
-  //     if (hook.round == 1) count_again(rows, hook.worker, hook.workers);
-  //   });
+  // Registers a *hook*: maintenance on the tables, which runs while nobody trains. At each moment
+  // that `when` selects, every worker calls `action` once per round, and a barrier follows each
+  // round. For example, a topic model rebuilds counts that a failure may have left half updated.
   //
   // `action` may be called from another thread than the program's, and must be safe to repeat.
   // Hooks do not run if the scheme averages the tables themselves (see replica()).
   void hook(Hook::When when, uint32_t rounds, std::function<void(const Hook&, Parameters&)> action);
-  // Tells the engine facts about the model and the data, such as the kind of model, which it saves
-  // with checkpoints and uses in reports (description.h).
+  // Describes the model and the data for checkpoints and reports (description.h).
   void describe(Description description);
 
   // Registers a variable that outlives an iteration of epochs() or commit(). It must have the same
@@ -152,15 +122,10 @@ class Run {
   void state(const std::string& name, std::function<std::string()> save,
              std::function<void(std::string_view)> load);
 
-  // These do what the methods of Table with the same names do, but for several tables at once.
-  // Their requests to a node travel together, so a pull waits for one round trip and not for one
-  // per table. No table may occur twice, and the results are in the order of the tables. If push()
-  // rejects one element of `parts`, for example for a wrong number of values, it pushes none.
-  // lookup() is like pull(), but never creates a row for an unknown key. prefetch() is a hint that
-  // the rows will be pulled in `steps` steps.
+  // Like the methods of Table, but for several tables in one round trip. No table may occur twice,
+  // and the results are in the order of `parts`. If push() rejects one part, it pushes none.
   //
   //   const std::vector<Pulled> rows = run.pull({{users, user_ids}, {items, item_ids}});
-  //   run.push({{users, user_ids, user_gradients}, {items, item_ids, item_gradients}});
   std::vector<Pulled> pull(const std::vector<TableKeys>& parts);
   std::vector<Pulled> lookup(const std::vector<TableKeys>& parts);
   void push(const std::vector<TableUpdates>& parts);
@@ -174,48 +139,36 @@ class Run {
   Loop<int> epochs(int count);
   // Makes a loop that does not use epochs() restartable. Register its counter with state(), and
   // call this first in every iteration. It takes a snapshot of the registered variables and sends
-  // no message: the snapshot reaches the other nodes with the next collective operation, and the
-  // job can then discard the recorded results of the collective operations of earlier iterations.
-  //
-  // In a replacement or resumed process, the first call overwrites the registered variables with
-  // the job's latest snapshot. That snapshot is from the start of the last iteration in which the
-  // job has completed a collective operation, so the loop continues there.
+  // no message. In a replacement or resumed process, the first call restores the snapshot of the
+  // last iteration in which the job has completed a collective operation.
   //
   // A new loop begins whenever the call comes from another line of the source than the previous
-  // call. If several loops share that line, for example in a function that trains one phase, give
-  // each a `name`, which then identifies the loop instead. Leave the last two arguments out.
+  // call. If several loops share that line, give each a `name`. Leave the last two arguments out.
   void commit(std::string_view name = {}, const char* file = __builtin_FILE(),
               int line = __builtin_LINE());
 
   // Loops over blocks.
 
   // This worker's share of the examples 0 to count - 1, in blocks of `size`. Faster workers get
-  // more blocks. The loop ends when all blocks are done; it must not be left earlier. `purpose`
-  // only decides whether the run's report, an HTML page of performance measurements, counts the
-  // time as training or as evaluation.
+  // more blocks. The loop must not be left early. `purpose` only decides how the report counts the
+  // time.
   Loop<Examples> blocks(size_t count, size_t size, Purpose purpose = Purpose::training);
-  // Calls `body` for this worker's share of the blocks that `plan` lists, with zero-copy access to
-  // the rows. A change of the membership aborts `body` with an exception, which it must let
-  // propagate. Every block that is not done is then repeated, possibly by another worker. If the
-  // rows have backups on a second node, a block is done only when its updates are on both nodes.
+  // Calls `body` for this worker's share of the blocks, with zero-copy access to the rows. A
+  // membership change aborts `body` with an exception, which it must let propagate. Every block
+  // that is not done (block.h) is then repeated, possibly by another worker.
   //
-  // To save time, the tables are not synchronised at the start of this call from the second epoch
-  // on, nor by an evaluate() or an end of the epoch that directly follows it. A program that pushes
-  // or steps in one of these places must call barrier() after its last push or step, and otherwise
-  // gets an Error. In a program with a replica(), all these places have a barrier anyway.
+  // Unless the program has a replica(), the tables are not synchronised at the start of this call
+  // from the second epoch on, nor by an evaluate() or an end of the epoch that directly follows it.
+  // A program that pushes or steps in one of these places must then call barrier(), or gets an
+  // Error.
   Totals for_each_block(const BlockPlan& plan, const std::function<void(Block&)>& body);
-  // A plan for data in which every example touches one row of each of two partitioned tables, as a
-  // rating touches a user and an item. `rows` and `columns` must be the first and the second table
-  // that the program has declared, both divided into partitions (groups of rows) by
-  // TableShape::partitions.
+  // A plan for data in which every example touches one row of each of two tables. They must be the
+  // program's first and second table, and both need TableShape::partitions. `rows` should be the
+  // larger one, because under "rotate" its partitions stay in place.
   //
-  // The plan has one block for each pair of partitions. If `columns` has P partitions, the block
-  // with the index b = i * P + j stands for the examples that touch partition i of `rows` and
-  // partition j of `columns`, and examples[b] says how many there are. The engine avoids running
-  // two blocks of the same partition at once, so that workers do not update the same parameters.
-  // `rows` should be the larger table, because under the scheme "rotate" (as in distributed SGD for
-  // matrix factorisation) its partitions stay in place while those of `columns` move between the
-  // nodes.
+  // If `columns` has P partitions, block b = i * P + j has the examples[b] examples that touch
+  // partition i of `rows` and partition j of `columns`. The engine avoids running two blocks of the
+  // same partition at once.
   BlockPlan grid(const Table& rows, const Table& columns, std::span<const uint32_t> examples) const;
   // Inside a block: adds `value` to the loop's sum number `which`, for example to the loss. After
   // the loop, totals()[which] has that sum over the blocks of all workers.
@@ -223,11 +176,9 @@ class Run {
   // The sums of add() and the number of examples in the last loop over blocks.
   const Totals& totals() const;
 
-  // Ends a step, which is one update of the model such as a mini-batch. `examples` is the number of
-  // examples in it; 0 stands for all examples of the current block. This advances the worker's
-  // clock (its count of steps), by which the scheme bounds staleness and decides when to average
-  // replicas, so it may wait for other workers. A block of blocks() in which the program does not
-  // call it gets one step at its end.
+  // Ends a step and advances the worker's clock, so it may wait for other workers. An `examples` of
+  // 0 stands for the whole current block. A block of blocks() without this call gets one step at
+  // its end.
   void step(size_t examples = 0);
 
   // Other collective operations.
@@ -240,14 +191,11 @@ class Run {
   double sum(double value);
   std::vector<double> sum(std::vector<double> values);
   void barrier();
-  // The number of rows of a table. For a sparse table, in which any 64-bit number is a key, this
-  // counts the rows that are stored.
+  // The number of rows of a table. For a sparse table, this counts the rows that are stored.
   uint64_t count_rows(const Table& table);
-  // Divides the keys of all rows among the workers, and returns this worker's share. In a sparse
-  // table, a key goes to a worker on the node that owns (stores) the row. The workers can then pull
-  // their rows in batches, for example to export a large table. A process that is catching up with
-  // the job gets no keys, and the keys of a worker that fails are not given to another. Such an
-  // export can thus miss rows, whereas the model that finish() saves has all of them.
+  // Returns this worker's share of the keys of all rows; in a sparse table, its node owns them. A
+  // process that is catching up gets no keys, and those of a failed worker are not given to
+  // another. An export by these keys can thus miss rows, unlike the model that finish() saves.
   std::vector<int64_t> owned_keys(const Table& table);
   // One worker runs `action` while the others wait. If its node fails, another worker repeats it.
   void once(const std::function<void()>& action);
@@ -259,34 +207,28 @@ class Run {
   // failure may have lost updates of the tables since the start of an evaluate() that directly
   // precedes this call, training continues, and finish() saves the final model instead.
   void save();
-  // Waits for all workers, checks that the model has no NaN or infinite values, and saves it
-  // together with summary.json, the file with the run's results.
+  // Waits for all workers, checks that the model is finite, and saves it and summary.json.
   Result finish();
-  // Ends this worker's part in the job with a failure, and tells the other nodes what `error` says.
-  // An Error fails the whole job. After any other exception only this node leaves, if the others
-  // can continue. They cannot, for example, if the setting cluster.on_loss (what to do when a node
-  // fails) is "end" or fewer than cluster.min_nodes nodes would remain. Only a program that uses
-  // join() needs to call this, because run() does the same when `work` throws.
+  // Ends this worker with a failure, and tells the other nodes why. An Error fails the whole job.
+  // After any other exception only this node leaves, if the others can continue (see
+  // cluster.on_loss and cluster.min_nodes). Only a program that uses join() needs to call this.
   void fail(const std::exception& error);
 
   // Reporting.
 
-  // Adds metrics to the record (the list of results) of the current epoch; the name "loss" sets its
-  // training loss. All workers must log the same values. After the last epoch this adds to the
-  // result in summary.json, and in a program without epochs() each call makes a record of its own.
+  // Adds metrics to the record of the current epoch; the name "loss" sets its training loss. All
+  // workers must log the same values. After the last epoch this adds to summary.json, and in a
+  // program without epochs() each call makes a record of its own.
   void log(const std::vector<Metric>& metrics);
-  // Adds points to the learning curves in the run's report, and to nothing else. It may be called
-  // at any time, even in every step, and by any of the workers. Only the values of the worker for
-  // which is_leader() is true are plotted.
+  // Adds points only to the learning curves in the run's report. Any worker may call it at any
+  // time, but its values are plotted only if is_leader().
   void plot(const std::vector<Metric>& metrics);
   // The records so far, with that of the current epoch at the end.
   std::span<const EpochRecord> history() const;
-  // The stream of the run's events. Messages that the program writes to it reach the same
-  // listeners, such as the terminal output, as those of the engine.
+  // The run's events. What the program emits here reaches the same listeners.
   EventStream& events();
 
-  // Whether the scheme, which the command that launched the job may have set, is one that averages
-  // replicas.
+  // Whether the scheme, which the launching command may have set, averages replicas.
   bool averages() const;
   // The job's random seed: the setting job.seed, which the launching command may have set too.
   uint64_t seed() const;
@@ -296,19 +238,16 @@ class Run {
   // This worker's number in the job, from 0. A process that replaces a failed one takes over the
   // numbers of the failed workers.
   int id() const;
-  // What workers() was at the very first start of the job. The two differ only in a run that
-  // resumes from a checkpoint with another number of workers: a job that began with 8 and resumes
-  // with 4 has workers() == 4 and planned_workers() == 8. If the size of your blocks depends on the
-  // number of workers, use this one, so that a resumed run has the same blocks as its checkpoint.
+  // What workers() was at the very first start of the job, before any resume. If the size of your
+  // blocks depends on the number of workers, use this one, so that a resumed run has the same
+  // blocks as its checkpoint.
   int planned_workers();
-  // Whether this is the lowest-numbered worker of the leader, the node that currently coordinates
-  // the job and reports its progress. When that node fails, another one takes over.
+  // Whether this is the first worker of the current leader. That can change after a failure.
   bool is_leader();
   // This node's time in seconds, from an arbitrary origin. In simulate() it is the virtual time.
   double now();
-  // In simulate(), lets this worker compute for so many virtual seconds, in addition to the time
-  // that step() charges for each example (Simulation::ns_per_example). In a real run it does
-  // nothing.
+  // In simulate(), charges virtual seconds in addition to Simulation::ns_per_example. In a real run
+  // it does nothing.
   void spend(double seconds);
 
  private:
@@ -324,12 +263,10 @@ class Run {
 // meanwhile. Throws Error if the setting cluster.workers is above 1, for which run() is needed.
 Run join(const Config& config = {});
 
-// The argument of Program::prepare, which may copy these fields and keep using the copies after it
-// has returned.
+// The argument of Program::prepare. Copies of its fields stay usable after that call.
 struct Preparation {
-  // The folder of the checkpoint from which the run resumes, if any. It is always empty if the job
-  // is configured to keep its membership in etcd or on a shared file system, because a node may
-  // then learn of the checkpoint only later.
+  // The checkpoint from which the run resumes, if any. It is always empty if the membership is kept
+  // in etcd or a shared folder, because a node may then learn of the checkpoint only later.
   std::string resumed_from;
   // Copies files between nodes. It is null in a one-node job and in simulate().
   std::shared_ptr<FileExchange> files;
@@ -352,28 +289,24 @@ struct Program {
   // own everything that it uses.
   std::function<void(const Preparation&)> prepare;
   std::function<void(Run&)> work;
-  // Optional, and ignored without `prepare`: is called after it, and may return settings with a
-  // different scheme or other options of synchronisation (the settings sync.*), for example because
-  // the model has turned out to be too large for replicas. Nodes that end up with different schemes
-  // refuse to train together.
+  // Optional, and ignored without `prepare`: is called after it, and may change the settings
+  // sync.*, for example if the model is too large for replicas. Nodes that end up with different
+  // schemes refuse to train together.
   std::function<std::optional<EngineSettings>()> revise_settings = {};
 };
 
-// Joins like join(), calls `work` in each of this node's workers, and finishes the run. If `work`
-// throws Error, the job fails on all nodes. After another exception only this node leaves, if the
-// others can continue (see Run::fail()). In the first case this function throws an Error that
-// describes the job's failure, and in the second it rethrows the exception.
+// Joins like join(), calls `work` in each of this node's workers, and finishes the run. An
+// exception from `work` acts like Run::fail(). This function then throws an Error that describes
+// the job's failure, or rethrows the exception if only this node has left.
 //
-// If `work` returns without having called finish(), run() calls it. The local variables of `work`
-// are gone by then, so everything that hooks and the Description refer to must outlive `work`. A
-// program with a replica or with exact steps must call finish() itself, because the model is in its
-// variables.
+// If `work` has not called finish(), run() calls it, so everything that hooks and the Description
+// refer to must outlive `work`. A program with a replica or with exact steps must call finish()
+// itself, because the model is in its variables.
 Result run(const Config& config, const std::function<void(Run&)>& work);
 Result run(const Config& config, const Program& program);
 
-// Like run(), but with all nodes in this process, on simulated computers and in virtual time. The
-// run is deterministic for a given configuration. Only one worker runs at a time. What run() says
-// about a `work` that does not call finish() applies here too.
+// Like run(), but with all nodes in this process and in virtual time. The run is deterministic for
+// a given configuration. Only one worker runs at a time.
 Result simulate(const Config& config, const std::function<void(Run&)>& work);
 Result simulate(const Config& config, const Program& program);
 

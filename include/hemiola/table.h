@@ -1,31 +1,15 @@
 // Tables: the shared parameters of a job, as rows of floats that every worker can read and add to.
-//
-// Where a row is stored, and how old a value that a worker reads may be, is decided by the job's
-// synchronisation *scheme* (Config::scheme), such as "ssp(3)" (stale synchronous parallel) or
-// "allreduce". Your training code is the same under all schemes. In these examples `run` is the Run
-// (run.h), a worker's handle on the job:
+// The scheme decides where a row is stored and how stale a read may be, but the code is the same:
 //
 //   Table items = run.table("items", {.rows = 1000, .dim = 64, .init = normal(0.1)});
 //   Pulled rows = items.pull(keys);    // copies of the rows
 //   items.push(keys, deltas);          // adds to the rows
 //
 // A table without `rows` is *sparse*: any 64-bit number is a key, and a row takes memory only once
-// it is used. Other tables are *dense*. A table with an optimizer takes gradients, which the node
-// that owns (stores) each row applies:
+// it is used. A table with an optimizer takes gradients, which the owner of each row applies.
 //
-//   Table users = run.table("users", {.dim = 64, .init = normal(0.1), .optimizer = adagrad(0.05)});
-//   users.push(ids, gradients);
-//
-// This header is the *copying level* of the API, at which the program works on copies of rows. When
-// a node fails, leaves or joins, calls of this level are not aborted. They wait until the job has
-// agreed on the new set of nodes, and then continue. The alternative is the *zero-copy level*,
-// Run::for_each_block(), which gives pointers to the rows in the memory of the engine (this
-// library).
-//
-// A *block* is a part of the training data that is assigned to one worker. A *collective operation*
-// is a call that all workers make in the same order, such as a barrier or a loop over blocks. The
-// *placement* is the setting that decides whether rows are also moved or replicated to the nodes
-// that use them; under "static" they stay with their owners.
+// These calls are the copying level of the API (run.h). A membership change delays them, but does
+// not abort them.
 #pragma once
 
 #include <concepts>
@@ -57,10 +41,9 @@ Init normal(double deviation);
 // All rows, one after the other. Every worker must give the same values.
 Init values(std::vector<float> row_after_row);
 
-// Sparse tables and tables with an optimizer cannot have `partitions` (see below). Such tables also
-// need a scheme that adds up all pushes, as "ssp(3)" and the default scheme do. A scheme that
-// averages each worker's own copy (replica) of the model is allowed only if the program has
-// declared a separate replica for it to average (Run::replica).
+// Sparse tables and tables with an optimizer cannot have `partitions`. They need a scheme that adds
+// up all pushes, such as "ssp(3)". An averaging scheme is allowed only if the program has a
+// Run::replica() for it to average.
 struct TableShape {
   // The keys are 0 to rows - 1. With 0 the table is sparse, and any 64-bit number is a key.
   uint64_t rows = 0;
@@ -75,23 +58,16 @@ struct TableShape {
   // start as zeros and are part of checkpoints, but schemes that average replicas do not average
   // them.
   uint64_t state_dim = 0;
-  // The number of partitions (groups of rows), or 0 for none. They serve to cut the training data
-  // into a grid, in which each block uses one partition of each of two tables (Run::grid). Row r is
-  // in partition `r % partitions`, at index `r / partitions`. Under the scheme "rotate" whole
-  // partitions move to the node that needs them next.
+  // The number of partitions for Run::grid() and "rotate", or 0 for none. Row r is in partition `r
+  // % partitions`, at index `r / partitions`.
   uint32_t partitions = 0;
-  // Makes every push count exactly once, as is needed when the rows hold counters. When a node
-  // fails in the middle of a block, some of its pushes may have arrived, and the block is repeated.
-  // An exact table skips the pushes that it already has. This requires that all pushes are made in
-  // Run::blocks() or in Run::once(), which runs a function on one worker as if it were a block. A
-  // block must also push the same keys in the same order each time. It costs two floats in each row
-  // for each worker of the job.
+  // Makes every push count exactly once, even if its block is repeated after a failure. All pushes
+  // must be made in Run::blocks() or Run::once(), and a block must push the same keys in the same
+  // order each time. It costs two floats in each row for each worker of the job.
   bool exact = false;
 
-  // The next two members limit the growth of a sparse table. A table with such a limit cannot be
-  // `exact`, have `state_dim`, be changed with Table::edit(), or be used with the scheme
-  // "bsp strict" (bulk synchronous parallel that is reproducible bit for bit). The placement of
-  // such a table is always "static".
+  // The next two members limit the growth of a sparse table. Such a table cannot be `exact`, have
+  // `state_dim`, or be used with Table::edit() or "bsp strict". Its placement is always "static".
 
   // A key gets a stored row only when it has been pushed to this many times, by all workers
   // together. The number is from 1 to 255. Earlier pushes are dropped, and the key reads as its
@@ -108,12 +84,10 @@ struct TableShape {
   uint64_t expire_after = 0;
 };
 
-// Optional details for the overload of Run::table() that takes a TableSpec, the engine's own
-// description of a table.
+// Optional details for the overload of Run::table() that takes a TableSpec.
 struct TableDetails {
-  // What the rows stand for: ranges of rows of one kind, such as users and items, and a function
-  // that gives each row's name. With these a checkpoint can be resumed on data that have more rows,
-  // or the same rows in another order. `names` must stay valid until the run has ended.
+  // What the rows stand for. With these a checkpoint can be resumed on data that have more rows, or
+  // the same rows in another order. `names` must stay valid until the run has ended.
   std::vector<RowKind> kinds = {};
   RowNames names = {};
   // For the scheme "rotate": ranges of rows, each with the number of partitions it is cut into.
@@ -165,9 +139,8 @@ class Table {
   Pulled pull(const Keys& keys) const;
   // Like pull(), but copies into `rows`, which gets a row for each key, one after the other.
   void pull_into(const Keys& keys, std::span<float> rows) const;
-  // Like pull(), but it never makes a sparse table store a row, so it is meant for evaluation on
-  // unknown ids. Depending on the scheme and the placement, pull() and prefetch() also ask a row's
-  // owner to send later changes, which makes the owner create the row if it is missing.
+  // Like pull(), but for evaluation on unknown ids. It never makes a sparse table store a row, as
+  // pull() and prefetch() do under some schemes and placements.
   Pulled lookup(const Keys& keys) const;
   // Adds `updates`, which has one row for each key, to the table. Keys may repeat. If the table has
   // an optimizer, `updates` are gradients of `dim` floats, and each row takes one step with the sum
@@ -178,9 +151,9 @@ class Table {
   // resumes from a checkpoint or replaces a failed one gets the rate that one of the workers had
   // set, so all workers should set the same rate.
   void set_learning_rate(double rate) const;
-  // Returns rows that may be changed in place. The changes are pushed at the latest by the next
-  // Run::step(), which ends a training step, or the next collective operation. Exact tables and
-  // tables with an optimizer do not allow this.
+  // Returns rows that may be changed in place. The changes are pushed by the next Run::step() or
+  // collective operation at the latest. Exact tables and tables with an optimizer do not allow
+  // this.
   Edited edit(const Keys& keys) const;
   // A hint that this worker will pull these rows in `steps` steps from now. Returns at once.
   void prefetch(const Keys& keys, uint32_t steps = 1) const;
@@ -188,8 +161,7 @@ class Table {
   // Run::owned_keys().
   std::vector<float> values() const;
 
-  // The table's number in calls of Parameters, the interface of the zero-copy level. Tables are
-  // numbered in the order of declaration.
+  // The table's number in calls of Parameters. Tables are numbered in the order of declaration.
   TableId id() const { return id_; }
 
  private:
@@ -200,8 +172,7 @@ class Table {
   TableId id_;
 };
 
-// Run::pull(), lookup(), prefetch() and push() access several tables in one call. These are their
-// arguments for one of the tables.
+// One table's arguments of Run::pull(), lookup(), prefetch() and push().
 struct TableKeys {
   Table table;
   Keys keys;
@@ -218,7 +189,7 @@ class KeySampler {
  public:
   std::vector<int64_t> draw(uint32_t count) const;
 
-  // The sampler's number in Parameters::prepare_sample(), which draws rows at the zero-copy level.
+  // The sampler's number in Parameters::prepare_sample().
   uint32_t id() const { return id_; }
 
  private:

@@ -1,10 +1,5 @@
-// Settings as the user wrote them, before they are checked.
-//
-// The same key may be written in several places, such as a job file (the TOML file that configures
-// a training job) and the command line. WrittenSettings keeps only the last entry for each
-// key, and copies the values into a Settings object, which lists the keys that exist and the values
-// that they allow (core/text/settings.h). Each entry remembers where it was written, so that an
-// error can point there.
+// Settings as the user wrote them, before they are checked. Only the
+// last entry for each key is kept. Each entry remembers where it was written, for error messages.
 #pragma once
 
 #include <span>
@@ -19,7 +14,7 @@ namespace hemiola {
 
 struct WrittenSetting {
   std::string key;
-  Written value;  // a bool, a number or a string
+  Written value;
   // Whether the value has a type, as in a job file. Otherwise it is text that is not parsed yet.
   bool typed = false;
   std::string where;     // "job.toml:12", "the command line"
@@ -48,13 +43,10 @@ class WrittenSettings {
   std::vector<WrittenSetting> entries_;
 };
 
-// Throws Error for an entry whose key does not exist. The message suggests the most similar of the
-// `known` keys.
+// Throws an Error that suggests the most similar of the `known` keys.
 [[noreturn]] void refuse_unknown_key(const WrittenSetting& entry,
                                      std::span<const std::string_view> known);
-// Throws Error for an entry that has no effect. `condition` says which value another setting would
-// need for the entry to take effect, such as `train.optimizer = "sgd", not "adagrad"`. It
-// comes from Settings::unmet().
+// Throws Error for an entry that has no effect. `condition` comes from Settings::unmet().
 [[noreturn]] void refuse_without_effect(const WrittenSetting& entry, const std::string& condition);
 
 }  // namespace hemiola

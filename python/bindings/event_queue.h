@@ -1,11 +1,7 @@
-// Carries the events of a training run, such as the end of an epoch, from the threads of Hemiola's
-// C++ library (the *engine*) to Python.
+// A bounded queue that carries a run's events to a Python thread (python/hemiola/_events.py).
 //
-// A listener (the callback that receives events) runs on the thread that emits the event, which may
-// be the one that sends this process's heartbeats. It must therefore neither wait for the GIL nor
-// run a user's code. So the listener only appends the event to this queue, and a Python thread
-// (python/hemiola/_events.py) takes it from there. The queue is bounded, because that thread may
-// fall behind.
+// Listeners may run on the thread that sends heartbeats, so they must neither wait for the GIL nor
+// run a user's code.
 #pragma once
 
 #include <cstddef>
@@ -24,9 +20,7 @@ class EventQueue {
  public:
   explicit EventQueue(size_t capacity) : capacity_(capacity) {}
 
-  // Appends an event in its JSON form. A `progress` event, which is a periodic update on the
-  // current epoch, replaces the last event in the queue if that is a `progress` event too. In all
-  // other cases the event is dropped if the queue is full.
+  // Consecutive `progress` events replace each other. Otherwise a full queue drops the event.
   void push(std::string json, bool is_progress) {
     const std::lock_guard lock(mutex_);
     if (is_progress && ends_with_progress_ && !events_.empty()) {
@@ -40,7 +34,6 @@ class EventQueue {
     }
   }
 
-  // Removes and returns the oldest event, if there is one.
   std::optional<std::string> pop() {
     const std::lock_guard lock(mutex_);
     if (events_.empty()) return std::nullopt;

@@ -14,8 +14,7 @@ namespace {
 
 using Texts = std::map<std::string, std::string>;
 
-// A start-up message with its settings parsed, because the Broker in _ray.py also needs their
-// defaults.
+// The settings are parsed because the Broker also needs their defaults.
 struct ParsedStartupMessage : StartupMessage {
   Job job;
 };
@@ -33,7 +32,6 @@ ParsedStartupMessage read_startup_message(const nb::bytes& bytes) {
   return {std::move(startup), make_job(text)};
 }
 
-// The status in the outcome that a node has sent on its control connection, or else `otherwise`.
 int reported_status(const nb::bytes& sent, int otherwise) {
   NodeReports reports;
   reports.append({sent.c_str(), sent.size()});
@@ -56,8 +54,7 @@ std::map<std::string, std::vector<std::string>> files_of(const ParsedStartupMess
   return files;
 }
 
-// Returns the encoded start-up message for a node that runs in an actor, with the addresses and
-// paths that are valid on the actor's machine.
+// Encodes the message with the addresses and paths that are valid on the actor's machine.
 nb::bytes startup_message_for_actor(const ParsedStartupMessage& parsed, const Texts& place,
                                     const Texts& settings) {
   StartupMessage startup = parsed;

@@ -22,8 +22,7 @@ bool add_number(std::string& text, Number number) {
   return true;
 }
 
-// Appends an id that is a 64-bit integer or an ASCII word that needs no escaping. For any other id
-// it appends nothing and returns false.
+// Appends nothing and returns false unless the id is a 64-bit integer or a plain ASCII word.
 bool add_plain_id(std::string& text, PyObject* id) {
   if (PyLong_CheckExact(id)) {
     int overflow = 0;
@@ -64,9 +63,8 @@ template <class T>
 using Numbers = nb::ndarray<const T, nb::ndim<1>, nb::c_contig>;
 using Cells = std::vector<nb::object>;  // by column: a list, or Numbers<int64_t>
 
-// Visits the cells row by row. It calls number(column, int64_t) for a cell of an array, and
-// other(column, value, the column's element of `encoders`) for a cell of a list. Error messages
-// count the rows from `first_row` on.
+// Row by row, calls number(column, int64_t) for the cells of arrays and other(column, value,
+// encoder) for those of lists. Error messages count the rows from `first_row` on.
 template <class Number, class Other>
 void for_each_cell(const Cells& columns, const nb::list& encoders, size_t first_row, Number number,
                    Other other) {
@@ -157,8 +155,7 @@ void borrow_examples(MemoryData& data, const nb::dict& arrays) {
   find("wide_index", to.wide_index);
 }
 
-// Training consumes its data, so a second training needs a copy. The arrays of borrow_examples()
-// are shared and not copied.
+// Training consumes its data, so a second training needs a copy. Borrowed arrays stay shared.
 std::unique_ptr<MemoryData> copy_of(const MemoryData& data) {
   auto copy = std::make_unique<MemoryData>();
   copy->users.append(data.users), copy->items.append(data.items);

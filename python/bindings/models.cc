@@ -89,8 +89,7 @@ auto score(const ModelReader& model, const std::string& path, uint32_t threads,
   return std::tuple(std::move(text), std::move(quality), scored.note);
 }
 
-// For each role, such as user or item, returns the index of the column that has a usual name for
-// that role, if there is one. The rules are those for the header line of a file.
+// Recognises the columns by the rules for the header line of a file.
 auto columns_by_role(const std::vector<std::string>& names, bool triples) {
   std::vector<std::optional<size_t>> places;
   for (const ColumnRole& role : triples ? triple_roles() : rating_roles()) {

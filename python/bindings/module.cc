@@ -7,7 +7,6 @@
 namespace hemiola {
 namespace {
 
-// Raises an Error as an exception of the Python class `type`, with its code.
 void translate_error(const std::exception_ptr& exception, void* type) {
   try {
     std::rethrow_exception(exception);

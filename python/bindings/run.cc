@@ -32,8 +32,7 @@ struct ResultOwner {
   std::shared_ptr<JoinedRun> joined;
 };
 
-// Python's `atexit` handlers cannot change the exit code, so this registers a C handler that runs
-// after them.
+// Registers a C handler, because Python's `atexit` handlers cannot change the exit code.
 void override_exit_code(int code) {
   static int exit_with = 0;
   exit_with = code;
@@ -79,8 +78,7 @@ nb::list history_of(Self self) {
   return records;
 }
 
-// Like Run::is_leader(), but returns false in a process that has joined after the end of the job,
-// because finish() must succeed there too.
+// False in a process that has joined after the end of the job, where finish() must succeed too.
 bool leads_at_end(Run& run) {
   try {
     return run.is_leader();

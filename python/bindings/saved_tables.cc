@@ -1,9 +1,7 @@
-// Reads a table of a saved model in place, for python/hemiola/_parameter_server/saved.py.
+// Reads a table of a saved model in place.
 //
-// The table may be larger than the memory, so its shards (hemiola/storage/shard.h) are mapped and
-// never loaded. The rows of a shard are in no order that could be searched. The first look-up
-// therefore builds a hash index, which holds only the positions of the rows and compares with the
-// ids in the files.
+// The shards may be larger than the memory, so they are mapped. Their rows are unsorted, so the
+// first look-up builds a hash index, which holds only positions and compares with the mapped ids.
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -19,7 +17,7 @@
 namespace hemiola {
 namespace {
 
-// A row's *position* is its index in the concatenation of all shards. This class is thread-safe.
+// A row's position is its index in the concatenation of all shards. This class is thread-safe.
 class MappedTable {
  public:
   // Verifies the files, which reads them once.
@@ -40,8 +38,7 @@ class MappedTable {
     for (const MappedShard& shard : shards_) shard.file->release_pages();
   }
 
-  // Sets found[i] to whether ids[i] has a row. Unless `rows` is empty, it also copies the rows
-  // found.
+  // If `rows` is empty, only `found` is set.
   void look_up(std::span<const uint64_t> ids, std::span<bool> found, std::span<float> rows) const {
     {
       const std::lock_guard lock(index_mutex_);
@@ -96,9 +93,8 @@ class MappedTable {
     std::memcpy(to, shard.values + (position - shard.first) * bytes, bytes);
   }
 
-  // Returns the cell that has the id's position, or else the free cell in which it belongs. The top
-  // bits of the hash choose the first cell to try. They also choose the partition, so the cells of
-  // one partition are adjacent.
+  // Returns the id's cell, or the free one in which it belongs. The top bits of the hash choose
+  // both the first cell to try and the partition, so a partition's cells are adjacent.
   size_t cell_of(const std::vector<uint32_t>& index, uint64_t id) const {
     auto cell = static_cast<size_t>(__uint128_t{table::hash_of(Key{id})} * index.size() >> 64);
     while (index[cell] != kFree && id_at(index[cell]) != id) {

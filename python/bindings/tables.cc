@@ -1,11 +1,8 @@
-// The methods of hemiola._core.Worker (worker.h) for tables and samplers, which Python refers to by
-// their numbers.
+// The methods of hemiola._core.Worker for tables and samplers.
 //
-// A pull or a push evicts the interpreter from the processor's caches, after which each line of
-// Python costs many times as much as in a tight loop. So these calls take the script's arguments
-// unchecked, and handle the usual case themselves. For any other arguments they return None or
-// false, and python/hemiola/_parameter_server converts the arguments or reports what is wrong with
-// them.
+// A pull or a push evicts the interpreter from the CPU's caches, which makes each line of Python
+// around it expensive. So these calls take the script's arguments unchecked. If those need
+// conversion, they return None or false, and Python converts or rejects them.
 #include <nanobind/ndarray.h>
 #include <nanobind/stl/tuple.h>
 #include <nanobind/stl/vector.h>
@@ -31,7 +28,6 @@ using InitFields = std::tuple<std::string, double, double, nb::object>;
 // The fields of RowOptimizer in their order.
 using OptimizerFields = std::tuple<std::string, float, float, float, float, float>;
 
-// The NumPy objects that the calls need, which are looked up only once.
 struct NumPy {
   nb::object module = nb::module_::import_("numpy");
   nb::object ndarray = module.attr("ndarray"), empty = module.attr("empty");
@@ -79,8 +75,6 @@ size_t declare_table(PythonWorker& self, const std::string& name, uint64_t rows,
   });
 }
 
-// Computes the initial values that the rows with these ids have in the table `number` of a job with
-// this seed.
 void initial_rows(const InitFields& init, uint64_t seed, uint64_t number, uint32_t dim,
                   nb::handle id_array, nb::handle row_array) {
   TableSpec spec{.row_length = dim, .init = init_from(init).rule};
@@ -94,8 +88,7 @@ void initial_rows(const InitFields& init, uint64_t seed, uint64_t number, uint32
   }
 }
 
-// Rows are short, so calling memcpy would cost as much as the copy itself. Whole cache lines are
-// copied with a constant size, which the compiler inlines.
+// Rows are too short to be worth a call of memcpy. The compiler inlines copies of a constant size.
 void copy_row(std::span<const float> row, float* to) {
   constexpr size_t kLine = 16;
   size_t at = 0;
@@ -126,7 +119,6 @@ class ReadyArray {
   bool is_ready_ = false;
 };
 
-// Returns a new array with room for one row per id.
 nb::object array_for(const ReadyArray<int64_t>& ids, size_t dim, const NumPy& numpy) {
   nb::list shape;
   for (const Py_ssize_t length : ids.shape()) shape.append(length);
@@ -160,7 +152,6 @@ void sum_bags(const Pulled& rows, size_t first, nb::handle length_array, nb::han
   }
 }
 
-// Returns None if the ids need conversion.
 nb::object pull_rows(PythonWorker& self, const NumPy& numpy, size_t table, size_t dim,
                      nb::handle id_array) {
   const ReadyArray<int64_t> ids(id_array, numpy, numpy.int64);
@@ -174,7 +165,6 @@ nb::object pull_rows(PythonWorker& self, const NumPy& numpy, size_t table, size_
 // A table's number, its `dim`, and ids.
 using PullPart = std::tuple<size_t, size_t, nb::object>;
 
-// Returns a list with an array for each part, or None if any ids need conversion.
 nb::object pull_tables(PythonWorker& self, const NumPy& numpy, const std::vector<PullPart>& parts,
                        bool is_lookup) {
   std::deque<ReadyArray<int64_t>> ids;
@@ -202,9 +192,8 @@ bool can_push(const ReadyArray<int64_t>& ids, const ReadyArray<float>& updates, 
          std::cmp_equal(updates.shape().back(), dim);
 }
 
-// Returns false, and pushes nothing, if an array needs conversion, if the shapes do not fit, or if
-// the table `adds` and an update is not finite. The last check is needed because the engine checks
-// gradients at once, but checks plain additions only when the row is sent or saved.
+// Returns false, and pushes nothing, if the arguments are not ready or an addition is not finite.
+// The engine checks gradients at once, but additions only when the row is sent or saved.
 bool push_rows(PythonWorker& self, const NumPy& numpy, size_t table, size_t dim, bool adds,
                nb::handle id_array, nb::handle update_array) {
   const ReadyArray<int64_t> ids(id_array, numpy, numpy.int64);
@@ -245,7 +234,6 @@ bool push_tables(PythonWorker& self, const NumPy& numpy, const std::vector<PushP
 // Each part is a table's number and an array of int64.
 using IdParts = std::vector<std::tuple<size_t, nb::object>>;
 
-// Calls work(run, keys) with the keys of these parts.
 template <class Work>
 auto call_with_keys(PythonWorker& self, const IdParts& parts, const Work& work) {
   std::deque<Ids> ids;

@@ -45,8 +45,7 @@ class Training {
     return status;
   }
 
-  // Asks the run to stop gracefully. Returns false if the run has not begun, in which case there is
-  // nothing to save.
+  // Returns false if the run has not begun, in which case there is nothing to save.
   bool request_stop() {
     stop_.request_stop();
     return has_started_;
@@ -57,8 +56,7 @@ class Training {
   std::atomic<bool> has_started_ = false;
 };
 
-// Whether a setting only affects how the model is trained, and names no file, folder, address or
-// process.
+// Whether a setting only affects training, and names no file, folder, address or process.
 bool is_learning_setting(const std::string& key) {
   const KnownSetting* known = find_known(key);
   if (!known || known->setting.names() != Setting::Path::none) return false;

@@ -1,15 +1,9 @@
-// Wraps hemiola::Run (hemiola/run.h) for Python. A Run is the handle on a training job that each
-// *worker* (training thread) has. python/hemiola/_run.py builds the public class on it. The
-// *engine* is Hemiola's C++ library, and `nb` is nanobind.
+// Wraps hemiola::Run for Python.
 //
-// Every call of the engine releases the GIL, because it may wait for other nodes, and the functions
-// that the engine calls back take it again. A Python exception in such a function crosses the
-// engine as a plain C++ exception, which the engine may handle like any other. PythonWorker keeps
-// the Python exception, which is raised when the call returns.
+// Every call of the engine releases the GIL, and callbacks take it again. A Python exception in a
+// callback crosses the engine as a plain C++ exception, and is raised when the call returns.
 //
-// Python decides when its objects die, but the engine's loops (the C++ ranges that Run::epochs()
-// and similar methods return) must be destroyed before their Run. So PythonWorker owns all of them,
-// and Python refers to a loop by a number.
+// Loops must be destroyed before their Run, so PythonWorker owns them and Python holds numbers.
 #pragma once
 
 #include <cstdint>
@@ -35,8 +29,7 @@ namespace hemiola {
 // The inverse of to_string(ErrorCode). Returns ErrorCode::job_failed for any other name.
 ErrorCode error_code_named(std::string_view name);
 
-// The memory of a contiguous Python object, such as a NumPy array. Constructing and destroying it
-// needs the GIL.
+// The memory of a contiguous Python object. Constructing and destroying it needs the GIL.
 class PythonBuffer {
  public:
   explicit PythonBuffer(nb::handle object, int flags = PyBUF_FORMAT) {
@@ -57,8 +50,7 @@ class PythonBuffer {
   Py_buffer view_;
 };
 
-// A contiguous array whose type Hemiola's Python code has checked. It must be writable unless T is
-// const.
+// The caller has checked the array's type. It must be writable unless T is const.
 template <class T>
 class PythonArray : private PythonBuffer {
  public:
@@ -68,30 +60,27 @@ class PythonArray : private PythonBuffer {
   }
 
   std::span<T> all() const { return {static_cast<T*>(view_.buf), bytes().size() / sizeof(T)}; }
-  // For an array that is to be filled with `count` numbers.
   std::span<T> exactly(size_t count) const {
     if (all().size() != count) throw nb::value_error("the array has the wrong size");
     return all();
   }
 };
 
-// The objects that the engine has created for this worker. NumPy arrays that view the engine's
-// memory share the ownership of this struct.
+// NumPy arrays that view the engine's memory share the ownership of this struct.
 struct JoinedRun {
   explicit JoinedRun(const Config& config) : run(join(config)) {}
 
   Run run;
-  std::vector<Table> tables;         // matrices of parameters that all workers share
-  std::vector<KeySampler> samplers;  // these draw random row indices of a table
+  std::vector<Table> tables;
+  std::vector<KeySampler> samplers;
   std::map<uint64_t, std::function<std::optional<uint64_t>()>> loops;  // by number, until closed
 };
 
 // Thread safety: all methods need the GIL, and one thread at a time may be in a call of the engine.
 class PythonWorker {
  public:
-  // Joins the job. `fetch_checkpoint` is None, or a function without arguments that copies the
-  // newest checkpoint from elsewhere, such as an object store, to this machine and returns its
-  // folder. Each of the queues gets all events (reports on the job's progress) of this process.
+  // Joins the job. `fetch_checkpoint` is None, or downloads the newest checkpoint and returns its
+  // folder. Each queue gets all events of this process.
   PythonWorker(Config config, nb::object fetch_checkpoint,
                std::vector<std::shared_ptr<EventQueue>> queues);
   ~PythonWorker();
@@ -113,15 +102,13 @@ class PythonWorker {
       throw;
     }
   }
-  // The same for a `work` that returns nothing.
   template <class Work>
   void call_for_effect(const Work& work) {
     call([&](Run& run) { return work(run), true; });
   }
 
-  // Creates a loop by calling `make` with the Run, and returns the loop's number. The loop is
-  // *open* until leave(). `value_of` converts each of its values to the integer that next()
-  // returns.
+  // Returns the number of the loop make(run), which stays open until leave(). `value_of` converts
+  // its values for next().
   template <class Make, class ValueOf>
   uint64_t open_loop(const Make& make, ValueOf value_of) {
     return call([&](Run& run) {
@@ -140,45 +127,31 @@ class PythonWorker {
       return loops_opened_;
     });
   }
-  // The next value of an open loop, or nothing at its end.
   std::optional<uint64_t> next(uint64_t loop);
   // Closes a loop. It never throws for a failed callback, because Python ignores exceptions when it
   // closes a generator. The next call of the engine raises that exception instead.
   void leave(uint64_t loop);
 
-  // Run::state() and Run::once() with Python functions. state() registers an object that is part of
-  // every checkpoint, and once() runs a function in one worker of the job while the others wait.
   void state(const std::string& name, nb::object save, nb::object load);
   void once(nb::handle function);
-  // Registers an array of float32 as this worker's copy of the model, which the engine averages
-  // with the others (Run::replica()). Its last `statistics` values are not trained, like the
-  // running statistics of batch normalisation. Its memory is held until close().
+  // As Run::replica(). The array's memory is held until close().
   void replica(const std::string& name, nb::handle array, size_t statistics);
-  // The job's settings may select model averaging even for a model that is declared with
-  // declare_exact_steps() below. This method describes the array that the engine then averages. The
-  // result is for the field ExactModel::averaged. `array` and `statistics` are as for replica().
-  // The two functions, which may be None, copy between the array and a model that is kept
-  // elsewhere, such as on a GPU.
+  // Builds ExactModel::averaged. The functions, which may be None, copy between the array and a
+  // model that is kept elsewhere, such as on a GPU.
   AveragedValues averaged_values(nb::handle array, size_t statistics, nb::object copy_from_model,
                                  nb::object copy_to_model);
-  // Declares a model that is trained in *exact steps*: synchronous steps whose result does not
-  // depend on the number of workers or on failures (Run::exact_steps()). The three Python functions
-  // serialise, restore and hash the model's state. `save` returns a sequence of buffers, and `hash`
-  // may be None.
+  // As Run::exact_steps(). `save` returns a sequence of buffers, and `hash` may be None.
   void declare_exact_steps(ExactModel model, nb::object save, nb::object load, nb::object hash);
-  // The handle for these steps. Throws Error if they were not declared.
+  // Throws Error before declare_exact_steps().
   ExactSteps& exact();
   // REQUIRES: a call of the engine is in progress.
   std::vector<Table>& tables() { return joined_->tables; }
   std::vector<KeySampler>& samplers() { return joined_->samplers; }
-  // An array that views the engine's memory holds this pointer to keep that memory alive.
   std::shared_ptr<JoinedRun> owner_of_results() const { return joined_; }
 
-  // The methods from here to is_in_call() work even after a callback has failed. history() returns
-  // the results of the epochs so far.
+  // The methods from here to is_in_call() work even after a callback has failed.
   std::span<const EpochRecord> history() const;
-  // The path of the directory with the run's checkpoints, model and reports. It is empty until
-  // training has begun, and known only to the node that coordinated the job at that time.
+  // Empty until training has begun, and known only to the node that was the leader then.
   std::string folder() const;
   // Ends this worker's part in the job with a failure, and tells the other nodes.
   void fail(const std::exception& error);
@@ -187,7 +160,6 @@ class PythonWorker {
   bool callback_failed() const { return callback_failed_; }
   bool is_in_call() const { return depth_ > 0; }
 
-  // Waits for all workers and saves the model.
   Result finish();
 
  private:
@@ -201,8 +173,7 @@ class PythonWorker {
     PythonWorker& worker_;
   };
 
-  // The value of folder(). A listener for the engine's events writes it, and may outlive the
-  // worker.
+  // An event listener writes this, and may outlive the worker.
   struct AnnouncedFolder {
     std::mutex mutex;
     std::string path;
@@ -211,13 +182,12 @@ class PythonWorker {
   // Runs a callback with the GIL, and keeps any Python exception for raise_callback_failure().
   template <class Callback>
   auto call_back(const Callback& callback);
-  // The engine copies and destroys its callbacks without the GIL, so they refer to a Python object
-  // only by an nb::handle, which does not own it.
+  // The engine copies and destroys callbacks without the GIL, so they must not own Python objects.
   nb::handle keep(nb::object object) { return kept_.emplace_back(std::move(object)); }
   void raise_callback_failure();
   void leave_all_loops();
 
-  std::list<nb::object> kept_;  // keeps alive the objects that were passed to keep()
+  std::list<nb::object> kept_;
   std::list<PythonArray<float>> replicas_;
   // The buffers that the `save` of declare_exact_steps() has returned, until the current call ends.
   std::list<PythonBuffer> saved_parts_;
@@ -236,7 +206,6 @@ class PythonWorker {
   std::exception_ptr callback_failure_;  // until it is raised
 };
 
-// Adds the methods for tables and samplers.
 void bind_tables(nb::module_& m, nb::class_<PythonWorker>& worker);
 
 }  // namespace hemiola

@@ -11,7 +11,6 @@ COMMANDS_THAT_READ_DATA = ("train", "sim", "join", "predict")
 
 
 def start_of_command(words):
-    """Returns the index at which the user's command begins in the arguments of `hemiola run`."""
     at = 1
     while at < len(words) and words[at] != "--":
         word, following = words[at], "".join(words[at + 1:at + 2])

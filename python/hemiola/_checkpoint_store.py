@@ -1,15 +1,8 @@
 """Copies checkpoints to and from a URL that fsspec can open, such as s3://bucket/job.
 
-An object store cannot rename a folder, so it cannot publish a checkpoint in one step. The layout
-is therefore the same as on disk, and so is the rule that makes it safe: the manifest, which lists
-all files with their sizes and checksums, is written last and removed first.
-
-    URL/ckpt-000007/state.safetensors
-    URL/ckpt-000007/manifest.json
-
-The numbers count the uploads to this URL, because each run numbers its local checkpoints from 1.
-A leader that leaves the job may still be uploading when its successor begins to. It must not give a
-higher number to an older checkpoint, so it first looks at what has arrived meanwhile.
+An object store cannot rename a folder, so URL/ckpt-NNNNNN/manifest.json is written last and removed
+first. The numbers count uploads, because each run numbers its local checkpoints from 1. A departing
+leader may still be uploading, and must not give a higher number to an older checkpoint.
 """
 
 from __future__ import annotations
@@ -66,7 +59,6 @@ def files_of(manifest: bytes) -> dict[str, tuple[int, int]]:
 
 
 def checkpoints_to_keep(manifest: bytes) -> int:
-    """Returns the setting checkpoint.keep of the job that has written a manifest."""
     return int(json.loads(manifest)["settings"].get("checkpoint.keep", 2))
 
 
@@ -123,10 +115,7 @@ class CheckpointStore:
         return self._read(number, MANIFEST)
 
     def upload(self, checkpoint: LocalCheckpoint) -> int | None:
-        """Stores the checkpoint as the newest one, and returns its number.
-
-        Returns None instead if a later leader has uploaded a later checkpoint, or is doing so.
-        """
+        """Returns the new number, or None if a later leader's upload supersedes this one."""
         numbers = self.numbers()
         if any(self._supersedes(number, checkpoint) for number in numbers):
             return None
@@ -159,10 +148,7 @@ class CheckpointStore:
                 self._files.rm(self._path(number), recursive=True)
 
     def download(self, number: int, manifest: bytes, folder: Path) -> None:
-        """Makes `folder` a verified copy of a checkpoint, reusing intact files that it has.
-
-        Raises DamagedCheckpoint if a file is missing or differs from the manifest.
-        """
+        """Reuses the intact files in `folder`. Raises DamagedCheckpoint if verification fails."""
         files = files_of(manifest)
         folder.mkdir(parents=True, exist_ok=True)
         for name, expected in files.items():
@@ -216,7 +202,6 @@ def _is_intact(path: Path, expected: tuple[int, int]) -> bool:
 
 @contextlib.contextmanager
 def _atomic_write(path: Path) -> Iterator[BinaryIO]:
-    """Yields a new file that replaces `path` only if the block ends without an exception."""
     temporary = path.with_name(f".{uuid.uuid4().hex}.part")
     try:
         with temporary.open("xb") as file:

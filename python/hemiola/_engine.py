@@ -1,9 +1,7 @@
 """The lifetime of the C++ engine behind a Run, and the exceptions that end it.
 
-A job can end for a process although its script has done nothing wrong: it is asked to stop, it was
-removed while it was frozen, or another node has failed the job. A traceback would then only hide
-the reason, and Python's exit code 1 would mislead a scheduler. Such errors of the engine therefore
-become JobEnded, which is a SystemExit.
+Errors that are not the script's fault become JobEnded, a SystemExit, because a traceback would hide
+the reason and Python's exit code 1 would mislead a scheduler.
 """
 
 import contextlib
@@ -58,7 +56,6 @@ def whole_number(value: int, what: str, least: int = 0, most: int = 2**63 - 1) -
 
 
 def describe(error: BaseException) -> str:
-    """Describes the exception that ends this node, for the report to the other nodes."""
     if isinstance(error, SystemExit):
         return f"the script has called exit({error.code!r})"
     text = f"{type(error).__name__}: {error}" if str(error) else type(error).__name__
@@ -70,7 +67,6 @@ def describe(error: BaseException) -> str:
 
 
 def exception_for(error: Error) -> BaseException:
-    """The exception that a script gets for an error of the engine."""
     if error.code in USER_ERROR_CODES:
         return error
     # Our launcher prints why a node has ended, and a stopped run has reported that itself.
@@ -89,7 +85,6 @@ def _wait_for_uploads(remote: RemoteCheckpoints) -> None:
 
 
 def _is_saved_model(folder: str) -> bool:
-    """Whether the folder has a model, and neither a checkpoint nor a whole run."""
     manifest = read_inside(folder, MANIFEST)
     return bool(manifest) and "run" not in json_object(manifest, os.path.join(folder, MANIFEST))
 
@@ -116,10 +111,8 @@ class Engine:
         self._history: list[dict[str, float]] = []  # close() saves this and `_folder`
         self._folder = ""
         self._ending: BaseException | None = None
-        # Whether the last loop was left early, by `break` or by an exception. A generator cannot
-        # tell the two apart.
+        # A generator cannot tell whether it was left by `break` or by an exception.
         self._has_left_a_loop = False
-        # The exception that was already being handled when that loop began, if there was one.
         self._handled_before_loop: BaseException | None = None
 
     def _join(self, checkpoint_url: str | None, on_event: EventCallback | None,
@@ -203,15 +196,11 @@ class Engine:
         return worker.folder() if worker and self.is_open else self._folder
 
     def flush_events(self) -> None:
-        """Waits until `on_event` has handled all events so far, unless it is stuck."""
         if self._user_events:
             self._user_events.flush()
 
     def close(self, error: BaseException | None = None) -> None:
-        """Frees the engine, and reports `error` if the job still runs.
-
-        An Error fails the whole job, and any other exception fails only this node.
-        """
+        """Frees the engine. An Error fails the job, and any other exception only this node."""
         worker = self._worker
         if worker is None or not self.is_open or worker.is_in_call() or self._is_in_on_event():
             return

@@ -4,7 +4,6 @@ from ._core import Error
 
 
 def error_with_code(text: str, code: str) -> Error:
-    """Returns an Error whose attribute `code` is set, for example to "incompatible"."""
     error = Error(text)
     error.code = code
     return error

@@ -1,8 +1,7 @@
 """The base class of the estimators.
 
-A fitted estimator is a run folder, as `hemiola train` writes it, in a temporary place that is
-deleted with the estimator. So saving is copying that folder, and the command line can use whatever
-Python has trained.
+A fitted estimator owns a temporary run folder, as `hemiola train` writes it. Saving copies that
+folder, so the command line can use whatever Python has trained.
 """
 
 import contextlib
@@ -37,7 +36,6 @@ from ._temp import process_temp_folder, temporary_path
 # The parameters, and what else only Python needs to know about the model.
 METADATA_FILE = "estimator.json"
 FACTS = "facts.tsv"
-# The files that a saved estimator has besides the model.
 KEPT_FILES = (METADATA_FILE, FACTS, "summary.json", "metrics.jsonl")
 SHAPE_SETTINGS = ("model.dim", "model.scorer")  # a warm start cannot change these
 
@@ -83,7 +81,6 @@ def copy_run(run, to, model=True):
 
 
 def has_held_out(run):
-    """Whether the run has kept a part of its training data to evaluate on."""
     settings = run.settings
     has_own_test = settings.get("data.test") or settings.get("data.fold_column", "0") != "0"
     return float(settings.get("data.hold_out", 0)) > 0 and not has_own_test
@@ -181,20 +178,13 @@ class Estimator:
         return self._run
 
     def _needs_file(self):
-        """Whether the data must be written to a file and trained on in a separate process.
-
-        This is the case with several nodes, and with most settings of the data or the cluster.
-        """
+        """Whether the data must be written to a file and trained on in a separate process."""
         keys = set(self.settings or {}) - {"data.hold_out", "data.min_count", "cluster.workers"}
         return (self.nodes != 1
                 or any(key.startswith(("data.", "cluster.", "model.kind")) for key in keys))
 
     def _train(self, source, defaults, metadata, on_event, run=None):
-        """Trains, and makes the result this estimator's model.
-
-        `defaults` are the settings that apply unless the user gives others. `metadata` is what only
-        Python needs to know about the model, and is stored in estimator.json.
-        """
+        """The user's settings override `defaults`. `metadata` is stored in estimator.json."""
         run = run or temporary_run()
         start = self.run_._reader.folder() if self._starts_warm() else ""
         settings = self._settings(defaults)
@@ -228,7 +218,6 @@ class Estimator:
         """After a warm start, copies the parts of the old model that training has not kept."""
 
     def _require_same_shape(self, settings):
-        """A warm start cannot change the length or the meaning of the vectors."""
         for key in SHAPE_SETTINGS:
             earlier, now = self.run_.settings.get(key, "auto"), str(settings.get(key, "auto"))
             if now != earlier and "auto" not in (earlier, now):
@@ -237,7 +226,6 @@ class Estimator:
                     f"{key}={now}; keep the earlier value, or set warm_start=False"))
 
     def _settings(self, defaults):
-        """All settings of a fit: the user's, and the `defaults` where the user has given none."""
         given = {key: getattr(self, name) for name, key in self._KEYS.items()}
         if isinstance(self.random_state, np.random.RandomState):
             given["job.seed"] = self.random_state.randint(2**31)
@@ -268,7 +256,6 @@ class Estimator:
         return defaults | given
 
     def _is_deterministic_with_threads(self, settings):
-        """Whether any number of threads learns exactly the same model."""
         return False
 
     def _run_program(self, source, settings, run, start, delivery):
@@ -300,7 +287,6 @@ class Estimator:
         return False
 
     def _estimator_json(self, metadata):
-        """Returns the text of estimator.json, with only those parameters that load() accepts."""
         # A dict is stored as a list of pairs, because JSON allows only strings as keys.
         params = {name: list(value.items()) if isinstance(value, dict) else value
                   for name, value in self.get_params().items()}
@@ -311,7 +297,6 @@ class Estimator:
         return json.dumps(metadata | {"params": params})
 
     def _with_parameter_names(self, text):
-        """Replaces the names of settings in a message by the estimator's parameters."""
         for name, key in self._KEYS.items():
             if key not in (self.settings or {}):
                 text = re.sub(rf"\b{re.escape(key)}\b", name, text)
@@ -319,7 +304,6 @@ class Estimator:
                 .replace("data.columns.user and data.columns.item", "columns=[...]"))
 
     def _set_run(self, run):
-        """Makes `run` the fitted model, and clears everything cached from the previous one."""
         for name in list(vars(self)):
             if isinstance(getattr(type(self), name, None), functools.cached_property):
                 delattr(self, name)
@@ -368,7 +352,6 @@ class Estimator:
         return self._predictor(given, only_new).answer(names, checked_count(n))
 
     def _columns_of_file(self, columns):
-        """Returns the settings for `columns`."""
         return {f"data.columns.{role}": column_setting(name)
                 for role, name in zip(self._ROLES, columns or [])}
 
@@ -387,7 +370,6 @@ class Estimator:
 
     @property
     def _selected_columns(self):
-        """The names or numbers of the columns that the training has selected, by role."""
         named = {role: self.run_.settings.get(f"data.columns.{role}") for role in self._ROLES}
         return {role: name for role, name in named.items() if name}
 

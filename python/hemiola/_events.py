@@ -1,9 +1,7 @@
 """Delivers the events of a run to a Python function, without letting it hold up the job.
 
-The engine only appends events to a bounded queue (python/bindings/event_queue.h). A separate
-thread takes them from there and calls the function, so the function may be slow, block or raise.
-That thread polls, and never waits inside the extension module, where an exiting interpreter could
-not end it safely. docs/python/events.md is the guide.
+The delivering thread polls the queue. It never waits inside the extension module, where an exiting
+interpreter could not end it safely.
 """
 
 import contextlib
@@ -64,7 +62,6 @@ class EventDelivery:
         self.close()
 
     def is_current_thread(self) -> bool:
-        """Whether the caller is the callback."""
         return threading.current_thread() is self._thread
 
     def flush(self) -> bool:
@@ -123,5 +120,4 @@ class EventDelivery:
 
 
 def delivery_to(on_event: EventCallback | None) -> contextlib.AbstractContextManager:
-    """A context whose value is an EventDelivery, or None if there is no callback."""
     return contextlib.nullcontext() if on_event is None else EventDelivery(on_event)

@@ -1,9 +1,8 @@
 """Ends the open run when the script ends: it finishes after success, and fails otherwise.
 
-The run must end while Python still works, because finishing may call the model's `save`. But Python
-does not tell its exit handlers why it exits. An uncaught exception is found in `sys.last_value`. A
-SystemExit leaves no trace, except that the interpreter reads its attribute `code` when no Python
-function is running any more, so we watch that attribute.
+Finishing may call the model's `save`, so Python must still work. But exit handlers are not told why
+it exits. An uncaught exception is in `sys.last_value`. A SystemExit leaves no trace, except that
+the interpreter reads its `code` outside any Python function, so we watch that attribute.
 """
 
 import atexit

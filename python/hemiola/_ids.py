@@ -10,7 +10,6 @@ import numpy as np
 
 from ._core import Error
 
-# Characters that must be escaped in a column of a data file, and in a word of a text.
 ESCAPED_IN_COLUMN = re.compile(r'[\x00-\x1f\\]|^[ "#%]| \Z')
 ESCAPED_IN_WORD = re.compile(r"[\x00-\x20\\]")
 
@@ -74,7 +73,6 @@ class Ids:
         self.numbers, self.of_file, self.words = numbers, of_file, words
 
     def infer_type(self, values):
-        """Infers `numbers` from the first id, unless it is already known."""
         if self.numbers is None and len(values):
             self.numbers = not isinstance(values[0], str)
 
@@ -90,7 +88,6 @@ class Ids:
         return prefix + to_escape.sub(lambda found: f"\\x{ord(found[0]):02x}", text)
 
     def encode_name(self, value):
-        """The row name of an id, as bytes."""
         return self.name(value).encode(errors="surrogateescape")
 
     def value(self, name):

@@ -1,8 +1,7 @@
 """Carries the known facts of a knowledge graph over a warm start.
 
-A saved model contains only the facts that were given to its own run. Filtered ranks and `new=True`
-must also exclude the facts of earlier fits, so these are merged into the new model's file. Its
-format is described in apps/models/kge/known_triples.h.
+A saved model has only the facts of its own run (apps/models/kge/known_triples.h), but filtered
+ranks and `new=True` must also exclude those of earlier fits.
 """
 
 import warnings

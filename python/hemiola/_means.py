@@ -26,7 +26,6 @@ UNEQUAL_KEYS = "the values given to mean() must all be numbers, or all dicts wit
 
 
 def number(value: Any) -> float:
-    """A Python number, or an array or tensor with one entry, as a float."""
     try:
         return float(value.item() if hasattr(value, "item") else value)
     except (TypeError, ValueError, RuntimeError):
@@ -39,7 +38,6 @@ def checksum(text: bytes) -> int:
 
 
 def terms(value: Any, weight: float) -> list[float]:
-    """The terms that one value adds to the sums, in the layout shown above."""
     if isinstance(value, Mapping) and not all(isinstance(key, str) for key in value):
         raise Error(f"the keys of a dict given to mean() must be strings, not {list(value)}")
     keys = sorted(value) if isinstance(value, Mapping) else None
@@ -54,7 +52,6 @@ def terms(value: Any, weight: float) -> list[float]:
 
 
 def mean_of(sums: Sequence[float]) -> float | dict[str, float]:
-    """The mean of the values whose terms() were added up."""
     if not sums or sums[0] == 0:
         return math.nan
     count, weight = sums[:2]

@@ -4,7 +4,6 @@ import importlib
 
 
 def import_optional(module, feature):
-    """Imports a module. If it is missing, the error names the feature that needs it."""
     try:
         return importlib.import_module(module)
     except ModuleNotFoundError:

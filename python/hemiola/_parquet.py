@@ -1,8 +1,6 @@
-"""Lets the command `hemiola` read Parquet, which the program itself cannot.
+"""Lets the command `hemiola` read Parquet, by converting it to CSV for the C++ program.
 
-Each Parquet file on the command line is converted to CSV with pyarrow, and the program gets that
-file instead. The copy is kept, because a run's job file, `--resume` and a knowledge graph refer to
-their data later. It is written again when the Parquet file has changed.
+The copy is kept, because a run's job file, `--resume` and a knowledge graph refer to it later.
 """
 
 import hashlib
@@ -27,7 +25,6 @@ def is_parquet(path):
 
 
 def with_csv_copies(arguments):
-    """The same command line, in which each Parquet file is replaced by its copy."""
     converted = []
     for previous, argument in zip(["", *arguments], arguments):
         key, equals, value = argument.partition("=")
@@ -40,7 +37,6 @@ def with_csv_copies(arguments):
 
 
 def replace_parquet_paths(paths):
-    """Replaces each Parquet file in a path or a comma-separated list of paths by its CSV copy."""
     listed = [paths] if os.path.exists(paths) else paths.split(",")
     return ",".join(csv_copy(Path(path)) if is_parquet(path) else path for path in listed)
 
@@ -97,10 +93,7 @@ def data_columns(schema):
 
 
 def require_same_columns(files):
-    """Raises Error if the files of a data set differ in their columns.
-
-    pyarrow would use the first file's columns, and silently drop or leave empty those that differ.
-    """
+    """pyarrow would use the first file's columns, and silently drop or leave empty the others."""
     columns = {file.path: set(data_columns(file.physical_schema)) for file in files.get_fragments()}
     for pair in itertools.pairwise(columns):
         for one, other in pair, pair[::-1]:
@@ -110,7 +103,6 @@ def require_same_columns(files):
 
 
 def read_batches(source):
-    """A reader of the data columns of a Parquet file or folder."""
     datasets = import_optional("pyarrow.dataset", "reading Parquet")
     source = os.path.expanduser(source)
     files = datasets.dataset(source)
@@ -129,10 +121,7 @@ def read_batches(source):
 
 
 def name_in_header(name):
-    """Renames a column such as "2021" to "column 2021", as the reader of JSON Lines does.
-
-    The program would mistake a header that contains a number for an example.
-    """
+    """Renames a column such as "2021", or the program would take the header for an example."""
     try:
         float(name)
     except ValueError:

@@ -1,7 +1,6 @@
 """Runs a training job: in a thread for data in memory, and as `hemiola train` for files.
 
-Either way the job appends its events to a file, one JSON object per line. This module follows that
-file to draw a progress bar, to issue warnings, and to raise an Error with the code of a failure.
+Either way, progress, warnings and errors come from the job's file of events.
 """
 
 import contextlib
@@ -29,22 +28,16 @@ POLL_SECONDS = 0.1
 
 
 def environment_without_ranks():
-    """The environment without the variables by which Slurm, torchrun and others assign ranks."""
     rank_variables = "(SLURM|OMPI|PMI|PET|SKYPILOT|MASTER|JOB|JOBSET)_|(RANK|WORLD_SIZE)$"
     return {key: text for key, text in os.environ.items() if not re.match(rank_variables, key)}
 
 
 def killed_with_parent(command):
-    """Wraps a command so that its process is killed when the thread that starts it ends.
-
-    If `setpriv` is not installed, the command is returned unchanged.
-    """
+    """If `setpriv` is installed, the process is killed when the thread that starts it ends."""
     return ["setpriv", "--pdeathsig", "KILL", *command] if shutil.which("setpriv") else command
 
 
 class ProgressBar:
-    """Shows the newest `progress` or `epoch_finished` event in a terminal or a notebook."""
-
     WIDTH = 20
 
     def __init__(self, verbose):
@@ -82,10 +75,7 @@ class ProgressBar:
 
 
 class EventReader:
-    """Reads the events of a running job, and keeps what the caller needs at the end.
-
-    It also passes them on to `delivery`, which is an EventDelivery or None.
-    """
+    """Follows a job's events, and passes them on to `delivery` (an EventDelivery or None)."""
 
     def __init__(self, file, bar, delivery=None):
         self.file, self.bar, self.delivery = file, bar, delivery
@@ -94,7 +84,6 @@ class EventReader:
         self.failures = []  # the `run_failed` events
 
     def poll(self):
-        """Handles the events that were appended since the last call."""
         *lines, self.partial_line = (self.partial_line + self.file.read()).split(b"\n")
         for line in lines:
             try:
@@ -185,11 +174,7 @@ def run_as_process(path, arguments, run, events, start, nodes, stderr):
 
 
 def train(source, settings, run, nodes, verbose, start="", delivery=None):
-    """Trains into the run's folder, and returns whether the job has ended early.
-
-    `start` is the folder of a model that provides the initial values. `delivery` is an
-    EventDelivery that gets the job's events.
-    """
+    """Returns whether the job has ended early. `start` is the folder of an initial model."""
     for key in settings:
         if not re.fullmatch(r"\w[\w.]*", str(key)):  # it must not look like an option
             raise Error(f"{key!r} is not the name of a setting; `hemiola options` lists them")

@@ -52,11 +52,9 @@ def open_atomically(path: str | os.PathLike, *, supersede: bool = False) -> Iter
 
 
 def save_model_file(path: str | os.PathLike, make_parts: Callable[[], Iterable[Any]]) -> None:
-    """Writes a model for the node that leads the job.
+    """Keeps an earlier leader that was suspended from later replacing this model with its own.
 
-    An earlier leader may have been suspended while it wrote an older model to the same path. When
-    it wakes up, it must not replace this one. The file is opened before `make_parts` serialises the
-    model, so that this also holds for a leader that was suspended during the serialisation.
+    The file is opened before `make_parts` runs, to cover a suspension during the serialisation.
     """
     with open_atomically(path, supersede=True) as file:
         for part in make_parts():

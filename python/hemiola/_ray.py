@@ -1,14 +1,9 @@
 """Runs the nodes of a job in Ray actors.
 
-The ordinary supervisor (hemiola/launch/supervisor.h) runs on the driver's machine. That adds no
-point of failure, because the actors end with the driver anyway. It creates the job's secret and
-decides which nodes to restart, but each process that it starts is only a stand-in
-(_ray_stand_in.py). For every stand-in the Broker asks Ray for an actor (_ray_node.py) and relays
-bytes between the two:
+The ordinary supervisor runs on the Ray driver's machine, which adds no point of failure because the
+actors end with the driver anyway. The Broker relays bytes between its stand-ins and the actors:
 
     supervisor -- stand-in -- Broker -- HemiolaNode actor -- `hemiola node`, or a user program
-
-Separate actors store the membership (_ray_membership.py).
 """
 
 import contextlib
@@ -149,10 +144,7 @@ class Node:
             self.fds["events"] = fd
 
     def wait(self, poll, need=None):
-        """Returns the first true result of poll().
-
-        `need` names the awaited resource, and enables the timeout.
-        """
+        """Returns the first true poll(). `need` names what is awaited, and enables the timeout."""
         start_time, announced = time.monotonic(), False
         while not (result := poll()):
             if select.select([self.stand_in, self.fds["control"]], [], [], 0.05)[0]:
@@ -187,7 +179,6 @@ class Node:
                     self.write(channel, os.fsencode(self.text_for_driver(os.fsdecode(data))))
 
     def text_for_driver(self, text):
-        """Replaces the node's run folder in a message by the run folder on the driver."""
         return text.replace(f" {self.folder}run/", f" {self.startup.out}/")
 
     def event_for_driver(self, line):

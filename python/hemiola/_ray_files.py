@@ -1,11 +1,7 @@
-"""File transfer between the driver and the Ray actors, which need not share a disk.
+"""File transfer between the Ray driver and the actors, which need not share a disk.
 
-Data files and the checkpoint to resume from are sent to each actor before its node starts. Node 0
-also gets what it reads of the model that was saved before. Results are fetched into the run's
-folder on the driver while the job runs.
-
-The results include record.json, so a job can be watched, and leaves its record if it is killed. The
-report is generated on the driver from the last record, because it contains the run folder's path.
+Inputs are sent before a node starts. Results are fetched while the job runs, so even a killed job
+leaves its record. The report is generated on the driver, because it contains the run folder's path.
 """
 
 import contextlib
@@ -95,7 +91,6 @@ def send_inputs(actor, startup, is_built_in):
 
 
 def results_of_live_actors(calls):
-    """Yields (actor, result) for each actor that is still alive."""
     for actor, call in calls.items():
         try:
             yield actor, ray.get(call)
@@ -171,10 +166,7 @@ class Collector:
             self.known.setdefault(actor, {})[MODEL_MANIFEST] = version
 
     def link_checkpoints(self, actors):
-        """Links the driver's run folder to the checkpoints in checkpoint.dir, for a later resume.
-
-        Each node makes such a link in its own run folder, and its target is copied from there.
-        """
+        """Copies a node's link to checkpoint.dir into the driver's run folder, for a resume."""
         calls = {actor: actor.link_target.remote("run/checkpoints") for actor in actors}
         target = next((found for _, found in results_of_live_actors(calls) if found), None)
         if not target:
@@ -214,10 +206,7 @@ class Collector:
                                             if call not in late}))
 
     def store(self, name, text, actors):
-        """Stores a changed file. For a manifest, it also fetches the files listed in it.
-
-        Returns False if some of those are unavailable.
-        """
+        """Also fetches the files that a manifest lists. Returns False if any is unavailable."""
         self.has_summary = self.has_summary or name.name == SUMMARY
         if not self.has_summary:  # one from before a resume would claim a result
             (self.out / SUMMARY).unlink(missing_ok=True)

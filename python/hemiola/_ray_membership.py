@@ -1,9 +1,8 @@
 """The Ray actor that stores a job's membership, and the helpers that connect a node to it.
 
-A membership may change only by compare-and-swap on its generation. The successor of generation 7
-is stored under the key 7 in Ray's internal key-value store, where only one writer can create it.
-So an actor that Ray restarts loses nothing, and two actors cannot disagree. A job on several
-machines has two of them, because a restart takes seconds.
+The successor of generation N has the key N in Ray's internal key-value store, which only one writer
+can create. So a restarted actor loses nothing, and two actors cannot disagree. A job on several
+machines has two, because a restart takes seconds.
 
 Nodes use the frames of hemiola/net/membership/membership_store.cc.
 """

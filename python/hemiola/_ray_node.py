@@ -1,10 +1,4 @@
-"""The Ray actor that runs one node.
-
-It starts the `hemiola` program or a user program, relays the program's control connection, output
-and events to the broker (_ray.py), and connects the program to the membership store
-(_ray_membership.py). In a private folder it receives input files and keeps result files
-(_ray_files.py).
-"""
+"""The Ray actor that runs one node's process, and relays its control messages and output."""
 
 import concurrent.futures
 import contextlib
@@ -41,7 +35,6 @@ class PrivateFile(NamedTuple):
 
 
 def file_version(path):
-    """Size and modification time, which identify a version of a file. None if it is missing."""
     with contextlib.suppress(OSError):
         status = os.stat(path)
         return status.st_size, status.st_mtime_ns
@@ -68,10 +61,7 @@ def read_until_eof(fd, on_data):
 
 
 def fifo(path):
-    """Creates a FIFO and returns (reader, writer).
-
-    The reader sees no end of file until this writer and all others are closed.
-    """
+    """Returns (reader, writer). The reader sees no end of file while this writer is open."""
     os.mkfifo(path)
     writer = open(path, "r+b", buffering=0)  # unlike "wb", this does not wait for a reader
     return open(path, "rb", buffering=0), writer
@@ -109,7 +99,6 @@ class HemiolaNode:
         return is_visible
 
     def link_target(self, name):
-        """Where a symbolic link leads, or None if `name` is no link."""
         return os.readlink(name) if os.path.islink(name) else None
 
     def create(self, name):
@@ -117,7 +106,6 @@ class HemiolaNode:
         Path(name).touch()
 
     def remove_checkpoint(self, name):
-        """Removes a checkpoint that was sent, or the link that link_checkpoint() has made."""
         os.unlink(name) if os.path.islink(name) else shutil.rmtree(name, ignore_errors=True)
 
     def version_of(self, name):
@@ -234,7 +222,6 @@ class HemiolaNode:
         return [name for name in checksums if checksums[name] == files[name]["crc32"]]
 
     def content(self, name):
-        """The bytes of a file in the private folder, or None if it is missing."""
         return Path(name).read_bytes() if os.path.exists(name) else None
 
     def read(self, name, at):

@@ -1,7 +1,6 @@
-"""A user program that runs as the nodes of a job on Ray (_ray.py).
+"""A user program that runs as the nodes of a job on Ray.
 
-The program starts in the driver's working directory on machines that have that folder, and
-otherwise in the one that Ray has given the actor, which is the job's `working_dir` if it has one.
+It starts in the driver's working directory if the machine has that, and otherwise in the actor's.
 """
 
 import os

@@ -1,7 +1,6 @@
 """The local process that the supervisor starts in place of a node when a job runs on Ray.
 
-It passes its control connection and its output streams to the broker in _ray.py, waits for the real
-node to end, and then ends in the same way. The supervisor therefore needs no knowledge of Ray.
+It passes its control connection and output streams to the Broker, and ends as the real node does.
 """
 
 import os

@@ -23,10 +23,7 @@ from ._temp import temporary_path
 
 
 class ThirdColumn:
-    """Decides whether the third column of a table of users and items holds ratings.
-
-    It passes the column's name and first values to the format detection of `hemiola train`.
-    """
+    """Decides, as `hemiola train` would, whether a table's third column holds ratings."""
 
     SAMPLE_SIZE = 2000
 
@@ -59,7 +56,6 @@ def warn_of_ignored_column(name, stacklevel):
 
 
 def reject_all_zero_weights(parts):
-    """Yields the batches of weighted clicks, and raises at the end if all weights were zero."""
     has_nonzero_weight = False
     for part in parts:
         yield part  # yield first, so that the consumer rejects values that are not numbers
@@ -157,7 +153,6 @@ class Recommender(Estimator):
                                on_event)
 
     def _settings_for_file(self, path, columns, weights):
-        """The settings for a file. Those not given are detected as in `hemiola train`."""
         if is_collection(weights):
             raise Error("for clicks in a file, `weights` must name one of the file's columns")
         given = self._columns_of_file(columns)

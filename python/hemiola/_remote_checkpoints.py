@@ -1,8 +1,6 @@
 """Keeps a job's checkpoints at a URL, so that the job survives the loss of all its disks.
 
-The engine writes checkpoints only into a folder. The leader's process gets an event for each
-complete one, and a thread uploads it while training continues. When the engine has no checkpoint to
-resume from, it asks for the newest one at the URL, and every node downloads that.
+The leader uploads in the background. If the job has no checkpoint, every node downloads the newest.
 """
 
 from __future__ import annotations
@@ -164,8 +162,6 @@ class RemoteCheckpoints:
 
 
 class _InlineExecutor(concurrent.futures.ThreadPoolExecutor):
-    """Runs each task in the thread that submits it."""
-
     def submit(self, task: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:
         future: concurrent.futures.Future[Any] = concurrent.futures.Future()
         try:

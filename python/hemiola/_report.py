@@ -1,8 +1,6 @@
 """The report of a run as a Python object, and its display in notebooks.
 
-The page is made from the run's record.json as it is at that moment, so it also shows a job that is
-still running, or one that was killed. A notebook gets it in a sandboxed frame. The page's scripts
-may run there, but they cannot reach the notebook, and the styles of the two stay apart.
+A sandboxed frame keeps the page's scripts and styles apart from the notebook.
 """
 
 import html

@@ -1,15 +1,8 @@
-"""Run: one worker's handle on a distributed training job, as include/hemiola/run.h is in C++.
+"""Run: one worker's handle on a job, as in include/hemiola/run.h. See docs/python/run.md.
 
-All workers run the same script. They may differ in speed, fail, and join at any time:
-
-    run = hemiola.join()
-    for epoch in run.epochs(10):
-        run.log(error=run.mean(error_of(batch) for batch in run.shard(data, batch_size=100)))
-
-Loops and most methods are *collective operations*: all workers call them in the same order, and all
-get the same result. A process that joins a running job starts the script from the top and catches
-up. epochs() jumps to the job's current epoch, and operations that the job has completed return
-their recorded results at once. docs/python/run.md is the guide.
+Loops and most methods are collective: all workers call them in the same order, and get the same
+result. A process that joins a running job starts the script from the top. epochs() jumps to the
+job's current epoch, and completed operations return their recorded results at once.
 """
 
 import collections
@@ -77,7 +70,6 @@ def _call_stack() -> str:
 
 
 def _is_normal_end(error: BaseException | None) -> bool:
-    """Whether a program that ends with this exception, or with none, has succeeded."""
     return error is None or (isinstance(error, SystemExit) and error.code in (None, 0))
 
 
@@ -111,12 +103,11 @@ class Run:
         self._averages = self._engine.call("averages")
         self._objects: dict[str, Any] = {}  # the objects registered with state(), by name
         self._save_exact_state: Callable[[], Sequence[Any]] | None = None
-        self._block: slice | None = None  # the block that this worker is processing
+        self._block: slice | None = None
         self._block_loops_ended = 0
         self._is_in_mean = False
         self._has_tables = False
-        # Named numbers that are saved with the model. describe() must pass them to the engine
-        # again, because each call replaces the whole description.
+        # Kept for describe(), because each call replaces the engine's whole description.
         self._facts: Mapping[str, float] = {}
         self._result: Result | None = None
         self._was_leader = False
@@ -271,15 +262,14 @@ class Run:
             yield tuple(c[block] for c in data) if is_columns else self._collate(data, block)
 
     def _collate(self, data: Any, block: slice) -> Any:
-        """Makes a batch for shard()."""
         return data[block]
 
     def step(self, examples: int = 0) -> None:
         """Ends a step, which is one update of the tables such as a mini-batch.
 
-        This advances the worker's clock, by which the scheme bounds staleness, so it may wait for
-        slower workers. `examples` is the size of the step, and 0 stands for the whole block. A
-        block in which the script does not call it gets one step at its end.
+        This advances the worker's clock, so it may wait for slower workers. `examples` is the size
+        of the step, and 0 stands for the whole block. A block without a call gets a step at its
+        end.
         """
         self._engine.call("step", whole_number(examples, "the number of examples in a step"))
 
@@ -411,7 +401,6 @@ class Run:
         self._engine.flush_events()
 
     def _model_file(self) -> Sequence[Any]:
-        """The content of the file that save() writes, as a list of buffers."""
         if self._save_exact_state:
             return self._save_exact_state()
         return _state.as_safetensors({name: _state.of(o) for name, o in self._objects.items()})
@@ -485,7 +474,7 @@ class Run:
 
     @property
     def is_leader(self) -> bool:
-        """Whether this worker's node reports for the job now. If it fails, another takes over."""
+        """Whether this worker's node is the leader now. If it fails, another takes over."""
         return self._engine.call("is_leader") if self._engine.is_open else self._was_leader
 
     @property

@@ -1,8 +1,6 @@
 """Reads saved models and runs, which may come from an untrusted source.
 
-A saved folder is data: it must not make this process read a file outside it, wait on a pipe, or
-start a program. So only regular files that the manifest names are read, without following symbolic
-links, and of the stored parameters only those that say how to learn are accepted.
+A folder must not make this process read a file outside it, wait on a pipe, or start a program.
 """
 
 import contextlib
@@ -51,7 +49,6 @@ def open_inside(folder, name):
 
 
 def read_inside(folder, name):
-    """Reads a file through open_inside(). Returns empty bytes if it is missing."""
     with contextlib.suppress(FileNotFoundError), open_inside(folder, name) as file:
         return file.read()
     return b""

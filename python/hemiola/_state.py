@@ -1,8 +1,6 @@
-"""Turns the objects of Run.state() into bytes and back.
+"""Encodes the objects of Run.state() without pickle, since opening a checkpoint must not run code.
 
-They travel between nodes and into checkpoints, so they are not pickled: opening a checkpoint must
-not run code. The format is JSON, in which every type that JSON lacks is an object with one key that
-names the type, such as {"tuple": [1, 2]}.
+The format is JSON. A type that JSON lacks is an object with one key, such as {"tuple": [1, 2]}.
 """
 
 import base64
@@ -23,7 +21,6 @@ _FACTORIES = {factory.__name__: factory
 
 
 def of(value: Any, name: str = "") -> Any:
-    """The state of a registered object."""
     if hasattr(value, "state_dict") and hasattr(value, "load_state_dict"):
         return value.state_dict()
     if isinstance(value, MutableMapping):

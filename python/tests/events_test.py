@@ -142,7 +142,6 @@ def test_the_sums_of_a_mean_are_not_reported_as_a_loss():
 
 
 def elements_shown(displayed):
-    """The tags and attributes of the HTML that a notebook would show."""
     elements, parser = [], html.parser.HTMLParser()
     parser.handle_starttag = lambda tag, attributes: elements.append((tag, dict(attributes)))
     parser.feed(displayed._repr_html_())

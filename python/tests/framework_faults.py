@@ -1,12 +1,10 @@
 """The faults that the programs of transformers_test.py and lightning_test.py inflict on themselves.
 
-Each program runs on two nodes, and its leader is killed twice. The survivor waits for each
-replacement at a chosen point, so that the replacement has to catch up from there. After the second
-kill, the job's logs and decisions depend on the state that the first replacement has received.
+The leader of two nodes is killed twice, so the result depends on the state that the first
+replacement has received. The survivor waits for each replacement at a chosen point.
 
-The programs that use local steps cannot be compared with a run on one node. Instead they record
-every micro-batch and every collective operation in shared files (see `note`), from which the tests
-compute what must be logged. Their leader is killed once.
+Local steps cannot be compared with a run on one node, so those programs note() every micro-batch
+and collective operation, from which the tests compute the logs. Their leader is killed once.
 """
 
 import hashlib
@@ -76,7 +74,6 @@ def interrupt_job():
 
 
 def run_interrupted_and_resumed(program):
-    """Lets the program interrupt itself on two nodes, resumes it on one, and returns its result."""
     assert Job(program, "interrupt", nodes=2).wait() == 130
     assert not Path("results").exists()
     resumed = Job(program, "resume", nodes=1, options=["--resume=auto"])

@@ -1,11 +1,6 @@
 """Starts Python scripts as jobs, alone or under `hemiola run`, and reads what they have done.
 
-    job = Job(script, "--epochs", "3", nodes=3, options=["--min-nodes", "1"])
-    job.wait_for("nodes_changed", nodes=3)
-    assert job.wait() == 0
-
-A script injects its own faults, for example by killing itself at a certain step if RANK is 0 and
-HEMIOLA_RESTARTS is 0. That needs no timing, so tests do not depend on the machine's load.
+Scripts inject their own faults at fixed steps, so tests do not depend on the machine's load.
 """
 
 import itertools
@@ -23,13 +18,11 @@ _numbers = itertools.count(1)
 
 
 def write_script(text, name="train.py"):
-    """Writes an indented string into the current folder, and returns its path."""
     Path(name).write_text(textwrap.dedent(text))
     return name
 
 
 def events_in(path, kind, **fields):
-    """The events of this kind so far that have these fields (docs/reference/events.md)."""
     lines = Path(path).read_text().split("\n")[:-1] if Path(path).exists() else []
     wanted = (fields | {"event": kind}).items()
     return [event for event in map(json.loads, lines) if wanted <= event.items()]

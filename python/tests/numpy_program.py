@@ -31,10 +31,7 @@ def hold_gil():
 
 
 def stop_with_helper():
-    """Sends SIGTERM to this process and to a forked helper, which must survive it.
-
-    Signals reach a node's whole process group, which includes its helper processes.
-    """
+    """Signals reach a node's whole process group, and a forked helper must survive SIGTERM."""
     context = multiprocessing.get_context("fork")
     ours, theirs = context.Pipe()
     helper = context.Process(target=lambda: theirs.send(theirs.recv()))

@@ -9,11 +9,9 @@ def record_of(folder):
 
 
 def curves_of(folder):
-    """The names of the metrics of which the record has values."""
     return {name for process in record_of(folder)["processes"] for name in process["metrics"]}
 
 
 def seconds_spent(folder, activity):
-    """The time that all workers together have spent on an activity, such as "evaluating"."""
     return sum(seconds or 0 for process in record_of(folder)["processes"]
                for worker in process["workers"] for seconds in worker.get(activity, ()))

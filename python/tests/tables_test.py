@@ -17,8 +17,6 @@ EXTREME_IDS = np.array([0, 1, -1, 2**63 - 1, -2**63])
 
 
 class OnlyDLPack:
-    """Stands in for an array of another library, which can be read only through DLPack."""
-
     def __init__(self, values):
         self.__dlpack__, self.__dlpack_device__ = values.__dlpack__, values.__dlpack_device__
 
@@ -30,7 +28,6 @@ def run():
 
 
 def refusal(call, *arguments, **options):
-    """Asserts that the call raises hemiola.Error, and returns the error."""
     with pytest.raises(hemiola.Error) as raised:
         call(*arguments, **options)
     return raised.value

@@ -1,7 +1,4 @@
-"""PyTorch jobs on real processes that fail.
-
-Importing PyTorch takes seconds, so each job covers several cases.
-"""
+"""PyTorch jobs on real processes that fail. Imports are slow, so each job covers several cases."""
 
 import json
 import os

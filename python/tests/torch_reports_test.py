@@ -17,7 +17,6 @@ EXAMPLE = ROOT / "examples/pytorch/tensorboard_curves.py"
 
 
 def tensorboard_curve(name):
-    """The steps and values that TensorBoard finds in all files of the example's folder."""
     scalars = EventAccumulator("curves").Reload().Scalars(name)
     return [(scalar.step, scalar.value) for scalar in scalars]
 

@@ -408,10 +408,7 @@ def test_a_saved_model_with_tied_and_frozen_weights_loads_with_safetensors(join)
 
 
 def wrapped(wrapper):
-    """Returns arguments for join() whose model is an instance of the class `wrapper`.
-
-    The constructor is bypassed, because it needs a process group.
-    """
+    """Bypasses the constructor of `wrapper`, which needs a process group."""
     model = wrapper.__new__(wrapper)
     nn.Module.__init__(model)
     model._fsdp_wrapped_module = nn.Linear(1, 1)

@@ -109,7 +109,6 @@ LANGUAGES = {".py": "python", ".cc": "cpp", ".h": "cpp", ".txt": "cmake", ".toml
 
 
 def example_pages(root):
-    """A page for each folder of examples, with the full text of its files."""
     for folder, title in EXAMPLES.items():
         parts = [f"# Examples: {title}", f"These are the files in `{folder}/` of the repository."]
         sources = {folder: ""}

@@ -1,4 +1,4 @@
-// Simulated jobs under the scheme `backup_workers`, whose rounds do not wait for stragglers.
+// Simulated jobs under `backup_workers`.
 #include <gtest/gtest.h>
 
 #include <algorithm>

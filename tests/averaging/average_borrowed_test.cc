@@ -1,5 +1,5 @@
-// Simulated jobs whose replicas are the arrays of the workers' programs. In each of them,
-// average_world.cc also checks that the engine leaves those arrays alone while a program computes.
+// Simulated jobs with borrowed replicas. In each of them, average_world.cc also checks that the
+// engine leaves the arrays alone while a program computes.
 #include <gtest/gtest.h>
 
 #include "tests/averaging/average_troubles.h"

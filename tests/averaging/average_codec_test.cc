@@ -15,7 +15,6 @@ namespace {
 const char* const kLossy[] = {"bf16", "quantise(8)", "quantise(4)", "quantise(2)", "topk(0.1)"};
 const char* const kRules[] = {"consensus", "backup_workers", "gossip", "groups(3)", "groups(4, 2)"};
 
-// The codecs that the rule accepts.
 std::vector<const char*> codecs_for(std::string_view rule) {
   if (rule.starts_with("groups")) return {"bf16", "quantise(8)", "quantise(4)"};
   return {std::begin(kLossy), std::end(kLossy)};
@@ -194,7 +193,6 @@ TEST_P(AverageCodec, Messages_average_at_most_the_encoded_size_plus_a_header) {
   }
 }
 
-// On a single node nothing is sent, so nothing is encoded.
 TEST_P(AverageCodec, Values_are_not_compressed_within_a_node) {
   Trial trial = codec_trial(GetParam(), "none", 3);
   trial.nodes = 1;

@@ -1,5 +1,4 @@
-// Simulated jobs under the scheme `consensus`, in which each worker averages with all its
-// neighbours in every round.
+// Simulated jobs under `consensus`.
 #include <gtest/gtest.h>
 
 #include <cmath>

@@ -34,7 +34,6 @@ Trial groups_trial(uint64_t seed) {
   return trial;
 }
 
-// Calls f with each node's strategy after every event.
 template <class F>
 void on_every_event(Trial& trial, F&& f) {
   trial.after_event = [f](const std::vector<const Strategy*>& strategies) {

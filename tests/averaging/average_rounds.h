@@ -1,6 +1,4 @@
-// A test oracle for decentralised averaging, in which the workers of a simulated job average their
-// models with their neighbours in a graph, round by round. Each worker records with whom it
-// averaged in each round, and the oracle repeats the computation in double precision.
+// An oracle for NeighbourRounds, which repeats the recorded rounds in double precision.
 #pragma once
 
 #include <cstdint>
@@ -13,42 +11,32 @@
 
 namespace hemiola::averaging {
 
-using Vectors = std::vector<std::vector<double>>;  // the parameters of each worker's model
+using Vectors = std::vector<std::vector<double>>;  // by worker
 
 class RoundsRecorder {
  public:
-  // Sets `trial.after_event` so as to observe the trial (one simulated job). The recorder must
-  // exist until that job has been run.
+  // Sets `trial.after_event`. The recorder must exist until the trial has been run.
   explicit RoundsRecorder(Trial& trial);
 
-  // A test may set this callback, which is called after every event of the simulator, such as the
-  // delivery of a message. The argument has each node's instance of the averaging protocol.
+  // If set, it is called after every event with each node's strategy.
   std::function<void(const std::vector<const NeighbourRounds*>&)> on_event;
 
-  // The records, by round and then by worker. A MixRecord has the neighbours with which the worker
-  // averaged, and the weights that it used.
+  // By round and then by worker.
   const std::map<uint32_t, std::map<uint32_t, MixRecord>>& rounds() const { return rounds_; }
-  // In how many rounds the worker has taken part, and how many it has missed because they went
-  // ahead before it had finished its step. That happens only with the averaging method
-  // `backup_workers`, which does not wait for slow workers.
   const NeighbourRounds::Participation& participation(uint32_t worker) const {
     return participation_[worker];
   }
   const Graph& graph() const { return graph_; }
   const Graph& tree() const { return tree_; }
 
-  // The rounds are divided into consecutive *cycles*. A cycle ends with the round in which the last
-  // of the edges of tree(), a spanning tree of graph(), is used for the first time in that cycle.
-  // Returns the first round of each cycle, including the unfinished cycle at the end of the job.
+  // The first round of each cycle (close_rule.h), including the unfinished last one.
   std::vector<uint32_t> cycles() const;
-  // The edges whose two workers averaged with each other in a round. Fails the test if the records
-  // at an edge's two ends disagree.
+  // Fails the test if the records at an edge's two ends disagree.
   std::vector<Edge> used(uint32_t round) const;
   // Returns `values` after averaging them as the records of this round say.
   Vectors mixed(const Vectors& values, uint32_t round) const;
 
  private:
-  // Collects new records from each node's instance of the averaging protocol.
   void collect_records(const std::vector<const Strategy*>& strategies);
 
   const uint32_t workers_per_node_;
@@ -57,10 +45,8 @@ class RoundsRecorder {
   std::vector<NeighbourRounds::Participation> participation_;
 };
 
-// Converts the vectors to double precision.
 Vectors in_double(const std::vector<std::vector<float>>& vectors);
-// The mean over all workers of the squared distance between the worker's vector and the mean
-// vector.
+// The mean squared distance of the vectors from their mean.
 double spread_of(const Vectors& values);
 
 }  // namespace hemiola::averaging

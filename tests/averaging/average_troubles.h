@@ -1,6 +1,4 @@
-// Injects faults into simulated jobs whose workers average their replicas (copies of the model),
-// and checks the invariants that must hold in spite of them. A Trial (average_world.h) describes
-// one such job.
+// Injects faults into a Trial, and checks the invariants that must hold in spite of them.
 #pragma once
 
 #include <vector>
@@ -9,25 +7,18 @@
 
 namespace hemiola::averaging {
 
-// A topology that says which workers may average with each other: two complete graphs of `size`
-// workers each, connected by one edge.
+// Two complete graphs of `size` workers each, connected by one edge.
 std::vector<Edge> cliques_with_a_bridge(uint32_t size);
 
-// Returns a function for Trial::alter_messages. That function gets the list of a node's outgoing
-// messages and the index from which it may change the list. It repeats randomly chosen messages, at
-// once or later, and also adds truncated duplicates at random.
+// For Trial::alter_messages: repeats random messages, at once or later, and some truncated.
 std::function<void(std::vector<Outbox::Send>&, size_t)> duplicate_messages(uint64_t seed);
 
-// Adds faults to the trial that cut eight random network links between nodes, for 0.7 ms each,
-// between 2 and 32 ms after the start of the simulation. Messages in flight are lost.
+// Cuts eight random links for 0.7 ms each, between 2 and 32 ms after the start.
 void drop_links(Trial& trial, Random& random);
 
-// Runs the trial with workers that add whole numbers to their replicas in every step. At the end of
-// each epoch, the mean of all replicas must equal the sum of all numbers added so far, divided by
-// the number of workers. Returns the largest error of that mean, or 1e9 if the run does not end.
-// The error is a fraction of what the mean would be if all those numbers had been positive.
-// `result_out`, unless it is null, receives what the simulation has recorded, such as the final
-// replicas.
+// Runs the trial with workers that add whole numbers in every step. Returns the largest error of
+// the mean after a pass, relative to what the mean would be if all numbers had been positive, or
+// 1e9 if the run does not end.
 double drift_of_the_mean(Trial& trial, Result* result_out = nullptr);
 
 // The largest distance, in any one value, of the replicas from the mean of their initial values
@@ -41,35 +32,29 @@ struct Consensus {
 // The test fails if the run does not end.
 Consensus consensus_of(Trial trial);
 
-// A job of two workers on two nodes, whose replicas consist of one number each. Worker n is on node
-// n. The test delivers the messages itself: step(), deliver() and reconnect() return the messages
-// that the node sends in response.
+// Two nodes with one worker each, whose replicas are single numbers. The test delivers the messages
+// itself: step(), deliver() and reconnect() return what the node sends in response.
 class ManualTwoNodeJob {
  public:
   using Sends = std::vector<Outbox::Send>;
 
-  // `rule` names the method of averaging, such as "gossip".
   explicit ManualTwoNodeJob(const char* rule);
 
   float value(uint32_t n) const { return sets_[n]->of(WorkerId{n}).values()[0]; }
-  // The object that implements `rule` on node n.
   const Strategy& strategy(uint32_t n) const { return machines_[n]->strategy(); }
 
-  // Worker n adds `by` to its number and ends its step. REQUIRES: it is not still blocked in its
-  // previous step.
+  // Worker n adds `by` and ends its step. REQUIRES: it is not blocked in its previous step.
   Sends step(uint32_t n, float by);
   Sends deliver(const Outbox::Send& send);
-  // Tells node n that its link to the other is restored. Messages that only acknowledge others are
-  // left out of the result.
+  // Tells node n that its link is restored. The result leaves out mere acknowledgements.
   Sends reconnect(uint32_t n);
 
  private:
-  Sends handle_event(uint32_t n, Event event);  // lets node n handle the event
+  Sends handle_event(uint32_t n, Event event);
 
-  std::vector<std::unique_ptr<ReplicaSet>> sets_;  // each node's replica
-  // Each node's state machine for the averaging protocol.
+  std::vector<std::unique_ptr<ReplicaSet>> sets_;
   std::vector<std::unique_ptr<AverageStateMachine>> machines_;
-  StepCall calls_[2];  // the request by which each worker tells its node that a step has ended
+  StepCall calls_[2];
 };
 
 }  // namespace hemiola::averaging

@@ -210,7 +210,6 @@ def test_all_settings_are_listed_with_their_effect(hemiola):
 
 
 def assert_ended_early(hemiola):
-    """Checks that the summary reports an early end and covers exactly the epochs in the history."""
     summary = hemiola.summary()
     history = (hemiola.run_folder() / "metrics.jsonl").read_text().splitlines()
     assert summary["ended_early"]

@@ -1,5 +1,4 @@
-"""Every launcher in examples/launch/ and docs/guides/launching.md. A test uses the real launcher
-if it is installed, and otherwise a stand-in."""
+"""Tests every documented launcher, with a stand-in for those that are not installed."""
 import os
 import pathlib
 import re
@@ -28,7 +27,6 @@ def needs(*programs, package):
 
 @pytest.fixture(name="path_env")
 def path_with_hemiola(hemiola):
-    """Environment variables that put `hemiola` on the PATH."""
     folder = hemiola.folder / "bin"
     folder.mkdir()
     (folder / "hemiola").symlink_to(hemiola.program)
@@ -176,8 +174,7 @@ def children_of(pid):
 
 
 def slurm_tasks(pid, name):
-    """The Slurm tasks that run the program `name`. This searches all processes, because Slurm's
-    step daemons detach from their parent, the slurmd `pid`."""
+    """Searches all processes, because Slurm's step daemons detach from the slurmd `pid`."""
     found = []
     for comm in pathlib.Path("/proc").glob("[0-9]*/comm"):
         try:

@@ -14,13 +14,11 @@ SIM = ["--nodes", "3", "--cost-per-example", "100ns", "--quiet"]
 
 
 def content(folder):
-    """Maps the relative path of every file below the folder to its bytes."""
     return {str(p.relative_to(folder)): p.read_bytes() for p in folder.rglob("*") if p.is_file()}
 
 
 def tensor_files(folder):
-    """The tensor files of the model and the checkpoints. Manifests are left out because they
-    contain times."""
+    """Manifests are left out because they contain times."""
     return {name: data for name, data in content(folder).items() if name.endswith("safetensors")}
 
 

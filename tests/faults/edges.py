@@ -57,7 +57,7 @@ def epochs_in(out):
 
 
 def send_signal(pidfd, signum):
-    """Sends a signal through a pidfd. Returns False if the process has already exited."""
+    """Returns False if the process has already exited."""
     try:
         signal.pidfd_send_signal(pidfd, signum)
         return True
@@ -66,7 +66,7 @@ def send_signal(pidfd, signum):
 
 
 def inject_fault(run, out, plan, rng):
-    """Injects the planned fault at the planned moment. Returns whether it hit a live process."""
+    """Returns whether the fault hit a live process."""
     def wait_until(condition, seconds=HANG, pause=0.001):
         deadline = time.monotonic() + seconds
         while not condition() and run.poll() is None and time.monotonic() < deadline:

@@ -1,5 +1,4 @@
-"""Edge cases of a run: faults near its start and end, graceful shutdowns, full disks, and the
-progress output."""
+"""Faults near a run's start and end, graceful shutdowns, full disks, and the progress output."""
 import concurrent.futures
 import fcntl
 import json
@@ -60,8 +59,7 @@ def four_workers(nodes):
 
 
 def interrupt_run(hemiola, args, share, signum=signal.SIGINT):
-    """Starts a run and sends it the signal when `share` of its second epoch is done. If `share` is
-    0, that epoch is about to begin. Returns the run's output."""
+    """Signals a new run when `share` of its second epoch is done, and returns its output."""
     hemiola.train(*args, "train.epochs=1")
     (hemiola.run_folder() / "metrics.jsonl").unlink()
     run = hemiola.start("train", hemiola.job, *args, *SLOW_STEPS, "--resume", EVENTS)

@@ -1,5 +1,4 @@
-"""Network partitions between real nodes in network namespaces: which side continues, which
-exits."""
+"""Network partitions between real nodes: which side continues, and which exits."""
 
 import os
 import shutil
@@ -90,7 +89,6 @@ class Cluster:
         wait_until(lambda: self.epochs() >= count, while_running=self.nodes)
 
     def wait_for_exit(self, n, seconds):
-        """Waits up to `seconds` for node `n` to exit. Returns its stderr and its exit status."""
         stderr = self.nodes[n].communicate(timeout=seconds)[1]
         return stderr, self.nodes[n].returncode
 

@@ -1,5 +1,4 @@
-"""A job without etcd survives the loss of node 0, because its launcher or a shared folder holds the
-membership."""
+"""A job survives the loss of node 0 if its launcher or a shared folder holds the membership."""
 
 import fcntl
 import os

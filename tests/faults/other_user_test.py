@@ -12,7 +12,6 @@ from conftest import free_port, kill_and_wait
 
 
 def torchrun_env(rank, port):
-    """The environment variables that torchrun sets for one of two nodes."""
     return {"RANK": str(rank), "WORLD_SIZE": "2", "MASTER_ADDR": "127.0.0.1",
             "MASTER_PORT": str(port)}
 

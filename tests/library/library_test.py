@@ -1,5 +1,4 @@
-"""Tests the installed package. The examples, the tutorial and two built-in models are compiled
-against nothing but the package, and run as real processes."""
+"""Builds and runs the examples, the tutorial and two models against the installed package alone."""
 
 import json
 import os

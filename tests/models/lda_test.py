@@ -1,5 +1,4 @@
-"""LDA from the input file to predictions. The counts in the tables are compared with the saved
-topic assignments of the tokens."""
+"""LDA from input to predictions. The tables' counts must match the saved topics of the tokens."""
 import json
 import math
 import os

@@ -27,7 +27,6 @@ std::string random_content(uint64_t seed, size_t size) {
 
 const std::string kLongContent = random_content(1, (5 << 20) + 7);
 
-// Fetches a file, sends it back, and does the same with an empty one.
 void fetch_and_send_back(const CallRunner& run_call, const test::TempFolder& local,
                          const std::string& prefix) {
   const FileTransfer client(run_call, NodeId{0});

@@ -62,7 +62,6 @@ class Ledger {
   float last_seen_[kWorkers][kRows][kWorkers] = {};
 };
 
-// The program of one worker.
 class Pusher {
  public:
   Pusher(Run& run, Ledger& ledger, Defect defect, uint64_t seed, const TableConditions& conditions)

@@ -118,7 +118,6 @@ struct Observations {
   std::array<uint32_t, kWorkers> steps{};  // by worker, in the first epoch
 };
 
-// The program of one worker.
 void change_then_only_average(Run& run, const Job& job, Observations& seen) {
   const ApiLevel level = job.level;
   Values replica{};

@@ -1,8 +1,4 @@
-// Varies the conditions of the simulated training jobs in which some tests, called *oracles*, check
-// the guarantees of the public API. These tests read and update a *table*, a matrix of parameters
-// whose rows are distributed over the nodes and addressed by integer keys. The conditions are the
-// size of a node's cache of other nodes' rows, the kind of keys, and the faults of the network. The
-// randomised tests in tests/tables vary similar conditions (variation.h).
+// Varies the cache size, the keys and the network faults for the oracles of the public API.
 #pragma once
 
 #include <cstdint>
@@ -18,8 +14,7 @@ struct TableConditions {
   bool tiny_cache = false;  // the cache holds only two rows
   bool sparse = false;      // the keys are scattered 64-bit numbers instead of 0, 1, 2, ...
   bool faults = false;      // one-way network partitions, delays, paused and slow nodes
-  // Whether the faults include lost connections, after each of which the nodes must agree again on
-  // who takes part in the job.
+  // Whether the faults include lost connections, each of which begins a new generation.
   bool loses_connections = true;
   // With `faults`: these nodes are asked to leave the job at these simulated times.
   std::vector<Simulation::NodeAt> leaves = {};
@@ -27,9 +22,7 @@ struct TableConditions {
   static TableConditions random(uint64_t seed);  // never with lost connections or `leaves`
   std::string describe() const;
 
-  // The oracles number their rows from 0. shape() describes a table of `rows` rows with `dim`
-  // floats each (`.rows = 0` declares a table with scattered keys), and key() and keys() translate
-  // row numbers into keys.
+  // The oracles number their rows from 0, and key() translates these numbers into keys.
   TableShape shape(uint32_t rows, uint32_t dim) const {
     return {.rows = sparse ? 0 : rows, .dim = dim};
   }
@@ -40,12 +33,10 @@ struct TableConditions {
     for (const uint32_t row : rows) all.push_back(key(row));
     return all;
   }
-  // The values of a table that was declared with shape(), in the order of the row numbers.
+  // The values are in the order of the row numbers.
   std::vector<float> values(const Table& table, uint32_t rows) const;
 
-  // Runs a job of simulated nodes in this process, as hemiola::simulate() does, but under these
-  // conditions. Every worker (training thread) calls `work` with its Run, the handle through which
-  // it uses the API. Throws Error.
+  // Like hemiola::simulate(), but under these conditions.
   void simulate(Config config, const std::function<void(Run&)>& work) const;
 };
 

@@ -80,7 +80,6 @@ class AccessLog {
   std::vector<Read> reads_;
 };
 
-// The program of one worker.
 class Counter {
  public:
   Counter(Run& run, AccessLog& log, uint64_t seed, const TableConditions& conditions)

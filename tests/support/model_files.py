@@ -15,7 +15,7 @@ USERS, ITEMS, COLUMNS = 400, 300, 5  # of conftest.SMALL_JOB: 4 factors and a bi
 
 
 def read_safetensors(path):
-    """Parses a safetensors file, and returns a dict from name to (dtype, shape, values)."""
+    """Returns a dict from name to (dtype, shape, values)."""
     blob = pathlib.Path(path).read_bytes()
     (length,) = struct.unpack_from("<Q", blob)
     header = json.loads(blob[8:8 + length])
@@ -97,7 +97,6 @@ def runner_in_folder(request, folder):
 
 
 def train_small(request, folder):
-    """Trains conftest.SMALL_JOB on three nodes in `folder`, and returns the Hemiola runner."""
     hemiola = runner_in_folder(request, folder)
     hemiola.train("--nodes", "3", "--workers", "2", "sync.scheme=bsp", "--quiet")
     return hemiola
@@ -116,6 +115,5 @@ def run_predict(hemiola, *words, run="runs/job", lines=None):
 
 
 def model_of(hemiola, out):
-    """The bytes of each tensor file of a run's model."""
     folder = hemiola.run_folder(out) / "model"
     return {p.name: p.read_bytes() for p in folder.glob("*.safetensors")}

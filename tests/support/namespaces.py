@@ -51,8 +51,7 @@ def three_machines(name: str) -> Iterator[None]:
 
 
 def host_options(name: str, folder: pathlib.Path) -> list[str]:
-    """The options that make the launcher start its nodes on those machines, which have no route
-    back to it."""
+    """Makes the launcher start its nodes on those machines, which have no route back to it."""
     ssh = folder / "ssh"
     ssh.write_text(SSH.format(name=name, folder=folder))
     ssh.chmod(0o755)

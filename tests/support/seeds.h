@@ -18,22 +18,19 @@ using Seeds = std::ranges::iota_view<uint64_t, uint64_t>;
 // both.
 Seeds seeds(uint64_t some, uint64_t all);
 
-// Returns the command that runs the current test with this seed alone, for use in failure messages.
-// The command from the test's latest call is also printed if the process crashes, for example in a
-// failed assertion (HEMIOLA_CHECK), so call this before running the seed.
+// Returns the command that runs the current test with this seed alone. The latest one is also
+// printed on a crash, so call this before running the seed.
 std::string replay(uint64_t seed);
 
-// A test with real threads divides its number of repetitions by this. The thread sanitizer makes
-// such a test many times slower, and needs few repetitions, because it detects a race even if the
-// race does no harm. The same test runs at full length in a build without the sanitizer.
+// Tests with real threads divide their repetitions by this. The thread sanitizer is slow, and needs
+// few repetitions because it detects even a race that does no harm.
 #ifdef HEMIOLA_SANITIZE_THREAD
 inline constexpr uint32_t kLengthDivisor = 3;
 #else
 inline constexpr uint32_t kLengthDivisor = 1;
 #endif
 
-// The rest of the first command-line argument that starts with `name`, if there is one. For the
-// argument --for=60, flag("--for=") returns "60".
+// For the command-line argument --for=60, flag("--for=") returns "60".
 std::optional<std::string_view> flag(std::string_view name);
 
 }  // namespace hemiola

@@ -32,7 +32,6 @@ constexpr Duration kMaxStoreLossDelay = seconds(8);
 // No node is left that could continue the job, so nothing more can be checked.
 struct NoNodeLeft {};
 
-// Runs one trial from start to end.
 class TrialRun {
  public:
   TrialRun(const Trial& trial, const Job& job, const LoadedTask& task)
@@ -339,7 +338,6 @@ void TrialRun::maybe_inject_fault() {
   world_->inject(fault);
 }
 
-// Records the peak sizes of the data that nodes hold besides rows.
 void TrialRun::measure_bookkeeping() {
   TableStateMachine::Bookkeeping& peak = outcome_.bookkeeping;
   for (NodeId n{0}; n.value < world_->nodes(); ++n.value) {

@@ -1,10 +1,6 @@
-// A model (a Task) that counts instead of learning. It is for the *swarm*, the test that runs whole
-// simulated training jobs under random faults. Its parameters are one matrix (table) whose rows are
-// distributed over the nodes. A row has a cell for each process (node) that ever works on the job,
-// including those that replace failed ones. In each step a process adds 1 to its own cell of
-// randomly chosen rows. So each cell shows how many updates of its process the row contains.
-// Whenever all workers stop training to evaluate the model, the cells are compared with a Ledger of
-// the updates that were made.
+// The task of a *counting job*, which counts instead of learning. A row has a cell for each process
+// that ever works on the job, and in each step a process adds 1 to its own cell of random rows.
+// Each evaluation compares the cells with a Ledger of the updates that were made.
 #pragma once
 
 #include <cstdint>
@@ -29,10 +25,8 @@ class Ledger {
     cell(process, row).update_times.push_back(now);
   }
 
-  // Whether a process is a member of the job, has failed, or neither (`unknown`), for example
-  // because it has not joined yet, or because the others could not reach it and went on without it
-  // although it is alive. One that has left gracefully counts as a member. This determines which of
-  // its updates a cell must contain.
+  // A process that has left gracefully counts as a member. One that has not joined yet, or was
+  // removed while alive, is `unknown`.
   enum class Presence : uint8_t {
     member,  // all its updates must be there
     failed,  // its updates must be there, except those since `durable_before` (see check())
@@ -46,7 +40,7 @@ class Ledger {
 
  private:
   struct Cell {
-    std::vector<Instant> update_times;  // the time of each update
+    std::vector<Instant> update_times;
     int64_t highest_seen = 0;  // the highest value that was checked since the process has failed
   };
   Cell& cell(uint32_t process, Key row) {
@@ -67,8 +61,7 @@ struct CountHooks {
   std::function<bool()> trusts_rows;
 };
 
-// Makes the counting task. REQUIRES: `ledger` outlives the task. If `ledger` is null, the task can
-// describe its table and how its training data are divided into units of work, but must not train.
+// `ledger` must outlive the task. If it is null, the task can describe itself but must not train.
 std::unique_ptr<Task> count_task(Ledger* ledger, CountHooks hooks);
 
 }  // namespace hemiola::swarm

@@ -78,7 +78,6 @@ struct Statistics {
   }
 };
 
-// Returns an error if rows were lost that should have survived, and otherwise an empty string.
 std::string lost_rows_error(const Trial& trial, const Outcome& outcome) {
   if (!trial.is_counting() || outcome.rows_lost == 0 || outcome.owner_and_backup_failed) return "";
   return std::to_string(outcome.rows_lost) +

@@ -1,8 +1,6 @@
-// Watches all processes of a simulated job with random faults (swarm.h), and checks three
-// invariants. First, all nodes see the same membership (list of nodes) under each version number,
-// which is called its generation. Second, no block (part of the data) is processed twice in a pass
-// over the data while the process that first processed it is still in the membership. Third, the
-// number of examples that the job reports for each epoch equals the size of the training data.
+// Checks three invariants of a trial (swarm.h): there is one membership per generation; no block is
+// processed twice in a pass while the process that first processed it is still a member; and each
+// epoch reports as many examples as the training data have.
 #pragma once
 
 #include <cstdint>
@@ -30,9 +28,8 @@ struct WatchedProcess {
   Membership membership;     // latest membership that it knows
   bool started = false;      // its workers have run (it "has trained")
   Generation started_under;  // the latest generation in which its workers have run
-  // The process has joined a running job and has not received the model yet. If the training code
-  // keeps the model in its own memory, the workers run before the model arrives, so `started` does
-  // not imply having a model.
+  // The process has joined a running job and has not received the model yet. If the program keeps
+  // the model in its own memory, this can be true although `started` is.
   bool awaits_model = false;
   bool over = false;                   // its part in the job has ended, with or without an error
   bool fenced = false;                 // the others have removed it while it was alive
@@ -43,21 +40,17 @@ struct WatchedProcess {
 
 class Watch {
  public:
-  // The job should train for `epochs` epochs of `examples` examples each.
   Watch(uint32_t epochs, uint64_t examples) : epochs_(epochs), examples_(examples) {}
 
-  WatchedProcess& add_process(NodeId node);  // registers a new process of the node
+  WatchedProcess& add_process(NodeId node);
   WatchedProcess& latest_process(NodeId node) { return *latest_.at(node.value); }
   const WatchedProcess& latest_process(NodeId node) const { return *latest_.at(node.value); }
   const std::vector<std::unique_ptr<WatchedProcess>>& processes() const { return processes_; }
   // Whether this very process, and not another one of its node, is in the membership.
   static bool is_member(const WatchedProcess& process, const Membership& membership);
-  // Returns a state machine that the test adds to the node to listen in on it. It passes each
-  // Notice, a message between the node's state machines such as a membership change, to
-  // handle_notice().
+  // Returns a state machine that passes the node's notices to handle_notice().
   std::unique_ptr<StateMachine> make_listener(WatchedProcess& process);
-  // Runs the worker's code `main`, and records the blocks that it is assigned and reports as done
-  // through `port`, the worker's interface to its node.
+  // Runs `main`, and records the blocks that it is assigned and reports as done through `port`.
   void run(WorkerPort& port, WatchedProcess& process, const std::function<void(WorkerPort&)>& main);
 
   // Describes the first check that has failed. It is empty if none has.
@@ -73,19 +66,14 @@ class Watch {
   // Whether the job has ended for some node that was not removed and did not leave. The test does
   // not restart such a node, and the job needs all nodes in order to start again from scratch.
   bool any_node_exited_for_good() const;
-  // Whether any process that has trained is still running.
   bool any_trained_process_runs() const;
   double loss() const { return loss_; }  // of the last epoch
-  // The number of rows of parameters that nodes have set back to a checkpoint or to their initial
-  // values, because all nodes that stored them had failed.
+  // The rows that were reset to a checkpoint or to their initial values.
   uint64_t rows_lost() const { return rows_lost_; }
-  // The number of distinct memberships.
   uint64_t membership_count() const { return memberships_.size(); }
   std::function<void(WatchedProcess&)> on_over;  // called when the job ends for a process
   std::function<void()> on_membership;           // called before a new membership is checked
-  // Called whenever handle_notice() gets a Notice from a process that knows a membership, unless
-  // the notice announces the end of the job. These notices mark the stages of a membership change,
-  // such as stopping the workers, connecting the nodes and starting the workers again.
+  // Called for each notice other than JobOver from a process that knows a membership.
   std::function<void()> on_change_stage;
 
   // Forgets the history, because all processes have failed and the job starts from scratch.
@@ -93,37 +81,32 @@ class Watch {
 
   void report_error(const std::string& text);  // records an error, if it is the first
   void handle_notice(WatchedProcess& process, const Notice& notice);
-  // The process has reported a block as done, or was assigned one.
   void block_reported(const WatchedProcess& process, uint32_t pass, const BlockDone& done);
   void block_assigned(const WatchedProcess& process, uint32_t pass, uint32_t block);
 
-  // Called by training code that gets its blocks from the public API's Run::blocks() and works on
-  // its own copies of the parameters. A membership change never aborts a block of such code, so a
-  // block counts as done once it begins. `epoch` serves as the number of the pass.
+  // For the copying level, where a membership change never aborts a block, so that it counts as
+  // done once it begins. `epoch` serves as the number of the pass.
   void block_begun(const WatchedProcess& process, uint32_t epoch, uint32_t block);
   // Receives the events of all processes, and checks those that end an epoch or the job.
   void on_event(const RunEvent& event);
 
  private:
-  // These two check the results of an epoch and of the whole job.
   void check_epoch(const EpochRecord& record);
   void check_result(const RunFinished& result);
-  // Whether a process in this membership has trained and has the model.
   bool any_member_has_model(const Membership& membership) const;
   // Whether a member other than the node `throwing_node_` has trained and is still running.
   bool any_other_member_runs() const;
   const uint32_t epochs_;
   const uint64_t examples_;
   std::vector<std::unique_ptr<WatchedProcess>> processes_;
-  std::map<uint32_t, WatchedProcess*> latest_;              // the latest process of each node
+  std::map<uint32_t, WatchedProcess*> latest_;
   std::map<uint32_t, std::vector<std::byte>> memberships_;  // encoded memberships, by generation
-  // Which process has completed a block.
   struct Completion {
     const WatchedProcess* by = nullptr;
     Generation generation;  // the membership that it had then
   };
   std::map<std::pair<uint32_t, uint32_t>, Completion> done_;  // by pass and block
-  std::optional<NodeId> throwing_node_;                       // see expect_throws_of()
+  std::optional<NodeId> throwing_node_;
   bool finished_ = false;
   bool ended_early_ = false;
   bool given_up_ = false;

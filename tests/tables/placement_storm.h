@@ -1,19 +1,13 @@
-// A "storm" is a randomised workload on one parameter table (a matrix whose rows are distributed
-// over the nodes). Workers read and update rows both by copying them and through pointers. A
-// *clock* is one step of a worker. Workers also announce *intents*, which are hints that they will
-// use certain rows during a range of clocks; some of these hints are deliberately wrong. In every
-// read the workers check the invariants that must hold under any *placement*, the policy for which
-// nodes hold a row.
+// A "storm" is a random workload on one table, with some deliberately wrong intents. Every read
+// checks the invariants of the stress tests of Renz-Wieland et al., "Good Intentions":
 //
-// The invariants come from the stress tests of Renz-Wieland et al., "Good Intentions". (a) A read
-// contains the worker's own updates, and no more than has been added, even while rows move between
-// nodes. (b) While workers only add, no value is seen to shrink. (c) Subtracting everything that
-// was added restores the initial values. (d) When many workers update one row, no update is lost or
-// applied twice.
+//   (a) A read contains the worker's own updates, and no more than has been added.
+//   (b) While workers only add, no value is seen to shrink.
+//   (c) Subtracting everything that was added restores the initial values.
+//   (d) When many workers update one row, no update is lost or applied twice.
 //
-// A row has a cell (one float) that nobody changes, a shared cell, and a cell for each worker. In
-// each update a worker adds 1 to its own cell and to the shared one. All values are integers that
-// floats represent exactly.
+// A row has a cell (one float) that nobody changes, a shared cell, and a cell for each worker. An
+// update adds 1 to the worker's cell and to the shared one, so all values are exact integers.
 #pragma once
 
 #include <cstdint>
@@ -34,30 +28,27 @@ struct Storm {
   uint32_t workers_per_node = 1;
   uint32_t rows = 8;
   uint32_t hot = 2;  // half of all random keys are drawn from the first `hot` rows
-  // The workload runs in rounds. In the first half of each the workers add to rows, and in the
-  // second they subtract it all.
+  // In the first half of a round the workers add to rows, and in the second they subtract it all.
   uint32_t rounds = 1;
   uint32_t clocks = 6;         // in each half of a round
   uint32_t calls = 6;          // table accesses of each worker per clock
   uint32_t keys_per_call = 3;  // at most
-  // If it is not empty, workers also use keys that the table draws at random, as for negative
-  // sampling. It names the method of drawing, such as "independent" (table/options/sampling.h).
+  // If it is not empty, workers also use keys that are drawn under this sampling rule.
   std::string sampling;
   double intents = 0.6;          // probability that a worker announces an intent before a call
   int32_t max_clocks_ahead = 0;  // some intents are announced up to this many clocks ahead
   // The probability that a clock is followed by `max_clocks_ahead` clocks without calls.
   double burst_chance = 0;
   bool endless_intents = false;  // some intents never end
-  // A worker that has got a pointer to a row sometimes writes through it only at the end of the
-  // step.
+  // Some writes through pointers are made only at the end of the step.
   bool late_writes = true;
   // Before each call, a worker computes for a random time up to this.
   Duration work = microseconds(200);
   // At the end, workers sleep for this long six times, so that all messages arrive.
   Duration drain_time = milliseconds(40);
-  bool sleeps = false;          // workers sleep instead of computing
-  TableOptions table;           // the tested table's settings; make_setup() fills in `spec`
-  oracle::Variation variation;  // further choices, such as caching only two remote rows
+  bool sleeps = false;  // workers sleep instead of computing
+  TableOptions table;   // the tested table's settings; make_setup() fills in `spec`
+  oracle::Variation variation;
 
   uint32_t workers() const { return nodes * workers_per_node; }
   uint32_t cells() const { return 2 + workers(); }
@@ -67,9 +58,8 @@ struct Storm {
   TableSetup make_setup() const;
 };
 
-// Counters that all workers share. `added` holds what workers have added, by key and cell, and is
-// updated just before the row is. That needs all workers in one process, as in a simulated job, so
-// `added` is empty with real processes.
+// Shared by all workers. `added`, by key and cell, is updated just before the row is. It is empty
+// with real processes.
 struct Ledger {
   std::vector<float> added;
   uint64_t reads = 0;    // rows checked
@@ -80,8 +70,7 @@ struct Ledger {
   uint64_t intended_rows_present = 0;
 };
 
-// Runs one worker's whole workload. `port` connects the worker to its node, and `tables` are that
-// node's tables. Throws Violation at the first read that breaks an invariant.
+// Runs one worker's workload. Throws Violation at the first read that breaks an invariant.
 void work(WorkerPort& port, TableSet& tables, const Storm& storm, Ledger& ledger);
 
 }  // namespace hemiola::storm

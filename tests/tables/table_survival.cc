@@ -315,7 +315,7 @@ void SimulatedCluster::note_start() {
       if (std::exchange(owners_[k], rank) == kNoOwner) continue;
       throw Violation(fmt::format("generation {}: row {} has two owners", generation_, k));
     }
-    if (table.placement.rotates()) continue;  // its partitions have no homes
+    if (table.placement.rotates()) continue;  // its partitions do not stay at their homes
     progress_.balanced &= owners_[k] == homes[partitioning.partition_of(key)].value;
   }
 }

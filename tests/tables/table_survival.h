@@ -1,15 +1,8 @@
-// A test harness that runs random updates on a distributed table (a matrix of parameters) in the
-// simulator while nodes fail, leave and join, and checks afterwards which updates the rows contain.
-// A *generation* is the time between two changes of the set of nodes. Rows are owned and backed up
-// in groups called *partitions*, and a partition's *home* is the node to which it is assigned.
-// After nodes have changed, another node may own the partition until its home has a copy.
+// Runs random updates on a simulated table while nodes fail, leave and join.
 //
-// A row has a *cell* (one float) for each worker that ever exists. A worker adds 1 to its own cell,
-// either by a *push*, which sends an update, or directly through a pointer to the row. So each cell
-// shows how many updates of that worker the row contains. All updates of a node that has not failed
-// must be there exactly once. A failed node may lose those that were not *secured*, that is,
-// confirmed by Client::request_safe_point() to be in the backups. A Client is a worker's interface
-// to tables.
+// A row has a cell (one float) for each worker that ever exists, which counts that worker's
+// updates. All updates of a surviving node must be there exactly once. A failed node may lose those
+// that were not *secured* by Client::request_safe_point().
 #pragma once
 
 #include <cstdint>
@@ -23,7 +16,7 @@
 
 namespace hemiola::survival {
 
-using oracle::Violation;  // the exception that reports a broken guarantee
+using oracle::Violation;
 
 struct Scenario {
   uint64_t seed = 1;
@@ -37,21 +30,18 @@ struct Scenario {
   // Steps between two barriers, at least 2; 0: no barriers between steps.
   uint32_t barrier_every = 0;
   bool secures = false;  // workers call Client::request_safe_point() after random steps
-  // Partitions are not copied to new owners or backups while workers train, as in a job that is
-  // short of memory.
+  // Sets TableSet::pause_copying.
   bool pauses_copying = false;
   // Updates that a node's workers made at least this long before it failed must survive.
   Duration lag = seconds(1e6);
   TableOptions table;  // make_setup() fills in its name, size and initial values
-  // Further options of the table. `copies` is the number of nodes that store each row.
   oracle::Variation variation = {.copies = 2};
 
   uint32_t cells() const { return (nodes + joining_nodes) * workers_per_node; }
-  TableSetup make_setup() const;  // the table's configuration, which all nodes get
+  TableSetup make_setup() const;
 };
 
-// One process of the job. Its `name` stays the same through all generations, whereas its rank (its
-// index among the current members) changes.
+// One process of the job, through all generations.
 struct ClusterNode {
   uint32_t name = 0;    // no other process has it; it determines the workers' cells
   uint32_t number = 0;  // determines which partitions have their home here; rejoin() reuses it
@@ -83,47 +73,39 @@ class SimulatedCluster {
     Instant at;
     bool once_started = false;  // delay the failure until the workers have started
   };
-  // Runs the members and the leaving nodes for one generation, with the failures in `kills`. It
-  // ends at `end` even if the workers have not finished, and then the failed nodes are removed.
-  // Here and in the next two methods, `world` has the simulator's options. Throws Violation.
+  // The generation ends at `end` even if the workers have not finished, and then the failed nodes
+  // are removed. Throws Violation.
   GenerationResult run_generation(sim::WorldOptions world, const std::vector<Kill>& kills,
                                   Instant end);
-  // Runs a generation to its end, and a further one if a node reports that partitions have been
-  // copied to their homes (RebalanceReady), because they change owners only when a generation
-  // begins. Afterwards every partition is at its home and has all its copies. Throws Violation.
+  // Runs a generation to its end, and another after RebalanceReady. Afterwards every partition is
+  // at its home and has all its copies. Throws Violation.
   void run_until_balanced(const sim::WorldOptions& world);
   // Calls run_until_balanced() after set_clocks(0), so the workers make no updates. Then every row
   // must have one owner and the right values, and its backup must be equal to it.
   void check_rows(sim::WorldOptions world);
 
-  // These change the set of nodes of the next generation.
+  // These change the membership of the next generation.
   void join();
   void rejoin(uint32_t number);  // a new process takes the `number` of a node that is gone
   void leave(uint32_t name);     // gracefully: it takes part until it has handed over its rows
 
-  // True if this node must not fail, because rows would be lost. Nodes form a ring in which the
-  // rows of each are backed up on the next. So this is the case if the node before or after it has
-  // gone since all rows last had two copies.
+  // True if this node's failure would lose rows, because a neighbour in the ring has gone since all
+  // rows last had two copies.
   bool is_needed(uint32_t name) const;
-  // Whether Scenario::joining_nodes allows another process to join.
   bool can_join() const { return next_name_ < scenario_.nodes + scenario_.joining_nodes; }
   // Sets the number of steps of each worker in the following generations.
   void set_clocks(uint32_t clocks) { scenario_.clocks = clocks; }
 
   const Scenario& scenario() const { return scenario_; }
   const std::vector<ClusterNode>& members() const { return members_; }  // by rank
-  // The number of members and leaving nodes.
   uint32_t participant_count() const {
     return static_cast<uint32_t>(members_.size() + leavers_.size());
   }
   uint32_t generations() const { return generation_; }
-  // The number of rows that nodes have reported as lost in a failure. Such rows are reset to their
-  // initial values, or restored from a checkpoint or an outdated backup, which may lack updates.
+  // The rows that nodes have reported as lost.
   uint64_t rows_lost() const { return rows_lost_; }
   uint64_t reads() const { return reads_; }  // reads of rows that were checked
-  // How much the state machines that run the table's protocol (one per node) store besides rows,
-  // such as updates kept for resending: the peak on any node, and what remained on all nodes
-  // together at the end of the last generation.
+  // The peak on any node, and the sum over all nodes at the end of the last generation.
   const TableStateMachine::Bookkeeping& peak_bookkeeping() const { return peak_bookkeeping_; }
   const TableStateMachine::Bookkeeping& final_bookkeeping() const { return final_bookkeeping_; }
 
@@ -131,17 +113,15 @@ class SimulatedCluster {
   bool started() const { return progress_.started; }  // whether workers have run
   // Workers ran, but at the end not all partitions were at their homes with all their copies.
   bool cut_short() const { return progress_.started && !(replicated_ && progress_.balanced); }
-  // How many non-empty partitions the member of this rank owned when the workers started. Counting
-  // rows would be a poor measure of balance: where the test uses arbitrary 64-bit keys (a sparse
-  // table), a third of the rows fall into only five partitions.
+  // The member's non-empty partitions when the workers started. Rows would be a poor measure of
+  // balance, because a third of the sparse keys fall into five partitions.
   uint32_t partitions_owned(uint32_t rank) const;
 
  private:
-  class Worker;    // makes the random accesses
-  class Observer;  // wraps a node's state machine, and updates Progress from what it reports
+  class Worker;
+  class Observer;
 
-  // What is known about a generation. In a real job, the protocol that manages the set of nodes
-  // tracks this, but the test runs without that protocol.
+  // What the cluster's protocol would track in a real job.
   struct Progress {
     bool started = false;          // workers have run
     bool balanced = false;         // they have started with all partitions at their homes
@@ -158,7 +138,6 @@ class SimulatedCluster {
   uint32_t rank_of(uint32_t name) const;
   Roster roster() const;  // ClusterNode::number of each member, by rank
 
-  // Adds the members and the leaving nodes to the simulator.
   void add_participants(sim::World& world);
   // Records who owns each row at the moment when the workers start.
   void note_start();
@@ -168,13 +147,11 @@ class SimulatedCluster {
   bool is_replicated() const;
   // Whether nothing is left to copy or hand over in this generation.
   bool is_at_rest() const;
-  void note_bookkeeping(const sim::World& world);  // updates the peak and final sizes
-  // Checks the `values` of a row that the worker with this cell has read.
+  void note_bookkeeping(const sim::World& world);
   void check_read(uint32_t cell, Key row, const float* values);
   void check_owned_rows();
   void check_backups(const std::vector<std::vector<float>>& rows) const;
-  // These two raise Count::may_be_missing: for the updates that a failed node has made, and, in a
-  // table without backups, for the rows that failed nodes have owned.
+  // These two raise Count::may_be_missing.
   void allow_loss_of_updates(uint32_t name);
   void allow_loss_of_rows(const sim::World& world);
   void end_generation(const sim::World& world);
@@ -185,8 +162,7 @@ class SimulatedCluster {
   uint32_t next_name_ = 0;
   std::vector<ClusterNode> members_;
   std::vector<ClusterNode> leavers_;
-  // Nodes that have failed or left. They are kept because their tables must outlive their state
-  // machines.
+  // These are kept because their tables must outlive their state machines.
   std::vector<ClusterNode> departed_;
   std::vector<TableStateMachine*> machines_;  // of the running generation, by position
   Progress progress_;                         // of the last generation

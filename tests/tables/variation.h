@@ -1,12 +1,6 @@
-// A *sweep* is a test that runs a random simulated job for each of many seeds. These are the
-// choices by which every sweep varies its jobs, in addition to what the workers do and which faults
-// are injected.
-//
-// They exercise rarely used code of the parameter tables (matrices whose rows are distributed over
-// the nodes): evictions from the cache of rows at every step, sparse tables, optimizers, and more
-// than 8 nodes, which then exchange their workers' progress (numbers of finished training steps)
-// along a tree. The seed determines the choices through a separate random number generator, so a
-// failing job can be run again with one choice turned off and everything else unchanged.
+// The choices by which every sweep reaches rarely used code of the tables. They have their own
+// random number generator, so a failing job can be rerun with one choice turned off and everything
+// else unchanged.
 #pragma once
 
 #include <cstdint>
@@ -20,19 +14,14 @@ namespace hemiola::oracle {
 
 struct Variation {
   bool tiny_cache = false;  // the smallest cache, which has two rows
-  bool sparse = false;      // keys are arbitrary 64-bit numbers, not 0 to n - 1 (numbered_rows.h)
-  // The table applies updates with an optimizer instead of just adding them. It is SGD with
-  // learning rate 1, so that the tests can still use the values in a row as exact counters of
-  // updates.
+  bool sparse = false;      // see numbered_rows.h
+  // SGD with learning rate 1, so that the values are still exact counters of updates.
   bool optimizer = false;
   uint32_t copies = 1;      // the replication factor: how many nodes store each row
   uint32_t many_nodes = 0;  // if not 0, the job has this many nodes with one worker each
 
-  // Makes the table sparse and gives it the optimizer, if these were chosen. Does nothing to a
-  // table in which fixed groups of rows move from node to node (the placement `rotate`).
+  // Applies `sparse` and `optimizer`, except to a rotated table.
   void apply(TableOptions& table) const;
-  // Returns the configuration for these tables, with the chosen cache size and replication factor.
-  // `sampling` says how workers draw random keys, such as negative samples.
   TableSetup setup(std::vector<TableOptions> tables, Sampling sampling = {}) const;
   // Describes the choices for the message of a failed test: "tiny cache, sparse, 2 copies".
   std::string describe() const;

@@ -1,13 +1,8 @@
-// A test oracle (checker) for which updates a read of a table sees. A table is a matrix of
-// parameters that is distributed over the nodes. A row's values reveal who updated it and when. In
-// every read, workers check that they see exactly what the synchronisation scheme (such as SSP)
-// promises. A worker's *clock* counts its steps, and a *tick* advances it to the next step.
+// Checks that every read of a table sees the updates that its scheme promises, following the
+// definition of SSP in Ho et al. 2013.
 //
-// Each row has a *cell* (one float) for each (worker, clock): an update by worker p at clock c adds
-// 1 to cell (p, c). The Plan determines how often p updates each row, so the final count of every
-// cell is known.
-//
-// The checks follow the definition of stale synchronous parallel (SSP) in Ho et al. 2013.
+// Each row has a cell (one float) for each worker and clock, to which that worker's updates at that
+// clock add 1. The Plan determines the final count of every cell.
 #pragma once
 
 #include <cstdint>
@@ -36,12 +31,11 @@ struct Plan {
   double stall_chance = 0;            // probability that a pause is longer by `stall`
   Duration stall = milliseconds(40);
   bool sleeps = false;  // workers sleep in the pauses instead of computing
-  // The probability that a worker announces in advance which rows it will use, truthfully or not.
+  // The probability that a worker announces an intent, truthfully or not.
   double intents = 0;
-  // The options of each table, such as its scheme. make_setup() fills in the numbers of rows and
-  // columns.
+  // make_setup() fills in the numbers of rows and columns.
   std::vector<TableOptions> tables;
-  Variation variation;  // further choices, such as caching only two rows of other nodes
+  Variation variation;
 
   // A phase has ticks + 1 steps, because its last step ends with the barrier instead of a tick. In
   // the methods below, `clock` counts the steps from the start of the first phase.
@@ -54,7 +48,6 @@ struct Plan {
   // The numbers of the rows to which a worker adds at a clock, in order. They may repeat.
   std::vector<Key> pushed(uint32_t table, WorkerId worker, uint32_t clock) const;
 
-  // The description from which each node creates its tables.
   TableSetup make_setup() const;
 };
 
@@ -72,8 +65,8 @@ class Expected {
   std::vector<float> counts_;
 };
 
-// What the workers have observed. In the simulator, which runs all nodes in one process, they share
-// one ledger. With real processes `clocks` is empty, and the checks that need it are left out.
+// In the simulator all workers share one ledger. With real processes `clocks` is empty, and the
+// checks that need it are left out.
 struct Ledger {
   std::vector<Clock> clocks;  // by worker: its latest clock
   uint64_t reads = 0;         // rows checked
@@ -83,9 +76,7 @@ struct Ledger {
   uint64_t max_inexact_cells = 0;
   // By worker: a hash of all that it has read. Filled only if the test has resized it.
   std::vector<uint64_t> hashes;
-  // The sum and the number of the staleness values that the tables have measured for the workers'
-  // reads. A read at clock c has the staleness s if the row is known to contain all updates of the
-  // clocks below c - s.
+  // The staleness that the tables have measured for the workers' reads.
   uint64_t staleness_sum = 0;
   uint64_t staleness_count = 0;
 };
@@ -93,8 +84,7 @@ struct Ledger {
 struct Violation : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
-// Performs one worker's part of the plan on its node's `tables`. `port` is the worker's interface
-// to its node. Throws Violation at the first read that breaks the scheme's promise.
+// Runs one worker's part. Throws Violation at the first read that breaks the scheme's promise.
 void work(WorkerPort& port, TableSet& tables, const Plan& plan, const Expected& expected,
           Ledger& ledger);
 

@@ -58,13 +58,11 @@ class Digest : public DataFields {
   void text(const std::string& name, std::string& text) override { add(name + "=" + text); }
 };
 
-// Calls use(begin, end) for parts of an array, in several threads.
 void for_parts(const Runner& run, size_t bytes, const std::function<void(size_t, size_t)>& use) {
   run((bytes + kBytesPerTask - 1) / kBytesPerTask,
       [&](size_t i) { use(i * kBytesPerTask, std::min((i + 1) * kBytesPerTask, bytes)); });
 }
 
-// Computes the page checksums of all arrays.
 class ChecksumComputer final : public Digest {
  public:
   explicit ChecksumComputer(const Runner& run) : run_(run) {}
@@ -88,8 +86,6 @@ class ChecksumComputer final : public Digest {
   const Runner& run_;
 };
 
-// Attaches the stored checksums to the mapped arrays, and verifies all but the large
-// verified_lazily() ones.
 class ChecksumVerifier final : public Digest {
  public:
   ChecksumVerifier(const Runner& run, std::vector<uint32_t> sums, bool verify_all)
@@ -214,7 +210,6 @@ std::vector<uint32_t> read_page_sums(const std::string& folder) {
   return sums;
 }
 
-// Maps the cache and returns its digest. Returns nothing if it is missing or damaged.
 std::optional<uint64_t> try_map_cache(const std::string& folder, const Runner& run,
                                       const CacheOptions& options, const VisitFields& visit) {
   if (!is_there(folder + "/" + kCacheManifest)) return {};
@@ -227,7 +222,7 @@ std::optional<uint64_t> try_map_cache(const std::string& folder, const Runner& r
   }
 }
 
-// Wraps a Runner so that it reports progress. In parse_lines(), every task but one parses a chunk.
+// In parse_lines(), every task but one parses a chunk.
 Runner with_progress(const Runner& run, const CacheOptions& options, const CacheSource& from) {
   if (!options.on_progress) return run;
   const std::string what = "caching " + from.title + " for this and later runs";

@@ -151,7 +151,6 @@ TEST_F(Cached, A_folder_that_gains_a_file_keeps_its_cache_name_with_a_new_versio
   EXPECT_NE(before.version, after.version);
 }
 
-// Changes one byte in the middle of the cache file with this name.
 void damage(const std::string& folder, const std::string& name) {
   for (const auto& entry : std::filesystem::recursive_directory_iterator(folder)) {
     if (entry.path().filename() != name) continue;

@@ -33,7 +33,6 @@ class ArrayNames final : public DataFields {
   void text(const std::string&, std::string&) override {}
 };
 
-// Returns the digest of the data that the peers offer, or nothing if none of them has the data.
 std::optional<uint64_t> digest_from_peers(FileExchange& exchange) {
   std::string text;
   try {
@@ -144,7 +143,6 @@ std::optional<uint64_t> RemoteCache::fetch(const CacheOptions& options, const Ru
   return digest;
 }
 
-// Downloads all files of the peers' cache into a new folder and verifies them.
 void RemoteCache::download(const std::string& folder, uint64_t digest, const Runner& run,
                            const VisitFields& visit) {
   std::error_code error;

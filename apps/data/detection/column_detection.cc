@@ -11,7 +11,6 @@ namespace {
 
 constexpr size_t kMinLinesToJudge = 50;
 
-// Whether the text is a number with a currency sign, a percent sign or similar decoration.
 bool is_amount(std::string_view text) {
   std::string plain;
   for (const char c : text) {

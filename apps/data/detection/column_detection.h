@@ -1,5 +1,4 @@
-// Collects statistics about one column in the first lines of a file, from which the automatic
-// detection of the file's format infers what the column holds, such as ids, ratings or text.
+// Statistics of one column in the first lines of a file, for the detection of its format.
 #pragma once
 
 #include <string>
@@ -17,32 +16,26 @@ bool is_unix_time(double value);
 
 class DetectedColumn {
  public:
-  // Examines the column with the index `position`. `records` must outlive this object.
+  // `records` must outlive this object.
   DetectedColumn(const Records& records, size_t position);
 
-  // The methods from here to is_prose() return true if at least 90 % of the lines have such a
-  // value, so the others may be malformed.
+  // The methods from here to is_prose() allow 10 % of the lines to be malformed.
   bool are_numbers() const { return most(numbers_); }
   // Values of at most 100 characters, except numbers with a decimal point or an exponent.
   bool are_ids() const { return most(ids_); }
   // Formatted numbers such as `12.3%`, `$18.57` and `1,234`.
   bool are_amounts() const { return most(amounts_); }
   bool are_dates() const { return most(dates_); }
-  // Dates with a time of day.
   bool are_date_times() const { return most(date_times_); }
-  // Seconds or milliseconds since 1970.
   bool are_unix_times() const { return most(unix_times_); }
   // Text with at least three spaces or more than 100 characters.
   bool is_prose() const { return most(texts_); }
 
-  // The values look like class labels: there are at least 50 lines and 2 to 20 distinct values,
-  // which occur in at least 5 lines on average.
+  // There are at least 50 lines and 2 to 20 distinct values, with on average at least 5 lines each.
   bool are_classes() const;
-  // The values seem to identify their lines: there are at least 50 lines, and the number of
-  // distinct values is at least 90 % of the number of lines.
+  // There are at least 50 lines, and at least 90 % as many distinct values.
   bool are_mostly_unique() const;
-  // Whether the values are too large to be ratings, and so are probably counts: more than 1 %
-  // of the lines have a number with a magnitude above 100.
+  // More than 1 % of the values have a magnitude above 100, so they are probably counts.
   bool exceeds_rating_scale() const { return 100 * beyond_scale_ > lines_; }
   // The value that all lines share, if there are at least 50 lines. Otherwise it is empty.
   std::string_view constant_value() const;
@@ -55,7 +48,7 @@ class DetectedColumn {
   // The number of all lines, and of those whose value is of each kind.
   size_t lines_ = 0, numbers_ = 0, ids_ = 0, amounts_ = 0, dates_ = 0, date_times_ = 0,
          unix_times_ = 0, texts_ = 0, beyond_scale_ = 0;
-  std::unordered_map<std::string_view, size_t> counts_;  // how often each value occurs
+  std::unordered_map<std::string_view, size_t> counts_;
 };
 
 }  // namespace hemiola

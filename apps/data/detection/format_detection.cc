@@ -36,14 +36,12 @@ Records records_of(std::string_view head, const RecordForm& form) {
   return records;
 }
 
-// Whether nearly all records pass the test. A few lines may be malformed.
 template <class Test>
 bool nearly_all(const Records& records, Test&& test) {
   const auto good = std::count_if(records.begin(), records.end(), test);
   return !records.empty() && 10 * static_cast<size_t>(good) >= 9 * records.size();
 }
 
-// Whether the lines have LIBSVM's form, `label index:value ...`.
 bool is_libsvm(const Records& records) {
   bool has_entry = false;
   return nearly_all(records,
@@ -174,7 +172,6 @@ class FirstLines {
     return format;
   }
 
-  // Whether there are several columns, and nearly all lines have the same number of them.
   bool is_regular() const {
     return ratings_.count > 1 && nearly_all(records_, [&](const std::vector<std::string>& r) {
              return r.size() == ratings_.count;
@@ -342,7 +339,6 @@ bool is_time_or_count_name(const std::string& name) {
 }
 
 DetectedFormat detect_text_format(std::string_view head) {
-  // Drop the incomplete last line.
   const size_t last = head.rfind('\n');
   const std::string_view complete_lines = last == head.npos ? head : head.substr(0, last + 1);
   DetectedFormat format;

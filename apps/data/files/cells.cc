@@ -14,7 +14,6 @@ namespace {
 
 constexpr std::string_view kBlanks = " \t";
 
-// Removes the first of these prefixes that matches, and any blanks after it.
 void drop_any_prefix(std::string_view& text, std::span<const std::string_view> candidates) {
   for (const std::string_view sign : candidates) {
     if (!text.starts_with(sign)) continue;
@@ -33,8 +32,7 @@ void drop_any_suffix(std::string_view& text, std::span<const std::string_view> c
   text = text.substr(0, text.find_last_not_of(kBlanks) + 1);
 }
 
-// Removes the thousands separators of `1,234,567.8` or `1.234,5`. Returns false if they are
-// misplaced.
+// Accepts `1,234,567.8` and `1.234,5`. Returns false if the separators are misplaced.
 bool remove_thousands_separators(std::string_view text, std::string& plain) {
   const size_t last = text.find_last_of(",.");
   const bool mixed = last != text.npos && text.find(text[last] == ',' ? '.' : ',') != text.npos;

@@ -1,5 +1,4 @@
-// Parses the values that people write into the cells of a data file such as a CSV file: numbers,
-// dates and missing values.
+// Parses the cells of a data file: numbers, dates and missing values.
 #pragma once
 
 #include <cstdint>
@@ -11,8 +10,7 @@ namespace hemiola {
 // Whether the cell is empty or is one of ?, \N, NA, N/A, NaN, nan, null, NULL, None and none.
 bool is_missing(std::string_view text);
 
-// Parses a number, including forms such as `1,234.50`, `$18.57` and `12.3 %`. A currency or percent
-// sign is ignored, so the last gives 12.3. Returns false if the text is not a number.
+// Also accepts `1,234.50`, `$18.57` and `12.3 %`, which gives 12.3.
 bool read_amount(std::string_view text, float& value);
 
 enum class DateOrder : uint8_t { year_first, month_first, day_first };
@@ -29,9 +27,8 @@ struct Date {
 // four digits, or last with two or four, so ambiguous dates such as `28/01/24` are included.
 bool is_date(std::string_view text);
 
-// Parses a date such as `2023-05-31`, `2023/05/31 14:05`, `5/31/2023` or `31.05.2023`. Returns
-// false if the text is not a valid date with year, month and day arranged as `order` says. The year
-// must have four digits.
+// Accepts `2023-05-31`, `2023/05/31 14:05`, `5/31/2023` or `31.05.2023`, depending on `order`. The
+// year must have four digits.
 bool read_date(std::string_view text, DateOrder order, Date& date);
 
 // Formats a number of days since 1970-01-01, as in `2023-05-31`.

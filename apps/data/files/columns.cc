@@ -89,7 +89,7 @@ struct LeadingRecords {
   std::vector<std::string> first, second;
   uint64_t line = 0;  // the line number of the first record
   bool first_is_distinct = false;
-  bool first_is_above_numbers = false;  // see has_word_above_numbers()
+  bool first_is_above_numbers = false;
 
   LeadingRecords(std::string_view head, const RecordForm& form)
       : first_is_distinct(first_record_is_distinct(head, form)) {
@@ -214,8 +214,6 @@ class ColumnFinder {
     return std::find(positions.begin(), positions.end(), position) != positions.end();
   }
 
-  // Returns the column of the first record that has the name which this role has in the earlier
-  // header, or Columns::kNone.
   size_t position_by_earlier_name(size_t role) const {
     if (!earlier_ || earlier_->positions[role] >= earlier_->header.size()) return Columns::kNone;
     const std::string& name = earlier_->header[earlier_->positions[role]];
@@ -228,8 +226,7 @@ class ColumnFinder {
     return static_cast<size_t>(found - leading_.first.begin());
   }
 
-  // Whether the earlier header has the name of this column too, but for a column that did not have
-  // this role.
+  // Whether a column of this name is in the earlier header too, but without this role.
   bool had_other_use(size_t position, size_t role) const {
     if (!earlier_) return false;
     const std::vector<std::string>& names = earlier_->header;
@@ -246,8 +243,7 @@ class ColumnFinder {
     return true;
   }
 
-  // Returns the first unassigned column that suits the role. A required role gets a column even if
-  // the first line is too short.
+  // A required role gets a column even if the first line is too short.
   size_t next_free(const std::vector<size_t>& positions, size_t role_index, bool header) const {
     const ColumnRole& role = roles_[role_index];
     for (size_t c = 0; c < leading_.first.size(); ++c) {

@@ -7,7 +7,6 @@
 namespace hemiola {
 namespace {
 
-// Calls use(line) for each line, without its newline.
 template <class Use>
 void for_each_text_line(std::string_view text, Use use) {
   for (size_t at = 0; at < text.size();) {

@@ -8,7 +8,6 @@
 namespace hemiola {
 namespace {
 
-// Writes the text to a file and returns what Chunks reads from that file.
 std::string as_csv(const std::string& text) {
   const test::TempFolder folder;
   Chunks chunks(folder.write("file", text), 64);

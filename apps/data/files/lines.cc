@@ -14,8 +14,7 @@ namespace {
 
 // Recognises two unsupported formats by their first bytes, in order to give a helpful error.
 void refuse_other_formats(const std::string& path, std::string_view head) {
-  // Text may also begin with the magic number PAR1, so the first byte of the Parquet header that
-  // follows it is checked too.
+  // Text may also begin with PAR1, so the first byte of the Parquet header is checked too.
   if (head.starts_with("PAR1\x15")) {
     throw Error(path +
                 " is a Parquet file, which this program does not read; convert it to CSV, or "
@@ -121,8 +120,6 @@ void Chunks::put_back(std::string_view tail) {
   }
 }
 
-// Returns the length of the complete lines or words. The first `searched` bytes are known to
-// contain no boundary.
 size_t Chunks::complete_length(std::string_view text, size_t searched) const {
   if (records_ && records_->quotes) return complete_records_length(text, *records_);
   const std::string_view unsearched = text.substr(searched);

@@ -1,8 +1,5 @@
-// Splits a text file into chunks of whole lines, which several threads can parse at once, and puts
-// the results together in order.
-//
-// No thread is started here: the caller supplies a Runner (see below), which spreads the tasks over
-// its threads.
+// Splits a text file into chunks of whole lines, parses them on the caller's threads, and joins the
+// results in order.
 #pragma once
 
 #include <cstdint>
@@ -26,7 +23,6 @@ namespace hemiola {
 // tasks that file parsers pass to it do not throw and do not call the Runner recursively.
 using Runner = std::function<void(size_t count, const std::function<void(size_t)>& task)>;
 
-// A Runner that runs the tasks sequentially in the calling thread.
 void run_sequentially(size_t count, const std::function<void(size_t)>& task);
 
 // A parse error. `line` counts from 1 within the chunk.
@@ -35,8 +31,7 @@ struct LineError {
   std::string text;  // "expected `user item rating`, found `abc`"
 };
 
-// Formats the line of `text` into which `at` points, for an error message. It is cut off after 60
-// bytes, and unprintable characters are escaped as in \x07.
+// The line around `at` for an error message, cut off after 60 bytes and with escapes such as \x07.
 std::string shown_line(std::string_view text, const char* at);
 
 // "file.txt:17: expected ..."
@@ -44,7 +39,6 @@ std::string line_error_text(const std::string& path, uint64_t lines_before, cons
 [[noreturn]] void throw_line_error(const std::string& path, uint64_t lines_before,
                                    const LineError& error);
 
-// The hint that is appended to the error for a malformed line. It names the setting to use.
 inline constexpr std::string_view kSkipBad = "; data.skip_bad=true skips such lines";
 
 // The base class for the result of parsing one chunk, which is called a part.
@@ -54,13 +48,11 @@ struct PartLines {
   std::optional<LineError> error;  // the error at which parsing stopped
   uint64_t skipped = 0;            // malformed lines that were skipped
   std::optional<LineError> first_skipped;
-  Gaps gaps;  // where empty lines and comments are; filled only if SkippedLines::gaps is set
-  // The numbers of lines such as "#note", which could be data whose first column begins with # or
-  // %, but which the parser took for comments because they are not valid data.
+  Gaps gaps;  // filled only if SkippedLines::gaps is set
+  // The numbers of lines such as "#note" that count as comments because they are not valid data.
   std::vector<uint64_t> more_comments;
 
-  // Records a malformed line. If `skips_bad` is set, the line counts as skipped. Otherwise it
-  // becomes `error`, and the result is false because parsing must stop.
+  // Unless `skips_bad` is set, this sets `error` and returns false, and parsing must stop.
   bool skip(LineError wrong, bool skips_bad);
 };
 
@@ -71,11 +63,9 @@ struct SkippedLines {
   std::optional<Gaps> gaps;  // set it before parsing to record empty lines and comments
 
   void add(const std::string& path, const PartLines& part);
-  // A clause for the description of the data set that the user sees: "; skipped 3 lines, first
-  // FILE:17: expected ...".
+  // "; skipped 3 lines, first FILE:17: expected ..."
   std::string text() const;
 
-  // Lists the fields that are saved when the parsed data are cached on disk.
   template <class Fields>  // DataFields (data/cache/data_cache.h)
   void fields(Fields& f) {
     f("count", count), f("first", first);
@@ -97,9 +87,7 @@ class TextBuffer {
   size_t capacity_ = 0;
 };
 
-// Reads a file and splits it into chunks at line ends, or for Cut::words also at spaces and tabs.
-// Every chunk but the last ends with such a character. A JSON Lines file is converted to CSV
-// (json_lines.h).
+// Splits a file after line ends, or for Cut::words also after blanks. JSON Lines become CSV.
 class Chunks {
  public:
   static constexpr size_t kChunkBytes = 512 << 10;
@@ -117,9 +105,8 @@ class Chunks {
   void cut_at_records(const RecordForm& form) { records_ = form; }
   const std::optional<RecordForm>& records() const { return records_; }
 
-  // Reads the next chunk into `chunk`, and returns false at the end. Throws Error if the file is
-  // unreadable, damaged or truncated, and also if a line (or word) is longer than kLongestLine,
-  // because such a file is not text.
+  // Returns false at the end. Throws Error if the file is unreadable, damaged or truncated, or if a
+  // line (or word) is longer than kLongestLine.
   bool next(TextBuffer& chunk);
 
   const std::string& path() const { return path_; }
@@ -144,11 +131,9 @@ class Chunks {
   uint64_t added_lines_ = 0;
 };
 
-// Returns the beginning of the data in `first` and in the files with the paths `further`, so that
-// its format can be detected. This is first.head(bytes), unless that file is shorter than
-// Chunks::kHeadBytes. It is then continued with the next files for as long as they repeat its first
-// line, which is included only once. A file that has only one line, such as a header, is continued
-// with the next file in any case.
+// Returns first.head(bytes). A file shorter than Chunks::kHeadBytes is continued with the further
+// files as long as they repeat its first line, which is included once. A file of one line is always
+// continued.
 std::string head_of_files(Chunks& first, std::span<const std::string> further,
                           size_t bytes = Chunks::kHeadBytes);
 
@@ -182,7 +167,6 @@ uint64_t parse_lines(Chunks& file, const Runner& run, Parse&& parse, Append&& ap
         const std::string_view text = now.chunks[task - 1].text();
         parse(text, lines == 0 && task == 1, parts[task - 1]);
         if (skipped && skipped->gaps) {
-          // `comments` says whether the file's format has comments.
           PartLines& part = parts[task - 1];
           part.gaps = gaps_in(text, file.records(), skipped->gaps->comments, part.more_comments);
           if (lines == 0 && task == 1) part.gaps.drop_first_records(file.added_lines());

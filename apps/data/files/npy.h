@@ -1,7 +1,4 @@
-// The .npy format, version 1.0, for numpy.load: a magic string, a header in the form of a Python
-// dictionary, padding up to a multiple of 64 bytes, and the data.
-//
-// Source: numpy.lib.format, "NPY format".
+// Writes the .npy format, version 1.0 (see numpy.lib.format).
 #pragma once
 
 #include <cstdint>
@@ -12,8 +9,7 @@
 
 namespace hemiola {
 
-// Writes a matrix of 32-bit floats incrementally. The file appears only on commit(), and does so
-// atomically. Throws Error if the disk fails.
+// The file appears atomically on commit(). Throws Error if the disk fails.
 class NpyWriter {
  public:
   NpyWriter(std::string path, uint64_t rows, uint64_t columns);
@@ -27,7 +23,6 @@ class NpyWriter {
  private:
   void append(const void* data, size_t size);
 
-  // Writes under a temporary name, and renames the file when it is complete.
   Publisher file_;
   std::string buffer_;
   uint64_t left_;  // values still to write

@@ -1,8 +1,5 @@
-// Parses numbers in text, without locale, allocation or exceptions.
-//
-// Each parse function returns a pointer to the character after the number. It returns nullptr, and
-// leaves `out` undefined, if there is no number at `at` or it is out of range. `end` is the end of
-// the readable text.
+// Parses numbers without locale, allocation or exceptions. Each parse function returns the position
+// after the number, or nullptr if there is none or it is out of range; `out` is then undefined.
 #pragma once
 
 #include <bit>
@@ -35,8 +32,7 @@ inline unsigned leading_digits(uint64_t v) {
   return bad == 0 ? 8 : static_cast<unsigned>(std::countr_zero(bad)) / 8;
 }
 
-// The value of the first `n` characters that are packed into `v`, which must all be digits.
-// REQUIRES: 1 <= n <= 8.
+// REQUIRES: 1 <= n <= 8, and the first `n` characters in `v` are digits.
 inline uint32_t value_of(uint64_t v, unsigned n) {
   // Combines the digits into pairs, and then weights the four pairs by 10^6, 10^4, 100 and 1.
   v = (v & 0x0F0F0F0F0F0F0F0F) << (64 - 8 * n);
@@ -46,8 +42,7 @@ inline uint32_t value_of(uint64_t v, unsigned n) {
   return static_cast<uint32_t>((low + high) >> 32);
 }
 
-// Reads digits one at a time, and appends them to the decimal number in `out`. It is used near the
-// end of the text, and after the first eight digits.
+// Appends the digits to the decimal number in `out`.
 inline const char* parse_digits(const char* at, const char* end, uint64_t& out) {
   while (at != end && is_digit(*at)) {
     const auto digit = static_cast<uint64_t>(*at - '0');
@@ -58,7 +53,6 @@ inline const char* parse_digits(const char* at, const char* end, uint64_t& out) 
   return at;
 }
 
-// Parses a non-negative integer without a sign.
 inline const char* parse_uint(const char* at, const char* end, uint64_t& out) {
   if (end - at >= 8) {
     const uint64_t v = load_8(at);

@@ -19,7 +19,6 @@ size_t find(std::string_view text, char c, size_t from) {
   return found ? static_cast<size_t>(static_cast<const char*>(found) - text.data()) : text.npos;
 }
 
-// Returns the position of the next newline at or after `from`, or the end of the text.
 size_t line_end(std::string_view text, size_t from) {
   return std::min(find(text, '\n', from), text.size());
 }
@@ -50,7 +49,6 @@ void for_each_occurrence(std::string_view text, char c, Use use) {
   }
 }
 
-// Returns the position of the quote that closes the one at `open`, or npos.
 size_t closing_quote(std::string_view text, size_t open) {
   text = text.substr(0, std::min(text.size(), open + kLongestQuoted));
   size_t at = find(text, '"', open + 1);
@@ -60,7 +58,6 @@ size_t closing_quote(std::string_view text, size_t open) {
   return at;
 }
 
-// Whether a column begins at the quote.
 bool opens_column(std::string_view text, size_t quote, char separator) {
   while (quote > 0 && text[quote - 1] == ' ') --quote;
   return quote == 0 || text[quote - 1] == separator || text[quote - 1] == '\n';
@@ -146,8 +143,7 @@ void RecordReader::split(std::string_view line, char separator) {
   columns_.push_back(with_decimal_point(trimmed(line.substr(begin))));
 }
 
-// Like split(), but columns may be quoted. If anything follows the closing quote, the quotes are
-// treated as ordinary characters.
+// If anything follows the closing quote, the quotes are ordinary characters.
 void RecordReader::split_quoted(std::string_view line) {
   for (size_t at = 0;;) {
     const size_t open = std::min(line.find_first_not_of(' ', at), line.size());

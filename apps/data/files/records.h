@@ -1,11 +1,6 @@
-// Splits delimited text, such as CSV and TSV, into records and columns. A *record* is one row of
-// the data, usually one line.
-//
-// A RecordForm says which separator a file uses and whether it uses quotes. If it does, a column
-// may be quoted as in RFC 4180. It may then contain separators and line breaks, and "" stands for
-// one quote. In a column that does not begin with a quote, a quote is an ordinary character.
-//
-// In files separated by `;`, numbers may have a decimal comma, so `3,5` is read as `3.5`.
+// Splits delimited text into records and columns. Quoting follows RFC 4180, but in a column that
+// does not begin with a quote, a quote is an ordinary character. In files separated by `;`, `3,5`
+// is read as `3.5`.
 #pragma once
 
 #include <algorithm>
@@ -19,8 +14,7 @@
 namespace hemiola {
 
 struct RecordForm {
-  // A tab, ',', ';' or '|' is the separator itself. Two values are special: ' ' stands for any run
-  // of blanks (spaces or tabs), and ':' for the two characters "::".
+  // A tab, ',', ';' or '|' stands for itself, ' ' for any run of blanks, and ':' for "::".
   char separator = ' ';
   bool quotes = false;  // whether columns may be quoted
 
@@ -35,8 +29,7 @@ class RecordReader {
   RecordReader(std::string_view text, const RecordForm& form, uint64_t lines = 0)
       : text_(text), form_(form), lines_(lines) {}
 
-  // Advances to the next record and invalidates the string views of the previous one. Returns false
-  // at the end of the text.
+  // Invalidates the views of the previous record. Returns false at the end.
   bool next();
 
   // The columns of the current record, trimmed and unquoted.
@@ -50,7 +43,6 @@ class RecordReader {
   void split(std::string_view line, char separator);
   void split_quoted(std::string_view line);
   std::string_view unquoted(std::string_view inside);  // replaces each "" by one quote
-  // Replaces a decimal comma by a point.
   std::string_view with_decimal_point(std::string_view column);
 
   std::string_view text_, record_;
@@ -61,13 +53,11 @@ class RecordReader {
   std::deque<std::string> changed_;  // columns in which "" or a decimal comma was replaced
 };
 
-// Returns the text without its byte order mark, if it has one.
 inline std::string_view skip_byte_order_mark(std::string_view text) {
   return text.substr(text.starts_with("\xEF\xBB\xBF") ? 3 : 0);
 }
 
-// Returns the total length of the complete records in a text that may be cut off anywhere, or 0 if
-// even the first record is incomplete.
+// `text` may be cut off anywhere. Returns 0 if even the first record is incomplete.
 size_t complete_records_length(std::string_view text, const RecordForm& form);
 
 }  // namespace hemiola

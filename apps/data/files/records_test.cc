@@ -48,8 +48,6 @@ TEST(RecordsTest, Line_numbers_count_line_breaks_inside_quotes) {
   EXPECT_EQ(reader.lines(), 16u);
 }
 
-// For every prefix of a text, reading the prefix's complete records and then the rest of the text
-// must give the same records as reading the text at once.
 TEST(RecordsTest, Cutting_a_text_after_its_whole_records_never_splits_a_record) {
   Random random(5);
   const RecordForm csv{',', true};

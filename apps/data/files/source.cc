@@ -82,8 +82,6 @@ class PlainFile : public Source {
   size_t peeked_at_ = 0;
 };
 
-// The common part of the three decoders. It reads compressed input incrementally, accepts
-// concatenated streams, and distinguishes damaged files from truncated ones.
 class CompressedFile : public Source {
  public:
   explicit CompressedFile(std::unique_ptr<PlainFile> file)
@@ -237,7 +235,6 @@ void reject_unsupported_compression(const std::string& path, std::string_view he
   }
 }
 
-// Whether the file is documentation that accompanies the data, such as a README.
 bool is_documentation(const std::string& path) {
   const std::string name = fs::path(path).filename().string();
   if (name.starts_with("LICENSE") || name.starts_with("COPYING")) return true;
@@ -282,8 +279,6 @@ std::vector<std::string> matches_of(const std::string& pattern) {
   return paths;
 }
 
-// Appends to `files` the files that one item of a list stands for, and to `subfolders` the folders
-// that are among its matches.
 void expand_item(const std::string& item, std::vector<std::string>& files,
                  std::vector<std::string>& subfolders) {
   std::error_code ignored;

@@ -1,5 +1,4 @@
-// Reads a file as a stream of bytes, decompressing it if necessary. The compression is detected
-// from the file's first bytes and not from its name.
+// Reads and decompresses a file. The compression is detected from its first bytes, not its name.
 #pragma once
 
 #include <cstddef>
@@ -17,10 +16,9 @@ class MissingFile : public Error {
   using Error::Error;
 };
 
-// The compression format of a file.
 enum class Compression : uint8_t { none, gzip, zstd, bzip2 };
 
-// Detects the compression from `head`, the beginning of the file. Four bytes are enough.
+// Four bytes are enough.
 Compression compression_of(std::string_view head);
 
 // Thread safety: one thread at a time.

@@ -7,7 +7,7 @@
 
 namespace hemiola {
 
-// Returns a Runner (a parallel for loop) that uses this many threads, including the calling one.
+// `threads` includes the calling thread.
 Runner thread_runner(uint32_t threads);
 
 }  // namespace hemiola

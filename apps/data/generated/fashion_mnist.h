@@ -1,7 +1,4 @@
-// Fashion-MNIST from Debian's package dataset-fashion-mnist: grey images of clothes in ten classes,
-// with 28 x 28 pixels. 60,000 are for training and 10,000 for testing.
-//
-// Source: Xiao, Rasul, Vollgraf: Fashion-MNIST, 2017. Its licence is MIT.
+// Fashion-MNIST (Xiao, Rasul and Vollgraf, 2017; MIT licence) from Debian's dataset-fashion-mnist.
 #pragma once
 
 #include <string>
@@ -14,8 +11,7 @@ struct FashionMnist {
   Images train, test;
 };
 
-// The paths at which the package installs the training and the test images. The label files are in
-// the same folder.
+// The paths of the installed images. The label files are in the same folder.
 std::string fashion_mnist_train();
 std::string fashion_mnist_test();
 
@@ -25,8 +21,7 @@ void require_fashion_mnist(const std::string& images);
 // Reads the installed files. Throws Error if one of them is missing or malformed.
 FashionMnist read_fashion_mnist();
 
-// Writes `data` as uncompressed IDX files (the binary format of MNIST) with the names of the
-// original files, such as train-images-idx3-ubyte. Creates the folder if necessary.
+// Writes uncompressed IDX files under their original names. Creates the folder if necessary.
 void write_fashion_mnist(const std::string& folder, const FashionMnist& data);
 
 }  // namespace hemiola

@@ -1,12 +1,6 @@
-// Synthetic data sets, which are pure functions of their settings. Each is drawn from a known
-// ("planted") model, so the best achievable quality is known. The loss of that model on the test
-// set is called the *floor*.
-//
-// Rows (examples) are drawn independently; the last ones, a fraction `test_share` of all, are the
-// test set. The argument `run`, a Runner (files/lines.h) that supplies threads, affects only the
-// speed. The default one, run_sequentially, uses only the calling thread. Logarithms and
-// exponentials come from the C library, so the last bits of the generated numbers may differ with
-// another library.
+// Synthetic data sets, each drawn from a planted model whose test loss is called the floor. The
+// last rows are the test set. The data depend only on the settings and not on the Runner, but their
+// last bits may differ with another C library.
 #pragma once
 
 #include <cstdint>
@@ -19,15 +13,14 @@
 
 namespace hemiola {
 
-// rating = 3.5 + user's bias + item's bias + dot(user's factors, item's factors) + noise. The
-// biases, factors and noise are normally distributed. The standard deviation of the dot product is
-// `signal`, and that of each bias is `bias`. No learner can have a lower expected RMSE than
-// `noise`.
+// rating = 3.5 + user's bias + item's bias + dot(user's factors, item's factors) + noise. Biases,
+// factors and noise are normal. `signal` is the standard deviation of the dot product, and `bias`
+// that of each bias.
 struct SyntheticRatings {
   uint32_t users = 20'000;
   uint32_t items = 5'000;
   uint64_t ratings = 1'000'000;
-  uint32_t rank = 8;    // the number of factors of a user or an item
+  uint32_t rank = 8;
   float noise = 0.75F;  // standard deviation
   float signal = 0.7F;
   float bias = 0.3F;
@@ -39,8 +32,8 @@ struct SyntheticRatings {
 };
 
 struct GeneratedRatings {
-  RatingsSplit split;  // the training set and the test set
-  double floor = 0;    // RMSE of the planted model on the test set; close to `noise`
+  RatingsSplit split;
+  double floor = 0;  // RMSE of the planted model on the test set; close to `noise`
 };
 
 GeneratedRatings make_ratings(const SyntheticRatings& settings,
@@ -61,12 +54,10 @@ struct SyntheticLogistic {
   uint64_t seed = 1;
 };
 
-// A log of clicks on advertisements, like Criteo's data set. A *field* is a one-hot encoded
-// categorical attribute, and a row has `fields` of them. Their sizes (numbers of possible values)
-// shrink geometrically from about a quarter of all features, but are at least 2. Values within a
-// field follow a power law. Otherwise like SyntheticLogistic. With the defaults the floor is a
-// log-loss of 0.3655, but most features are too rare to learn: logistic regression with the library
-// LIBLINEAR (options -s 0 -c 0.1) reaches log-loss 0.4344, AUC 0.831.
+// Like SyntheticLogistic, but with one-hot fields as in Criteo's click log. Their sizes shrink
+// geometrically, and their values follow a power law. With the defaults the floor is a log-loss of
+// 0.3655, but most features are too rare to learn: LIBLINEAR (-s 0 -c 0.1) reaches log-loss 0.4344,
+// AUC 0.831.
 struct SyntheticClicks {
   uint64_t rows = 1'000'000;
   uint32_t features = 880'520;
@@ -79,9 +70,8 @@ struct SyntheticClicks {
   uint64_t first = 0;  // skips the first `first` rows that the seed yields
 };
 
-// A regression problem for the Lasso (L1-regularised least squares). A row has `nonzeros` uniformly
-// drawn features with normally distributed values, and label = dot(row, weights) + noise. Only
-// `true_weights` of the weights are not 0: these have absolute values from 0.5 to 1.5.
+// label = dot(row, weights) + noise, where a row has `nonzeros` uniformly drawn features with
+// normal values. Only `true_weights` of the weights are not 0, with magnitudes from 0.5 to 1.5.
 struct SyntheticRegression {
   uint64_t rows = 100'000;
   uint32_t features = 100'000;
@@ -92,7 +82,6 @@ struct SyntheticRegression {
   uint64_t seed = 1;
 };
 
-// A training set and a test set of sparse rows, which have the same number of features.
 struct GeneratedExamples : SparseSplit {
   std::vector<float> weights;  // of the planted model
   double floor = 0;  // log-loss, or mean squared error, of the planted model on the test set
@@ -106,8 +95,7 @@ GeneratedExamples make_clicks(const SyntheticClicks& settings,
 GeneratedExamples make_regression(const SyntheticRegression& settings,
                                   const Runner& run = run_sequentially);
 
-// These register some members of `o` as settings in the [data] section of a training job's
-// configuration file. `seed` is not among them, because it comes from the job.
+// `seed` is not declared, because it comes from the job.
 void declare(Settings& s, SyntheticRatings& o);
 void declare(Settings& s, SyntheticLogistic& o);
 void declare(Settings& s, SyntheticClicks& o);

@@ -13,7 +13,6 @@ namespace {
 
 using test::error_of;
 
-// The planted model's log-loss, computed from the returned weights.
 double log_loss(const SparseExamples& examples, const std::vector<float>& weights, double bias,
                 double noise) {
   double sum = 0;

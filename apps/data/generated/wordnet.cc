@@ -41,8 +41,7 @@ struct Fact {
   auto operator<=>(const Fact&) const = default;
 };
 
-// Returns the distinct facts of the relations above, sorted by head, relation and tail. Facts about
-// satellite adjectives are left out.
+// The facts are distinct, and sorted by head, relation and tail.
 std::vector<Fact> facts_of(const WordnetFiles& files) {
   std::vector<Fact> facts;
   for (const WordnetPointer& p : files.pointers) {

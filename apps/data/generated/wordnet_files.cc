@@ -26,8 +26,7 @@ uint64_t synset_key(char file, uint64_t offset) {
   return static_cast<uint64_t>(file) * (kMaxOffset + 1) + offset;
 }
 
-// Reads the columns of a line, which are separated by single spaces. bad() becomes true if a column
-// is missing or malformed.
+// bad() becomes true if a column is missing or malformed.
 class WordnetColumns {
  public:
   explicit WordnetColumns(std::string_view text) : rest_(text) {}

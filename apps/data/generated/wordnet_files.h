@@ -1,7 +1,4 @@
-// Reads the files of WordNet, a lexical database of English, in the format of the manual page
-// wndb(5): data.noun, data.verb, data.adj, data.adv and their indexes. A *synset* is a group of
-// words with one meaning. A *satellite adjective* is a synset that WordNet attaches to a more
-// central adjective of similar meaning.
+// Reads WordNet's data and index files. The manual page wndb(5) defines their format and terms.
 #pragma once
 
 #include <array>
@@ -15,8 +12,7 @@ struct WordnetSynset {
   char type = 'n';  // n: noun, v: verb, a: adjective, s: satellite adjective, r: adverb
   // The byte offset in the data file. The file and the offset together identify the synset.
   uint32_t offset = 0;
-  // Which meaning of `word` this synset is, counted from 1 in the order of WordNet's index files; 0
-  // if they do not list it.
+  // Which meaning of `word` this is, from 1; 0 if the index files do not list it.
   uint32_t meaning = 0;
   std::string word;   // its first word, in lower case
   std::string words;  // all its words, for display: "dog, domestic dog"
@@ -42,8 +38,7 @@ struct WordnetFiles {
   std::vector<WordnetPointer> pointers;
 };
 
-// Throws Error if a file is missing, and then names the Debian package that provides it. Also
-// throws Error for an invalid line, and names the file and the line.
+// Throws Error for a missing file or an invalid line.
 WordnetFiles read_wordnet_files(const std::string& folder);
 
 }  // namespace hemiola

@@ -7,8 +7,7 @@
 
 namespace hemiola::test {
 
-// The database has these synsets (groups of words with one meaning): animal, dog (the noun), Rex,
-// to dog, to follow, doggy, waggy.
+// Its synsets are animal, dog, Rex, to dog, to follow, doggy and waggy.
 class SmallWordnet {
  public:
   SmallWordnet() {

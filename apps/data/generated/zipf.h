@@ -1,11 +1,6 @@
-// Draws random ranks k = 1 .. n from a Zipf distribution, in which the probability of k is
-// proportional to 1 / k^skew.
-//
-// The method is rejection-inversion: W. Hörmann, G. Derflinger, "Rejection-inversion to generate
-// variates from monotone discrete distributions", ACM TOMACS 6(3), 1996. It is exact and needs no
-// lookup tables. It draws a uniform number, maps it to a real x with the inverse of the integral of
-// x^-skew, and rounds x to a rank. If that rank fails an acceptance test, it draws again, but the
-// first attempt nearly always succeeds.
+// Draws ranks k = 1 .. n with probability proportional to 1 / k^skew, exactly and without lookup
+// tables. See W. Hörmann, G. Derflinger, "Rejection-inversion to generate variates from monotone
+// discrete distributions", ACM TOMACS 6(3), 1996.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +14,6 @@ class Zipf {
   // REQUIRES: n > 0, skew >= 0 (0: all ranks are equally likely).
   Zipf(uint64_t n, double skew);
 
-  // A rank from 1 .. n.
   uint64_t operator()(Random& random) const;
 
   uint64_t n() const { return n_; }

@@ -9,8 +9,7 @@
 namespace hemiola {
 namespace {
 
-// Computes the chi-square statistic of random draws against the exact probabilities, with unlikely
-// ranks combined. Returns by how many standard deviations it exceeds its expected value.
+// Compares random draws with the exact probabilities. Unlikely ranks are combined.
 double chi_square_z_score(uint64_t n, double skew, uint64_t seed) {
   constexpr int kDraws = 200'000;
   std::vector<double> expected(n);

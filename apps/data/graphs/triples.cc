@@ -15,7 +15,6 @@ constexpr ColumnRole kTripleRoles[] = {
     {"relation", "relation rel r predicate pred p property edge type label"},
     {"tail", "tail t object obj o target dst to"}};
 
-// How all lines of a file are read.
 struct TriplesForm {
   Columns columns;
   bool exact = false;  // extra columns are an error
@@ -65,13 +64,11 @@ void parse_triples(std::string_view text, bool file_begin, const TriplesForm& fo
   part.lines = reader.lines();
 }
 
-// Reads the files of a data set one after the other.
 class TriplesReader {
  public:
   TriplesReader(TripleData& all, const TripleOptions& options, const Runner& run)
       : all_(all), options_(options), run_(run) {}
 
-  // Reads the files that `list` names, if there are any.
   void read(const std::string& list, Triples& into) {
     if (list.empty()) return;
     const std::vector<std::string> paths = listed_files(list);

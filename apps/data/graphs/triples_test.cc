@@ -130,8 +130,7 @@ TEST(Triples, A_file_without_triples_is_reported) {
             std::string::npos);
 }
 
-// Returns a text of many chunks, so that the ids that each chunk assigns must be mapped to those of
-// the whole file.
+// The text has many chunks, whose ids must be mapped to those of the whole file.
 std::string many_lines(std::vector<std::tuple<uint32_t, uint32_t, uint32_t>>& facts) {
   Random random(3);
   std::string text;

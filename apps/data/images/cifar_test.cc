@@ -7,7 +7,6 @@
 namespace hemiola {
 namespace {
 
-// Returns an image whose bytes are a function of their colour plane, their position and the label.
 std::string image(uint8_t label) {
   std::string bytes(1, static_cast<char>(label));
   for (int plane = 0; plane < 3; ++plane) {

@@ -19,7 +19,6 @@ constexpr size_t kIdxReadBytes = 4 << 20;
 
 std::string magic_text(uint32_t magic) { return fmt::format("{:08x}", magic); }
 
-// Reads an IDX file of either images or labels.
 class IdxFile {
  public:
   IdxFile(const std::string& path, uint32_t magic, const char* what)
@@ -42,8 +41,8 @@ class IdxFile {
     return uint32_t{b[0]} << 24 | uint32_t{b[1]} << 16 | uint32_t{b[2]} << 8 | b[3];
   }
 
-  // Reads `count` items of `size` bytes, and expects the end after them. Allocates only as bytes
-  // arrive, because a damaged header may promise too many.
+  // Expects the end of the file after the items. Allocates only as bytes arrive, because a damaged
+  // header may promise too many.
   BigArray<uint8_t> read_items(uint64_t count, uint64_t size) {
     BigArray<uint8_t> bytes;
     for (const uint64_t wanted = count * size; bytes.size() < wanted;) {

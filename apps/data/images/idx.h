@@ -9,14 +9,11 @@
 
 namespace hemiola {
 
-// Reads greyscale images and their labels from the files with these paths, which may be compressed.
-// The number of classes is the largest label plus one. If the path `labels` is empty, all labels
-// and the number of classes are 0. Throws Error, naming the file and the problem.
+// The number of classes is the largest label plus one. If the path `labels` is empty, it is 0, and
+// so are all labels. Throws Error.
 Images read_idx(const std::string& images, const std::string& labels);
 
-// Writes the images of `set` and their labels to the files with these paths. Throws Error if the
-// disk fails.
-// REQUIRES: the images have one colour channel.
+// Throws Error if the disk fails. REQUIRES: the images have one colour channel.
 void write_idx(const Images& set, const std::string& images, const std::string& labels);
 
 }  // namespace hemiola

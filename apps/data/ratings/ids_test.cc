@@ -17,7 +17,6 @@ TEST(IdsTest, A_plain_id_is_a_32_bit_number_in_canonical_decimal_form) {
   }
 }
 
-// Compares a single column of all ids with columns that are built from parts of every size.
 TEST(IdsTest, Appending_parts_gives_the_same_rows_as_reading_all_ids_at_once) {
   const std::vector<std::string> ids = {"3", "0", "3", "ann", "0", "07", "3", "5", "ann", "1"};
   for (size_t begin = 0; begin < ids.size(); ++begin) {

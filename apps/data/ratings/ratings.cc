@@ -18,13 +18,11 @@ constexpr ColumnRole kRatingRoles[] = {
      "item i movie book isbn product sku asin article track song artist game business film title"},
     {"rating", "rating score stars overall value weight *rating *score *stars", true, false}};
 
-// Reads the training files and the test files, which share their user and item ids.
 class RatingsReader {
  public:
   RatingsReader(const RatingsOptions& options, const Runner& run, RatingsSplit& into)
       : options_(options), run_(run), all_(into) {}
 
-  // Reads the files that `list` names.
   void read(const std::string& list, bool test) {
     const std::vector<std::string> paths = listed_files(list);
     const size_t before = ratings_read();

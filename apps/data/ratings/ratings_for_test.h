@@ -1,6 +1,4 @@
-// For tests. The code that reads a file of ratings replaces the ids of users and items by
-// consecutive indices, and keeps the original ids as their *names*. This header undoes that, so
-// that the ratings can be compared with the text of their file.
+// Undoes the renumbering of users and items, so that tests can compare ratings with their file.
 #pragma once
 
 #include <algorithm>
@@ -11,13 +9,10 @@
 
 namespace hemiola::test {
 
-// `split` holds a training set and a test set. If all user ids in the file are plain integers
-// (digits without a leading zero), each user's index is replaced by that integer, the number of
-// users becomes the largest id plus 1, and the names are dropped. Otherwise the users stay as they
-// are. The same holds for items.
+// If all user ids are plain integers, they replace the users' indices and the names are dropped.
+// The same holds for items.
 inline RatingsSplit as_written(RatingsSplit split) {
-  // Returns the new number of users or items. plain_id() parses a plain integer, and returns
-  // Dictionary::kNone for any other name.
+  // Returns the new number of users or items.
   const auto translate = [](Dictionary& names, BigArray<uint32_t>& train,
                             BigArray<uint32_t>& test) {
     uint32_t rows = 0;

@@ -27,8 +27,7 @@ class RatingsTest : public testing::Test {
   Ratings read(const std::string& text) {
     return read_ratings(folder_.write("ratings.txt", text)).train;
   }
-  // Returns the error for a file with this text, with "FILE" in place of the path and without the
-  // hint kSkipBad.
+  // The result has "FILE" in place of the path, and lacks the hint kSkipBad.
   std::string error(const std::string& text, const RatingsOptions& options = {}) {
     const std::string path = folder_.write("ratings.txt", text);
     std::string all = error_of([&] { read_ratings(path, options); });

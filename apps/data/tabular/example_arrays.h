@@ -1,8 +1,6 @@
-// Training examples given as arrays, either in the caller's memory or in a safetensors file. This
-// avoids formatting and parsing text, and allows a weight per example. The arrays have these names
-// and types:
+// Training examples as arrays, in the caller's memory or in a safetensors file:
 //
-//   length  U32, one per example: its number of entries (pairs of feature and value)
+//   length  U32, one per example: its number of entries
 //   label   F32, one per example
 //   weight  F32, one per example; if it is absent, all weights are 1
 //   index   U32, one per entry: the feature, from 0 and ascending within an example
@@ -19,19 +17,17 @@
 
 namespace hemiola {
 
-// A training set and a test set of sparse examples (SparseSplit), with weights.
 struct WeightedExamples : SparseSplit {
   BigArray<float> weight;  // one per training example; empty if all are 1
 
-  // Passes to `f` each member that is stored in the disk cache of parsed data, with its name.
-  template <class Fields>  // DataFields (data/cache/data_cache.h)
+  template <class Fields>
   void fields(Fields& f) {
     SparseSplit::fields(f);
     f("weight", weight);
   }
 };
 
-// Views of the arrays that are listed above. An absent array is empty.
+// An absent array is empty.
 struct ExampleArrays {
   std::span<const uint32_t> length, index;
   std::span<const float> label, weight, value;
@@ -39,21 +35,19 @@ struct ExampleArrays {
   std::span<const uint64_t> wide_index;  // instead of `index`; each is below 2^32
 };
 
-// A view that iterates over examples without copying them. Each example is called a row.
+// A view of examples, which does not copy them.
 class ExampleRows {
  public:
   explicit ExampleRows(const SparseExamples& set, std::span<const float> weight = {});
-  // Validates the arrays. Throws Error, with `name`, which says where the arrays come from, and the
-  // position of the invalid example.
+  // Throws an Error that includes `name` if an example is invalid.
   ExampleRows(const ExampleArrays& arrays, const std::string& name);
   ExampleRows(ExampleRows&&) = default;
 
   size_t rows() const { return arrays_.label.size(); }
   size_t entries() const { return entries_; }
-  uint32_t features() const { return features_; }  // the number of features
+  uint32_t features() const { return features_; }
   std::span<const float> labels() const { return arrays_.label; }
   std::span<const float> weights() const { return arrays_.weight; }
-  // An upper bound on how many entries for_entries() yields for this row (example).
   size_t max_entries(size_t row) const { return offset_[row + 1] - offset_[row]; }
 
   // Calls take(feature, value) for each entry of a row. In a dense matrix, zeros are skipped in the
@@ -71,8 +65,7 @@ class ExampleRows {
     }
   }
 
-  // Copies the examples. About `test_fraction` of them, chosen by a hash of their entries, go to
-  // the test set, without weights.
+  // About `test_fraction` of the examples, chosen by a hash, go to the test set, without weights.
   void add_to(WeightedExamples& into, double test_fraction) const;
 
  private:
@@ -87,11 +80,9 @@ class ExampleRows {
   uint32_t features_ = 0;
 };
 
-// Whether a data file is in the format above, judging by its name.
 inline bool holds_arrays(const std::string& path) { return path.ends_with(".safetensors"); }
 
-// Adds the file's examples, as add_to() does. Throws an Error that names the file and the invalid
-// example.
+// Adds the file's examples, as add_to() does. Throws Error if one is invalid.
 void read_example_arrays(const std::string& path, double test_fraction, WeightedExamples& into);
 
 }  // namespace hemiola

@@ -99,7 +99,6 @@ class LibsvmParser {
     return at;
   }
 
-  // Sorts the entries from `begin` on.
   bool sort_entries(size_t begin) {
     std::vector<std::pair<uint32_t, float>> row;
     for (size_t i = begin; i < used_; ++i) row.emplace_back(part_.index[i], part_.value[i]);
@@ -211,7 +210,7 @@ class LibsvmParser {
   std::string_view text_;
   const char* end_;
   const char* line_ = nullptr;
-  std::string error_;  // what is wrong with the current line
+  std::string error_;
   const LibsvmOptions& options_;
   LibsvmPart& part_;
   size_t used_ = 0;         // the number of entries written to `part_`
@@ -338,7 +337,6 @@ class LibsvmJoiner {
   bool has_values_ = false;  // some value is not 1
 };
 
-// Reads all files that `list` names (see listed_files()) as one set of examples.
 std::optional<Classes> read_libsvm_files(const std::string& list, const LibsvmOptions& options,
                                          const Runner& run, SparseExamples& into,
                                          SparseExamples* held_out, SkippedLines& skipped) {

@@ -1,8 +1,5 @@
-// Reads sparse training examples from text lines `label index:value index:value ... # comment`
-// (LIBSVM's format).
-//
-// Empty lines and comments are skipped; line ends may be LF or CRLF. Indices may come in any order
-// and are sorted; an index that occurs twice in a line is an error.
+// Reads LIBSVM's format, `label index:value index:value ... # comment`. Indices may come in any
+// order, but not twice in a line.
 #pragma once
 
 #include <cstdint>
@@ -17,8 +14,7 @@
 
 namespace hemiola {
 
-// A matrix in compressed sparse row (CSR) form, with one row and one label per example.
-// BigArray is similar to std::vector.
+// A CSR matrix with one row per example.
 struct SparseExamples {
   BigArray<uint64_t> offset{0};  // row r has entries offset[r] .. offset[r + 1] - 1
   BigArray<uint32_t> index;      // from 0, ascending within a row
@@ -34,21 +30,14 @@ struct SparseExamples {
   struct Rows {
     size_t begin = 0, end = 0;
   };
-  // Whether the arrays are memory-mapped from a cache file, which stores the parsed data for later
-  // runs.
   bool on_disk() const { return index.bytes().is_mapped(); }
-  // Turns off the operating system's read-ahead, so that only rows that are read or passed to
-  // fetch() are loaded from disk.
+  // Afterwards only rows that are read or passed to fetch() are loaded from disk.
   void disable_read_ahead() const;
   // Starts loading these rows from disk. It blocks only to read their positions from `offset`.
   void fetch(std::span<const Rows> rows) const;
-  // Call this before reading rows that may be mapped from disk. Throws DiskError if their checksums
-  // show that they are damaged.
+  // Call this before reading rows that may be mapped. Throws DiskError if they are damaged.
   void check(std::span<const Rows> rows) const;
 
-  // Lists the fields that the cache file stores (data_cache.h). verified_lazily() marks an array
-  // that, if it exceeds 256 MiB, is verified range by range in check() instead of as a whole when
-  // it is mapped.
   template <class Fields>
   void fields(Fields& f) {
     f.verified_lazily("offset", offset), f.verified_lazily("index", index);
@@ -57,10 +46,9 @@ struct SparseExamples {
   }
 };
 
-// A training set and a test set.
 struct SparseSplit {
   SparseExamples train, test;
-  SkippedLines skipped;  // counts the malformed lines (see LibsvmOptions::skip_bad)
+  SkippedLines skipped;
 
   template <class Fields>
   void fields(Fields& f) {
@@ -83,20 +71,16 @@ struct LibsvmOptions {
   uint32_t max_index = std::numeric_limits<uint32_t>::max() - 1;
   // If true, labels are classes and become -1 and +1. Otherwise any finite number is kept as it is.
   bool classify = true;
-  // For a test file: the `classes` of its training file, because the label 1 is ambiguous in a file
-  // that has no other label. Without this option, the label 1 counts as positive in such a file.
+  // For a test file: the classes of its training file. Without them, the label 1 counts as positive
+  // in a file that has no other label.
   std::optional<Classes> classes;
   // Without a test file, about this share of the examples is held out as the test set.
   double hold_out = 0;
-  // Lines that cannot be read are skipped and counted instead of being an error.
   bool skip_bad = false;
-  // Set for a file on which a trained model makes predictions, so that LibsvmFile::skipped records
-  // where the file has empty lines and comments. The predictions can then be aligned with the
-  // file's lines.
+  // Makes LibsvmFile::skipped record the file's gaps.
   bool to_score = false;
 };
 
-// Binds the job's setting data.first_index to `o.first_index`.
 void declare(Settings& s, LibsvmOptions& o);
 
 struct LibsvmFile {
@@ -105,18 +89,15 @@ struct LibsvmFile {
   SkippedLines skipped;
 };
 
-// Fills `into`, which must be empty, from a training file and an optional test file. `run` executes
-// the parsing tasks, possibly on several threads. Returns the classes if options.classify is set.
-// Throws Error, naming the file and line, for malformed input or a file without examples.
+// `into` must be empty, and `test` is optional. Returns the classes if options.classify is set.
+// Throws Error for malformed input or a file without examples.
 std::optional<Classes> read_libsvm(const std::string& train, const std::string& test,
                                    const LibsvmOptions& options, const Runner& run,
                                    SparseSplit& into);
-// Reads one file, and holds nothing out. The default for `run` parses in the calling thread.
+// Reads one file, and holds nothing out.
 LibsvmFile read_libsvm(const std::string& path, const LibsvmOptions& options = {},
                        const Runner& run = run_sequentially);
 
-// The result of parsing one chunk (a sequence of whole lines), for callers that split the file
-// themselves. The base class counts the lines and keeps parse errors.
 struct LibsvmPart : PartLines {
   std::vector<uint32_t> lengths;  // entries of each row
   std::vector<float> label;       // as in the file
@@ -124,11 +105,9 @@ struct LibsvmPart : PartLines {
   std::vector<uint32_t> index;
   std::vector<float> value;
   size_t nonzeros = 0;
-  // Whether all values in the chunk are 1.
   bool all_ones = true;
   uint32_t features = 0;
-  // Up to three different labels, each with the line (from 1) where it first occurs. Three are
-  // enough to report a file that has more than two classes.
+  // Up to three distinct labels and their first lines (from 1), enough to report a third class.
   std::vector<std::pair<float, uint64_t>> labels_seen;
 };
 void parse_libsvm(std::string_view chunk, const LibsvmOptions& options, LibsvmPart& part);

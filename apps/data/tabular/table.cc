@@ -21,13 +21,12 @@ namespace {
 
 using Kind = TableColumn::Kind;
 
-// Reads the training file, and then the test file with the same features.
 class TableReader {
  public:
   TableReader(const TableFileOptions& options, const Runner& run, NamedExamples& into)
       : options_(options), run_(run), all_(into) {}
 
-  // Reads the files that `list` names as training data, or as test data after the training data.
+  // The training data must be read first.
   void read(const std::string& list, bool test) {
     const std::vector<std::string> paths = listed_files(list);
     for (size_t i = 0; i < paths.size(); ++i) {
@@ -42,7 +41,7 @@ class TableReader {
     require_examples(list, test);
   }
 
-  // Reads a file to score, and returns whether it has a header.
+  // Returns whether the file has a header.
   bool score(const std::string& path, const std::vector<std::string>& classes) {
     for (const std::string& name : classes) classes_.add(name);
     plan_ = plan_from_saved_model(before_, all_.names, options_.use);
@@ -127,7 +126,6 @@ class TableReader {
     return "";
   }
 
-  // Tells the user what the model could not use, with one line for each kind of problem.
   std::string notes_on_scored_file() const {
     const auto values_are = [](uint64_t count) {
       return human_count(static_cast<double>(count)) + (count == 1 ? " value is" : " values are");
@@ -212,9 +210,8 @@ class TableReader {
     return column.kind != Kind::label && column.kind != Kind::left_out;
   }
 
-  // Whether the record has the name of every column from which the model has features, in upper or
-  // lower case. The columns of a training file without a header are named by numbers, which could
-  // be data here.
+  // Ignores case. A training file without a header names its columns by numbers, which could be
+  // data here.
   bool names_all_features(std::span<const std::string_view> record) const {
     const std::vector<std::string> names = distinct_names(record);
     return std::ranges::all_of(plan_.columns, [&](const TableColumn& column) {
@@ -233,8 +230,7 @@ class TableReader {
     });
   }
 
-  // Returns the index in the plan of each column of the header. It is the plan's number of columns
-  // for a column that the model does not know.
+  // Returns each column's index in the plan, or the plan's number of columns for an unknown one.
   std::vector<size_t> columns_by_name(const std::vector<std::string>& header,
                                       const std::string& path) const {
     const std::vector<TableColumn>& known = plan_.columns;
@@ -341,8 +337,6 @@ class TableReader {
            !is_from_column(Kind::text, name, ':');
   }
 
-  // Whether the feature comes from a column of this kind. For example, "shop=17" comes from a code
-  // column, and "review:good" from a text column.
   bool is_from_column(Kind kind, std::string_view name, char separator) const {
     return std::any_of(plan_.columns.begin(), plan_.columns.end(), [&](const TableColumn& c) {
       return c.kind == kind && name.starts_with(c.name) && name.size() > c.name.size() &&

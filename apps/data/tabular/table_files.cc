@@ -20,7 +20,6 @@ size_t count_lines(std::string_view text) {
   return static_cast<size_t>(std::ranges::count(text, '\n'));
 }
 
-// Decides which records of a table are sampled, given the number of its lines.
 class EvenSpacing {
  public:
   explicit EvenSpacing(size_t lines) : step_(lines / kSampledLines + 1) {}
@@ -47,7 +46,6 @@ bool table_has_header(const TableRows& rows) {
   return true;
 }
 
-// Divides kTableHeadBytes among the files, in proportion to their sizes.
 std::vector<size_t> bytes_to_sample(const std::string& first,
                                     std::span<const std::string> further) {
   const auto size_of = [](const std::string& path) {

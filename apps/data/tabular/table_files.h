@@ -1,7 +1,5 @@
-// A table of input data may be split into several files, each with or without a header, and with
-// its columns in its own order. This header matches the columns of such files with each other, and
-// draws the sample of lines from which the types of the columns are inferred (table_plan.h). The
-// sample covers all files, because they are often sorted, for example by date.
+// Matches the columns of a table's files, which may differ in header and column order, and samples
+// their lines. The sample covers all files, because they are often sorted, for example by date.
 #pragma once
 
 #include <span>
@@ -14,34 +12,30 @@
 
 namespace hemiola {
 
-// The sample is drawn from this many bytes at the beginning of the table. Several files share this
-// amount in proportion to their sizes.
+// The files share this many bytes for sampling, in proportion to their sizes.
 constexpr size_t kTableHeadBytes = 8 << 20;
 
 using TableRows = std::vector<std::vector<std::string>>;
 
 struct TableSample {
-  // The first file's separator and quoting, the line number of its header, and its number of
-  // columns.
+  // Describes the first file.
   Columns file;
   std::vector<std::string> names;  // from the header, or else the column numbers from 1
   TableRows rows;                  // without headers, and with the first file's order of columns
   size_t lines = 0;                // the number of lines from which `rows` were drawn
 };
 
-// Samples a table in one file. `head` is the beginning of the file, and `path` is used in errors.
 // Throws Error if the file is empty.
 TableSample sample_table(std::string_view head, const std::string& path);
-// Samples the table that consists of the file that `first` reads and the files with the paths
-// `further`. Throws Error if their headers do not match.
+// Throws Error if the files' headers do not match.
 TableSample sample_table(Chunks& first, std::span<const std::string> further);
 
-// The names of the columns with this header. A repeated name gets apostrophes, as in x, x' and x''.
+// A repeated name gets apostrophes, as in x, x' and x''.
 std::vector<std::string> distinct_names(std::span<const std::string_view> header);
 
 // Where one file has the columns of its table.
 struct TableLayout {
-  Columns file;  // how the file is delimited, where its header is, and how many columns it has
+  Columns file;
   // For each column of the file, its index in the table. These are followed by the indices of the
   // columns that the file lacks, whose values count as missing. Only JSON Lines may lack columns.
   std::vector<size_t> columns;

@@ -86,7 +86,6 @@ class TableParser {
     }
   }
 
-  // Adds the interpolation weights of the two knots around the value.
   void add_knot_weights(const NumericEncoding& encoding, float value) {
     // Like std::upper_bound, but without unpredictable branches.
     const float* const knots = encoding.knots.data();

@@ -26,7 +26,6 @@ constexpr ColumnRole kTableRoles[] = {
 constexpr DateOrder kOrders[] = {DateOrder::year_first, DateOrder::month_first,
                                  DateOrder::day_first};
 
-// What the sampled lines have in one column.
 struct ColumnSample {
   size_t filled = 0, integers = 0, blanks = 0;
   std::vector<float> numbers;
@@ -70,7 +69,6 @@ struct ColumnSample {
     return use == TableUse::net && words.size() > 2 && words.size() <= kMaxClasses &&
            2 * words.size() <= filled;
   }
-  // Whether nearly every line has a different value.
   bool is_mostly_unique() const { return filled >= 100 && 10 * words.size() >= 9 * filled; }
   // Whether the values are free text: several words, in combinations that rarely recur.
   bool is_text() const {
@@ -79,9 +77,8 @@ struct ColumnSample {
   }
 };
 
-// Chooses the knots of a column: its distinct values if they are few and frequent, and otherwise
-// quantiles. `sorted` holds the sampled values, and `lines` counts the lines from which they were
-// drawn.
+// Returns the distinct values if they are few and frequent, and otherwise quantiles. `sorted` was
+// sampled from this many `lines`.
 std::vector<float> knots_for(const std::vector<float>& sorted, size_t lines) {
   constexpr size_t kMaxIntervals = 64, kMinLinesPerInterval = 700, kMinLinesPerValue = 20;
   std::vector<float> values;
@@ -124,8 +121,7 @@ size_t find_label(const std::vector<ColumnSample>& samples, const std::vector<st
               "; name it with data.columns.label");
 }
 
-// Whether the name suggests an id column, like `id`, `customer_id` and `PassengerId`, or is empty,
-// like that of the index column that some programs write.
+// An empty name counts too, because some programs write an unnamed index column.
 bool is_id(std::string_view name) {
   if (normalised_column_name(name).empty()) return true;
   return name.ends_with("_id") || name.ends_with("_ID") || name.ends_with(" id") ||
@@ -184,7 +180,6 @@ void add_date_encodings(TableColumn& column, const std::vector<Date>& dates, siz
   }
 }
 
-// Infers the column's kind and encodings. `lines` is TableSample::lines.
 void set_kind(TableColumn& column, const ColumnSample& sample, size_t lines, TableUse use) {
   if (sample.is_number()) {
     // An id column that merely numbers the lines carries no information.
@@ -233,9 +228,8 @@ void read_knots(const Dictionary& features, uint32_t missing, NumericEncoding& e
   std::reverse(encoding.knots.begin(), encoding.knots.end());
 }
 
-// Returns the knots of an earlier run, extended by those `current` knots that lie outside their
-// range. One such knot is not enough, because it may stand for a single extreme value, from which
-// its weight could not be learnt. Two enclose a whole segment's share of the examples.
+// One `current` knot outside the earlier range is not enough, because it may stand for a single
+// extreme value, from which its weight could not be learnt.
 std::vector<float> extended_knots(std::vector<float> earlier, const std::vector<float>& current) {
   if (earlier.empty()) return earlier;
   const auto inside = std::ranges::lower_bound(current, earlier.front());

@@ -79,7 +79,6 @@ BagForm bag_form_of(std::string_view head) {
   return BagForm::text;
 }
 
-// Iterates over the lines of a file and counts them, for error messages.
 class CountedLines {
  public:
   explicit CountedLines(Chunks& file) : file_(file) {}

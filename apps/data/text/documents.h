@@ -17,7 +17,6 @@
 
 namespace hemiola {
 
-// A token is one occurrence of a word. BigArray is similar to std::vector.
 struct Documents {
   static constexpr uint32_t kMaxTokens = 1 << 22;  // per document
 
@@ -30,18 +29,16 @@ struct Documents {
   }
   void end_document() { begin.push_back(tokens.size()); }
 
-  template <class Fields>  // lists the fields that the disk cache stores (data_cache.h)
+  template <class Fields>
   void fields(Fields& f) {
     f("tokens", tokens), f("begin", begin);
   }
 };
 
 struct Vocabulary {
-  // Maps between words and their ids. If the data give words as numbers and there is no vocabulary
-  // file, each word is spelt as its number.
+  // Without a vocabulary file, numbered words are spelt as their numbers.
   Dictionary words;
-  // Whether files in the formats docword and libsvm, which give words as numbers, can be read with
-  // this vocabulary.
+  // Whether docword and libsvm files can be read with this vocabulary.
   bool numbered = false;
   // The number by which libsvm files refer to the word with the id 0.
   uint32_t first = 1;
@@ -66,10 +63,8 @@ struct DocumentSet {
   }
 };
 
-// Fills `set`, which must be empty, from the files that the settings data.train and data.test name.
-// `run` is the parallel for loop that is used for parsing. Without a test file, about the fraction
-// `data.hold_out` of the training documents is held out. Test documents with fewer than two known
-// words are dropped. Throws Error with file and line.
+// `set` must be empty. Without a test file, about `data.hold_out` of the documents are held out.
+// Test documents with fewer than two known words are dropped. Throws Error.
 void read_documents(const DataOptions& data, const DocumentOptions& options, const Runner& run,
                     DocumentSet& set);
 

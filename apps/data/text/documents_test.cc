@@ -9,8 +9,7 @@ namespace {
 
 class DocumentsTest : public testing::Test {
  protected:
-  // Returns the training documents in the form "a a b|c|", or the error message with the folder
-  // removed from its paths.
+  // Returns the training documents as "a a b|c|", or the error message without the folder.
   std::string read(const std::string& text, const std::string& vocab = "") try {
     set_ = {};
     data_.train = folder_.write("d", text);

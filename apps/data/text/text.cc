@@ -43,7 +43,7 @@ size_t utf8_punctuation_bytes(std::string_view at) {
   return 0;
 }
 
-// Removes the punctuation from both ends of a word. REQUIRES: the word is in lower case.
+// REQUIRES: the word is in lower case.
 std::string_view strip_punctuation(std::string_view word) {
   const auto is_non_ascii = [](char c) { return static_cast<unsigned char>(c) >= 128; };
   while (!word.empty()) {
@@ -97,8 +97,7 @@ class CorpusBuilder {
     if (at > (ends.empty() ? 0 : ends.back())) ends.push_back(at);
   }
 
-  // Renumbers the words by frequency. Returns the new number for each old one, which is kNone for
-  // words that are too rare.
+  // Returns the new number for each old one, or kNone for a word that is too rare.
   std::vector<uint32_t> number_by_count(uint64_t min_count) {
     const auto& counts = corpus_.counts;
     std::vector<uint32_t> order(counts.size());

@@ -1,7 +1,5 @@
-// Reads the benchmarks that evaluate word vectors: word analogies and word similarities.
-//
-// A word is looked up in `words`, the vocabulary of the words that have vectors, first as written
-// and then in lower case. Lines with a word that has no vector are skipped and counted.
+// Reads benchmarks of word analogies and similarities. A word is looked up as written and then in
+// lower case. Lines with an unknown word are skipped, and a malformed line throws Error.
 #pragma once
 
 #include <array>
@@ -20,9 +18,7 @@ struct Analogies {
   uint64_t unknown = 0;                            // skipped questions
 };
 
-// Reads one question `a b c d` per line, in sections that begin with a line `: name`. Each
-// word is returned as its number in `words`. Throws Error for a malformed line, with the file's
-// name and the line's number.
+// Reads one question `a b c d` per line, in sections that begin with a line `: name`.
 Analogies read_analogies(const std::string& path, const Dictionary& words);
 
 struct Similarities {
@@ -32,8 +28,7 @@ struct Similarities {
   uint64_t unknown = 0;       // skipped pairs
 };
 
-// Reads lines `word word score`, whose fields are separated by spaces or tabs. Throws Error for a
-// malformed line, with the file's name and the line's number.
+// Reads lines `word word score`.
 Similarities read_similarities(const std::string& path, const Dictionary& words);
 
 }  // namespace hemiola

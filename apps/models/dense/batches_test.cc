@@ -26,7 +26,6 @@ struct RandomImages {
 
 const DenseScale kIdentityScale{{0, 0}, {1, 1}};
 
-// Pixel (y, x) of the batch's image i, channel c.
 float at(const DensePlanes& planes, size_t i, size_t y, size_t x, size_t c) {
   return planes.row(i, y)[x * kShape.channels + c];
 }

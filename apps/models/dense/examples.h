@@ -1,6 +1,5 @@
-// Supplies the examples for a neural network (the built-in model that is called "dense") batch by
-// batch, in stored or in shuffled order. A batch is a pure function of the seed, the epoch and the
-// batch's position in the epoch, so any worker can make it.
+// Supplies the examples for a neural network batch by batch. A batch is a pure function of the
+// seed, the epoch and its position in the epoch, so any worker can make it.
 #pragma once
 
 #include <cstdint>
@@ -13,24 +12,21 @@ namespace hemiola {
 
 class DenseExamples {
  public:
-  // `labels` has the class of each example, and must outlive this object.
+  // `labels` must outlive this object.
   explicit DenseExamples(std::span<const uint8_t> labels) : labels_(labels) {}
   virtual ~DenseExamples() = default;
 
   size_t size() const { return labels_.size(); }
 
-  // Writes examples first .. first + labels.size() - 1, in stored order, to `to` (the input images
-  // of a batch) and `labels`.
+  // Writes examples first .. first + labels.size() - 1, in stored order.
   void fill(size_t first, std::span<uint8_t> labels, const DensePlanes& to) const;
 
-  // Like fill(), but in the epoch's shuffled order, with data augmentation (random changes of the
-  // inputs).
+  // Like fill(), but in the epoch's shuffled order, and augmented.
   void fill_shuffled(uint64_t seed, uint32_t epoch, size_t first, std::span<uint8_t> labels,
                      const DensePlanes& to) const;
 
  protected:
-  // Writes an example to position i of the batch. `seed` determines the augmentation; without it
-  // the example is not augmented.
+  // Writes an example to position i of the batch. Without a seed it is not augmented.
   virtual void put(size_t example, std::optional<uint64_t> seed, size_t i,
                    const DensePlanes& to) const = 0;
 

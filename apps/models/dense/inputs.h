@@ -1,5 +1,5 @@
-// Tells how a saved neural network (net) normalises its input features. A program that computes
-// predictions from the net's exported weights must normalise them in the same way.
+// How a saved neural network normalises its input features. A program that uses the exported
+// weights must do the same.
 #pragma once
 
 #include <string>
@@ -10,7 +10,6 @@
 namespace hemiola {
 
 struct NetInput {
-  // The name of the feature, for example that of a column in the training data.
   std::string name;
   float mean = 0, deviation = 1;  // the net takes (value - mean) / standard deviation
 };

@@ -1,11 +1,10 @@
-// The arithmetic routines of the built-in neural network (the model `dense`), compiled once for
-// each SIMD instruction set. DenseKernels::plain is the scalar reference for the tests.
+// The kernels of the neural network, compiled once for each instruction set.
 //
-// In a matrix product the left factor may be scattered in memory (DenseCells), and the right one is
-// *packed*, which means copied into the order in which the product reads it. So a convolution
-// multiplies the image itself, without first copying its patches into a matrix (im2col). This
-// header must have no inline functions without `always_inline`, because the linker might keep a
-// version for an instruction set that the processor lacks (kernels/vec_kernels.h).
+// In a matrix product the left factor may be scattered in memory (DenseCells), so a convolution
+// needs no im2col. The right factor is packed in the order in which the product reads it.
+//
+// Inline functions here need `always_inline`, because the linker might otherwise keep a version for
+// an instruction set that the processor lacks.
 #pragma once
 
 #include <cstddef>
@@ -22,15 +21,13 @@ struct DenseCells {
   const uint32_t* column = nullptr;
 };
 
-// The optimiser and its settings, which say how a gradient changes one row of a weight matrix. The
-// optimiser's state is stored in the same row. Kind::momentum is Polyak's heavy-ball method.
-// Kind::nesterov follows Sutskever et al., On the Importance of Initialization and Momentum (ICML
+// Kind::momentum is Polyak's heavy-ball method. Kind::nesterov follows Sutskever et al. (ICML
 // 2013). Kind::adam has decoupled weight decay, as in Loshchilov, Hutter (ICLR 2019), Algorithm 2.
 struct DenseStep {
   enum class Kind : uint8_t { sgd, momentum, nesterov, adagrad, adam };
 
   Kind kind = Kind::sgd;
-  float rate = 0;  // the learning rate
+  float rate = 0;
   float momentum = 0;
   // Weight decay. It is added to the gradient, except that Adam applies it directly to the values,
   // multiplied by the learning rate.
@@ -38,7 +35,6 @@ struct DenseStep {
   float clip_factor = 1;  // multiplies the gradient; below 1 when the gradient is clipped
 };
 
-// The decay rates of Adam's running means of the gradients and of their squares.
 constexpr float kAdamBeta1 = 0.9f, kAdamBeta2 = 0.999f;
 
 // The floats of optimiser state for a row of n values. Adam has the running means of the gradients
@@ -47,22 +43,19 @@ constexpr float kAdamBeta1 = 0.9f, kAdamBeta2 = 0.999f;
   return kind == DenseStep::Kind::sgd ? 0 : kind == DenseStep::Kind::adam ? 2 * n + 2 : n;
 }
 
-// A packed matrix is padded so that its number of columns is a multiple of a width that depends on
-// the instruction set and is at most kDenseMaxWidth. dense_rounded() rounds up to a multiple of
-// kDenseMaxWidth.
+// The columns of a packed matrix are padded to a multiple of a width that depends on the
+// instruction set, and is at most this.
 constexpr size_t kDenseMaxWidth = 16;
 [[gnu::always_inline]] constexpr size_t dense_rounded(size_t n) {
   return (n + kDenseMaxWidth - 1) / kDenseMaxWidth * kDenseMaxWidth;
 }
 
-// The routines for one instruction set. `baseline` uses only the SIMD instructions that every CPU
-// of the target architecture has.
+// `plain` is the scalar reference for tests. `baseline` runs on every CPU of the architecture.
 struct DenseKernels {
   static const DenseKernels plain, baseline, avx2, avx512;
 
-  // Packs rows 0 .. k-1 with n columns as the right factor of a product. `rows` gives the address
-  // of each row. `packed` has room for k times n floats, with n rounded up by dense_rounded(), and
-  // is aligned to 64 bytes.
+  // Packs k rows of n floats as the right factor of a product. `packed` has room for k *
+  // dense_rounded(n) floats, and is aligned to 64 bytes.
   void (*pack)(const RowPlaces& rows, size_t k, size_t n, float* packed);
 
   // Packs the transpose of rows 0 .. n-1, columns 0 .. depth-1: column i becomes row first + i of
@@ -105,8 +98,6 @@ struct DenseKernels {
   void (*unpool)(const float* d, const uint8_t* which, size_t pixels, size_t n, float* top,
                  float* bottom);
 
-  // Takes an optimiser step on one row of a weight matrix, which changes its n values and their
-  // optimiser state.
   void (*update)(float* values, float* state, const float* gradient, size_t n,
                  const DenseStep& step);
 };

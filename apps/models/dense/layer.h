@@ -1,8 +1,6 @@
-// Computes one fully connected or convolutional layer of the built-in neural network (the model
-// `dense`) for a batch: its output, and the gradients of its weights and input.
+// The forward and backward pass of one layer of the neural network.
 //
-// Thread safety: belongs to one training thread. Some buffers are allocated on first use, and then
-// reused.
+// Thread safety: belongs to one worker.
 #pragma once
 
 #include <memory>
@@ -14,9 +12,8 @@
 
 namespace hemiola {
 
-// A batch of images that one layer passes to the next. Each image is surrounded by `padding` pixels
-// of zeros. The output of a fully connected layer is an image of one pixel, with a channel for each
-// value.
+// A batch of images, each surrounded by `padding` pixels of zeros. A flat vector is an image of one
+// pixel, with a channel for each value.
 class DensePlanes {
  public:
   DensePlanes() = default;
@@ -33,7 +30,6 @@ class DensePlanes {
   size_t pitch() const { return (shape_.width + 2 * padding_) * size_t{shape_.channels}; }
   // Floats from one image to the next.
   size_t image() const { return image_; }
-  // The number of images for which there is room.
   size_t capacity() const { return batch_; }
   // begin() is the start of image i, including its zero padding. row() is the first real pixel in
   // its row y.
@@ -47,18 +43,15 @@ class DensePlanes {
   uint32_t padding_ = 0;
   size_t batch_ = 0;
   size_t image_ = 0;
-  Arena<float> values_;  // an aligned array that starts as zeros
+  Arena<float> values_;
 };
 
-// The computation of one layer, including its ReLU and pooling, if it has them. In all methods, `n`
-// is the number of examples in the batch.
+// A layer includes its ReLU and pooling. `n` is the number of examples in the batch.
 class DenseLayerOp {
  public:
   virtual ~DenseLayerOp() = default;
 
-  // `weights` locates the layer's rows of parameters: one for each input, then the biases. The
-  // inputs of a convolution are the values of one patch of the image. The images of `in` are
-  // surrounded by as many pixels of zeros as padding_of() returns for this layer.
+  // REQUIRES: `in` has the padding that padding_of() returns for this layer.
   virtual void forward(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
                        size_t n) = 0;
 
@@ -68,25 +61,21 @@ class DenseLayerOp {
   virtual void backward(const RowPlaces& weights, const DensePlanes& in, const DensePlanes& out,
                         float* d_out, float* d_in, size_t n, float scale) = 0;
 
-  // The gradient of the weights. Like the weights, it has a row for each input and one for the
-  // biases. A row has one float for each output unit or filter of the layer.
+  // Has a row for each row of weights, with a float for each output.
   virtual float* gradient() = 0;
 
-  // Like backward(), but adds the gradient times `scale` directly to the weights, so a negative
-  // `scale` makes it an SGD step. Returns false and does nothing if the layer does not support
-  // this. Fully connected layers do.
+  // Like backward(), but adds the gradient times `scale` directly to the weights. Returns false and
+  // does nothing if the layer does not support this.
   virtual bool backward_in_place(const RowPlaces&, const DensePlanes&, const DensePlanes&, float*,
                                  float*, size_t, float) {
     return false;
   }
 };
 
-// `kernels` are the arithmetic routines to use, and `batch` is the largest number of examples.
+// `batch` is the largest number of examples.
 std::unique_ptr<DenseLayerOp> make_dense_layer_op(const DenseLayer& layer,
                                                   const DenseKernels& kernels, size_t batch);
 
-// How many pixels of zeros a layer needs around its input. For a convolution, that is as far as a
-// filter reaches beyond its centre.
 inline uint32_t padding_of(const DenseLayer& layer) {
   return layer.kind == DenseLayer::Kind::conv ? DenseLayer::kPadding : 0;
 }

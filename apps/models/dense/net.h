@@ -1,9 +1,7 @@
-// The forward and backward pass of a neural network for one batch: class scores, the softmax
-// cross-entropy loss, and the gradients of all weights. This is Hemiola's built-in model `dense`,
-// which is why the names begin with Dense, but its layers may also be convolutional.
+// The forward and backward pass of a neural network for one batch, with the softmax cross-entropy
+// loss. Nothing is allocated after the first forward and backward pass.
 //
-// Thread safety: belongs to one worker. The constructor and the first forward and backward passes
-// allocate all memory.
+// Thread safety: belongs to one worker.
 #pragma once
 
 #include <memory>
@@ -24,37 +22,30 @@ struct DenseDropout {
 
 class DenseNet {
  public:
-  // `kernels` are the arithmetic routines to use, and `batch` is the largest number of examples.
+  // `batch` is the largest number of examples.
   DenseNet(const std::vector<DenseLayer>& layers, const DenseKernels& kernels, size_t batch);
 
-  // The caller writes the batch's examples here before forward(). DensePlanes hold a batch of
-  // images, each stored as rows of pixels. A flat vector is an image of one pixel with a channel
-  // for each value.
+  // The caller writes the batch here before forward().
   const DensePlanes& input() const { return planes_.front(); }
 
-  // Computes the scores of n examples. weights[l] has the addresses of the rows of layer l's weight
-  // matrix, which has a row for each input and one for the biases. backward() applies the same
-  // dropout.
+  // Computes the scores of n examples. backward() applies the same dropout.
   void forward(std::span<const RowPlaces> weights, size_t n, const DenseDropout& dropout = {});
-  // After forward(): the score of each class for example i. The last layer's output stores them as
-  // one image per example, and DensePlanes::image() is the number of floats in an image.
+  // After forward(): the score of each class for example i.
   std::span<const float> scores(size_t i) const {
     return {planes_.back().begin(i), planes_.back().image()};
   }
 
   struct Outcome {
-    double loss = 0;     // the sum over the examples
-    double correct = 0;  // the number of examples whose true class has the highest score
+    double loss = 0;  // the sum over the examples
+    double correct = 0;
   };
   // After forward(): evaluates the scores against the true classes.
   Outcome outcome(std::span<const uint8_t> labels) const;
 
-  // Computes the gradients of the mean loss, and returns what outcome() does. Call it after
-  // forward() with the same examples.
+  // Computes the gradients of the mean loss, after forward() with the same examples.
   Outcome backward(std::span<const RowPlaces> weights, std::span<const uint8_t> labels);
-  // The same, but the fully connected layers apply an SGD step with the learning rate `rate`
-  // directly to their weights, and updated[l] is set for them. REQUIRES: every weights[l] locates
-  // its rows by a base address and a stride, not by a list of pointers.
+  // The same, but fully connected layers apply an SGD step directly to their weights, and set
+  // updated[l]. REQUIRES: `weights` have a base address and a stride, not lists of pointers.
   Outcome backward_in_place(std::span<const RowPlaces> weights, std::span<const uint8_t> labels,
                             float rate, std::vector<bool>& updated);
 
@@ -70,9 +61,9 @@ class DenseNet {
   void drop(size_t l, float* x, size_t n) const;
 
   std::vector<DenseLayer> layers_;
-  DenseDropout dropout_;                            // of the last forward()
-  std::vector<std::unique_ptr<DenseLayerOp>> ops_;  // the computation of each layer
-  std::vector<DensePlanes> planes_;                 // the input, then the output of each layer
+  DenseDropout dropout_;  // of the last forward()
+  std::vector<std::unique_ptr<DenseLayerOp>> ops_;
+  std::vector<DensePlanes> planes_;  // the input, then the output of each layer
   // For each layer, an array with the gradient of its output. backward() allocates them.
   std::vector<Arena<float>> d_;
 };

@@ -18,7 +18,6 @@ namespace {
 
 constexpr size_t kScoringBatch = 100, kExamplesPerScoringPart = 1000;
 
-// The net as it was saved.
 class SavedNet {
  public:
   SavedNet(const DenseOptions& options, const ModelReader& model)
@@ -148,7 +147,6 @@ ScoredFile dense_table_scores(const DenseOptions& options, const LibsvmOptions* 
       wanted.write(lines.header());
     }
   }
-  // Metrics are reported only if every example has a known class.
   uint64_t unlabelled = 0;
   for (const float label : file.test.label) {
     unlabelled += std::isnan(label);

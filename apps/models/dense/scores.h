@@ -1,6 +1,4 @@
-// Classifies the examples of a file with a saved neural network (the built-in model that is called
-// "dense"). A ScoreRequest names the file and has a callback that receives the output, one line for
-// each example. The returned ScoredFile has the accuracy and the loss of the predictions if
+// Classifies the examples of a file with a saved neural network. The result has metrics only if
 // every example is labelled with one of the model's classes.
 #pragma once
 

@@ -1,5 +1,4 @@
-// The layers of the built-in neural network, which is called `dense`, and the sizes of their inputs
-// and outputs.
+// The layers of the neural network, and the sizes of their inputs and outputs.
 #pragma once
 
 #include <cstdint>
@@ -15,10 +14,9 @@ struct DenseImageShape {
   uint32_t values() const { return height * width * channels; }
 };
 
-// A `full` layer is fully connected. A `conv` layer applies filters to patches of 5 x 5 pixels of a
-// zero-padded image, then relu and 2 x 2 max pooling, which halves height and width (rounded down).
-// Each layer has one table (matrix) of parameters: a row of `outputs` floats for each input, then a
-// row of biases. The inputs of a filter are ordered by row, column and channel of the patch.
+// A `conv` layer applies 5 x 5 filters to a zero-padded image, then relu and 2 x 2 max pooling,
+// which rounds sizes down. A layer's table has a row of `outputs` floats for each input, then a row
+// of biases. The inputs of a filter are ordered by row, column and channel of the patch.
 struct DenseLayer {
   enum class Kind : uint8_t { full, conv };
   static constexpr uint32_t kSide = 5;     // the height and width of a filter
@@ -27,7 +25,7 @@ struct DenseLayer {
   Kind kind = Kind::full;
   DenseImageShape in;    // the shape of the input, which a full layer flattens
   uint32_t outputs = 0;  // the number of output units, or of filters
-  bool relu = true;      // negative outputs become 0; always so in a conv layer
+  bool relu = true;      // always true in a conv layer
 
   uint32_t inputs() const { return kind == Kind::conv ? kSide * kSide * in.channels : in.values(); }
   uint32_t rows() const { return inputs() + 1; }
@@ -37,10 +35,8 @@ struct DenseLayer {
   }
 };
 
-// Returns a convolution for each entry of `filters`, then a fully connected layer for each entry of
-// `hidden`, then the output layer. Each entry is its layer's number of filters or outputs, and the
-// output layer has `classes` outputs. Throws Error if pooling would leave no pixels, or if an entry
-// is not between 1 and 65,536. REQUIRES: `classes` is positive.
+// Returns the convolutions, the hidden layers and the output layer. Throws Error if pooling would
+// leave no pixels, or if an entry is not between 1 and 65,536. REQUIRES: `classes` is positive.
 std::vector<DenseLayer> dense_layers(const DenseImageShape& image,
                                      const std::vector<uint32_t>& filters,
                                      const std::vector<uint32_t>& hidden, uint32_t classes);

@@ -1,8 +1,6 @@
-// Turns tabular data, such as CSV files, and sparse examples (LIBSVM's format) into inputs of
-// Hemiola's built-in neural network. The network is called `dense`, hence the prefix of the names
-// here. Each feature is one input, normalised to mean 0 and standard deviation 1 over the training
-// data. To keep the inputs from becoming huge, the standard deviation is taken to be at least a
-// tenth of the root mean square of the feature's nonzero values.
+// Turns tabular and LIBSVM data into inputs of the neural network. Each feature is standardised
+// over the training data. To keep inputs from becoming huge, its standard deviation is taken to be
+// at least a tenth of the root mean square of its nonzero values.
 #pragma once
 
 #include <string>
@@ -14,48 +12,41 @@
 
 namespace hemiola {
 
-// A tabular data set. Its base class has the training and test examples and the names of their
-// features. This adds the names of the classes, and the class of each example.
 struct DenseTable : NamedExamples {
   Dictionary classes;
   BigArray<uint8_t> train_class, test_class;  // by example
 
-  template <class Fields>  // lists the fields for the cache on disk (data/cache/data_cache.h)
+  template <class Fields>
   void fields(Fields& f) {
     NamedExamples::fields(f);
     f("classes", classes), f("train_class", train_class), f("test_class", test_class);
   }
 };
 
-// Reads the data into `into`, which must be empty. `data` names the files and their format, and
-// `libsvm` has the options for parsing LIBSVM files. `run` executes a batch of tasks, possibly in
-// parallel. Throws Error for malformed data, naming the file and the line, and if there are more
-// than 65,536 features or 256 classes.
+// `into` must be empty. Throws Error for malformed data, and for more than 65,536 features or 256
+// classes.
 void read_dense_table(const DataOptions& data, const LibsvmOptions& libsvm, const Runner& run,
                       DenseTable& into);
 
-// Reads sparse examples whose classes a trained net is to predict, and stores them in `into.test`.
-// Each label becomes its index in `classes`, or NaN if it is none of them.
+// Reads into `into.test`. Each label becomes its index in `classes`, or NaN if it is none of them.
 void read_sparse_to_score(const std::string& path, LibsvmOptions libsvm, const Runner& run,
                           const std::vector<std::string>& classes, DenseTable& into);
 
 // What predictions need in addition to the weights of the net.
 struct DenseColumns {
-  std::vector<std::string> classes;  // their names
-  // For each input, the mean and the standard deviation with which it is normalised.
+  std::vector<std::string> classes;
+  // The normalisation of each input.
   std::vector<float> mean, deviation;
-  // The names and types of the training file's columns, and which of them is the label, as a text,
-  // so that other files can be read in the same way.
+  // Describes the training file's columns, so that other files can be read in the same way.
   std::string form;
 
   explicit DenseColumns(const DenseTable& table);
   // Parses the output of text().
   explicit DenseColumns(const std::string& text);
-  // Serialises all members.
   std::string text() const;
 };
 
-// Fills the input batches of a net with normalised sparse examples (*records*).
+// Fills batches with normalised sparse examples.
 class DenseRecords final : public DenseExamples {
  public:
   // `classes` has the class of each example. It and `examples` must outlive this. Features that
@@ -64,8 +55,6 @@ class DenseRecords final : public DenseExamples {
                const DenseColumns& columns);
 
  private:
-  // Writes an example to position i of `to`, the buffer for the network's batch of inputs. `seed`
-  // is ignored here; other subclasses of DenseExamples use it to augment images.
   void put(size_t example, std::optional<uint64_t> seed, size_t i,
            const DensePlanes& to) const override;
 
@@ -74,8 +63,7 @@ class DenseRecords final : public DenseExamples {
   std::vector<float> mean_, scale_, zeros_;
 };
 
-// Returns the normalised training and test examples in the form that a net is trained on. `table`
-// must outlive the result.
+// `table` must outlive the result.
 DenseInput input_of(const DenseTable& table);
 
 }  // namespace hemiola

@@ -22,7 +22,6 @@ class DenseTableTest : public testing::Test {
     read_dense_table(data, {}, run_sequentially, table);
     return table;
   }
-  // The inputs of all examples.
   static std::vector<float> inputs(const DenseTable& table) {
     const DenseInput input = input_of(table);
     const DensePlanes planes(input.shape, 0, input.train->size());

@@ -1,9 +1,5 @@
-// Iterates over the batches of a block of (head, relation, tail) triples, for knowledge graph
-// embedding (KGE). A block is the part of the data that a worker is assigned at once. Negatives are
-// randomly drawn entities that replace a head or a tail to make false triples. The cursor works
-// `options.lookahead` batches ahead: it prefetches their embedding rows and asks the parameter
-// store to *prepare* their negatives, that is, to draw them and fetch their rows in advance. Near
-// the end of a block it does so for the worker's next block.
+// Iterates over the batches of a block of triples. It prefetches rows and prepares negatives
+// `options.lookahead` batches ahead, continuing into the worker's next block.
 #pragma once
 
 #include <algorithm>
@@ -17,8 +13,7 @@
 
 namespace hemiola {
 
-// How the training triples are divided into blocks, and those into batches. Block b begins at
-// position b * triples() of the epoch's shuffled order of the triples.
+// Block b begins at position b * triples() of the epoch's shuffled order.
 struct KgeBlockLayout {
   uint64_t triples_in_all = 0;
   uint32_t batch = 0;  // the number of triples in a batch
@@ -37,13 +32,9 @@ struct KgeBlockLayout {
 
 class KgeBatchCursor {
  public:
-  // `train` has all training triples, and `layout` divides them into blocks. `work` names the
-  // epoch, the block and the worker's next block. `shape` has the numbers of entities and
-  // relations, and `params` gives access to their embedding rows.
   KgeBatchCursor(const KgeBlockLayout& layout, const TripleSpans& train, const KgeShape& shape,
                  const KgeOptions& options, const Work& work, Parameters& params);
-  // Leaves the requests for the next block's negatives in Parameters::next_block_samples, where
-  // that block's cursor finds them.
+  // Leaves the requests for the next block's negatives in Parameters::next_block_samples.
   ~KgeBatchCursor();
   KgeBatchCursor(const KgeBatchCursor&) = delete;
   KgeBatchCursor& operator=(const KgeBatchCursor&) = delete;
@@ -51,15 +42,13 @@ class KgeBatchCursor {
   uint32_t batches() const { return own_batches_; }
   std::span<const KgeTriple> batch(uint32_t number) const;
 
-  // Call this before training on batch `number`. It returns that batch's negatives as the row
-  // numbers of entities, and prefetches for the next `options.lookahead` batches. If
-  // `options.negatives` is 0, nothing is drawn and all entities serve as negatives.
+  // Call this before training on a batch. It prefetches for later ones, and returns the batch's
+  // negatives, which are all entities if `options.negatives` is 0.
   std::span<const Key> begin(uint32_t number);
 
  private:
   // Takes over the negatives that the previous cursor requested, if they are for this block.
   void adopt_prepared_samples(const Work& work);
-  // Prefetches the rows and requests the negatives of a batch that is `distance` batches ahead.
   void request_batch(uint32_t number, uint32_t distance);
   uint32_t draws(uint32_t triples) const;  // the number of negatives for so many triples
 
@@ -71,8 +60,8 @@ class KgeBatchCursor {
   std::vector<KgeTriple> triples_;  // the block's, then those of the next block's first batches
   uint32_t own_batches_;            // the number of batches in this block
   std::vector<size_t> ends_;        // where each batch ends in triples_
-  std::vector<Parameters::Samples> sample_requests_;  // the request for each batch's negatives
-  std::vector<Key> negatives_, keys_;                 // begin()'s result; scratch space
+  std::vector<Parameters::Samples> sample_requests_;
+  std::vector<Key> negatives_, keys_;  // begin()'s result; scratch space
 };
 
 }  // namespace hemiola

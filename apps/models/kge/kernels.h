@@ -1,19 +1,15 @@
-// The inner loops of knowledge-graph embeddings (KGE), for each instruction set. This header must
-// not have inline functions, because the linker might keep a copy with instructions that the
-// machine lacks.
+// The inner loops of knowledge-graph embeddings, for each instruction set. q is the vector of a
+// question (kge.h), and e the embedding of an answer. Rows of complex numbers have all real parts
+// first, then all imaginary parts.
 //
-// A *question* is a triple with a missing entity, such as (head, relation, ?). It is represented by
-// a vector q, and an *answer* is an entity, represented by its embedding e. A *row* is such a
-// vector of floats, and RowPlaces gives the addresses of several rows. The score of an answer e is
-// the dot product of q and e, or minus the distance between them. Rows of complex numbers have all
-// real parts first, then all imaginary parts.
+// This header must not have inline functions, because the linker might keep a copy with
+// instructions that the machine lacks.
 #pragma once
 
 #include "hemiola/kernels/row_places.h"
 
 namespace hemiola {
 
-// How the score is computed from q and e.
 enum class KgeMatch : unsigned char {
   dot,     // q . e
   l1,      // -sum |q - e|
@@ -21,34 +17,27 @@ enum class KgeMatch : unsigned char {
   moduli,  // -sum |q - e|, where the elements of q and e are complex numbers
 };
 
-// The parameters of KgeKernels::self_adversarial, a logistic loss that gives more weight to wrong
-// answers (*negatives*) with high scores. The other loss kernels ignore them.
+// Only the loss self_adversarial uses these.
 struct KgeLossStep {
   float margin = 0;       // is added to a score before the sigmoid
   float temperature = 0;  // the negatives are weighted by softmax(temperature * score)
 };
 
-// The parameters of one optimiser step on a row.
 struct KgeUpdate {
   size_t values = 0;  // the row's floats, without AdaGrad's state, which follows them
   bool adagrad = false;
   bool by_row = false;   // AdaGrad keeps one accumulator for the row, not one for each value
   bool complex = false;  // for the N3 penalty: the values are complex numbers
-  float rate = 0;        // the learning rate
-  // The weights of the L2 penalty and of the N3 penalty (the sum of cubed magnitudes), multiplied
-  // by how often the row occurs in the batch.
+  float rate = 0;
+  // The weights of the penalties, multiplied by how often the row occurs in the batch.
   float l2 = 0;
   float n3 = 0;
 };
 
-// An argument `ld` is the distance in floats between the starts of consecutive rows of a matrix. To
-// *pack* a k x n matrix is to copy it into the order in which multiply() reads it: it is cut into
-// *panels* of `panel` columns, and each panel has its k rows one after the other. The last panel is
-// padded with zeros.
+// `ld` is a row stride in floats. A packed k x n matrix is cut into panels of `panel` columns, each
+// with its k rows one after the other. The last panel is padded with zeros.
 struct KgeKernels {
-  // kernels_for() in kernels/vec.h selects the one that suits the processor. `plain` is a scalar
-  // reference for tests, and `baseline` uses only the vector instructions that every supported
-  // processor has.
+  // `plain` is the scalar reference for tests. `baseline` runs on every supported processor.
   static const KgeKernels plain, baseline, avx2, avx512;
 
   size_t panel = 0;
@@ -69,10 +58,8 @@ struct KgeKernels {
   // their positions and whatever m and n are.
   void (*distances)(KgeMatch match, const float* q, size_t ld_q, size_t m, size_t k,
                     const float* packed, size_t n, float* scores, size_t ld) = nullptr;
-  // w(i, j) is the derivative of the loss with respect to the score of answer j to question i. Adds
-  // the gradients of the questions to dq, and those of the answers to de. The answers are the rows
-  // of e, which are ld_e floats apart. dq is laid out like q, and de like e. For l1 and moduli
-  // only.
+  // w(i, j) is the loss's derivative with respect to the score of answer j to question i. Adds the
+  // gradients to dq and de, which are laid out like q and e. For l1 and moduli only.
   void (*distance_gradients)(KgeMatch match, const float* q, size_t ld_q, size_t m, size_t k,
                              const float* e, size_t ld_e, size_t n, const float* w, size_t ld_w,
                              float* dq, float* de) = nullptr;
@@ -80,8 +67,7 @@ struct KgeKernels {
   // Scores of n answers to one question; each is a row of k floats.
   void (*match)(KgeMatch match, const float* q, const RowPlaces& rows, size_t n, size_t k,
                 float* scores) = nullptr;
-  // For one question and one answer with this score: dq += w * (gradient of the score with respect
-  // to q), and de += w * (gradient of the score with respect to e).
+  // Adds w times the gradients of one score to dq and de.
   void (*match_gradient)(KgeMatch match, const float* q, const float* e, size_t k, float score,
                          float w, float* dq, float* de) = nullptr;
 
@@ -93,10 +79,8 @@ struct KgeKernels {
   // -scores[j]. Returns the sum of the quotients.
   float (*divide_by_distance)(float* w, const float* scores, size_t n) = nullptr;
 
-  // The losses of one question. `positive` is the score of its true answer, and `scores` are those
-  // of n negatives (wrong answers). Each returns the loss, and replaces `scores` and `*positive` by
-  // the loss's derivatives with respect to them. A score of kKgeNoScore marks a negative to skip,
-  // whose derivative is 0. REQUIRES: n > 0.
+  // Each returns the loss of one question, and replaces the negatives' `scores` and `*positive` by
+  // the loss's derivatives. A score of kKgeNoScore is skipped, and becomes 0. REQUIRES: n > 0.
   float (*softmax)(float* scores, size_t n, float* positive, const KgeLossStep& step) = nullptr;
   float (*logistic)(float* scores, size_t n, float* positive, const KgeLossStep& step) = nullptr;
   float (*self_adversarial)(float* scores, size_t n, float* positive,
@@ -111,15 +95,12 @@ struct KgeKernels {
   // Writes the cosines of the n angles in `phases` to `out`, followed by their sines.
   void (*cos_sin)(float* out, const float* phases, size_t n) = nullptr;
 
-  // Adds the gradients of the penalties to the gradient g, and then applies an optimiser step to
-  // the row. It overwrites g.
+  // An optimiser step with the gradient g plus that of the penalties. It overwrites g.
   void (*update)(float* row, float* g, const KgeUpdate& step) = nullptr;
 
-  // Counts the scores above `threshold`, and those equal to it.
   void (*count)(const float* scores, size_t n, float threshold, size_t* above,
                 size_t* equal) = nullptr;
 
-  // Prefetches a row of n floats into the cache.
   void (*prefetch)(const float* row, size_t n) = nullptr;
 };
 

@@ -1,14 +1,9 @@
-// The (head, relation, tail) triples that a knowledge graph embedding was trained and evaluated
-// with, as they are saved with its model.
+// The true triples that are saved with a KGE model, for `hemiola predict --new` and filtered
+// ranking. They are copied because a saved model must not make its reader open files outside its
+// folder.
 //
-// Two features need these known triples: the command `hemiola predict --new`, which proposes only
-// triples that are not in the training file, and filtered ranking, the evaluation that ranks the
-// true head or tail of a triple only against entities that do not make a known triple in its place.
-// The model's saved settings name the files that the triples came from, but a saved model must not
-// cause the program that loads it to open files outside its folder. So that folder holds the
-// triples too, in known.txt. That file has a line "HEAD RELATION TAIL" of row numbers in the
-// embedding tables for each triple of the training file (the setting data.train), then an empty
-// line, then the triples of the validation and test files (data.valid and data.test).
+// known.txt has a line "HEAD RELATION TAIL" of row numbers for each triple of data.train, then an
+// empty line, then the triples of data.valid and data.test.
 #pragma once
 
 #include <functional>
@@ -25,20 +20,16 @@ namespace hemiola {
 void write_known_triples(const KgeData& data, const std::function<void(std::string_view)>& write);
 
 struct KnownTriples {
-  // All triples in data.train. Without a test file, this includes the share that was not trained on
-  // so that it could serve for evaluation.
+  // All of data.train, including any share that was held out.
   Triples training;
   Triples evaluation;  // of data.valid and data.test
-  // Earlier versions of Hemiola saved no triples. For their models the data files are looked for in
-  // the output folder of the training run. If the training file is not there, `missing_training`
-  // has its path, and `missing_evaluation` does the same for a validation or test file. Each is
-  // empty if no such file is missing.
+  // Earlier versions saved no triples, so their data files are looked for in the run's output
+  // folder. These are the paths of files that are not there, or empty.
   std::string missing_training, missing_evaluation;
 };
 
-// Reads the triples, with entities and relations given as the model's row numbers. `data` names the
-// data files, and `graph` is the embedding that was loaded from `model`. Throws Error if known.txt
-// is malformed or names a row that the model does not have.
+// Returns the triples as the model's row numbers. Throws Error if known.txt is malformed or names a
+// row that the model does not have.
 KnownTriples known_triples(const ModelReader& model, const DataOptions& data,
                            const SavedGraph& graph);
 

@@ -1,8 +1,5 @@
-// Filtered ranking, the standard evaluation of link prediction with knowledge graph embeddings
-// (KGE): the true answer to a question, such as (head, relation, ?), is ranked among all entities,
-// except for the other answers that are known to be true. Each (head, relation, tail) triple gives
-// two questions, one for its tail and one for its head, and KgeSide says which is meant. A *row* is
-// the embedding of an entity or a relation.
+// Filtered ranking: the true answer to a question is ranked among all entities except the other
+// known answers.
 #pragma once
 
 #include <cstdint>
@@ -22,11 +19,10 @@ namespace hemiola {
 class KgeFilter {
  public:
   KgeFilter() = default;
-  // The questions are those of the triples in `asked`; the answers come from the training,
-  // validation and test sets of `data`.
+  // Finds the answers to `asked` in the training, validation and test sets of `data`.
   KgeFilter(const KgeData& data, std::span<const TripleSpans> asked);
 
-  // The entities that are known to answer this question of `triple`, in ascending order, each once.
+  // In ascending order, each once.
   std::span<const uint32_t> answers(KgeSide side, const KgeTriple& triple) const;
 
  private:
@@ -39,28 +35,22 @@ class KgeFilter {
   std::vector<uint32_t> answers_;
 };
 
-// Computes the metrics mrr (mean reciprocal rank) and hits1, hits3 and hits10 (the fraction of
-// ranks that are at most 1, 3 and 10), using kSums running sums that start at zero.
+// Computes mrr, hits1, hits3 and hits10 from kSums running sums that start at zero.
 struct KgeQuality {
   static constexpr size_t kSums = 5;
 
   static void add(std::span<double> sums, double rank);
-  // The metrics' names begin with `prefix`. Returns none if no rank was added.
+  // Returns no metrics if no rank was added.
   static std::vector<Metric> metrics(std::span<const double> sums, const std::string& prefix = "");
 };
 
-// An answer's rank is 1 + the number of entities with a higher score + half the number of those
-// with the same score, not counting other known answers. The same compute kernel scores all
-// entities, so equal rows have exactly equal scores.
+// A rank is 1 + the number of entities with a higher score + half of those with the same score.
 class KgeRanking {
  public:
-  // `shape` describes the scoring function and the layout of the rows, and `kernels` has the
-  // vectorised routines for this processor.
   KgeRanking(const KgeShape& shape, const KgeKernels& kernels, const KgeFilter& filter)
       : shape_(shape), kernels_(kernels), questions_(shape, kernels), filter_(filter) {}
 
-  // Returns the ranks of the tails of all `triples`, and then the ranks of their heads. `params`
-  // gives access to the rows.
+  // Returns the ranks of all tails, and then those of all heads.
   std::vector<double> ranks(std::span<const KgeTriple> triples, Parameters& params);
   // The score of the true tail of a triple, given by its index in the last call of ranks().
   float score(size_t triple) const { return counts_[triple].score; }
@@ -68,20 +58,17 @@ class KgeRanking {
  private:
   // What is known of a question's rank so far.
   struct Count {
-    float score = 0;                  // of the true answer
-    uint32_t answer = 0;              // the entity that is the true answer
+    float score = 0;  // of the true answer
+    uint32_t answer = 0;
     std::span<const uint32_t> known;  // known answers among the entities that are not scored yet
     int64_t above = 0, equal = 0;     // entities with a higher score, and with the same score
   };
 
-  // Computes into q_ the vectors of both questions of each triple. A question's vector combines its
-  // entity and its relation, and is compared with an entity's row to score that entity.
   void compute_vectors(std::span<const KgeTriple> triples, Parameters& params);
   void score_answers();  // sets Count::score of each question
   // Scores questions first .. first + n - 1 against the `columns` entities of the last pack(), into
   // scores_.
   void score(size_t first, size_t n, size_t columns);
-  // Copies the rows of n entities into columns_, in the layout that the kernels read.
   void pack(float* const* rows, size_t n);
   // Adds to `count` those of the entities begin .. begin + n - 1 that score at least as high as the
   // true answer and are not known answers.
@@ -89,13 +76,12 @@ class KgeRanking {
 
   const KgeShape& shape_;
   const KgeKernels& kernels_;
-  KgeQuestions questions_;  // computes the vectors of questions
+  KgeQuestions questions_;
   const KgeFilter& filter_;
   size_t ld_ = 0, ld_scores_ = 0;  // the row strides of q_ and of scores_, in floats
   std::vector<Count> counts_;      // by question
   std::vector<float*> answers_;    // by question: the row of the true answer
   std::vector<float> squares_;     // squared norms of the packed entities, for the L2 distance
-  // Arrays of the questions' vectors, of the packed entities and of their scores.
   Arena<float> q_, columns_, scores_;
 };
 

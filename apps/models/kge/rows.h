@@ -1,5 +1,4 @@
-// Collects the distinct keys (row numbers in an embedding table) of a batch of knowledge graph
-// triples, so that each row is fetched and updated once.
+// Collects the distinct keys of a batch of triples, so that each row is fetched and updated once.
 #pragma once
 
 #include <span>
@@ -10,9 +9,7 @@
 
 namespace hemiola {
 
-// The rows of one table that a batch needs. KGE stands for knowledge graph embedding. Each key gets
-// a *slot*, its index among the distinct keys: 0, 1, 2 ... in the order in which they are first
-// seen.
+// A key's *slot* is its index among the distinct keys, in the order in which they are first seen.
 class KgeRows {
  public:
   explicit KgeRows(TableId table) : table_(table) {}
@@ -20,8 +17,7 @@ class KgeRows {
   void clear();
   // Returns the key's slot. A new key gets the next one.
   uint32_t slot(Key key);
-  // Like slot(), but also counts one occurrence of the key in a triple of the batch. uses() returns
-  // that count.
+  // Like slot(), but also counts the key in uses().
   uint32_t use(Key key) {
     const uint32_t at = slot(key);
     ++uses_[at];
@@ -32,9 +28,7 @@ class KgeRows {
   std::span<const Key> keys() const { return keys_; }
   uint32_t uses(size_t slot) const { return uses_[slot]; }
 
-  // Fetches the rows of all keys through `params`, the worker's interface to the model's tables.
-  // `access` says whether they will be changed or only read. The pointers to the rows are valid
-  // until the worker ends its training step.
+  // The pointers are valid until the step ends.
   void fetch(Parameters& params, Access access);
   float* operator[](size_t slot) const { return rows_[slot]; }
   float* const* at() const { return rows_.data(); }  // the pointers to all rows, by slot
@@ -48,17 +42,16 @@ class KgeRows {
     uint64_t round = 0;
   };
 
-  void grow();  // enlarges the hash table
+  void grow();
 
   TableId table_;
-  uint64_t round_ = 1;  // grows with each clear()
+  uint64_t round_ = 1;
   std::vector<Place> places_ = std::vector<Place>(1024);
   std::vector<Key> keys_;
   std::vector<uint32_t> uses_;
   std::vector<float*> rows_;
 };
 
-// Fetches the rows with these keys, and stores a pointer to each in `out`.
 void kge_fetch(TableId table, std::span<const Key> keys, Access access, Parameters& params,
                std::span<float*> out);
 

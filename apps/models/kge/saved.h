@@ -1,5 +1,4 @@
-// A knowledge-graph embedding (KGE) model, loaded from its saved files. It has two matrices, whose
-// rows are the embedding vectors of the entities and of the relations.
+// A knowledge-graph embedding, loaded from a saved model.
 #pragma once
 
 #include "data/graphs/triples.h"
@@ -10,16 +9,15 @@
 namespace hemiola {
 
 struct SavedGraph {
-  const KgeShape shape;                            // the layout of the rows
-  const RowLabels entity_labels, relation_labels;  // the names of the rows
+  const KgeShape shape;
+  const RowLabels entity_labels, relation_labels;
   const Matrix entities, relations;
 
   // `options` are the settings with which the model was trained.
   SavedGraph(const KgeOptions& options, const ModelReader& model);
 
-  // Returns the (head, relation, tail) triples of the training set `file.train`, with each entity
-  // and relation given as its row number in this model. Entities and relations are matched by name,
-  // and those that the model does not have become Dictionary::kNone.
+  // Maps the triples of `file.train` to this model's rows by name. Unknown names become
+  // Dictionary::kNone.
   Triples to_row_numbers(const TripleData& file) const;
 };
 

@@ -14,7 +14,6 @@ namespace {
 
 constexpr size_t kTriplesInPart = 256;
 
-// Whether the model has rows for the head, the relation and the tail of triple i.
 bool is_scorable(const Triples& t, size_t i) {
   return std::max({t.head[i], t.relation[i], t.tail[i]}) != Dictionary::kNone;
 }
@@ -25,7 +24,6 @@ void add_scorable(Triples& to, const Triples& from) {
   }
 }
 
-// Counts the triples of the file that have a name which the model lacks.
 void count_unscored(const TripleData& file, const Triples& rows, ScoredFile& scored) {
   for (size_t i = 0; i < rows.size(); ++i) {
     if (is_scorable(rows, i) || scored.unscored++ > 0) continue;

@@ -152,7 +152,6 @@ void KgeSharedTrainer::score(size_t questions) {
   }
 }
 
-// Replaces the scores by the gradients of the loss.
 double KgeSharedTrainer::loss_gradients(const Question& question) {
   const auto& [slots, side, row, seed] = question;
   const uint32_t answer = slots.answer(side);

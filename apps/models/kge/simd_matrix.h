@@ -1,13 +1,5 @@
-// The SIMD kernels for knowledge-graph embeddings that score a whole batch of *questions*, such as
-// (head, relation, ?), against many entities (the *answers*) at once. A score is the dot product of
-// their vectors, or minus their distance. `q` holds the vectors of m questions and `e` those of n
-// answers, each of k floats, and each `ld` is a row stride in floats. models/kge/kernels.h has
-// the details.
-//
-// A *packed* matrix is stored as vertical strips (*panels*) of kPanel columns, each of which is
-// contiguous in memory. kWidth is the number of floats in a SIMD register, and Floats<W> is a
-// vector of W floats. On such vectors, root() is the square root, magnitude() the absolute value,
-// rough_inverse_root() approximates 1 / sqrt(x), and all() puts one number into every lane.
+// The SIMD kernels that score a batch of questions against many answers. kernels.h has their
+// contracts.
 #pragma once
 
 #include "hemiola/kernels/simd_product.h"
@@ -18,20 +10,16 @@ namespace {
 
 constexpr size_t kPanel = 2 * kWidth;                   // columns in a panel
 constexpr size_t kDistanceRows = kWidth == 16 ? 6 : 3;  // questions that are scored together
-// A packed matrix whose panels are 2 registers wide. The last panel is padded with zeros.
 using Matrix = Packed<2, kPanel>;
 
-// Packs n rows of k floats, whose addresses `rows` gives, as the columns of a k x n matrix.
 void pack_columns(const RowPlaces& rows, size_t n, size_t k, float* packed) {
-  // The arguments k, 0, k mean: fill k rows, from row 0 on, of a packed matrix that has k rows.
   Matrix::pack_columns(rows, n, k, 0, k, packed);
 }
 
 // The left operand of a matrix product. Its element (i, k) is at[i * row_step + k * k_step].
 struct Strided {
   static constexpr size_t kDepth = 1024;  // panel rows used at a time, to fit a core's cache
-  // How many rows of the result are computed at once; chosen so that their sums fill the registers.
-  // The argument, the width of the panel in registers, is not used.
+  // The rows of the result that are computed at once, chosen so that their sums fill the registers.
   static constexpr size_t rows(size_t) { return kWidth == 16 ? 12 : 6; }
 
   const float* at;
@@ -46,19 +34,13 @@ struct Strided {
   HEMIOLA_INLINE void next() { at += k_step; }
 };
 
-// c = a b, or c += a b with `add`, where a is m x k and b is the k x n matrix in `packed`.
-// `row_step` and `k_step` are the strides of a, as in Strided. The rows of c need room for n
-// rounded up to a multiple of kPanel, because that many columns are written.
 void multiply(const float* a, size_t row_step, size_t k_step, size_t m, size_t k,
               const float* packed, size_t n, float* c, size_t ld, bool add) {
   const size_t whole = (n + kPanel - 1) / kPanel * kPanel;
-  // The argument 1 is a factor by which the product is scaled.
   Matrix::multiply(Strided{a, row_step, k_step}, m, k, packed, whole, 1, c, ld, add);
 }
 
-// Computes the scores of R questions, from question `first` on, for a panel of answers. A score is
-// minus the sum of |q - e| over all components. With kModuli the components are complex and |.| is
-// their modulus; a vector then has all real parts, followed by all imaginary parts.
+// Scores R questions against a panel of answers.
 template <bool kModuli>
 struct DistanceTile {
   const float* q;
@@ -94,8 +76,6 @@ struct DistanceTile {
   }
 };
 
-// Scores m questions against n packed answers by distance. `match` selects the L1 distance or the
-// sum of complex moduli. in_tiles() calls a DistanceTile for each group of questions.
 void distances(KgeMatch match, const float* q, size_t ld_q, size_t m, size_t k, const float* packed,
                size_t n, float* scores, size_t ld) {
   for (size_t j = 0; j < n; j += kPanel, packed += k * kPanel) {
@@ -107,10 +87,8 @@ void distances(KgeMatch match, const float* q, size_t ld_q, size_t m, size_t k, 
   }
 }
 
-// Adds the gradients with respect to R question vectors to dq, and those with respect to n answer
-// vectors to de. `w` holds the gradient of the loss with respect to each score, and `half` is the
-// offset of the imaginary parts. run() handles the columns c .. c + W - 1, and sweep(columns, 0,
-// ...) (kernels/vec_pack.h) calls it for all columns from 0 on.
+// Adds the gradients of R questions to dq, and those of n answers to de. `half` is the offset of
+// the imaginary parts.
 template <size_t R, bool kModuli>
 struct DistanceGradients {
   const float* q;
@@ -147,8 +125,7 @@ struct DistanceGradients {
     }
   }
 
-  // Adds the gradients from the score of one question (`at`) and one answer to `to_q` and `to_e`.
-  // `weight` is that score's element of `w`.
+  // Adds the gradients from the score of one question (`at`) and one answer.
   template <size_t W>
   HEMIOLA_INLINE void add_pair(const Floats<W>* at, const float* answer, float weight,
                                Floats<W>* to_q, Floats<W>* to_e) const {
@@ -168,7 +145,6 @@ struct DistanceGradients {
   }
 };
 
-// Runs DistanceGradients on all m questions, four at a time.
 template <bool kModuli>
 HEMIOLA_INLINE void gradients_of(const float* q, size_t ld_q, size_t m, size_t k, const float* e,
                                  size_t ld_e, size_t n, const float* w, size_t ld_w, float* dq,
@@ -187,7 +163,6 @@ HEMIOLA_INLINE void gradients_of(const float* q, size_t ld_q, size_t m, size_t k
   }
 }
 
-// The backward pass of distances(), with the answers as rows of `e` instead of packed.
 void distance_gradients(KgeMatch match, const float* q, size_t ld_q, size_t m, size_t k,
                         const float* e, size_t ld_e, size_t n, const float* w, size_t ld_w,
                         float* dq, float* de) {

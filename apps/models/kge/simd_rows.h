@@ -1,18 +1,8 @@
-// The SIMD implementations of the kernels for knowledge-graph embeddings that work on single rows
-// (embedding vectors). kernels.h documents each function, and simd.cc includes this file.
+// The SIMD kernels that work on single rows. kernels.h has their contracts. Each ...Part is a loop
+// body for sweep(), and `half` is the offset of a row's imaginary parts.
 //
-// Each struct ...Part is the body of a loop. sweep(n, first, part) (kernels/vec_pack.h) runs the
-// loop over the indices first .. n - 1 by calling run<W>(i), which handles W floats from index i
-// on. `q` is the vector of a query such as (head, relation, ?), which asks for the missing entity
-// of a triple. `e` is that of a candidate entity, and `dq` and `de` are their gradients. A row of
-// complex numbers has its real parts first, and its imaginary parts from index `half` on.
-//
-// kWidth is the number of floats in a SIMD register, Floats<W> is a vector of W floats, and Ints<W>
-// one of W integers. On vectors of floats, root() is the square root, inverse_root() its
-// reciprocal, magnitude() the absolute value and larger() the maximum, and all() puts one number
-// into every lane. A Total accumulates a sum. HEMIOLA_LOAD(W, x, p) declares x and loads it from p.
-// The compiler cannot repeat that load, which matters because other threads may change the row
-// meanwhile. HEMIOLA_STORE(W, p, x) writes x to p.
+// Other threads may change a row meanwhile, so it is read with HEMIOLA_LOAD, which the compiler
+// cannot repeat.
 #pragma once
 
 #include "models/kge/simd_matrix.h"
@@ -20,8 +10,6 @@
 namespace hemiola {
 namespace {
 
-// Compares q with e as M says: by their dot product, their L1 or L2 distance, or the sum of the
-// moduli of their complex differences (`moduli`).
 template <KgeMatch M>
 struct MatchPart {
   const float* q;
@@ -58,8 +46,6 @@ HEMIOLA_INLINE void match_all(const float* q, const RowPlaces& rows, size_t n, s
   }
 }
 
-// Scores n entities, whose rows of k floats `rows` points to, against one query. A score is the dot
-// product, or minus the distance.
 void match_rows(KgeMatch match, const float* q, const RowPlaces& rows, size_t n, size_t k,
                 float* scores) {
   switch (match) {
@@ -112,8 +98,6 @@ struct GradientPart {
   }
 };
 
-// Adds w times the gradients of `score`, the score of entity e for query q, to dq and de. Both rows
-// have k floats.
 void match_gradient(KgeMatch match, const float* q, const float* e, size_t k, float score, float w,
                     float* dq, float* de) {
   const auto go = [&]<KgeMatch M>(size_t n, float by) {
@@ -144,8 +128,6 @@ struct FromDotsPart {
   }
 };
 
-// Turns the dot products in `scores` into minus the L2 distances, given the squared lengths of the
-// query (`q_square`) and of the entities (`squares`).
 void l2_scores_from_dots(float* scores, size_t n, float q_square, const float* squares) {
   FromDotsPart part{scores, q_square, squares};
   sweep<kWidth>(n, 0, part);
@@ -164,7 +146,6 @@ struct ByDistancePart {
   }
 };
 
-// Divides each w[j] by -scores[j], which is an L2 distance, and returns the sum of the results.
 float divide_by_distance(float* w, const float* scores, size_t n) {
   ByDistancePart part{w, scores, {}};
   sweep<kWidth>(n, 0, part);
@@ -195,8 +176,6 @@ struct ComplexPart {
   }
 };
 
-// out = a * b for each of n complex numbers, or out += a * b with `add`. With `conjugate` it uses
-// the complex conjugate of b.
 void complex_product(float* out, const float* a, const float* b, size_t n, bool conjugate,
                      bool add) {
   ComplexPart part{out, a, b, n, conjugate, add};
@@ -218,7 +197,6 @@ struct ProductPart {
   }
 };
 
-// out = a * b for each of n real numbers, or out += a * b with `add`.
 void product(float* out, const float* a, const float* b, size_t n, bool add) {
   ProductPart part{out, a, b, add};
   sweep<kWidth>(n, 0, part);
@@ -238,7 +216,6 @@ struct CosSinPart {
   }
 };
 
-// Writes the cosines of n angles to `out`, followed by their sines.
 void cos_sin(float* out, const float* phases, size_t n) {
   CosSinPart part{out, phases, n};
   sweep<kWidth>(n, 0, part);
@@ -248,8 +225,8 @@ void cos_sin(float* out, const float* phases, size_t n) {
 struct PenaltyPart {
   const float* row;
   float* g;
-  size_t half;   // the offset of the imaginary parts; 0 if the values are real
-  float l2, n3;  // the weights of the sum of squares, and of the sum of cubed magnitudes (N3)
+  size_t half;  // the offset of the imaginary parts; 0 if the values are real
+  float l2, n3;
 
   template <size_t W>
   HEMIOLA_INLINE void run(size_t i) {
@@ -306,9 +283,6 @@ struct AdagradPart {
   }
 };
 
-// Adds the gradients of the penalties to g, and applies a step of SGD or AdaGrad to the row.
-// AdaGrad's sums of squared gradients are stored after the row's `step.values` floats: one for each
-// float, or with `step.by_row` a single one for the whole row.
 void update(float* row, float* g, const KgeUpdate& step) {
   const size_t n = step.values;
   if (step.l2 != 0 || step.n3 != 0) {
@@ -330,8 +304,7 @@ void update(float* row, float* g, const KgeUpdate& step) {
   sweep<kWidth>(n, 0, part);
 }
 
-// The loop body of count(). `above` and `equal` hold one counter for each lane of a full register.
-// The ..._rest members are the counters for the last scores, which do not fill a register.
+// The ..._rest counters are for the last scores, which do not fill a register.
 struct CountPart {
   const float* scores;
   float threshold;
@@ -356,7 +329,6 @@ struct CountPart {
   }
 };
 
-// Counts the scores that are above `threshold`, and those that are equal to it.
 void count(const float* scores, size_t n, float threshold, size_t* above, size_t* equal) {
   CountPart part{scores, threshold};
   sweep<kWidth>(n, 0, part);
@@ -368,7 +340,6 @@ void count(const float* scores, size_t n, float threshold, size_t* above, size_t
   *equal = part.equal_rest;
 }
 
-// Prefetches n floats into the processor's cache. The 0 means for reading, not for writing.
 void prefetch(const float* row, size_t n) { fetch<0>(row, n); }
 
 }  // namespace

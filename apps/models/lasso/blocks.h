@@ -1,7 +1,6 @@
-// Groups the features of a Lasso regression into blocks. In each step, a worker updates the weights
-// of one block's features. Two workers that update correlated features at the same time would both
-// correct the same error and overshoot, so such features share a block. This follows STRADS (Lee et
-// al., NIPS 2014).
+// Groups the Lasso's features into blocks. Two workers that update correlated features at the same
+// time would correct the same error and overshoot, so such features share a block, as in STRADS
+// (Lee et al., NIPS 2014).
 #pragma once
 
 #include <vector>
@@ -11,12 +10,9 @@
 
 namespace hemiola {
 
-// Puts each feature into one block of about `size` features, and returns the blocks as lists of
-// feature numbers. `columns` holds the training data, stored feature by feature. Among the 2,048
-// features that are most correlated with the label, any two whose correlation with each other
-// exceeds 0.5 in absolute value share a block, however large the block gets. Candidate pairs are
-// found with a count sketch (a short random projection) of each feature, so a pair whose
-// correlation is below 0.7 may be missed. The result is the same on all nodes.
+// Returns blocks of about `size` features, the same on all nodes. Among the 2,048 features most
+// correlated with the label, any two with an absolute correlation above 0.5 share a block, however
+// large it gets. Pairs are found by a count sketch, which may miss those below 0.7.
 std::vector<std::vector<Key>> feature_blocks(const FeatureColumns& columns, uint32_t size);
 
 }  // namespace hemiola

@@ -8,9 +8,7 @@
 
 namespace hemiola::test {
 
-// Generates `examples` examples with `features` features each. The callback `shape` is the formula:
-// for each example, it gets features drawn independently from the standard normal distribution. It
-// may change them, and returns the label.
+// `shape` gets independent standard normal features, may change them, and returns the label.
 inline SparseExamples shaped_examples(
     uint32_t examples, uint32_t features,
     const std::function<double(std::vector<float>&, Random&)>& shape) {
@@ -29,7 +27,6 @@ inline SparseExamples shaped_examples(
   return set;
 }
 
-// Converts examples that are stored row by row into column-major form, one column per feature.
 inline FeatureColumns columns_of(const SparseExamples& rows) {
   FeatureColumns columns;
   columns.fill(rows);

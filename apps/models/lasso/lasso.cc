@@ -29,7 +29,6 @@ bool is_within_rounding(double from, double to) {
 
 }  // namespace
 
-// One worker's residuals and related state, derived from the weights and kept between blocks.
 struct LassoTask::Fit {
   struct Objective {
     // `smooth` is the squared loss plus the L2 penalty.
@@ -99,8 +98,6 @@ double LassoTask::l1_in(uint32_t epoch) const {
   return epoch + 1 >= path_epochs ? l1() : l1() * std::pow(ratio, 1 - (epoch + 1) / path_epochs);
 }
 
-// Updates the worker's residuals to match the table. They are recomputed in each epoch, so that
-// rounding errors do not accumulate.
 LassoTask::Fit& LassoTask::fit_of(Parameters& params, std::optional<uint32_t> epoch) const {
   if (!params.scratch) params.scratch = std::make_shared<Fit>();
   Fit& fit = *static_cast<Fit*>(params.scratch.get());

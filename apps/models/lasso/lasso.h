@@ -1,15 +1,9 @@
 // The Lasso by coordinate descent along a path of penalties (Friedman, Hastie and Tibshirani 2010).
 // Minimises mean (score - label)^2 / 2 + l1 |w|_1 + l2 / 2 |w|_2^2, without penalties for the bias.
-// The *score* is the model's prediction for an example.
 //
-// There is one table (matrix of parameters), "weights", with a row for each feature and then one
-// for the bias. Each worker derives the residuals from the weights that it sees, so neither a
-// failure nor a stale read can make residuals and weights disagree.
-//
-// A block (the unit of work that a worker is assigned) is a set of features, and is processed in
-// one step. Task (models/task.h) is the interface between a model and the generic training loop.
-// It measures blocks and losses by their number of examples, for which this model gives the number
-// of features.
+// Each worker derives the residuals from the weights that it sees, so neither a failure nor a stale
+// read can make the two disagree. A block is a set of features and takes one step, so where Task
+// counts examples, this model counts features.
 #pragma once
 
 #include "data/tabular/examples.h"
@@ -38,28 +32,19 @@ class LassoTask : public Task {
   LassoTask(const NamedExamples& data, FeatureColumns columns, const LassoOptions& options);
 
   std::vector<TableSpec> tables() const override;
-  // Gives the name and the length of each range of rows, so that a checkpoint's rows can be matched
-  // to those of the table if the data now have more features.
   std::vector<std::vector<RowKind>> row_kinds() const override {
     return {{{"feature", columns_.features()}, {"bias", 1}}};
   }
-  // Writes the text that is saved with the model: the names and types (such as numeric or
-  // categorical) of the data's columns, and which column is the label, so that other files can be
-  // read in the same way.
   void known(const std::function<void(std::string_view)>& write) const override {
     write(data_.form);
   }
-  // plan() lists the blocks. train() processes the block that `work` names, and accesses the table
-  // through `params`. It returns the block's number of features, and the objective before the
-  // update multiplied by that number.
+  // A block's loss is the objective before its update, times its number of features.
   BlockPlan plan(uint32_t workers) const override;
   LossSum train(const Work& work, Parameters& params) const override;
 
-  // The metrics are rmse, nonzeros (weights that are not 0), objective and to_gain. Each weight has
-  // a gain, the decrease of the objective if that weight alone took its best value. to_gain is the
-  // sum of these gains divided by the objective, and is 0 only at the solution. An evaluation is
-  // divided into parts, which workers compute separately. Each part adds its statistics to `sums`,
-  // which has metric_sums() entries, and metrics() gets the totals.
+  // The metrics are rmse, nonzeros, objective and to_gain. A weight's gain is the decrease of the
+  // objective if it alone took its best value. to_gain is the sum of the gains divided by the
+  // objective, and is 0 only at the solution.
   uint32_t evaluation_parts() const override;
   size_t metric_sums() const override;
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
@@ -86,7 +71,6 @@ class LassoTask : public Task {
   // The best new value for a weight that is now `from`. Workers change weights concurrently, so it
   // assumes that all workers together move the scores `damping` times as far as this worker does.
   Move best_move(const Fit& fit, uint32_t feature, float from, double l1, double damping) const;
-  // Runs coordinate descent on the weights of one block.
   void descend(Fit& fit, std::span<const Key> block, double l1, std::span<float> weights) const;
   // The examples on which rmse is computed. The objective is always that of the training set.
   const SparseExamples& evaluation_set() const {
@@ -97,8 +81,8 @@ class LassoTask : public Task {
   const FeatureColumns columns_;
   LassoOptions options_;
   double l1_max_ = 0;
-  std::vector<std::vector<Key>> blocks_;  // the keys (row numbers) of each block's features
-  std::vector<Key> keys_;                 // the keys of all rows
+  std::vector<std::vector<Key>> blocks_;
+  std::vector<Key> keys_;  // the keys of all rows
 };
 
 }  // namespace hemiola

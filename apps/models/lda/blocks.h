@@ -1,8 +1,6 @@
-// Divides a corpus into blocks, the units of work that workers are assigned, for the topic model
-// LDA. A block is a range of documents with its tokens (occurrences of words) sorted by word, and
-// it is processed in several training steps. Because of the sorting, only one of these steps needs
-// a given word's row of topic counts. All blocks go through the words in the same cyclic order, but
-// they start at different words, so workers seldom use the same rows at the same time.
+// Divides a corpus into blocks for LDA. A block is a range of documents with its tokens sorted by
+// word, so only one of its steps needs a given word's row. All blocks go through the words in the
+// same cyclic order but start at different words, so workers seldom use the same rows at once.
 #pragma once
 
 #include <span>
@@ -17,8 +15,7 @@ struct LdaBlock {
   // For each of the block's documents, the position in the corpus of its first token. This array,
   // `first` and `steps` each have an extra entry, which marks the end of the last range.
   std::span<const uint64_t> begin;
-  // The tokens, sorted by word. Each has its document's index and its position before sorting, both
-  // counted from the start of the block.
+  // Sorted by word.
   std::vector<LdaToken> tokens;
   // The distinct words, in the order of `tokens`.
   std::vector<uint32_t> words;
@@ -35,9 +32,7 @@ struct LdaBlock {
   }
 };
 
-// Makes the blocks for a job of `workers` workers. `layout` describes the model's parameter
-// matrices, and gives the order of the words. A step has about `batch` tokens, and the tokens of
-// one word in a block are never split between steps. `documents` must outlive the blocks.
+// A step has about `batch` tokens, and never splits a word. `documents` must outlive the blocks.
 std::vector<LdaBlock> make_lda_blocks(const Documents& documents, const LdaLayout& layout,
                                       uint32_t workers, uint32_t batch);
 

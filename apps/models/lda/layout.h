@@ -1,16 +1,10 @@
-// The parameter tables of the topic model LDA (latent Dirichlet allocation). A table is a matrix of
-// floats whose rows workers read and add to. Training assigns a topic to each token (an occurrence
-// of a word), and all counts can be recomputed from these assignments. No table's shape depends on
+// The tables of LDA. All counts can be recomputed from `tokens`, and no table's shape depends on
 // the number of workers.
 //
-//   words   A row for each word, with the number of its tokens in each topic. The rows of rare
-//           words (see `rare`) are filled only when the model is saved.
-//   priors  One row: the Dirichlet priors (an alpha for each topic, and one beta), then the
-//           statistics of this epoch from which they are updated (priors.h).
-//   totals  The number of tokens in each topic. These counts are spread over several rows, which
-//           must be added up, because a float counts exactly only up to 2^24.
-//   rare    For each word with at most as many tokens as there are topics: the list of its
-//           tokens' topics, which is shorter than a row of counts.
+//   words   For each word, its count in each topic. Rare words get theirs only at saving.
+//   priors  One row: an alpha for each topic, beta, then this epoch's statistics (priors.h).
+//   totals  Each topic's count, as a sum of rows, because a float is exact only up to 2^24.
+//   rare    For each word with no more tokens than there are topics, its tokens' topics.
 //   tokens  The topic of each token, in the order of the documents.
 #pragma once
 
@@ -30,9 +24,7 @@ class TopicDigits {
  public:
   explicit TopicDigits(uint32_t topics);
 
-  // The number of digits in one float.
   uint32_t digits_per_float() const { return digits_per_float_; }
-  // The number of floats that are needed for `digits` digits.
   uint64_t floats(uint64_t digits) const {
     return (digits + digits_per_float_ - 1) / digits_per_float_;
   }
@@ -53,9 +45,8 @@ class LdaLayout {
   static constexpr uint32_t kMaxTopics = 32'768;
   static constexpr uint32_t kMaxPerWord = 1 << 24;  // the most tokens that one word may have
   static constexpr uint32_t kTokenRow = 1024;       // floats in a row of `tokens`
-  // The corpus is divided into ranges of this many tokens, each with one row of `totals`. A block
-  // is the group of documents that a worker processes in one go (blocks.h). All its tokens are
-  // counted in the row of the range in which it begins.
+  // Each range of this many tokens has a row of `totals`. A block is counted in the row of the
+  // range in which it begins.
   static constexpr uint64_t kTokensPerTotalsRow = 1 << 22;
 
   struct Word {
@@ -64,14 +55,12 @@ class LdaLayout {
     uint32_t column = 0;  // the index of the float at which its list begins in its row of `rare`
   };
 
-  // `words` is the vocabulary. Throws Error if a word has more tokens than a float can count
-  // exactly.
+  // Throws Error if a word has more tokens than a float can count exactly.
   LdaLayout(const Documents& documents, const Dictionary& words, uint32_t topics);
 
   std::vector<TableSpec> tables() const;
   uint32_t topics() const { return topics_; }
   uint64_t tokens() const { return tokens_; }
-  // The number of rows of the table `totals`.
   uint32_t totals_row_count() const {
     return static_cast<uint32_t>(tokens_ / kTokensPerTotalsRow + 1);
   }

@@ -5,16 +5,11 @@
 
 namespace hemiola {
 
-// Makes an object that answers a user's queries about the model. Given a topic's number, it returns
-// the topic's likeliest words. For the query "all" it returns each topic with its words, beginning
-// with the topic to which the most words of the training text are assigned.
+// Answers a topic's number with its likeliest words, and "all" with every topic, the largest first.
 std::unique_ptr<Predictor> topic_predictor(const ModelReader& model);
 
-// Writes the topic proportions of each document in the file `wanted.path` to the callback
-// `wanted.write`, one line per document. Returns the perplexity and the log loss with which the
-// model predicts every second word of a document from its other words. Also returns how many
-// documents were evaluated, namely those with at least two words that are in the model's
-// vocabulary.
+// Writes a line with the topic proportions of each document. The metrics come from document
+// completion (shares.h) on those that have at least two known words.
 ScoredFile score_documents(const ModelReader& model, const ScoreRequest& wanted);
 
 }  // namespace hemiola

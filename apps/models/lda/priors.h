@@ -1,7 +1,6 @@
-// The Dirichlet priors of the topic model LDA (latent Dirichlet allocation), and how they are
-// learnt: one step of the fixed-point iteration of Minka, "Estimating a Dirichlet distribution"
-// (2000), after each epoch. Each topic has its own alpha, and all words share one beta, as Wallach
-// et al. advise in "Rethinking LDA: Why Priors Matter" (NIPS 2009).
+// Learns LDA's Dirichlet priors by one step of Minka's fixed-point iteration ("Estimating a
+// Dirichlet distribution", 2000) after each epoch. Each topic has its own alpha and all words share
+// one beta, as in Wallach et al., "Rethinking LDA: Why Priors Matter" (NIPS 2009).
 #pragma once
 
 #include <cstdint>
@@ -22,9 +21,7 @@ struct LdaPriors {
 // 1/x + 1/(x + 1) + ... with n terms, which is digamma(x + n) - digamma(x).
 double reciprocals(double x, double n);
 
-// The statistics from which the priors are updated, summed over documents and tokens. Only their
-// ratios matter, so it does no harm if a block (the documents that a worker processes as one unit
-// of work) is missing or counted twice.
+// Only the ratios of these sums matter, so a block that is missing or counted twice does no harm.
 class LdaPriorStatistics {
  public:
   // The number of floats that sums() returns.
@@ -58,9 +55,8 @@ class LdaPriorStatistics {
   float max_reciprocals_ = 0;
 };
 
-// Returns the updated priors, or the same ones if `statistics`, the total of
-// LdaPriorStatistics::sums() over the blocks, covers less than half of all tokens. `totals` has the
-// number of tokens in each topic, and `words` is the size of the vocabulary.
+// `statistics` is the total of LdaPriorStatistics::sums() over the blocks. The priors stay the same
+// if it covers less than half of all tokens.
 LdaPriors updated_priors(LdaPriors priors, std::span<const float> statistics,
                          std::span<const double> totals, uint32_t words);
 

@@ -1,17 +1,12 @@
-// Collapsed Gibbs sampling (Griffiths and Steyvers, "Finding scientific topics", PNAS 2004) for the
-// topic model LDA. An LdaSampler covers a range of documents, and samples their tokens grouped by
-// word. A token is one occurrence of a word. Let document[k], word[k] and total[k] count the other
-// tokens with topic k in its document, of its word, and in the corpus, and let `words` be the size
-// of the vocabulary. alpha and beta are the Dirichlet priors. Topic k then has the unnormalised
-// probability
+// Collapsed Gibbs sampling (Griffiths and Steyvers, PNAS 2004) of a range of documents, word by
+// word. If document[k], word[k] and total[k] count the other tokens with topic k, and `words` is
+// the size of the vocabulary, topic k has the unnormalised probability
 //
 //   (document[k] + alpha[k]) * (word[k] + beta) / (total[k] + words * beta).
 //
-// Two methods draw from exactly this distribution. `dense` sums up this expression over all
-// topics. `sparse` splits (word[k] + beta) into its two terms, and sums up the first only over the
-// topics with word[k] > 0, as do Yao et al., "Efficient Methods for Topic Model Inference on
-// Streaming Document Collections" (KDD 2009). It draws from the term with beta by rejection
-// sampling, whose proposal distribution treats every topic as if it had the smallest total[k].
+// Both methods draw from exactly this distribution. `dense` sums over all topics. `sparse` sums the
+// term with word[k] only where it is positive (Yao et al., KDD 2009), and draws from the term with
+// beta by rejection sampling, with a proposal that gives every topic the smallest total[k].
 #pragma once
 
 #include <cstdint>
@@ -24,8 +19,7 @@
 
 namespace hemiola {
 
-// A token's document, and its position (`place`) among the tokens of all documents. Both are
-// counted from the first of the documents that the sampler was given.
+// A token's document and position, both counted from the start of the sampler's range.
 struct LdaToken {
   uint32_t document = 0;
   uint32_t place = 0;
@@ -37,15 +31,12 @@ class LdaSampler {
   // `fastest` chooses the cheaper method for each word, from the number of topics with word[k] > 0.
   enum class Method : uint8_t { fastest, dense, sparse };
 
-  // `begin` has the position in the corpus of each document's first token, and then the end of the
-  // last document. `topics` has the topics of these documents' tokens, which sample() changes. Both
-  // must outlive the sampler. `kernels` are the vectorised routines for this CPU.
+  // `begin` has the corpus position of each document, and then the end. sample() changes `topics`,
+  // which has those of the documents' tokens. Both must outlive the sampler.
   LdaSampler(std::span<const uint64_t> begin, std::span<uint16_t> topics, const LdaPriors& priors,
              uint32_t words, uint64_t seed, const LdaKernels& kernels);
 
-  // set_totals() sets total[k], and set_word() sets word[k] for the word whose tokens are sampled
-  // next, either from its count for each topic or from the topics of all its tokens. The totals and
-  // the word's counts cover the whole corpus. Set the totals first, and then a word.
+  // The counts cover the whole corpus. Set the totals first, and then the word to sample next.
   void set_totals(std::span<const double> totals);
   void set_word(std::span<const float> counts);
   void set_word(std::span<const uint16_t> topics_of_its_tokens);
@@ -56,8 +47,7 @@ class LdaSampler {
   void sample(std::span<const LdaToken> tokens, Method method = Method::fastest);
   // The probability that this token is the current word, given all other tokens and their topics.
   double likelihood(LdaToken token);
-  // prefetch() loads a token's topic and its document's topic counts into the CPU cache. sample()
-  // does so for all but its first kAhead tokens.
+  // sample() calls prefetch() for all but its first kAhead tokens.
   static constexpr size_t kAhead = 4;
   [[gnu::always_inline]] void prefetch(LdaToken token) {
     __builtin_prefetch(&topics_[token.place]);
@@ -68,17 +58,14 @@ class LdaSampler {
 
  private:
   float* counts_of(LdaToken token) { return &documents_[token.document * stride_]; }
-  // The length of document d, less one.
   uint32_t other_tokens_in(uint32_t d) const {
     return static_cast<uint32_t>(begin_[d + 1] - begin_[d] - 1);
   }
-  // A random number in [0, 1), made from the top 24 of 64 random bits.
   float uniform() { return static_cast<float>(static_cast<int32_t>(random_() >> 40)) * 0x1p-24F; }
   // Adds `by` to the topic's counts for the document, the word and the corpus.
   void count(float* document, uint32_t topic, float by);
   void weigh_all();  // sets weight_[k] = (word_[k] + beta) * per_token_[k] for all k
-  // These draw a token's new topic. draw_dense() returns `old`, the previous topic, if rounding
-  // leaves the draw without a result.
+  // Returns `old` if rounding leaves the draw without a result.
   uint32_t draw_dense(const float* document, uint32_t old);
   uint32_t draw_sparse(LdaToken token);
   uint32_t propose(LdaToken token);  // draws k in proportion to document[k] + alpha[k]
@@ -94,8 +81,7 @@ class LdaSampler {
   Random random_;
   std::vector<float> documents_;  // for each document, a row with the count of each topic
 
-  // These are indexed by topic. totals_ is total[k], word_ is word[k], and weigh_all() defines
-  // weight_.
+  // By topic.
   std::vector<double> totals_;
   std::vector<float> alpha_, alpha_prefix_sums_, word_, weight_, scratch_;
   std::vector<float> per_token_;  // 1 / (total + words * beta)

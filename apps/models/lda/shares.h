@@ -1,7 +1,5 @@
-// For a topic model (latent Dirichlet allocation, LDA), infers the topic proportions, or *shares*,
-// of a document that was not trained on, and evaluates how well they predict it. The evaluation is
-// by document completion, which fits the proportions to one half of a document and predicts the
-// other, as in Asuncion et al., "On Smoothing and Inference for Topic Models" (UAI 2009).
+// Infers the topic proportions (shares) of an unseen document, and evaluates them by document
+// completion, as in Asuncion et al., "On Smoothing and Inference for Topic Models" (UAI 2009).
 #pragma once
 
 #include <functional>
@@ -21,13 +19,10 @@ class TopicShares {
   // call.
   using Counts = std::function<std::span<const float>(uint32_t word)>;
 
-  // `totals` is the number of tokens (occurrences of words) in each topic, and `words` is the size
-  // of the vocabulary. `priors` has the Dirichlet priors: alpha for a document's topics, and beta
-  // for a topic's words.
+  // `totals` has the tokens in each topic, and `words` is the size of the vocabulary.
   TopicShares(LdaPriors priors, std::span<const double> totals, uint32_t words, Counts counts);
 
-  // The topic proportions of a document, which add up to 1. `tokens` has the word id of each of its
-  // tokens.
+  // `tokens` are word ids. The result adds up to 1.
   std::vector<float> infer(std::span<const uint32_t> tokens) const;
   // Fits the topic proportions to the tokens at positions 0, 2, 4 and so on. Returns the negative
   // log-likelihood of the other tokens, and their number.
@@ -40,8 +35,7 @@ class TopicShares {
 
  private:
   LdaPriors priors_;
-  // By topic: 1 / (its total + beta * words). A word's probability in the topic is this factor
-  // times the sum of beta and the word's count.
+  // By topic: 1 / (its total + beta * words).
   std::vector<float> per_token_;
   Counts counts_;
 };

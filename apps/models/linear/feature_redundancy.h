@@ -1,7 +1,5 @@
-// Estimates how redundant the features of a linear model are, from a sample of the examples. The
-// synchronisation method `merge`, in which nodes combine the changes that each has made to its own
-// copy of the model, needs this: when many weights correct the same error, adding up the nodes'
-// updates would overshoot.
+// Estimates from a sample how redundant a linear model's features are. The scheme `merge` needs
+// this: when many weights correct the same error, the sum of the nodes' updates overshoots.
 #pragma once
 
 #include <span>
@@ -11,15 +9,12 @@
 
 namespace hemiola {
 
-// Returns the mean of each feature. Here and below, `examples` has the indices of the sample in
-// `data`, and `features` is the number of features. A SparseSpans is a view of examples in
-// compressed sparse row (CSR) form.
+// Returns the mean of each feature. `examples` has the indices of the sample in `data`.
 std::vector<float> mean_example(const SparseSpans& data, std::span<const uint32_t> examples,
                                 uint32_t features);
 
-// Returns for each feature the mean of its squared values, over the examples that have an entry for
-// it. A feature without entries gets approximately the mean of the squares of all entries in the
-// sample.
+// Each feature's mean is over the examples that have it. One without entries gets approximately the
+// mean over all entries.
 std::vector<float> mean_squares(const SparseSpans& data, std::span<const uint32_t> examples,
                                 uint32_t features);
 

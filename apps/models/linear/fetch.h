@@ -1,7 +1,5 @@
-// Fetches the weight rows of a linear model for a batch of sparse examples, when the table (matrix)
-// of parameters is not entirely on this node. Each feature has one row, whose number is called its
-// *key*. Each distinct key is fetched once, and each entry (a non-zero feature of an example) is
-// mapped to the index of its key in the list of distinct keys.
+// Fetches a linear model's rows for a batch of sparse examples, each distinct key once, when the
+// table is not entirely on this node.
 #pragma once
 
 #include <cstdint>
@@ -13,16 +11,13 @@
 
 namespace hemiola {
 
-// The examples in compressed sparse row (CSR) form. Example r has the entries
-// offset[r] .. offset[r + 1] - 1, in ascending order of `index`, which is the number of the
-// feature.
+// Examples in CSR form. The feature indices of each example ascend.
 struct SparseSpans {
   std::span<const uint64_t> offset;
   std::span<const uint32_t> index;
   std::span<const float> value;  // empty: all values are 1
   std::span<const float> label;
-  // Set if the examples are in a memory-mapped file, which caches the parsed data set. Their pages
-  // must then be loaded, and their checksums verified, through `on_disk` before they are read.
+  // Set for memory-mapped examples, whose pages must be loaded and verified through it before use.
   const SparseExamples* on_disk = nullptr;
 
   size_t rows() const { return label.size(); }  // the number of examples
@@ -30,19 +25,14 @@ struct SparseSpans {
 
 class LinearFetch {
  public:
-  // `bias` is the key of the row that holds the bias.
   LinearFetch(TableId table, Key bias) : table_(table), bias_(bias) {}
 
-  // Collects the distinct keys of a batch, followed by the key of the bias. `examples` has the
-  // indices of the batch's examples in `data`. Costs a look-up in a small hash table for each
-  // entry.
+  // Collects the distinct keys of a batch, followed by the key of the bias.
   void find(const SparseSpans& data, std::span<const uint32_t> examples);
   std::span<const Key> keys() const { return keys_; }
 
-  // Fetches the rows of the keys that find() has collected. `params` is the worker's interface to
-  // all tables. `access` says whether the rows will only be read or also written. The results of
-  // at() and places() stay valid until the worker ends its training step, even if find() is called
-  // for the next batch meanwhile.
+  // Fetches the rows of keys(). at() and places() stay valid until the step ends, even if find() is
+  // called for the next batch meanwhile.
   void fetch(Parameters& params, Access access);
 
   // For each entry of example i of the batch: the index of its weight row in at().

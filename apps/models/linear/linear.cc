@@ -211,7 +211,6 @@ LossSum LinearTask::train(const Work& work, Parameters& params) const {
   return {sum, static_cast<double>(examples.size())};
 }
 
-// Trains on the first `count` examples, and prefetches for the others too.
 template <class Numbers>
 double LinearTask::train_batch(std::span<const uint32_t> batch, size_t count,
                                const LinearPass::Rows& rows, Numbers numbers, Latches& latches,

@@ -1,15 +1,6 @@
-// The settings of the model `linear`, which predicts from a weighted sum of sparse features.
-//
-// The loss decides what is predicted, and which C++ class trains the weights:
-//
-//   logistic  one of two classes   LinearTask (linear.h)
-//   squared   a number             LinearTask
-//   softmax   one of many classes  SoftmaxTask (softmax.h)
-//
-// LinearTask has one weight for each feature and vectorises over the features of an example.
-// SoftmaxTask has one weight for each feature and class, and vectorises over the classes. Its
-// update rule also differs, because it standardises the features and minimises the same objective
-// as scikit-learn's logistic regression. What the two share is in weights_task.h.
+// The settings of the model `linear`. LinearTask trains the logistic and squared losses, and
+// vectorises over an example's features. SoftmaxTask vectorises over the classes, standardises the
+// features and minimises scikit-learn's objective.
 #pragma once
 
 #include <cstdint>
@@ -27,8 +18,6 @@ enum class LinearLoss : uint8_t {
   softmax    // the cross-entropy of the classes' scores; each distinct label is a class
 };
 
-// The model's only parameter table (matrix of weights). It has a row for each feature, then one for
-// the bias.
 constexpr TableId kLinearWeights{0};
 
 // The default batch size under the softmax loss.
@@ -42,8 +31,8 @@ struct LinearOptions {
   // The learning rate. 0 chooses default_rate(), or for softmax a rate that depends on the number
   // of features in an example.
   float rate = 0;
-  RateSchedule schedule;  // the warm-up and decay of the learning rate, and the number of epochs
-  float l1 = 0;           // the weight of the L1 penalty
+  RateSchedule schedule;
+  float l1 = 0;
   // The weight of the L2 penalty. A negative value chooses 3e-6 for the logistic loss, and 0 for
   // the squared one.
   float l2 = -1;
@@ -51,12 +40,10 @@ struct LinearOptions {
   // Examples in a step. 0 chooses kSoftmaxBatch for softmax, and otherwise 1/2048 of the training
   // examples, but at least 64 and at most 512.
   uint32_t batch = 0;
-  // The number of examples in a *block*, the part of the data that a worker is assigned at once.
   uint32_t block_examples = 0;  // 0: depends on the number of examples
-  Parallelism parallelism;      // how many workers there are, and how they synchronise
+  Parallelism parallelism;
   uint64_t seed = 1;
 
-  // The default learning rate of `optimizer`.
   float default_rate() const { return optimizer == Optimizer::adagrad ? 0.1f : 0.02f; }
 };
 

@@ -1,5 +1,4 @@
-// The logistic and the squared loss of one example, and the metrics over many examples. A score is
-// the raw output of a linear model. Under the logistic loss a label is -1 or +1.
+// The logistic and the squared loss of one example, and the metrics over many examples.
 #pragma once
 
 #include <algorithm>
@@ -39,11 +38,10 @@ class LinearQuality {
  public:
   explicit LinearQuality(LinearLoss loss) : loss_(loss) {}
 
-  // The length of the array `sums`, in which add() accumulates the statistics of the examples. The
-  // caller provides the array, filled with zeros.
+  // The length of the array `sums`, which must start as zeros.
   size_t sums() const;
   void add(std::span<double> sums, float score, float label) const;
-  // Computes the metrics from `sums`. The result is empty if no example was added.
+  // Empty if no example was added.
   std::vector<Metric> metrics(std::span<const double> sums) const;
 
  private:

@@ -1,19 +1,12 @@
-// The built-in linear model with the softmax loss: logistic regression for two classes or many, on
-// sparse examples that may have weights. Like scikit-learn it minimises
+// Multinomial logistic regression on sparse, weighted examples. Like scikit-learn it minimises
 //
 //   c * (sum of example's weight * log loss) + |w|^2 / 2,
 //
-// where w are the model's weights and c is the inverse strength of the regularisation. There is no
-// penalty for the bias. It uses AdaGrad (Duchi, Hazan, Singer: Adaptive Subgradient Methods, JMLR
-// 2011) with a learning rate that falls linearly to 0.
+// without a penalty for the bias. It uses AdaGrad with a learning rate that falls linearly to 0. A
+// row has a weight for each class, but with two classes only for the second.
 //
-// The model is a table (matrix) with one row for each feature and one for the bias. A row has a
-// weight for each class. With two classes, only the second class has a weight. weights_task.h
-// defines this table.
-//
-// Features need no scaling by the user: updates are scaled by the root mean square of each
-// feature's values, and a feature that all examples have is centred on its mean. Neither changes
-// the minimum.
+// Updates are scaled by the root mean square of each feature's values, and a feature that all
+// examples have is centred. Neither changes the minimum, and the user need not scale features.
 #pragma once
 
 #include <span>
@@ -35,7 +28,6 @@ struct SoftmaxForm {
 
   static SoftmaxForm parse(const std::string& text, uint32_t features);
   std::string text() const;
-  // The number of weights in a row of the model's table.
   size_t columns() const { return classes.size() == 2 ? 1 : classes.size(); }
   size_t class_of(float label) const;  // its index; classes.size() if the label is unknown
 };
@@ -46,14 +38,11 @@ void to_probabilities(std::span<float> scores);
 // Computes the metrics log_loss and accuracy from kSums running sums over the examples.
 struct SoftmaxQuality {
   static constexpr size_t kSums = 3;  // the number of examples, log loss, correct predictions
-  // Adds one example. `true_class` is an index into `probabilities`; if it is out of range (an
-  // unknown label), the example is ignored.
+  // Ignores an example whose `true_class` is out of range.
   static void add(std::span<double> sums, std::span<const float> probabilities, size_t true_class);
   static std::vector<Metric> metrics(std::span<const double> sums);
 };
 
-// The model together with its data, in the form that the generic training loop runs. models/task.h
-// describes the overridden methods.
 class SoftmaxTask : public WeightsTask {
  public:
   // REQUIRES: the examples outlive the task, and options.schedule.epochs is set. Throws Error if
@@ -64,19 +53,13 @@ class SoftmaxTask : public WeightsTask {
       : SoftmaxTask(ExampleRows(data.train, data.weight), ExampleRows(data.test), options) {}
 
   std::vector<TableSpec> tables() const override;
-  // Writes SoftmaxForm::text(), which is saved with the model.
   void known(const std::function<void(std::string_view)>& write) const override {
     write(form_.text());
   }
-  // How nodes combine their changes if each trains its own copy of the model.
   MergePlan merge_plan() const override;
-  // Divides the examples into blocks, the units of work that workers are assigned. train() trains
-  // on the block that `work` names, and accesses the rows through `params`. It returns the sum of
-  // the block's losses and its number of examples.
   BlockPlan plan(uint32_t workers) const override;
   LossSum train(const Work& work, Parameters& params) const override;
 
-  // An evaluation is divided into this many parts, which are distributed among the workers.
   uint32_t evaluation_parts() const override;
   size_t metric_sums() const override { return SoftmaxQuality::kSums; }
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
@@ -105,21 +88,16 @@ class SoftmaxTask : public WeightsTask {
 
   void find_classes();
   void compute_feature_statistics();
-  // The examples on which the model is evaluated: the test set, or without one the training set.
   const ExampleRows& evaluation_set() const { return test_.rows() > 0 ? test_ : train_; }
-  // Predicts each example of `set` whose index is in `examples`, and passes its class probabilities
-  // to `use`. `access` says whether the table's rows are only read or also changed.
   template <class Use>
   void for_probabilities(const ExampleRows& set, std::span<const uint32_t> examples, Access access,
                          Parameters& params, Use use) const;
-  // One AdaGrad step for an example. `slopes` are the derivatives of its loss with respect to the
-  // scores, `rate` is the learning rate, and `latches` are the locks of the rows.
+  // One AdaGrad step. `slopes` are the derivatives of the loss with respect to the scores.
   void learn(std::span<const Entry> entries, std::span<const float> slopes, float rate,
              Latches& latches) const;
 
   const ExampleRows train_, test_;
   LinearOptions options_;
-  // Which training examples belong to which block.
   const ExampleBlocks blocks_;
   const float entries_per_example_;  // the mean number of features of an example, plus 1 (the bias)
   float mean_weight_ = 1;            // the mean of the training examples' weights

@@ -1,10 +1,5 @@
-// Matrix factorisation (mf) trains on blocks, each of which has the ratings of one group of users
-// for one group of items. Each user and each item has a vector of factors, which is a row in a
-// table of parameters and is addressed by an integer key. If that table is not entirely on this
-// node, MfFetch fetches the rows of a block, for one batch of ratings at a time. A rating in a
-// block identifies its user and its item by their indices within the two groups, so rows that
-// several ratings share are detected with an array instead of a hash table. block_grid.h describes
-// how the groups are formed.
+// Fetches the rows for a batch of a block's ratings, when the table is not entirely on this node.
+// Ratings have indices within their groups, so duplicates are found without a hash table.
 #pragma once
 
 #include <span>
@@ -31,12 +26,10 @@ class MfFetch {
 
   // Collects the keys of the rows that a batch uses, without duplicates.
   void find(std::span<const MfRating> batch);
-  // The keys from find().
   std::span<const Key> keys() const { return keys_; }
 
-  // Fetches the rows with those keys from `params`, the worker's interface to the tables. The
-  // pointers stay valid until the next params.step() or params.release_rows(), even if find() is
-  // called again meanwhile.
+  // Fetches the rows of keys(). The pointers stay valid until the next params.step() or
+  // params.release_rows(), even if find() is called again meanwhile.
   void fetch(Parameters& params);
   // The addresses of the fetched rows, by index within the group.
   RowPlaces users() const { return {user_at_.data()}; }

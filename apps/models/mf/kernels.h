@@ -1,6 +1,5 @@
-// The inner loop of matrix factorisation, compiled once for each instruction set. This header must
-// not define inline functions, because the linker might keep a version with instructions that the
-// machine lacks (kernels/vec_kernels.h).
+// The inner loop of matrix factorisation, for each instruction set. This header must not define
+// inline functions (kernels/vec_kernels.h says why).
 #pragma once
 
 #include "hemiola/kernels/row_places.h"
@@ -13,30 +12,27 @@ struct MfRating {
   float value = 0;
 };
 
-// The settings of a gradient step. Each user and each item has a row of floats, which holds its
-// latent factors, the bias (optional), and with AdaGrad a sum of squared gradients.
+// A row holds the factors, an optional bias, and with AdaGrad a sum of squared gradients.
 struct MfStep {
-  size_t factors = 0;   // the number of latent factors in a row
-  bool biases = false;  // whether rows have a bias
+  size_t factors = 0;
+  bool biases = false;
   bool adagrad = false;
-  float rate = 0;  // the learning rate
+  float rate = 0;
   // AdaGrad divides the rate by sqrt(initial_adagrad_sum + sum of squared gradients).
   float initial_adagrad_sum = 1;
-  float l2 = 0;        // the L2 penalty on the factors
-  float bias_l2 = 0;   // the L2 penalty on the biases
+  float l2 = 0;
+  float bias_l2 = 0;
   float mean = 0;      // subtracted from each rating
   float per_unit = 1;  // each rating is multiplied by this after `mean` is subtracted
 };
 
 // The errors that the kernels return are those of the normalised ratings (see MfStep::per_unit).
 struct MfKernels {
-  // The kernels for each instruction set, of which kernels/vec.h selects one. `plain` is the scalar
-  // reference for tests, and `baseline` runs on any CPU.
+  // `plain` is the scalar reference for tests, and `baseline` runs on any CPU.
   static const MfKernels plain, baseline, avx2, avx512;
 
-  // A stochastic gradient step for each rating, in order and in place. `users` and `items` give the
-  // address of each row. Returns the sum of squared errors, each taken before its step. Other
-  // threads may change the same rows. If two write the same float at once, one update may be lost.
+  // Takes a step for each rating, in order and in place. Returns the sum of squared errors, each
+  // taken before its step. Other threads may change the same rows, at the risk of lost updates.
   double (*train)(const MfRating* ratings, size_t n, const RowPlaces& users, const RowPlaces& items,
                   const MfStep& step) = nullptr;
   // Returns the sum of squared errors and changes nothing.

@@ -2,17 +2,9 @@
 //
 //   mean + unit * (user's bias + item's bias + user's row . item's row).
 //
-// The parameters are one table (a matrix whose rows may be spread over the nodes), "factors", with
-// a row for each user and then one for each item. A row has the factors, the bias, and with AdaGrad
-// one sum of squared gradients for the whole row (Chin et al., PAKDD 2015). `mean` and `unit`
-// normalise the ratings (MfScale).
-//
-// The ratings are divided into a grid of blocks (block_grid.h). A block has the ratings
-// of one group of users for one group of items. Training accesses a block's rows in one of three
-// ways: directly if the whole table is on this node, by fetching them for each batch (fetch.h), or
-// as two whole *partitions*, the rows of its group of users and of its group of items. The third
-// way applies if the job's *scheme*, its method of synchronising the model, is `rotate`. In that
-// scheme, as in DSGD, partitions move to the node that needs them next.
+// The table "factors" has a row for each user and then one for each item. A block's rows are
+// accessed directly if the whole table is on this node, as two whole partitions under the scheme
+// `rotate`, and otherwise by fetching them for each batch.
 #pragma once
 
 #include <array>
@@ -49,8 +41,7 @@ struct MfOptions {
   // The initial factors and biases are uniform between -init_scale and init_scale. With a larger
   // value, training is faster at first, but the final model is worse.
   float init_scale = 0.03f;
-  // The normalisation that was saved in the checkpoint from which training resumes. If it is not
-  // set, it is computed from the ratings.
+  // That of the resumed run. If it is not set, it is computed from the ratings.
   std::optional<MfScale> scale;
   // The number of ratings in a training step. With one worker or under `rotate`, 0 means a whole
   // block. Otherwise it means 1 % of a worker's share of the ratings, but at least 256. Such small
@@ -60,7 +51,7 @@ struct MfOptions {
   uint32_t groups = 0;
   // If `groups` is 0, it is chosen so that this many blocks can be trained at the same time.
   uint32_t workers = 1;
-  Parallelism parallelism;  // how many workers there are, and how they synchronise
+  Parallelism parallelism;
   uint64_t seed = 1;
 
   float default_rate() const { return optimizer == Optimizer::adagrad ? 0.05f : 0.01f; }
@@ -71,69 +62,50 @@ struct MfData {
   RatingSpans test;   // must outlive the task
   uint32_t users = 0;
   uint32_t items = 0;
-  // The trained model's recommendations for a user leave out the items that this user has already
-  // rated. A pair of `test` can count only if its user and its item each occur in `train` or
-  // `known`.
+  // Recommendations leave out the items that a user has rated. A pair of `test` can count only if
+  // its user and its item each occur in `train` or `known`.
   bool knows_test = false;           // whether pairs of `test` count as already rated
   std::vector<UserItem> known = {};  // further pairs that count as already rated
 };
 
-// Under the scheme `rotate`, the partitions of the side with more rows (users or items) stay on
-// their nodes and those of the other side move. Returns whether the items are the side that stays;
-// usually the users are.
+// Under `rotate`, the side with more rows (usually the users) stays, and the other side moves.
 bool items_stay(const MfData& data, const MfOptions& options);
 // The numbers of groups of users and of items.
 std::pair<uint32_t, uint32_t> groups_for(const MfData& data, const MfOptions& options);
-// These divide the training ratings and the test ratings into blocks. build_train_grid() must come
-// first, because it checks the ids of both sets and throws Error for one that is out of range.
-// build_test_grid() leaves `grid` empty if `test` refers to the training ratings.
+// build_train_grid() must come first, because it throws Error for an id of either set that is out
+// of range. build_test_grid() leaves `grid` empty if `test` refers to the training ratings.
 void build_train_grid(const MfData& data, const MfOptions& options, MfBlockGrid& grid);
 void build_test_grid(const MfData& data, const MfOptions& options, MfBlockGrid& grid);
 
-// The training and evaluation code. Task (models/task.h) is the interface of all built-in models.
-// Its methods read and update the table through `params`.
 class MfTask : public Task {
  public:
-  // `grid` and `test` are what build_train_grid() and build_test_grid() have made of the same data;
-  // without them the task builds the grids itself. Throws Error for an impossible setting.
+  // The grids must be built from the same data. Throws Error for an impossible setting.
   MfTask(const MfData& data, const MfOptions& options, MfBlockGrid grid, MfBlockGrid test);
   MfTask(const MfData& data, const MfOptions& options);
 
   std::vector<TableSpec> tables() const override;
-  // What the rows stand for, so that a resumed run can match them to the saved rows if the data
-  // have grown.
   std::vector<std::vector<RowKind>> row_kinds() const override {
     return {{{"user", users_}, {"item", items_}}};
   }
-  // Under `rotate`: how the users' and the items' rows are divided into partitions. Otherwise
-  // empty.
   std::vector<RowPartitions> partitions() const override;
-  // The numbers that are saved with the model: users, items, factors, biases (0 or 1), mean and
-  // unit.
+  // They are users, items, factors, biases (0 or 1), mean and unit.
   std::map<std::string, double> facts() const override;
-  // Writes the rated items of each user, which are saved with the model (models/known_items.h).
   void known(const std::function<void(std::string_view)>& write) const override;
-  // The list of the blocks, which are assigned to workers. The argument is ignored, because the
-  // blocks are already fixed (see MfOptions::groups).
+  // Ignores the argument, because the grid is already fixed.
   BlockPlan plan(uint32_t workers) const override;
-  // Trains on the block that `work` names. The loss is the squared error. Throws Error if it is no
-  // longer finite.
+  // Returns the squared error. Throws Error if it is not finite.
   LossSum train(const Work& work, Parameters& params) const override;
 
   // The loss of always predicting the mean rating.
   double baseline_loss() const override;
-  // How the nodes' changes are combined under the scheme `merge`, a variant of local SGD: as their
-  // mean, or with AdaGrad as a sum that is scaled down for each row according to the curvature of
-  // the loss, as estimated from the sums of squared gradients. In the MergePlan, 1 is AdaGrad's
-  // epsilon, and the learning rate is doubled because the updates of the user's row and of the
-  // item's row both change a prediction.
+  // The rate is doubled because both the user's row and the item's row change a prediction. The 1
+  // is AdaGrad's epsilon.
   MergePlan merge_plan() const override {
     if (options_.optimizer != Optimizer::adagrad) return {};
     return {MergePlan::Rule::adagrad, 2 * options_.rate, 1};
   }
 
-  // An evaluation is divided into parts, which the workers share out. Each group of the side that
-  // stays (see items_stay()) is split into one or more parts.
+  // Each staying group is split into one or more parts.
   uint32_t evaluation_parts() const override { return staying_groups() * parts_of_group_; }
   // Under `rotate`: the partition that this part reads on the side that stays.
   Key partition_for(uint32_t part) const override { return Key{part / parts_of_group_}; }
@@ -146,35 +118,27 @@ class MfTask : public Task {
   MfBlockGrid& grid() { return grid_; }
 
  private:
-  // The parameters of the training kernel for this learning rate.
   MfStep step_for(float rate) const;
   // Converts a squared error from normalised ratings back to the original scale.
   double squared_units(double sum) const { return sum * scale_.unit * scale_.unit; }
-  // The number of groups on the side that stays (see items_stay()).
   uint32_t staying_groups() const {
     return items_stay_ ? grid_.item_groups() : grid_.user_groups();
   }
-  // These return the keys of the rows in one of `groups` groups.
   MfGroup user_group(uint32_t group, uint32_t groups) const;
   MfGroup user_group(uint32_t group) const { return user_group(group, grid_.user_groups()); }
   MfGroup item_group(uint32_t group, uint32_t groups) const;
   MfGroup item_group(uint32_t group) const { return item_group(group, grid_.item_groups()); }
-  // train_direct(), train_rotating() and train_fetched() train a block in the three ways described
-  // at the top.
   double train_direct(uint32_t block, const MfStep& step, Parameters::Direct rows,
                       Parameters& params) const;
   bool rotates() const { return options_.parallelism.rotating_nodes > 1; }
   std::array<Key, 2> partitions_of(uint32_t block) const;  // the one that stays is first
-  // Where the block's user rows and item rows are in memory under `rotate`. `access` says whether
-  // they will be changed or only read.
+  // The user rows and the item rows of a block under `rotate`.
   std::pair<RowPlaces, RowPlaces> partition_rows(uint32_t block, Access access,
                                                  Parameters& params) const;
   double train_rotating(const Work& work, const MfStep& step, Parameters& params) const;
   double train_fetched(uint32_t block, const MfStep& step, Parameters& params) const;
   double squared_error(std::span<const MfRating> ratings, const MfGroup& users,
                        const MfGroup& items, Parameters& params) const;
-  // Trains on some ratings of a block, and locks their rows with `latches` (short-lived locks)
-  // unless the table has only one writer or allows unsynchronised updates, as in Hogwild.
   double train_part(std::span<const MfRating> part, const RowPlaces& users, const RowPlaces& items,
                     const MfStep& step, Latches& latches) const;
 
@@ -189,7 +153,7 @@ class MfTask : public Task {
   std::vector<UserItem> known_;
   uint32_t users_;
   uint32_t items_;
-  const MfKernels& kernels_;  // the inner loops, in the version for this CPU
+  const MfKernels& kernels_;
 };
 
 }  // namespace hemiola

@@ -1,4 +1,4 @@
-// Predicts ratings with a matrix factorisation model that has been trained and saved to disk.
+// Predicts ratings and recommends items with a saved matrix factorisation.
 #pragma once
 
 #include <memory>
@@ -7,8 +7,6 @@
 
 namespace hemiola {
 
-// `model` reads the saved model. The returned object predicts the rating that a user would give to
-// an item, and recommends items to a user.
 std::unique_ptr<UserItems> rating_predictor(const ModelReader& model);
 
 }  // namespace hemiola

@@ -1,5 +1,4 @@
-// The click matrix in compressed sparse row form: for each user, the sorted list of clicked items.
-// A *click* is any sign that a user likes an item.
+// The click matrix in CSR form: for each user, the sorted list of clicked items.
 #pragma once
 
 #include <algorithm>
@@ -25,15 +24,13 @@ size_t count_up_to(std::span<const T> sorted, T value) {
 class Clicks {
  public:
   Clicks() {}
-  // Makes a click of each rating (a user, an item and a value) whose value is at least
-  // `min_rating`, unless `excluded` has a click of the same user on the same item.
+  // Makes a click of each rating of at least `min_rating`, unless `excluded` has it.
   Clicks(const Ratings& ratings, float min_rating, const Clicks& excluded = {});
 
   // Like the constructor, but the value of each rating is the weight of its click, and the weights
   // of a repeated click add up. Throws Error if a value is negative, infinite or NaN.
   static Clicks with_weights(const Ratings& ratings, float min_rating);
 
-  // The same clicks with users and items exchanged.
   Clicks transposed() const;
 
   uint32_t items() const { return item_count_; }
@@ -59,17 +56,14 @@ class Clicks {
   float weight(uint32_t user, uint32_t item) const {
     return weights_.empty() ? 1 : weights_[place_of(user, item)];
   }
-  // The first user whose clicks begin at or after the position `click` in the list of all clicks,
-  // which is ordered by user.
+  // The first user whose clicks begin at or after this position in the list of all clicks.
   uint32_t user_from(size_t click) const {
     return static_cast<uint32_t>(std::ranges::lower_bound(first_, click) - first_.begin());
   }
 
  private:
-  // Builds the matrix from the clicks that `each_click` enumerates.
   template <class EachClick>
   void fill(uint32_t users, uint32_t items, const EachClick& each_click);
-  // The index of a click in items_.
   size_t place_of(uint32_t user, uint32_t item) const {
     return first_[user] + count_up_to(of(user), item) - 1;
   }

@@ -1,19 +1,14 @@
-// One step of alternating least squares on clicks (implicit feedback). It finds the best row
-// (embedding) for a user while the rows of all items are fixed, or the other way round. A user's
-// clicks are the items that they clicked, and an item's clicks are the users who clicked it. Each
-// fixed row has a score s, which is its dot product with the row being solved for. The loss of that
-// row is
+// Solves for one user's row while the items are fixed, or the other way round. If s is its dot
+// product with a fixed row, the loss is
 //
 //   sum over its clicks of weight * (1 - s)^2  +  unclicked * sum over unclicked rows of s^2
 //     +  penalty * |row|^2
 //
-// The sum over all fixed rows is computed from the sum of their outer products (the Gram matrix),
-// so the work for one row grows only with its clicks: Hu, Koren, Volinsky, Collaborative Filtering
-// for Implicit Feedback Datasets (ICDM 2008). The minimum is approximated with the conjugate
-// gradient method, of which training takes three steps: Takacs, Pilaszy, Tikk, Applications of the
-// Conjugate Gradient Method for Implicit Feedback Collaborative Filtering (RecSys 2011).
+// With the Gram matrix of the fixed rows, the work grows only with the row's clicks (Hu, Koren,
+// Volinsky, ICDM 2008). The minimum is approximated by conjugate gradients (Takacs, Pilaszy, Tikk,
+// RecSys 2011).
 //
-// Thread safety: an object must be used by only one thread.
+// Thread safety: belongs to one thread.
 #pragma once
 
 #include <span>
@@ -25,8 +20,6 @@ class LeastSquares {
  public:
   using Rows = std::span<float* const>;
 
-  // `factors` is the length of a row. `unclicked` is the weight of a user-item pair without a
-  // click, and `penalty` that of the L2 penalty, as in the loss above.
   LeastSquares(size_t factors, float unclicked, float penalty);
   LeastSquares(const LeastSquares&) = delete;
 
@@ -37,9 +30,8 @@ class LeastSquares {
     std::span<const float> change;  // valid until the next call
     float loss;                     // the loss before the change, without the penalty
   };
-  // Returns the change of `row` after `steps` conjugate gradient steps; it reaches the minimum if
-  // `steps` equals `factors`. `clicked` holds the fixed rows of its clicks. The first
-  // weights.size() clicks have these `weights`, and the remaining ones have the weight 1.
+  // Reaches the minimum if `steps` equals `factors`. Clicks beyond weights.size() have the weight
+  // 1.
   // REQUIRES: the rows `clicked` were passed to add_fixed_rows().
   Solution solve(const float* row, Rows clicked, size_t steps, std::span<const float> weights = {});
 
@@ -51,8 +43,8 @@ class LeastSquares {
 
   const size_t factors_;
   const float unclicked_, penalty_;
-  std::vector<float> gram_;        // unclicked * the Gram matrix, plus the penalty on the diagonal
-  std::vector<float*> gram_rows_;  // pointers to the rows of gram_
+  std::vector<float> gram_;  // unclicked * the Gram matrix, plus the penalty on the diagonal
+  std::vector<float*> gram_rows_;
   // The conjugate gradient method's solution, residual, search direction, and matrix * direction.
   std::vector<float> change_, gradient_, direction_, curvature_;
 };

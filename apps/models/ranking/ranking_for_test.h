@@ -1,5 +1,4 @@
-// For tests: synthetic clicks (implicit feedback), and a single worker that trains a ranking model
-// on them.
+// For tests: synthetic clicks, and a single worker that trains a ranking model on them.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -13,9 +12,8 @@
 namespace hemiola {
 namespace {
 
-constexpr TableId kTable{0};  // the matrix of embeddings: first the users, then the items
+constexpr TableId kTable{0};
 
-// Appends a click, which is stored as a rating of 1.
 inline void add(Ratings& to, uint32_t user, uint32_t item) {
   to.user.push_back(user), to.item.push_back(item), to.value.push_back(1);
 }
@@ -35,27 +33,19 @@ inline RatingsSplit community_clicks(uint32_t users, uint32_t items, uint32_t cl
   return split;
 }
 
-// Makes a *task* of the type Kind, an object that holds these clicks and the code that trains and
-// evaluates a model on them. The default trains by alternating least squares. Ratings below
-// `options.min_rating` do not count as clicks, and the test set omits pairs of user and item that
-// are also clicks in the training set.
 template <class Kind = AlsTask>
 Kind ranking_of(const RatingsSplit& split, const RankingOptions& options) {
   const Clicks clicks(split.train, options.min_rating);
   return {clicks, Clicks(split.test, options.min_rating, clicks), options};
 }
 
-// One worker that trains the task passed as `of`, with all tables (matrices of parameters) in its
-// own memory. With `by_pointer` it asks for a pointer to each row by the row's key, as it would if
-// rows were on other nodes, instead of indexing one array, and it locks rows to update them.
+// With `by_pointer` it fetches and locks rows as if they were on other nodes.
 struct Learner {
   explicit Learner(const RankingTask& of, bool by_pointer = false)
       : task(of),
         tables(task.tables(), by_pointer),
         params(tables, task.samplers(), /*seed=*/3, by_pointer) {}
 
-  // Runs the epoch with this number: trains once on each block (part) of the training data.
-  // Returns the summed loss.
   LossSum epoch(uint32_t number) {
     LossSum sum;
     for (uint32_t b = 0; b < task.plan(/*workers=*/1).blocks.size(); ++b) {
@@ -64,8 +54,6 @@ struct Learner {
     }
     return sum;
   }
-  // Evaluates the model, and returns the metrics by name. The evaluation is divided into parts,
-  // each of which adds to the `sums` from which the metrics are computed.
   std::map<std::string, double> evaluate() {
     std::vector<double> sums(task.metric_sums());
     for (uint32_t p = 0; p < task.evaluation_parts(); ++p) task.evaluate(p, params, sums);
@@ -73,9 +61,7 @@ struct Learner {
     for (const Metric& m : task.metrics(sums)) all[m.name] = m.value;
     return all;
   }
-  // The embedding with this key, without the optimiser's state that may follow it in its row.
-  // That state is one float, and exists if `value_columns` (the number of parameters in a row, or 0
-  // for the whole row) is not 0.
+  // Leaves out the optimiser's state.
   std::vector<double> row(uint32_t key) {
     const auto row = tables.row(kTable, Key{key});
     return {row.begin(), row.end() - (task.tables()[0].value_columns > 0)};
@@ -83,7 +69,6 @@ struct Learner {
 
   const RankingTask& task;
   LocalTables tables;
-  // The worker's access to `tables`. It draws random keys from the distributions task.samplers().
   LocalParameters params;
 };
 

@@ -1,11 +1,6 @@
-// Evaluates word vectors by analogies, and by comparing the cosines of pairs of words with the
-// similarities that people have given them. A word is identified by its index in the vocabulary.
-//
-// The analogy "a is to b as c is to d" is answered correctly if, of all words except a, b and c, d
-// has the largest cosine with b - a + c. All vectors are first scaled to length 1 (3CosAdd:
-// Mikolov, Yih, Zweig: "Linguistic Regularities in Continuous Space Word Representations", NAACL
-// 2013). The vocabulary is divided into parts that workers evaluate separately. Each part counts
-// how many of its words have a larger cosine than d, and the counts are added up.
+// Evaluates word vectors by analogies and by word similarities. "a is to b as c is to d" is correct
+// if, of all words except a, b and c, d has the largest cosine with b - a + c, all vectors having
+// length 1 (3CosAdd: Mikolov, Yih, Zweig, NAACL 2013).
 #pragma once
 
 #include <array>
@@ -26,8 +21,7 @@ struct SimilaritySet {
   std::span<const float> scores;  // by pair
 };
 
-// The test data, which must outlive the WordEvaluation. Semantic analogies are about meaning
-// (Paris, France, Rome, Italy), and syntactic ones about grammar (big, bigger, cold, colder).
+// The data must outlive the WordEvaluation.
 struct WordQuestions {
   std::span<const std::array<uint32_t, 4>> semantic;  // a, b, c, d
   std::span<const std::array<uint32_t, 4>> syntactic;
@@ -36,17 +30,13 @@ struct WordQuestions {
 
 class WordEvaluation {
  public:
-  // `table` is the matrix of parameters with the vectors: `words` rows of `dim` floats. Only words
-  // with an index below `analogy_words` can be answers, and an analogy is left out unless all four
-  // of its words have such an index. Throws Error if `questions` has an index that is not below
-  // `words`. `kernels` has the vectorised loops that compute dot products.
+  // Only the first `analogy_words` words can be answers, and analogies with other words are left
+  // out. Throws Error if `questions` has an index that is not below `words`.
   WordEvaluation(const WordQuestions& questions, TableId table, uint32_t dim, uint32_t words,
                  uint32_t analogy_words, const Word2VecKernels& kernels);
 
-  // evaluate() reads the vectors from `params`, and adds the results of one part to `sums`, which
-  // has an entry for each analogy and each pair. Part 0 is an extra part that adds the cosines of
-  // the pairs. Every other part is a range of the vocabulary, and adds its counts for the
-  // analogies. metrics() computes the accuracies and correlations from the total over all parts.
+  // `sums` has an entry for each analogy and each pair. Part 0 adds the cosines of the pairs. Every
+  // other part counts the words in a range of the vocabulary that beat each analogy's answer.
   uint32_t parts() const;
   size_t sums() const { return analogies_.size() + pairs_.size(); }
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const;
@@ -56,13 +46,10 @@ class WordEvaluation {
 
  private:
   using Analogy = std::array<uint32_t, 4>;
-  struct Targets;  // the results of compute_targets()
+  struct Targets;
 
-  // Collects the words of the analogies in question_words_, and their indices there in places_.
   void find_places();
-  // Computes b - a + c for each analogy, and its dot product with d.
   void compute_targets(Parameters& params, Targets& targets) const;
-  // Counts for each analogy the words in [first, last) that have a larger cosine than d.
   void rank(uint32_t first, uint32_t last, Parameters& params, std::span<double> sums) const;
   // Adds the cosine of each of pairs_ to `sums`.
   void compare(Parameters& params, std::span<double> sums) const;

@@ -1,7 +1,5 @@
-// Chooses the words of a text on which word2vec trains, and their windows. A *window* consists of
-// the neighbours with which a word, its *centre word*, is paired. The choice is a pure function of
-// seed, epoch and position in the text, no matter how the text is cut into blocks (the parts that
-// workers are assigned).
+// Chooses the centre words on which word2vec trains, and their windows. The choice is a pure
+// function of seed, epoch and position, however the text is cut into blocks.
 #pragma once
 
 #include <cstdint>
@@ -12,13 +10,9 @@ namespace hemiola {
 
 class Word2VecWindows {
  public:
-  // `tokens` is the text as word ids, `sentence_ends` has the position after each sentence, and
-  // `counts` says how often each word occurs. The data must outlive this object.
-  //
-  // Frequent words are dropped from the text at random, as in the original word2vec program. With
-  // t = `subsample`, a word that makes up the share s of the text is *kept* with probability
-  // min(1, sqrt(t/s) + t/s). If t is 0, all words are kept. A window extends equally far to both
-  // sides, by a random number of kept words from 1 to `window`, but not beyond its sentence.
+  // The data must outlive this object. With t = `subsample`, a word with the share s of the text is
+  // *kept* with probability min(1, sqrt(t/s) + t/s), or always if t is 0. A window extends to both
+  // sides by the same random number of kept words, from 1 to `window`, but not beyond its sentence.
   Word2VecWindows(std::span<const uint32_t> tokens, std::span<const uint64_t> sentence_ends,
                   std::span<const uint64_t> counts, double subsample, uint32_t window,
                   uint64_t seed);
@@ -42,8 +36,6 @@ class Word2VecWindows {
   void fill(Block& block, uint32_t epoch, uint64_t begin, uint64_t end, uint32_t step) const;
 
  private:
-  // The random choices for the position `place` of the text: whether its word is kept, and how far
-  // its window extends to each side.
   struct RandomChoices {
     bool kept;
     uint8_t reach;

@@ -1,15 +1,8 @@
-// Word vectors: skip-gram with negative sampling.
+// Skip-gram with negative sampling (Mikolov et al., "Distributed Representations of Words and
+// Phrases and their Compositionality", NIPS 2013, sections 2.2 and 2.3).
 //
-// Two tables (matrices of parameters), "input" (TableId 0), whose rows are the resulting vectors,
-// and "output" (TableId 1), have a row for each word. For a *centre word* and another word within a
-// window around it in the text, training increases the dot product of the other word's input row
-// and the centre word's output row. It decreases the products of that input row with the output
-// rows of a few words drawn at random, which are called *negatives*. A *step* trains on one batch
-// of consecutive words of the text.
-//
-// Source: Mikolov, Sutskever, Chen, Corrado, Dean: "Distributed Representations of Words and
-// Phrases and their Compositionality", NIPS 2013, sections 2.2 (negative sampling) and 2.3
-// (subsampling).
+// The tables "input", which is the result, and "output" have a row for each word. A neighbour's
+// input row is trained against the output rows of the centre word and of the negatives.
 #pragma once
 
 #include <cstdint>
@@ -28,9 +21,8 @@
 namespace hemiola {
 
 struct Word2VecOptions {
-  // Which pairs of words share negatives. With `own` each pair has its own, as in the paper. With
-  // `window` all pairs of a centre word share them, so that a step reads only about a fifth as many
-  // rows.
+  // With `own` each pair of words has its own negatives, as in the paper. With `window` all pairs
+  // of a centre word share them, so a step reads only about a fifth as many rows.
   enum class Sharing : uint8_t { own, window };
 
   static constexpr uint32_t kMaxDim = 4096;
@@ -49,17 +41,14 @@ struct Word2VecOptions {
   // The values of input rows begin within +- init_scale / dim. The original word2vec program uses
   // 0.5, and gensim uses 1; docs/models/word2vec.md compares them.
   float init_scale = 4;
-  float rate = 0.025f;     // the learning rate at the start
-  float rate_end = 1e-4f;  // `rate` falls linearly to this share of itself over all epochs
-  uint32_t epochs = 5;     // the planned number, over which the rate falls
-  uint32_t batch = 2048;   // words of the text in a step
-  uint32_t lookahead = 8;  // rows and negatives are prefetched this many steps ahead
-  // A block is the part of the text that a worker is assigned at once.
+  float rate = 0.025f;              // the learning rate at the start
+  float rate_end = 1e-4f;           // `rate` falls linearly to this share of itself over all epochs
+  uint32_t epochs = 5;              // the planned number, over which the rate falls
+  uint32_t batch = 2048;            // words of the text in a step
+  uint32_t lookahead = 8;           // rows and negatives are prefetched this many steps ahead
   uint32_t block = 0;               // words in a block; 0: depends on `workers` and the text
   uint32_t workers = 1;             // on all nodes; used to choose a block's size if `block` is 0
   uint32_t analogy_words = 30'000;  // analogies use only this many most frequent words
-  // How many workers there are, and how they synchronise. `batch` and `rate` may be scaled to suit
-  // it (models/step_scaling.h).
   Parallelism parallelism;
   uint64_t seed = 1;
 };
@@ -75,7 +64,6 @@ struct Word2VecData {
   std::span<const uint64_t> held_ends = {};    // like sentence_ends, for held_tokens
 };
 
-// The training and evaluation code. models/task.h describes the overridden methods.
 class Word2VecTask : public Task {
  public:
   static constexpr TableId kInput{0};
@@ -85,28 +73,19 @@ class Word2VecTask : public Task {
   Word2VecTask(const Word2VecData& data, const Word2VecOptions& options);
 
   std::vector<TableSpec> tables() const override;
-  std::vector<std::vector<RowKind>> row_kinds() const override;  // says that rows stand for words
-  std::vector<SamplerSpec> samplers() const override;  // the distribution of the negatives
-  // How nodes combine their updates under `merge`, Hemiola's variant of local SGD.
+  std::vector<std::vector<RowKind>> row_kinds() const override;
+  std::vector<SamplerSpec> samplers() const override;
   MergePlan merge_plan() const override;
-  // A worker must know its next block in advance, to prefetch that block's rows.
   bool looks_ahead() const override { return true; }
-  // Divides the text into blocks. The result depends on Word2VecOptions::workers, not on the
-  // argument.
+  // Plans for Word2VecOptions::workers, and ignores the argument.
   BlockPlan plan(uint32_t workers) const override;
 
-  // Trains on the block that `work` names, and accesses the tables through `params`. Each word of
-  // the text counts as an example, even if subsampling skips it. The loss is the sum over all pairs
-  // of words. Throws Error if it is no longer finite.
+  // Each word counts as an example, even if subsampling skips it. The loss is the sum over all
+  // pairs of words. Throws Error if it is not finite.
   LossSum train(const Work& work, Parameters& params) const override;
 
-  // An evaluation is divided into parts, which are distributed among the workers. Each part adds
-  // its results to `sums`, which has metric_sums() elements, and metrics() gets the totals over all
-  // parts. The metrics "analogy", "semantic" and "syntactic" are the accuracy on all analogies, on
-  // the semantic ones and on the syntactic ones. Each data set of word similarities has one metric:
-  // the rank correlation between its scores and the similarities of the vectors. "held_out_loss" is
-  // the training loss per word on the first 100,000 held-out words. A metric is left out if there
-  // are no data for it.
+  // The metrics are the accuracies "analogy", "semantic" and "syntactic", a rank correlation for
+  // each similarity set, and "held_out_loss" per word. Those without data are left out.
   uint32_t evaluation_parts() const override {
     return evaluation_.parts() + (held_out_ ? held_out_->parts() : 0);
   }
@@ -114,19 +93,18 @@ class Word2VecTask : public Task {
   void evaluate(uint32_t part, Parameters& params, std::span<double> sums) const override;
   std::vector<Metric> metrics(std::span<const double> sums) const override;
 
-  // The learning rate of the step that begins at position `place` of the text, whichever worker
-  // does it.
+  // The learning rate of the step that begins at position `place` of the text.
   float rate_at(uint32_t epoch, uint64_t place) const;
 
  private:
   Word2VecOptions options_;
-  Word2VecWindows windows_;    // chooses the centre words and their windows
-  WordEvaluation evaluation_;  // scores the vectors on analogies and word similarities
+  Word2VecWindows windows_;
+  WordEvaluation evaluation_;
   // By word: how often it is expected to occur in an epoch, after subsampling.
   std::vector<float> uses_;
   std::shared_ptr<const std::vector<float>> weights_;  // by word, for drawing negatives
   std::optional<const HeldOutText> held_out_;
-  const Word2VecKernels& kernels_;  // the inner loops, compiled for an instruction set
+  const Word2VecKernels& kernels_;
 };
 
 }  // namespace hemiola

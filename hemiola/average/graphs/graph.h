@@ -1,8 +1,5 @@
-// The communication graph of the workers 0 .. n-1, which says who may average their copies of the
-// model with whom. This header also computes distances, spanning trees and the weights of these
-// averages (*mixing* weights).
-//
-// All functions are deterministic, so the nodes compute the same results without communicating.
+// The communication graph of the workers 0 .. n-1, with its distances, spanning trees and mixing
+// weights. All functions are deterministic, so the nodes agree without communicating.
 #pragma once
 
 #include <compare>
@@ -49,9 +46,7 @@ bool connected(const Graph& graph);
 // REQUIRES: the graph is connected.
 Graph spanning_tree(const Graph& graph);
 
-// The weights with which a worker averages its copy of the model with those of its neighbours (a
-// row of the mixing matrix). neighbour_weights[i] belongs to the i-th neighbour. The weights add up
-// to 1.
+// A row of the mixing matrix. neighbour_weights[i] belongs to the i-th neighbour.
 struct MixRow {
   double own_weight = 1;
   std::vector<double> neighbour_weights;
@@ -67,10 +62,8 @@ MixRow metropolis_row(const Graph& graph, uint32_t worker);
 // graph, so a worker need not know which other edges are used.
 MixRow metropolis_row(const Graph& graph, uint32_t worker, std::span<const uint8_t> used);
 
-// The largest factor by which a round of averaging with Metropolis weights multiplies the distance
-// of the workers' copies from their mean, that is, the second largest magnitude of an eigenvalue of
-// the mixing matrix. Power iteration approaches it from below, to about three digits. It is 0 for
-// one worker, and below 1 if the graph is connected.
+// The second largest magnitude of an eigenvalue of the Metropolis matrix, approached from below to
+// about three digits. It is 0 for one worker, and below 1 if the graph is connected.
 double contraction_of(const Graph& graph);
 
 }  // namespace hemiola

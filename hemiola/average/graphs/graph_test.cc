@@ -56,8 +56,7 @@ TEST(Graph, Metropolis_weights_are_symmetric_and_doubly_stochastic) {
   }
 }
 
-// Chooses at random which edges are used. Unless `agreed` is set, each end of an edge chooses
-// independently, so the two ends may disagree.
+// Unless `agreed` is set, the two ends of an edge choose independently.
 std::vector<std::vector<uint8_t>> random_used_edges(const Graph& graph, bool agreed,
                                                     uint64_t seed) {
   std::vector<std::vector<uint8_t>> used(graph.size());

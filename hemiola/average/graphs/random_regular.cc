@@ -14,8 +14,6 @@ namespace {
 
 constexpr int kSwitchesPerEdge = 20;
 
-// Places the workers on a circle and links each to the next degree / 2 workers. If the degree is
-// odd, it also links each to the opposite worker.
 std::vector<Edge> circulant_edges(uint32_t n, uint32_t degree) {
   std::vector<Edge> edges;
   for (uint32_t i = 0; i < n; ++i) {

@@ -1,5 +1,4 @@
-// Random regular graphs that say which workers average their copies of the model with each other.
-// In such a graph the copies approach their mean fast, although each worker has few neighbours.
+// Random regular graphs, which mix fast although each worker has few neighbours.
 #pragma once
 
 #include "hemiola/average/graphs/graph.h"

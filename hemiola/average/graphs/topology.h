@@ -1,8 +1,5 @@
-// The values of the setting `sync.topology`, and the graphs that they stand for. A graph says which
-// workers exchange their models with each other in a round of decentralised averaging.
-//
-// A graph is a deterministic function of the topology, the number of workers and the
-// seed, so the nodes agree on it without exchanging messages.
+// The values of `sync.topology` and their graphs. A graph depends only on the topology, the number
+// of workers and the seed, so the nodes agree on it without messages.
 #pragma once
 
 #include <string>
@@ -13,10 +10,8 @@
 
 namespace hemiola {
 
-// The parsed value of the setting, which the user writes as one of ring, torus, exponential,
-// random(4), complete, star, tree, expander(4), file(PATH). The number in parentheses is
-// the degree: how many neighbours each worker has. Below, n is the number of workers and i is one
-// of them.
+// Written as ring, torus, exponential, random(DEGREE), complete, star, tree,
+// expander(DEGREE) or file(PATH). Below, i is one of n workers.
 struct Topology {
   enum class Kind : uint8_t {
     ring,
@@ -38,12 +33,11 @@ struct Topology {
   std::string text() const;  // as the user would write it
 };
 
-// If `text` is invalid, throws an Error that lists the valid topologies or degrees. For file(PATH)
-// it does not read the file.
+// Throws Error if `text` is invalid. For file(PATH) it does not read the file.
 Topology parse_topology(std::string_view text);
 
-// Parses a list of edges, with two worker numbers on each line. Blank lines and text after # are
-// ignored. Throws an Error with `name`, the name of the file, and the number of the invalid line.
+// Each line has two worker numbers. Blank lines and text after # are ignored. Throws an Error with
+// the file's `name` and the number of the invalid line.
 std::vector<Edge> parse_edges(std::string_view text, std::string_view name);
 
 // The connected graph of n workers. For random and expander, see random_regular.h.

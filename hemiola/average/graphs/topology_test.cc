@@ -99,7 +99,6 @@ TEST(Topology, Random_graphs_differ_by_seed) {
   EXPECT_NE(graph_of(topology, 20, 1), graph_of(topology, 20, 2));
 }
 
-// A random regular graph has each possible edge equally often.
 TEST(Topology, No_edge_of_a_random_graph_is_preferred) {
   constexpr uint32_t n = 8;
   constexpr int kDraws = 4000;

@@ -103,7 +103,6 @@ void GroupController::try_begin_round(Instant now) {
   begin_round();
 }
 
-// Only members that are ready or idle take part. The values of the others are not touched.
 void GroupController::begin_round() {
   ++round_;
   open_round_ = OpenRound{.participants = {}, .left = 0, .trades = trades_, .in_trade = running()};
@@ -144,10 +143,8 @@ void GroupController::on_done(MemberState& member, const GroupHead& head, Instan
   try_close_trade();
 }
 
-// Ends the round, now that all participants have added all deltas. Its mean is kept for a trade
-// only if no trade ran during the round, because the values might otherwise include only some
-// deltas of that trade. While this group proposes or runs a trade, the owners keep their previous
-// mean.
+// The mean is kept only if no trade ran during the round, because it might otherwise include only
+// some of the trade's deltas. While this group is trading, the owners keep their previous mean.
 void GroupController::end_round(Instant now) {
   const OpenRound round = std::move(*std::exchange(open_round_, std::nullopt));
   const bool is_trading = trade_ && trade_->stage != TradeStage::wanted;

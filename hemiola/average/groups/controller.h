@@ -1,18 +1,9 @@
-// The workers of a job are divided into small groups, whose *members* average their copies of the
-// model (groups.h). The controller of a group runs on its first member. It coordinates the
-// averaging, but never sees the model's values. A member is *ready* when it has finished a training
-// step, which it announces with the message `member_ready`. With the same message it can report
-// that it is *idle*, which means that it has run out of data in the current pass over the data.
+// The controller of a group (groups.h) decides when a round begins, who takes part, and with which
+// group to trade. It never sees the model's values.
 //
-// In a *round* the ready and the idle members average with each other. Each of them computes and
-// keeps one slice of the mean, and is called that slice's *owner*. In a *trade* two groups average
-// their latest means. A round or trade ends with each participant adding corrections, its *deltas*
-// (one per slice), to its copy of the model. In a round, a delta is the mean minus the
-// participant's own values. The controller decides when a round begins, who takes part, and with
-// which other group to trade. It also finds out when a round or trade is over: members send `done`
-// when they have added all deltas, the controller answers `close` when all participants have sent
-// it, and they confirm that with `ended`. A group is *drained* when no round or trade is in
-// progress and no `ended` is outstanding.
+// A round or trade ends in three steps: members send `done` when they have added all deltas, the
+// controller answers `close` when all have, and they confirm with `ended`. A group is *drained*
+// when no round or trade is in progress and no `ended` is outstanding.
 #pragma once
 
 #include <optional>
@@ -31,23 +22,20 @@ struct GroupSettings {
   // The number of rounds after which the group proposes its next trade; 0: never. If the proposal
   // is declined, it tries again after the next round.
   uint32_t trade_every = 1;
-  // Once a ready member has waited this long, two ready members suffice for a round. 0 means no
-  // timeout.
+  // Once a ready member has waited this long, two ready members suffice for a round; 0: never.
   Duration patience{};
   uint64_t seed = 1;  // for the random choice of the group to trade with
-  // A deliberate defect, which tests must detect: the mean of a round also overwrites the models of
-  // members that were neither ready nor idle.
+  // See AverageSabotage.
   bool overwrites_late_members = false;
 };
 
 class GroupController {
  public:
-  // What the controller knows of one member.
   struct MemberState {
     WorkerId worker;
-    uint32_t sequence = 0;    // the sequence number of its last member_ready
-    bool ready = false;       // waits for a round
-    bool idle = false;        // has no work left in pass `pass` over the data
+    uint32_t sequence = 0;  // the sequence number of its last member_ready
+    bool ready = false;
+    bool idle = false;        // in `pass`
     uint32_t pass = 0;        // the pass that its last message named
     uint32_t drained = 0;     // its `sequence` when it was last told that the group is drained
     bool was_ready = false;   // `ready` at the start of its last round
@@ -59,19 +47,15 @@ class GroupController {
     Instant ready_since;
     std::optional<Instant> released;  // when it was allowed to begin its current step
     Duration computed;                // the total duration of the steps counted in `steps`
-    uint32_t steps = 0;               // how many of its steps have been timed
+    uint32_t steps = 0;
   };
 
-  // `sender` sends the controller's messages. `plan` assigns the job's workers to groups, and
-  // `group` is the number of this one.
   GroupController(GroupSender& sender, WorkerId self, GroupSettings settings, const GroupPlan& plan,
                   uint32_t group);
 
-  // Throws InvalidMessage for an invalid message. REQUIRES: it was sent under the plan that
-  // this controller has.
+  // Throws InvalidMessage. REQUIRES: the message was sent under this controller's plan.
   void on_message(const GroupMessage& message, Instant now);
-  // Declines a proposed trade. The workers can be assigned to new groups during training. Even a
-  // proposal from before such a change must be declined, or the other group would wait for ever.
+  // Even a proposal of an older plan must be declined, or the other group would wait for ever.
   static void decline(GroupSender& sender, const GroupHead& proposal);
   void on_timer(Instant now) { try_begin_round(now); }
 
@@ -83,9 +67,7 @@ class GroupController {
   const std::vector<MemberState>& members() const { return members_; }
   // Why each round began, and how each proposed trade was answered, since the last call.
   std::vector<std::string> take_reasons() { return std::exchange(reasons_, {}); }
-  // When on_timer should be called next, if at all.
   std::optional<Instant> take_next_timer() { return std::exchange(next_timer_, std::nullopt); }
-  // Describes what the group is waiting for, for the log.
   std::string waits_for() const;
 
  private:
@@ -104,9 +86,9 @@ class GroupController {
     TradeStage stage{};
     uint32_t initiator = 0;  // the group that began it
     uint32_t id = 0;         // its number among that group's proposals
-    uint32_t other = 0;      // the other group's number
+    uint32_t other = 0;
     uint32_t other_size = 0;
-    std::vector<WorkerId> other_owners;  // its members that each hold a slice of its mean
+    std::vector<WorkerId> other_owners;
     size_t left = 0;  // members that have not sent `done` or, once closed, `ended`
     // The controller that accepted the trade sends the other controller `done` and `ended` on
     // behalf of its whole group, and the one that proposed it answers `done` with `close`.
@@ -114,7 +96,6 @@ class GroupController {
     // when its `ended` does.
     bool other_ready = false, other_ended = false;
   };
-  // The result of a round. Each of the `owners` holds one slice of it.
   struct Mean {
     uint32_t round = 0;
     std::vector<WorkerId> owners;
@@ -124,13 +105,9 @@ class GroupController {
   WorkerId controller_of(uint32_t group) const { return plan_.controller(group); }
   MemberState* find(WorkerId worker);
   bool is_idle(const MemberState& member) const { return member.idle && member.pass == pass_; }
-  // Declines the other group's proposal if it is still waiting for a mean of this group.
   void decline_wanted_trade();
   bool running() const { return trade_ && trade_->stage >= TradeStage::running; }
-  // The header of a message about the round or trade `id`, which the group `initiator` has begun.
-  // `work` says whether it is a round or a trade.
   GroupHead head_of(GroupWork work, uint32_t initiator, uint32_t id) const;
-  // `kind` is the type of the message, and `tail` is the data that follow its header.
   void send(Kind kind, GroupHead head, WorkerId to, std::span<const std::byte> tail = {});
 
   void on_ready(MemberState& member, const GroupMessage& message, Instant now);
@@ -138,24 +115,18 @@ class GroupController {
   void on_ended(MemberState& member, const GroupHead& head);
   void on_other_controller(const GroupMessage& message, Instant now);
   std::vector<uint32_t> available_members() const;  // indexes of the ready and the idle ones
-  // The facts from which try_begin_round() decides, such as how many members are ready or idle.
   GroupState state(Instant now) const;
-  // Begins a round if none is in progress and decide_close() in plan.h allows it, usually because
-  // GroupSettings::quorum members are ready or idle.
   void try_begin_round(Instant now);
   void begin_round();
   void end_round(Instant now);
 
   void propose();
   void on_proposal(const GroupMessage& message, Instant now);
-  // With these two, the controllers of a trade tell each other the size of their group and the
-  // owners of its mean's slices.
   void read_owners(const GroupMessage& message, Trade& trade) const;
   void send_owners(Kind kind, const Trade& trade);
   void run_trade();
   void try_close_trade();
   void try_end_trade();
-  // If the group is drained, tells the idle members so.
   void announce_drained();
 
   GroupSender& sender_;
@@ -164,14 +135,12 @@ class GroupController {
   const GroupPlan plan_;
   const uint32_t group_;
   std::vector<MemberState> members_;
-  // Tracks which members have averaged together, to detect subsets of the group that never average
-  // with each other.
   GroupMeetings meetings_;
   uint32_t pass_ = 0;  // the latest pass; only members that are idle in this pass count as idle
   uint32_t round_ = 0;
   uint32_t rounds_since_trade_ = 0;
   uint32_t proposals_ = 0;
-  uint32_t trades_ = 0;  // the number of trades begun so far
+  uint32_t trades_ = 0;
   bool frozen_ = false;
   std::optional<OpenRound> open_round_;
   std::optional<Trade> trade_;

@@ -228,8 +228,6 @@ void GroupMember::average_arrived(Work& work) {
   }
 }
 
-// Averages the next chunk, adding the parts in the order of the participants. This worker
-// contributes its current values.
 void GroupMember::average_next(Work& work) {
   const Segment& segment = work.segments[work.index];
   const std::span<float> own = values_of(chunk_of(segment, segment.added));
@@ -257,8 +255,7 @@ void GroupMember::average_next(Work& work) {
   }
 }
 
-// Sends each participant the delta from its part to the mean, and applies this worker's own delta.
-// With a codec, the own delta is chosen so that all deltas add up to zero.
+// With a codec, this worker's own delta is chosen so that all deltas add up to zero.
 void GroupMember::send_deltas(Work& work, std::span<const float> mean, std::span<float> own) {
   for (size_t p = 0; p < work.owners.size(); ++p) {
     if (p == work.index) continue;

@@ -1,16 +1,4 @@
-// The messages of the synchronisation scheme `groups` (groups.h), and how they are sent. In that
-// scheme each worker trains its own copy of the model, and the workers average their copies in
-// groups.
-//
-// Members of a group average by cutting the model's parameters (its *values*) into slices, called
-// *blocks*. The member that owns a block computes its mean, and sends each member that takes part a
-// *delta*, the correction that leads to that mean. The group's first worker, its *controller*,
-// coordinates the averaging. A *plan* is a numbered assignment of workers to groups, which worker 0
-// may replace according to the workers' speeds.
-//
-// Values travel in *chunks* of bounded size. The range of values that is cut into chunks is called
-// a *segment*. Within a group it is a block, and between two groups it is the range in which a
-// block of one group overlaps a block of the other.
+// The messages of the scheme `groups` (groups.h).
 #pragma once
 
 #include <span>
@@ -21,10 +9,9 @@
 
 namespace hemiola {
 
-// What members of a group do together.
 enum class GroupWork : uint32_t {
-  round,  // a round: the members that have finished a step take their mean
-  trade,  // the group's mean from a recent round is averaged with another group's
+  round,
+  trade,
 };
 
 // The header of every message. The payload that follows it is called the *tail*. The messages and
@@ -61,21 +48,19 @@ enum class GroupWork : uint32_t {
 struct GroupHead {
   WorkerId from;
   WorkerId to;
-  uint32_t plan = 0;  // the number of the plan to which the message belongs
+  uint32_t plan = 0;
   GroupWork work{};
   uint32_t group = 0;               // the group that began the round or trade
   uint32_t id = 0;                  // the number of the round or trade, counted by that group
   uint32_t segment = 0, chunk = 0;  // indices; only in messages between members
 };
 
-// A member has finished a step or, if `idle` is not 0, all its work in this pass over the data.
 struct ReadyTail {
   uint32_t sequence = 0;  // counts a worker's member_ready messages
-  uint32_t pass = 0;      // the number of the pass over the data
+  uint32_t pass = 0;
   uint32_t idle = 0;
 };
 
-// A member that takes part in a round.
 struct Participant {
   WorkerId worker;
   uint32_t sequence = 0;  // of its last member_ready
@@ -87,10 +72,8 @@ struct TradeTail {
   uint32_t own_size = 0, other_size = 0;
 };
 
-using GroupMessage = WorkerMessage<GroupHead>;  // a parsed message: its type, header and tail
+using GroupMessage = WorkerMessage<GroupHead>;
 
-// Sends and parses these messages. A Place says which worker runs on which node, and an Outbox
-// collects the messages that the event loop will send.
 class GroupSender {
  public:
   explicit GroupSender(const Place& place) : place_(place) {}
@@ -98,7 +81,7 @@ class GroupSender {
   // Everything that is sent until the next open() goes to `out`.
   void open(Outbox& out) { out_ = &out; }
 
-  // Sends a message of type `kind` with a tail of `bytes` bytes, which `fill(std::byte*)` writes.
+  // `fill(std::byte*)` writes the tail of `bytes` bytes.
   template <class Fill>
   void send(Kind kind, GroupHead head, size_t bytes, Fill&& fill) {
     MutableBytes body(sizeof head + bytes);
@@ -112,7 +95,6 @@ class GroupSender {
     });
   }
 
-  // Parses a message that has arrived.
   GroupMessage parse(const Envelope& message) const { return GroupMessage::of(message, place_); }
 
  private:

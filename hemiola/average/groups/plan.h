@@ -1,7 +1,4 @@
-// Under the synchronisation scheme `groups` (groups.h), workers average their models in small
-// groups. These pure functions make its decisions: who is in which group, when a group begins a
-// round of averaging, with which other group it averages (*trades*), and whether regrouping by
-// speed is worthwhile.
+// The decisions of the scheme `groups` (groups.h), as pure functions.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +17,7 @@ using Groups = std::vector<std::vector<uint32_t>>;
 
 struct GroupPlan {
   uint32_t number = 0;  // 0 for the first plan, and one more after each regrouping
-  Groups groups;        // each is sorted; its first worker, the *controller*, coordinates it
+  Groups groups;        // each is sorted
 
   uint32_t group_of(WorkerId worker) const;
   WorkerId controller(uint32_t group) const { return WorkerId{groups[group][0]}; }
@@ -38,11 +35,10 @@ GroupPlan first_plan(uint32_t n, uint32_t members);
 GroupPlan plan_by_speed(const GroupPlan& before, std::span<const double> step_seconds,
                         uint64_t seed);
 
-// Whether each of the n workers is in exactly one group. Used for plans received in messages.
+// Whether each of the n workers is in exactly one group.
 bool valid_plan(const GroupPlan& plan, uint32_t n);
 
-// The training steps per second of all workers together, if after each step a worker waits until
-// `quorum` members of its group have finished a step.
+// The throughput of all workers together, if each waits for `quorum` members of its group.
 double steps_per_second(const GroupPlan& plan, uint32_t quorum,
                         std::span<const double> step_seconds);
 
@@ -51,25 +47,21 @@ struct Regrouping {
   std::string reason;
 };
 
-// A new plan must be faster by at least this factor to be worth the change.
 inline constexpr double kMinRegroupingSpeedup = 1.1;
 // Returns a new plan if grouping workers by speed is worthwhile, and the reason in either case. A
 // step time of 0 means that it has not been measured yet.
 Regrouping decide_regrouping(const GroupPlan& plan, uint32_t quorum,
                              std::span<const double> step_seconds, uint64_t seed);
 
-// What a controller knows of its group when it decides whether to begin a round.
 struct GroupState {
   uint32_t members = 0;
-  uint32_t ready = 0;   // members that have finished a step and wait for a round
-  uint32_t idle = 0;    // members that have run out of training data in this epoch
-  uint32_t quorum = 0;  // how many members a round of averaging needs
-  // The group has split: the ready and idle members have recently averaged only with each other,
-  // and at least two other members only among themselves (meetings.h). Reaching `quorum` then does
-  // not start a round.
+  uint32_t ready = 0;
+  uint32_t idle = 0;
+  uint32_t quorum = 0;
+  // See meetings.h. In a split group, reaching `quorum` does not start a round.
   bool is_split = false;
   bool mean_requested = false;  // another group waits for the mean of this group's models
-  bool timed_out = false;       // a ready member has waited for the configured timeout, if any
+  bool timed_out = false;       // see GroupSettings::patience
 };
 
 struct CloseDecision {
@@ -82,11 +74,9 @@ struct CloseDecision {
 // another group needs their mean.
 CloseDecision decide_close(const GroupState& state);
 
-// The group to which `group` proposes a trade after its round of averaging number `round`, or
-// `group` itself if there is none. `groups` is the number of groups. Groups are paired at random.
+// Pairs the groups at random. Returns `group` itself if it has no partner in this round.
 uint32_t trade_partner(uint32_t group, uint32_t groups, uint64_t round, uint64_t seed);
 
-// A contiguous range of the model's parameters.
 struct Block {
   size_t from = 0, count = 0;
   size_t end() const { return from + count; }
@@ -94,8 +84,7 @@ struct Block {
   friend bool operator==(const Block&, const Block&) = default;
 };
 
-// Cuts `values` parameters into `parts` nearly equal ranges, and returns the one with this index.
-// Some are empty if there are more parts than values.
+// One of `parts` nearly equal ranges. Some are empty if there are more parts than values.
 Block block_of(size_t values, size_t index, size_t parts);
 Block overlap(const Block& a, const Block& b);
 

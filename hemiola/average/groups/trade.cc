@@ -102,8 +102,6 @@ void GroupController::on_proposal(const GroupMessage& message, Instant now) {
   try_begin_round(now);
 }
 
-// Announces the trade to the members, now that both controllers know the owners of both groups. The
-// members then exchange the values among themselves.
 void GroupController::run_trade() {
   ++trades_;
   rounds_since_trade_ = 0;

@@ -1,10 +1,5 @@
-// Delay-aware step sizes for training in which workers average their models asynchronously.
-//
-// Under the synchronisation methods `gossip` (pairs of workers average) and `groups`
-// (small groups average), averaging changes a worker's copy of the model while it computes a step,
-// so the step is based on an outdated model. The delay of a step is the number of such changes. A
-// DelayRule multiplies the step's update by a weight. Under `fixed` the weight is always 1, and the
-// other rules give steps with a long delay less weight:
+// Delay-aware step sizes for gossip and groups. The *delay* of a step is the number of
+// times that averaging changed the replica during it. A DelayRule weights the step's update:
 //
 // - adaptive: the weight is inversely proportional to the delay, but at most 1. See Mishchenko,
 //   Bach, Even, Woodworth: Asynchronous SGD Beats Minibatch SGD Under Arbitrary Delays (NeurIPS
@@ -26,7 +21,7 @@ struct DelayRule {
   enum class Kind : uint8_t { fixed, adaptive, drop };
 
   Kind kind = Kind::fixed;
-  uint32_t max_delay = 0;  // R of drop(R): a step with a longer delay is thrown away
+  uint32_t max_delay = 0;  // R of drop(R)
 
   // The weight, from 0 to 1, of a step with this delay. `expected` is the delay that a step has if
   // all workers are equally fast. Under `adaptive`, the weight is 1 up to that delay.
@@ -39,9 +34,7 @@ struct DelayRule {
 // Parses "fixed", "adaptive" or "drop(R)" with R >= 1. Throws Error for any other text.
 DelayRule parse_delay(std::string_view text);
 
-// A histogram of delays. Delays up to 15 have a bucket each, and longer ones share buckets whose
-// width is at most an eighth of the delays in them. A quantile is therefore at most an eighth too
-// large.
+// Delays up to 15 are exact. Longer ones share buckets, so a quantile may be an eighth too large.
 class DelayHistogram {
  public:
   static constexpr size_t kBuckets = 128;
@@ -50,15 +43,13 @@ class DelayHistogram {
 
   uint64_t count() const;
   double mean() const;  // 0 if empty, as is quantile()
-  // The quantile of the delays, rounded up to the end of its bucket. A `share` of 0.5 gives the
-  // median.
+  // Rounds up to the end of a bucket. A `share` of 0.5 gives the median.
   uint64_t quantile(double share) const;
   uint64_t max() const { return quantile(1); }
 
   DelayHistogram& operator+=(const DelayHistogram& other);
 
-  // pack() turns the histogram into numbers that can be summed over all workers. Unpacking that sum
-  // gives the combined histogram.
+  // Unpacking the sum of packed histograms gives their combination.
   static constexpr size_t kPacked = kBuckets + 1;
   std::vector<double> pack() const;
   static DelayHistogram unpack(std::span<const double> packed);  // REQUIRES: kPacked numbers

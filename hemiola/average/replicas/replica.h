@@ -1,21 +1,12 @@
-// Replicas: the copies of the whole model that workers train under the *averaging schemes*, which
-// are the synchronisation methods such as local SGD and gossip.
+// A replica has two representations. The worker trains in its *rows*, which are padded and next to
+// their optimiser state. The schemes, except `merge`, use only its *values*, one flat vector. Where
+// the layouts are equal and no exchange changes the values during a step, they share their memory.
 //
-// A model consists of tables (matrices of parameters). A worker wants their rows padded and next to
-// their optimiser state, whereas an exchange with other workers wants one flat vector without
-// either. A replica therefore has two representations. The worker trains in its *rows*, and the
-// averaging schemes read and change only its *values*. collect_changes() and update_rows() convert
-// between them. Where the two layouts are equal and no exchange changes the values during a step,
-// they are the same memory and nothing is copied. Only the scheme `merge` (schemes/merging.h) works
-// on the rows directly.
+// *Borrowed* rows are arrays of the user's program, which may use them whenever it is not in a
+// call, even during a membership change.
 //
-// The rows are either in memory that Hemiola owns, or they are *borrowed*, which means that they
-// are arrays of the user's training program. The program may use borrowed rows whenever it is not
-// in a call to Hemiola, even while the set of nodes changes.
-//
-// Thread safety: the rows belong to the worker and everything else to the node's event loop, which
-// runs the averaging. collect_changes() and update_rows() are called while the worker is blocked in
-// a call to Hemiola.
+// Thread safety: the rows belong to the worker and everything else to the event loop.
+// collect_changes() and update_rows() are called while the worker is blocked in a call.
 #pragma once
 
 #include <cstdint>
@@ -30,8 +21,7 @@
 
 namespace hemiola {
 
-// Where each row of each table is, both in the rows of a replica and in the flat vector of values.
-// In this class, "a replica" means the memory of its rows, and sizes and offsets count floats.
+// Where each row is in a replica's rows and in its values. Sizes and offsets count floats.
 class ReplicaLayout {
  public:
   // With `whole_rows` the optimiser state is averaged too.
@@ -42,7 +32,6 @@ class ReplicaLayout {
   // Row k of a table is at table_at(table) + k * stride(table).
   size_t table_at(TableId table) const { return tables_[table.value].at; }
   size_t stride(TableId table) const { return tables_[table.value].stride; }
-  // The offset of row k in the vector of values.
   size_t value_at(TableId table, Key k) const {
     return tables_[table.value].value_at + size_t{k.value} * tables_[table.value].width;
   }
@@ -87,10 +76,8 @@ class ReplicaLayout {
 // The arrays in which one worker's program keeps its model.
 struct BorrowedMemory {
   std::vector<std::span<float>> parameters;  // the rows of its replica
-  // Values that are not trained, such as the running variance of batch normalisation. They are
-  // averaged only when the exact mean of all replicas is computed, as for evaluating or saving the
-  // model. The scheme's other exchanges leave them out, because compression or momentum could, for
-  // example, make a variance negative.
+  // Untrained values, such as batch normalisation's variance. They are averaged only in the exact
+  // mean, because compression or momentum could, for example, make a variance negative.
   std::vector<std::span<float>> statistics;
 };
 
@@ -108,7 +95,6 @@ class Replica {
 
   // Copies the rows into values(), which discards what exchanges have added to the values.
   void start_from_rows();
-  // Whether start_from_rows() has been called, and forget_values() not since then.
   bool has_started() const { return has_started_; }
   // Declares that values() must not be used until the next start_from_rows().
   void forget_values() { has_started_ = false; }
@@ -122,7 +108,6 @@ class Replica {
  private:
   // `contiguous` points to the rows if they have the layout of the values. Otherwise it is nullptr.
   void allocate_values(size_t count, float* contiguous, bool floating);
-  // As ReplicaLayout::for_each_run(), for the rows of this replica.
   template <class F>
   void for_each_run(F&& f) const;
 
@@ -138,13 +123,9 @@ class Replica {
 // The replicas of one node's workers, and the mean over all workers of the job.
 class ReplicaSet {
  public:
-  // `place` holds this node's number and the numbers of nodes and workers. `options` has the
-  // averaging scheme and its settings. Throws Error if the model has no parameters, or if
-  // `options.merge`, which says for each table how the scheme "merge" combines the nodes' changes,
-  // does not match the tables.
+  // Throws Error if the model has no parameters, or if `options.merge` does not match the tables.
   ReplicaSet(std::vector<TableSpec> tables, Place place, AverageOptions options);
-  // `memory` has one entry for each worker of this node. These replicas are borrowed, and such a
-  // set has no layout() and no mean().
+  // Borrows one entry of `memory` for each local worker. Such a set has no layout() and no mean().
   ReplicaSet(std::vector<BorrowedMemory> memory, Place place, AverageOptions options);
 
   bool is_borrowed() const { return layout_.tables().empty(); }
@@ -153,35 +134,30 @@ class ReplicaSet {
   const AverageOptions& options() const { return options_; }
   const ReplicaLayout& layout() const { return layout_; }
 
-  // The membership (the set of nodes) has changed: the workers of this node keep their replicas and
-  // get new WorkerIds.
+  // After a membership change the workers keep their replicas and get new WorkerIds.
   void move_to(Place place) { place_ = place; }
   // Whether this node has joined a running job and has not yet received the mean of the others.
   bool lacks_model() const { return lacks_model_; }
   void on_model_received() { lacks_model_ = false; }
-  // Whether this node has joined a running job. This stays true when the mean has arrived.
+  // Stays true when the mean has arrived.
   bool joined_running_job() const { return joined_running_job_; }
   void on_joining_running_job() { joined_running_job_ = lacks_model_ = true; }
 
-  // With compression, workers send differences from values that sender and receiver both know
-  // (schemes/link_copies.h). These shared values start as common_start(), which is the initial
-  // model, or the mean at the last membership change. It is empty if the scheme does not need it.
+  // The initial model, or the mean at the last membership change. The public copies of
+  // schemes/link_copies.h start from it. It is empty if the scheme does not need it.
   std::span<const float> common_start() const { return common_start_; }
   // Does nothing if the scheme does not need common_start().
   void set_common_start(std::span<const float> values);
 
-  // The momentum of the outer optimiser, with which a scheme such as DiLoCo applies the workers'
-  // mean change. It has one float for each value. It is kept here so that it outlives a membership
-  // change. It is empty until a scheme that has momentum begins.
+  // The outer optimiser's momentum, which is kept here to outlive a membership change. It is empty
+  // until a scheme that has momentum begins.
   std::vector<float>& momentum() { return momentum_; }
   void set_momentum(std::span<const float> values) {
     momentum_.assign(values.begin(), values.end());
   }
 
-  // Whether the worker runs on this node.
   bool here(WorkerId worker) const { return place_.node_of(worker) == place_.self; }
-  // Whether the workers of a node share one replica, as they do under the scheme `merge`, in which
-  // the nodes periodically combine their changes (schemes/merging.h).
+  // Whether the workers of a node share one replica.
   bool shared() const { return options_.rule.merges(); }
   Replica& of(WorkerId worker) const {
     return *replicas_[shared() ? 0 : worker.value - place_.first_worker().value];
@@ -196,14 +172,13 @@ class ReplicaSet {
   AverageOptions options_;
   ReplicaLayout layout_;
   std::vector<std::unique_ptr<Replica>> replicas_;
-  std::vector<float> common_start_;  // kept only if compression needs it
+  std::vector<float> common_start_;
   std::vector<float> momentum_;
   bool joined_running_job_ = false;
   bool lacks_model_ = false;
   Arena<float> mean_;
 };
 
-// A hash of the values' bits, by which nodes check that their replicas are equal.
 uint64_t fingerprint_of(std::span<const float> values);
 
 // Whether the replicas are floating (see Replica): exchanges change a worker's values while it

@@ -56,8 +56,6 @@ bool TreeRule::on_tree_message(uint32_t from, Kind kind, uint32_t round, uint32_
   return false;
 }
 
-// Once all edges of this subtree have been used in the cycle, the root begins the next cycle and
-// any other worker reports to its parent.
 void TreeRule::check_subtree() {
   if (reported_ || edges_.empty()) return;
   uint32_t next_cycle = 0;

@@ -1,11 +1,7 @@
-// Termination detection for training in which workers average their models with their neighbours in
-// a graph, in numbered rounds (neighbour_rounds.h). It lets a worker learn that all workers have
-// finished all rounds before a given one.
-//
-// A pass over the data may end only when no exchange of models is in flight, but each worker sees
-// only its neighbours. A worker that runs out of data therefore sends a query, which names a round,
-// along a spanning tree. The receiver forwards the query to its other tree neighbours, and answers
-// when it has itself finished all rounds before the named one, and those neighbours have answered.
+// Termination detection for neighbour_rounds.h. A pass may end only when no exchange is in flight,
+// but each worker sees only its neighbours. An idle worker therefore sends a query that names a
+// round along a spanning tree. A receiver forwards it, and answers when it has finished all earlier
+// rounds and its other tree neighbours have answered.
 #pragma once
 
 #include <cstdint>
@@ -19,21 +15,18 @@ namespace hemiola {
 // The state of one worker.
 class EndedRounds {
  public:
-  // `worker` is the number of this worker. REQUIRES: `tree` is a spanning tree of the workers.
+  // REQUIRES: `tree` is a spanning tree of the workers.
   EndedRounds(const Graph& tree, uint32_t worker);
 
   // This worker has finished all rounds before `round`, which never decreases.
   void reached(uint32_t round);
-  // Starts a query that asks whether all workers have finished the rounds before `round`.
   void ask(uint32_t round);
   // Whether this worker knows that all workers have finished the rounds before `round`.
   bool all(uint32_t round) const;
 
-  // Handles a query (Kind::ask_ended) or an answer (Kind::ended) from another worker. Returns false
-  // if the message is invalid.
+  // Handles Kind::ask_ended and Kind::ended. Returns false if the message is invalid.
   bool on_tree_message(uint32_t from, Kind kind, uint32_t round);
 
-  // Returns the messages that have accumulated since the last call, which the caller must send.
   std::vector<TreeMessage> take_tree_messages() { return std::exchange(outgoing_, {}); }
 
  private:

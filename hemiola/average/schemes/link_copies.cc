@@ -15,8 +15,7 @@ struct LinkHead {
   float share = 1;  // of the difference's squared norm that the message removes
 };
 
-// Computes the scale and the share (link_copies.h). If a value is not finite, both are 1, so that
-// the value is passed on unchanged and the receiver notices it.
+// If a value is not finite, both are 1, so that it is passed on and the receiver notices it.
 LinkHead fit_scale_and_share(std::span<const float> change, std::span<const float> decoded) {
   double dq = 0, dd = 0, qq = 0;
   for (size_t i = 0; i < change.size(); ++i) {

@@ -10,8 +10,7 @@
 namespace hemiola {
 namespace {
 
-// A membership of `nodes` nodes that stay, followed by `leaving` nodes that leave. Each node has
-// two workers.
+// `nodes` nodes that stay are followed by `leaving` nodes. Each has two workers.
 class MeanAtStartTest : public testing::Test {
  protected:
   void make(const char* rule, uint32_t nodes, uint32_t leaving) {
@@ -33,7 +32,6 @@ class MeanAtStartTest : public testing::Test {
   }
   std::span<float> values(uint32_t node, uint32_t worker) { return replica(node, worker).values(); }
 
-  // Computes the mean. Nodes that stay run a MeanAtStart, and those that leave an AverageLeaver.
   void run() {
     std::vector<std::unique_ptr<MeanAtStart>> means;
     std::vector<std::unique_ptr<AverageLeaver>> leavers;

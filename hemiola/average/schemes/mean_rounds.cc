@@ -78,7 +78,6 @@ void MeanRounds::try_round(Outbox& out) {
   if (reduction_.begin(part_, static_cast<double>(parts.size()), out)) end_round(out);
 }
 
-// This node's contribution to the mean is the sum of its workers' values, or of their changes.
 void MeanRounds::gather(std::span<const WorkerId> parts) {
   if (sum_.empty()) {
     part_ = replica_group_.values(replica_group_.local()[0]);
@@ -107,7 +106,6 @@ void MeanRounds::end_round(Outbox& out) {
   for (const WorkerId w : due) replica_group_.release(w, out);
 }
 
-// Turns the mean change into the next model.
 void MeanRounds::apply_outer_optimizer(std::span<float> change) {
   const auto rate = static_cast<float>(replica_group_.options().outer_rate);
   const auto momentum_factor = static_cast<float>(replica_group_.options().outer_momentum);

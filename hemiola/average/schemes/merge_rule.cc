@@ -71,8 +71,7 @@ void MergeRule::begin(const TableSpec& table, std::span<const float> before,
   step_ratios_.resize(rows_);
 }
 
-// Computes c for each row. Rows of one value have their own loops, because a table can have
-// millions of them.
+// Rows of one value have their own loops, because a table can have millions of them.
 void MergeRule::compute_step_ratios(const float* changes, const std::vector<float>& shares) {
   const size_t sampled = std::min(width_ - values_, kSampledSums);
   const float rate =
@@ -100,7 +99,6 @@ void MergeRule::compute_step_ratios(const float* changes, const std::vector<floa
   }
 }
 
-// Calls f(element of sum_, its index, sqrt(S + dS)) for each value of a row.
 template <class F>
 void MergeRule::for_each_with_adagrad_weight(size_t row, const float* changes, F&& f) {
   const size_t at = row * width_, n = values_;

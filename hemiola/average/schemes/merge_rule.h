@@ -1,26 +1,17 @@
-// Combines the changes that several nodes have made to the same rows of a parameter matrix (a
-// table) into one change. The synchronisation scheme `merge`, a variant of local SGD, uses it
-// (merging.h).
+// Combines several nodes' changes to the same rows, for the scheme `merge` (merging.h).
 //
-// The right result lies between the sum and the mean of the changes. If each node has moved a row
-// only a little, the changes should add up. If each node has already brought the row close to its
-// optimum, they are the same change and should count once. MergePlan::Rule selects the estimate:
+// Small changes should add up. If each node has already brought a row close to its optimum, they
+// are the same change and should count once. MergePlan::Rule selects the estimate:
 //
 // - mean: the mean, weighted by each node's number of examples.
-// - adagrad: AdaGrad's sum of squared gradients S estimates the curvature. Suppose that a node's
-//   training steps added dS to S, and let c = rate * dS / sqrt(S + dS), where `rate` is
-//   proportional to the learning rate (see MergePlan::rate). With a constant gradient these steps
-//   would cover about c times the distance to the optimum. Since the gradient shrinks on the way,
-//   they cover about c / (1 + c) of it. The same formula, applied to the steps of all nodes
-//   together, gives the fraction that one process would have covered. The sum of the changes is
-//   multiplied by that fraction, and divided by the sum of the nodes' fractions. The nodes' dS are
-//   added unscaled. If a row has several parameters, each with its own S, a node's change is
-//   weighted by sqrt(S + dS), because AdaGrad's first step is as long for a tiny gradient as for a
-//   large one. If the caller provides the curvature (the second derivative of the loss), its
-//   product with the node's fraction of all examples replaces dS in the numerator of c.
-// - short_sum: for embeddings without AdaGrad's S. A row's changes add up while the Euclidean norm
-//   of their sum is at most 1.2. A larger sum is clipped to that norm, or to the largest norm of
-//   one node's change if that is more.
+// - adagrad: if a node added dS to AdaGrad's sum S, let c = MergePlan::rate * dS / sqrt(S + dS).
+//   Its steps cover about c / (1 + c) of the distance to the optimum. The sum of the changes is
+//   multiplied by this fraction for all nodes' steps together, and divided by the sum of the nodes'
+//   own fractions. The dS are added unscaled. In a row with several S, a node's change is weighted
+//   by sqrt(S + dS), because AdaGrad's first step is as long for a tiny gradient as for a large
+//   one. A given curvature, times the node's share of the examples, replaces dS in c's numerator.
+// - short_sum: for embeddings without S. The sum of a row's changes is clipped to the norm 1.2, or
+//   to the largest norm of one node's change if that is more.
 #pragma once
 
 #include <span>
@@ -31,14 +22,12 @@
 
 namespace hemiola {
 
-// `plan` holds the rule and its parameters. Throws Error if one of its per-row arrays does not
-// match a table's number of rows, if the rule needs AdaGrad sums that the tables lack, or if the
-// plan has a curvature for rows other than those that MergeRule::begin() allows.
+// Throws Error if the plan's per-row arrays do not match the tables, if its rule needs AdaGrad sums
+// that they lack, or if it has a curvature that MergeRule::begin() does not allow.
 void check_merge_plan(const MergePlan& plan, std::span<const TableSpec> tables);
 
 // Call begin(), then add() for each node, and then end(). All spans hold the same rows of one
-// table, without padding. A row consists of its *values* (parameters), followed by the optimiser's
-// state.
+// table, with their optimiser state and without padding.
 class MergeRule {
  public:
   explicit MergeRule(const MergePlan& plan) : plan_(plan) {}

@@ -184,8 +184,7 @@ void NeighbourRounds::try_close_round(Member& m, Outbox& out) {
   raise_closed(m, m.round + 1, m.id, out);
 }
 
-// Forwards the decision that a round is closed. A worker that is not ready for the round sends
-// `skip` instead, which implies that the round is closed.
+// A worker that is not ready for the round sends `skip` instead, which implies that it is closed.
 void NeighbourRounds::raise_closed(Member& m, uint32_t closed, WorkerId received_from,
                                    Outbox& out) {
   if (closed <= m.closed) return;

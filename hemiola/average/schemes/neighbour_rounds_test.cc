@@ -1,5 +1,4 @@
-// These tests run one worker of two, and play the other one by hand. Whole jobs are tested in
-// tests/averaging/average_consensus_test.cc, average_backup_test.cc, average_rounds_loss_test.cc.
+// These tests run one worker of two, and play the other one by hand.
 #include "hemiola/average/schemes/neighbour_rounds.h"
 
 #include <gtest/gtest.h>

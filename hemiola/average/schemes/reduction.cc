@@ -125,8 +125,7 @@ bool Reduction::begin(std::span<float> values, double weight, Outbox& out) {
   return is_complete;
 }
 
-// Builds a message with the floats, encoded if there is a codec. The codec's random numbers depend
-// only on the round and the chunk, so the result does not depend on timing.
+// The codec's random numbers depend only on the round and the chunk, and so not on timing.
 Bytes Reduction::make_message(const ChunkHead& head, std::span<const float> floats) {
   const size_t max_bytes = codec_ ? codec_->bytes_for(floats.size()) : floats.size_bytes();
   MutableBytes body(sizeof head + (floats.empty() ? 0 : max_bytes));
@@ -164,7 +163,6 @@ void Reduction::send_next_part(NodeId to, Outbox& out) {
   out.send(to, Kind::chunk_part, make_message(head, {&values_[chunks_[p].from], count}));
 }
 
-// Checks the size and weight of a message for this chunk. The codec checks the rest.
 bool Reduction::fits(const Chunk& chunk, const Bytes& body, double weight) const {
   if (!std::isfinite(weight) || weight < 0) return false;
   const size_t size = payload_bytes(body).size();
@@ -209,7 +207,6 @@ bool Reduction::take_mean(const Envelope& message, const ChunkHead& head, Outbox
   return end_chunk();
 }
 
-// Copies the values of a body into `sum`, or adds them.
 void Reduction::copy_or_add(const Bytes& body, bool first, std::span<float> sum) const {
   if (codec_) {
     const auto message = payload_bytes(body);
@@ -241,7 +238,6 @@ bool Reduction::add_up(uint32_t p, Gathered& gathered, Outbox& out) {
   return end_chunk();
 }
 
-// Computes the mean of a chunk, stores it in values_, and returns it as a message.
 Bytes Reduction::mean(const ChunkHead& head, const Gathered& gathered, double own_weight) {
   const Chunk& chunk = chunks_[head.chunk];
   float* own = &values_[chunk.from];

@@ -52,7 +52,6 @@ class MutableBytes {
   size_t size() const { return size_; }
   std::span<std::byte> span() { return {block_.get(), size_}; }
 
-  // The first `used` bytes become the content of the Bytes.
   Bytes freeze(size_t used) && { return Bytes(std::move(block_), 0, used); }
   Bytes freeze() && { return Bytes(std::move(block_), 0, size_); }
 

@@ -8,7 +8,6 @@
 namespace hemiola {
 namespace {
 
-// Runs `work(thread)` on `count` threads at once and waits for all.
 template <class Work>
 void on_threads(size_t count, Work work) {
   std::vector<std::thread> threads;

@@ -1,6 +1,4 @@
-// Loads libcurl when it is first used. It is not linked, because it depends on 25 other libraries,
-// and only the etcd client needs it. That client stores the list of a job's nodes in etcd, if the
-// user has set `cluster.etcd`.
+// Loads libcurl on first use, because it depends on 25 other libraries and only etcd needs it.
 #pragma once
 
 #include <curl/curl.h>
@@ -13,7 +11,6 @@
 
 namespace hemiola::net {
 
-// The address of the libcurl function `name`. Throws Error if this machine has no libcurl.
 inline void* curl_function(const char* name) {
   static void* const library = [] {
     void* usual = ::dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
@@ -32,8 +29,6 @@ inline void* curl_function(const char* name) {
 
 namespace hemiola::net {
 
-// Sets the options that all connections to etcd have in common. `access` names the files for TLS:
-// the certificate authority, and this client's certificate and private key.
 inline void set_connection_options(CURL* curl, const EtcdAccess& access) {
   constexpr long kConnectMs = 1000;
   const auto set = HEMIOLA_CURL(easy_setopt);

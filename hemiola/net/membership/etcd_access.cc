@@ -16,7 +16,6 @@
 namespace hemiola::net {
 namespace {
 
-// Throws Error unless `loaded` is true, which means that OpenSSL has accepted the file.
 void require_file(bool loaded, const std::string& setting, const std::string& path,
                   const std::string& expected) {
   ERR_clear_error();

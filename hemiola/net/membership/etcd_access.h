@@ -15,8 +15,7 @@ struct EtcdAccess {
   std::string key;   // the private key of `cert`
 };
 
-// Splits a list such as "http://a:2379/, http://b:2379" into addresses, and drops their trailing
-// slashes. Throws Error if the list is malformed.
+// Splits the list at commas and drops trailing slashes. Throws Error if it is malformed.
 std::vector<std::string> etcd_endpoints(const std::string& list);
 
 // Throws Error if `endpoints` is malformed, only one of `cert` and `key` is set, a file is given

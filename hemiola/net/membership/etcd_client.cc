@@ -101,7 +101,6 @@ class EtcdClient::Http {
   Http(const Http&) = delete;
   Http& operator=(const Http&) = delete;
 
-  // Returns the body of the response. On failure it returns nullopt and sets `failure`.
   std::optional<std::string> post(const std::string& url, const std::string& request,
                                   Failure& failure) {
     body_.clear();

@@ -24,31 +24,26 @@ namespace hemiola::net {
 // another may cancel a call by setting the flag `ended` that was passed to the constructor.
 class EtcdClient {
  public:
-  // `access` has the addresses of the members (the endpoints) and the paths of the files for TLS.
-  // Throws Error if the endpoints are not a list of addresses, or if libcurl is not installed.
+  // Throws Error if the endpoints are malformed or libcurl is missing.
   EtcdClient(const EtcdAccess& access, const std::atomic<bool>* ended);
   ~EtcdClient();
 
   // A linearisable read of the key's value and metadata.
   std::optional<KeyEntry> get(const std::string& key);
-  // Compare-and-swap: writes if `revision` is still that of the key's last change (0 for a missing
-  // key), and returns whether it did. The key is attached to `lease`.
+  // Writes if `revision` is still the key's (0 for a missing key), and returns whether it did.
   std::optional<bool> compare_and_swap(const std::string& key, int64_t revision,
                                        const std::string& value, int64_t lease);
 
-  // Creates a lease and returns its id. etcd deletes keys with this lease when nobody has renewed
-  // the lease for `duration`.
+  // Creates a lease and returns its id.
   std::optional<int64_t> lease(std::chrono::seconds duration);
   bool renew(int64_t lease);  // false if the lease has expired or no member has answered
 
   const std::string& why() const { return why_; }
-  // After a call has failed: whether every attempt failed because the client or the etcd member
-  // rejected the other's TLS certificate.
+  // Whether every attempt of a failed call ended with a certificate that either side rejected.
   bool certificate_rejected() const { return certificate_rejected_; }
 
  private:
   class Http;
-  // Posts `request` to `path`, and returns the result of calling `read` on the JSON response.
   template <class Read>
   auto post(const char* path, const Json& request, Read&& read)
       -> std::optional<decltype(read(request))>;

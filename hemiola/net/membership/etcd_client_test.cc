@@ -11,8 +11,7 @@ namespace {
 
 using std::chrono::seconds;
 
-// Repeats `call` until it returns a value, up to about 100 times, because etcd answers only while
-// it has a quorum.
+// etcd answers only while it has a quorum.
 template <class F>
 auto retry_until_answered(F&& call) {
   for (int tries = 0; tries < 100; ++tries) {

@@ -1,5 +1,4 @@
-// Implements SharedKey (shared_key.h) with a key in an etcd cluster. A SharedKey is one value that
-// several nodes read, and replace by compare-and-swap.
+// A SharedKey in etcd.
 #pragma once
 
 #include <atomic>
@@ -11,9 +10,8 @@
 
 namespace hemiola::net {
 
-// `access` has the addresses of the etcd servers and the TLS files, and `key` is the name of the
-// key. Another thread may set *ended to cancel the current request to etcd and all later ones;
-// `ended` must not be null. Throws Error if the addresses are malformed or libcurl is missing.
+// Another thread may set *ended, which must exist, to cancel the current request and all later
+// ones. Throws Error if the endpoints are malformed or libcurl is missing.
 std::unique_ptr<SharedKey> key_in_etcd(const EtcdAccess& access, const std::string& key,
                                        const std::atomic<bool>* ended);
 

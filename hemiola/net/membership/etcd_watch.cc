@@ -19,7 +19,6 @@ constexpr long kIdleSeconds = 5, kProbeSeconds = 2;
 
 }  // namespace
 
-// The HTTP connection of the watch, which notes whether any data have arrived.
 class EtcdWatch::Stream {
  public:
   explicit Stream(const EtcdAccess& access)
@@ -53,8 +52,7 @@ class EtcdWatch::Stream {
     if (std::exchange(open_, false)) HEMIOLA_CURL(multi_remove_handle)(multi_, curl_);
   }
 
-  // Returns true if data have arrived since the last call. Their content is ignored, because
-  // EtcdClient reads the key anyway.
+  // The content is ignored, because EtcdClient reads the key anyway.
   bool take_has_received() {
     int running = 0;
     HEMIOLA_CURL(multi_perform)(multi_, &running);

@@ -35,7 +35,6 @@ std::string text_of(const Membership& membership) {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
 
-// The membership in an entry, or nullopt if the key is missing or its value is not authentic.
 std::optional<Membership> membership_in(const KeyEntry& entry, const MembershipSigner& signer) {
   const auto content = signer.verify(entry);
   return content ? decode_membership(Bytes::copy_of(*content)) : std::nullopt;
@@ -124,8 +123,7 @@ class ExternalStore final : public MembershipStore {
     report_loss(*entry);
   }
 
-  // Reads the key, and updates what this process knows about it. Returns nullopt if the store does
-  // not answer.
+  // Also updates what this process knows about the key. Returns nullopt without an answer.
   std::optional<KeyEntry> read() {
     const auto asked = steady_clock::now();  // the process may be suspended during the call
     const auto entry = key_->get();
@@ -156,9 +154,8 @@ class ExternalStore final : public MembershipStore {
 
   bool leaves_repair_to_others() const { return !stored_ && steady_clock::now() < repair_from_; }
 
-  // Reports why there is no membership, once for each time that it goes missing. The loss of a
-  // membership without this process is not reported, because it is expected to expire when all of
-  // its members have failed.
+  // Reports each loss once, and only to members, because a membership is expected to expire when
+  // all its members have failed.
   void report_loss(const KeyEntry& entry) {
     if (stored_) loss_reported_ = false;
     const bool forged = !stored_ && !entry.value.empty();
@@ -169,9 +166,7 @@ class ExternalStore final : public MembershipStore {
                              : key_->name() + " has lost the membership"});
   }
 
-  // Whether the proposal may replace the stored membership. Another run may be at the same
-  // generation, so the two memberships must also have a process in common. The first membership of
-  // a run may replace that of a job that is over.
+  // Another run may be at the same generation, so the memberships must also share a process.
   static bool may_follow(const Outbox::Proposal& proposal, const Membership& stored) {
     if (stored.over())
       return proposal.after == Generation{0} && proposal.membership.generation == Generation{1};
@@ -199,8 +194,7 @@ class ExternalStore final : public MembershipStore {
     return replace(entry, membership, lease);
   }
 
-  // Signs the membership and writes it, unless the key has changed since `entry`. The result is as
-  // for write().
+  // The result is as for write().
   bool replace(KeyEntry entry, const Membership& membership, int64_t lease) {
     if (entry.revision == 0) {
       // A signature covers the revision that created the key, so the key is first created with an
@@ -222,8 +216,7 @@ class ExternalStore final : public MembershipStore {
     key_->renew(lease);
   }
 
-  // If this node leads the job, stores a membership that says that the job is over. The key is not
-  // deleted, because a node that was suspended would then restore its old membership.
+  // The key is not deleted, because a node that was suspended would restore its old membership.
   void record_job_over() {
     const auto entry = read();
     // The key may belong to another run by now, whose leader has the same node id as this process.
@@ -256,9 +249,9 @@ class ExternalStore final : public MembershipStore {
   bool finished_ = false;                     // the argument of job_over()
 
   // Only thread_ uses the following members.
-  std::optional<int64_t> reported_revision_;  // the revision that was reported last
+  std::optional<int64_t> reported_revision_;
   bool outage_reported_ = false;
-  bool loss_reported_ = false;  // see report_loss()
+  bool loss_reported_ = false;
   KeyEntry last_read_;
   std::optional<Membership> stored_;        // the authentic membership in last_read_
   Membership newest_;                       // the last authentic membership that was read

@@ -44,7 +44,6 @@ class UnauthorisedWriter {
   EtcdClient client_;
 };
 
-// One node's connection to the store, with the events that it has reported.
 struct ObservedStore {
   explicit ObservedStore(const EtcdForTest& etcd) : ObservedStore(place_in(etcd)) {}
   explicit ObservedStore(const ExternalStorePlace& place)
@@ -57,7 +56,6 @@ struct ObservedStore {
       changed.notify_all();
     });
   }
-  // Waits until `condition` is true. Returns false if that takes more than 20 s.
   template <class F>
   bool await(F&& condition) {
     std::unique_lock lock(mutex);
@@ -76,7 +74,6 @@ struct ObservedStore {
       return !l.memberships.empty() && l.memberships.back().generation == Generation{generation};
     });
   }
-  // Proposes the membership once the store answers, and waits until it is stored.
   bool propose_and_await(Generation after, const Membership& membership) {
     if (!await([](const ObservedStore& l) { return !l.memberships.empty(); })) return false;
     store->propose({after, membership});

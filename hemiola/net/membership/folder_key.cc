@@ -139,8 +139,7 @@ class FolderKey final : public SharedKey {
     return expired ? supersede(newest) : entry;
   }
 
-  // Writes an empty value as the next revision after `revision`. Returns the entry of that
-  // revision, which another process may have written first.
+  // Writes an empty next revision and returns its entry, which another process may have written.
   KeyEntry supersede(int64_t revision) {
     write_revision(revision + 1, "", 0);
     time_t modified = 0;

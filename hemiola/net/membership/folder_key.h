@@ -1,27 +1,16 @@
-// Implements a SharedKey (shared_key.h) in a folder that all machines of a job have mounted. Like a
-// key in etcd, a SharedKey is one value that processes read and replace by compare-and-swap. Jobs
-// store the list of their current nodes in one.
+// A SharedKey in a folder that all machines have mounted.
 //
-// Locks are unreliable on network file systems, but link() is atomic on them: it fails if the name
-// exists, and the file server decides that. So each write of the key is a file whose name is its
-// revision (the number of the write), and the file with the highest revision holds the current
-// value. To replace revision 7, a process writes a temporary file and links it to the name 8, which
-// only one process can do. The processes never remove these files, because a slow one could
-// otherwise create a revision for the second time. The cache of the file system's client may delay
-// what a process reads, but a write that is based on an outdated read fails.
+// Locks are unreliable on network file systems, but link() is atomic. So each write is a file named
+// after its revision, to which only one process can link its draft. The files are never removed, or
+// a slow process could create a revision again. Reads may be stale, but a write based on one fails.
 //
-// A file begins with the duration of its lease, after which the value expires. The lease runs from
-// the file's modification time. Readers compare that time with the modification time of a file that
-// they create, so on NFS the machines' clocks need not agree. A reader that finds the lease expired
-// writes an empty value as the next revision, which makes the expiry the same event for all
-// processes.
+// A file begins with the duration of its lease, which runs from its modification time. Readers
+// compare that with the time of a file that they create, so clocks need not agree. A reader that
+// finds the lease expired, or files deleted, writes an empty value after the highest revision that
+// it has seen. All processes thus agree on the expiry, and none returns to an older value.
 //
-// If someone else deletes files, a reader likewise writes an empty value after the highest revision
-// that it has seen, so it never returns to an older value. Unlike in etcd, however, a revision
-// number can be used again once its file is gone. An attacker with write access could thus remove
-// the files during one execution of a job, and put them back during the next, which would then read
-// an old value. The sub-folder with the key's files is therefore created with permissions only for
-// the user who owns it.
+// Unlike in etcd, a revision can recur once its file is gone, so an attacker could replay the files
+// of an earlier run. The key's sub-folder is therefore accessible only to its owner.
 #pragma once
 
 #include <memory>

@@ -1,7 +1,5 @@
-// The server on the Unix socket at which nodes read the *membership*, the list of the job's nodes,
-// and propose a new membership. The client is membership_service_at() in membership_store.h. This
-// class only carries messages. Its caller accepts or refuses the proposals, or forwards them to the
-// process that launched the job.
+// The server for membership_service_at(). It only carries messages: its caller decides on the
+// proposals, or forwards them to the supervisor.
 #pragma once
 
 #include <poll.h>
@@ -17,8 +15,6 @@
 
 namespace hemiola::net {
 
-// Whether the proposal may replace the stored membership, as in a compare-and-swap. A generation is
-// the sequence number of a membership, and `after` is the one that the proposer expects to replace.
 inline bool may_replace(const Outbox::Proposal& proposal, const Membership& stored) {
   return proposal.after == stored.generation && proposal.membership.generation > proposal.after;
 }
@@ -46,7 +42,7 @@ class MembershipServer {
  private:
   struct Client {
     Fd fd;
-    MembershipFrameReader reader;  // splits the received bytes into proposals
+    MembershipFrameReader reader;
   };
 
   Fd listener_;

@@ -169,8 +169,7 @@ class Service {
     return out && !error;
   }
 
-  // Removes the outdated file. A restarted service then has no membership, and the nodes restore
-  // it.
+  // A restarted service then has no membership instead of an old one, and the nodes restore it.
   void discard_file(int error) {
     ::unlink(file_.c_str());
     if (std::exchange(warned_, true)) return;

@@ -49,7 +49,6 @@ class MembershipStoreTest : public testing::Test {
   pid_t service_ = 0;
 };
 
-// One node's connection to the service, with the events that it has reported.
 struct ObservedService {
   explicit ObservedService(const std::string& path) : store(membership_service_at(path)) {
     store->start([this](Event event) {
@@ -60,7 +59,6 @@ struct ObservedService {
       changed.notify_all();
     });
   }
-  // Waits until `condition` is true. Returns false if that takes more than 10 s.
   template <class F>
   bool await(F&& condition) {
     std::unique_lock lock(mutex);

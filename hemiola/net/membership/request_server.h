@@ -1,6 +1,5 @@
-// A minimal request-response protocol between two processes on one machine. Each connection carries
-// one string in each direction, over a Unix socket. Clients are not authenticated, so the socket
-// must be in a folder that other users cannot access.
+// One request and one response per connection, over a Unix socket. Clients are not authenticated,
+// so the socket must be in a folder that other users cannot access.
 #pragma once
 
 #include <functional>
@@ -11,7 +10,6 @@
 
 namespace hemiola::net {
 
-// The server's side.
 class RequestServer {
  public:
   // Listens at the Unix socket `path`, and removes it on destruction. Throws Error.
@@ -21,8 +19,7 @@ class RequestServer {
   RequestServer& operator=(const RequestServer&) = delete;
 
   int fd() const { return listener_.get(); }  // readable when a request waits
-  // Answers all pending requests, each with what `answer` returns for its text. A client that sends
-  // nothing delays this by up to 2 s.
+  // Answers all pending requests. A client that sends nothing delays this by up to 2 s.
   void serve(const std::function<std::string(const std::string&)>& answer);
 
  private:
@@ -30,8 +27,7 @@ class RequestServer {
   Fd listener_;
 };
 
-// The client's side: sends `request` and returns the answer. Returns nullopt if nobody listens at
-// `path`, and an empty string if no answer came within 2 s.
+// Returns nullopt if nobody listens at `path`, and an empty string without an answer within 2 s.
 std::optional<std::string> send_request(const std::string& path, const std::string& request);
 
 }  // namespace hemiola::net

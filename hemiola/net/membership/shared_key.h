@@ -1,6 +1,4 @@
-// One value that processes on several machines read, and replace by compare-and-swap. It is kept in
-// etcd or in a folder of a shared file system. external_store.h needs only this interface to store
-// the list of a job's nodes there.
+// One value that processes on several machines read, and replace by compare-and-swap.
 #pragma once
 
 #include <chrono>
@@ -10,13 +8,11 @@
 
 namespace hemiola::net {
 
-// The value of a key, with metadata as in etcd. A revision is a number that grows with every write
-// of the key, not necessarily by 1. A missing key has revision 0.
+// The metadata are as in etcd. Revisions grow, not necessarily by 1, and a missing key has 0.
 struct KeyEntry {
   std::string value;
   int64_t revision = 0;  // of its last change
-  int64_t lease = 0;  // the id of the lease with which it was written (SharedKey::lease); 0: none
-  // The revision at which the key was created.
+  int64_t lease = 0;     // 0: none
   int64_t create_revision = 0;
   int64_t version = 0;  // the number of writes since the key was created
 };
@@ -28,8 +24,7 @@ class SharedKey {
   virtual ~SharedKey() = default;
 
   virtual std::optional<KeyEntry> get() = 0;
-  // Compare-and-swap: writes if the key still has this revision, and returns whether it did. The
-  // value is written with `lease`, or without a lease if that is 0.
+  // Writes if the key still has this revision, and returns whether it did.
   virtual std::optional<bool> compare_and_swap(int64_t revision, const std::string& value,
                                                int64_t lease) = 0;
 
@@ -38,16 +33,15 @@ class SharedKey {
   virtual std::optional<int64_t> lease(std::chrono::seconds duration) = 0;
   virtual void renew(int64_t lease) = 0;
 
-  // Blocks until it is time to read the key again, because it has changed or a polling interval has
-  // passed. It also returns if wake() has been called since the previous wait().
+  // Blocks until the key has changed, a polling interval has passed, or wake() has been called
+  // since the previous wait().
   virtual void wait() = 0;
   virtual void wake() = 0;
 
   // Where the key is kept, for error messages: "etcd", or the folder.
   virtual std::string name() const = 0;
   virtual std::string why() const = 0;
-  // After a call has failed: throws Error if the cause is a wrong configuration, such as a rejected
-  // certificate or a folder that cannot be written to, so that retrying is futile.
+  // After a failed call, throws Error if retrying is futile, as with a rejected certificate.
   virtual void throw_if_misconfigured() const = 0;
 };
 

@@ -31,7 +31,6 @@ void RowAccess::find_own(std::span<const Key> keys, bool creates) {
                                                     : finder_.find(keys);
 }
 
-// Also lists in `fetch_` this node's rows that are leased out.
 void RowAccess::list_remote_keys(ReadTime time, std::span<const Key> keys) {
   remote_keys_.resize(keys.size());
   remote_positions_.resize(keys.size());
@@ -120,7 +119,6 @@ FetchCall* RowAccess::pull_parts() {
   return nullptr;
 }
 
-// Copies the fetched rows and this node's own.
 void RowAccess::finish_part() {
   const auto copy = vec().copy;
   const std::span<const Key> keys = pull_.keys.first(own_.size());

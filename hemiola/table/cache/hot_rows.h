@@ -1,12 +1,8 @@
-// Finds the *hot* rows of a distributed parameter table: those that this node uses so often that it
-// should always have a copy of them in its cache. A *use* is a worker's read of a row for which the
-// cache has no copy within the staleness bound, or its announcement that it will soon access the
-// row.
+// Finds the rows that this node uses so often that it should always have a copy. A use is a cache
+// miss or an intent.
 //
-// Counting the uses of every key (the number of a row) would take memory in proportion to the
-// table. This class uses the frequent items algorithm of Misra and Gries instead: it has a fixed
-// number of counters, and when they are all taken, it lowers them and forgets those that reach
-// zero. The counts also decay: they are halved whenever the hot rows are chosen anew.
+// Counting every key would take memory in proportion to the table, so this uses the frequent items
+// algorithm of Misra and Gries. The counts are halved whenever the hot rows are chosen anew.
 #pragma once
 
 #include <span>
@@ -19,18 +15,14 @@ namespace hemiola::table {
 
 class HotRows {
  public:
-  // `wanted` is the number of hot rows, and the most used ones are chosen. If `wanted` is
-  // Placement::kByThreshold (0), the rows with at least kHotThreshold uses per training step are
-  // hot instead, up to 16,384 of them. There are never more than `limit` hot rows.
+  // Chooses the `wanted` most used rows or, with Placement::kByThreshold, up to 16,384 that reach
+  // kHotThreshold. There are never more than `limit`.
   HotRows(uint32_t wanted, size_t limit);
 
-  // Counts one use of each of these rows.
   void count(std::span<const Key> keys);
-  // Reports that one of the node's workers has ended a training step, also called a clock.
   void tick() { ++clocks_; }
   bool is_hot(Key key) const { return hot_.find(key) != KeyIndex::kAbsent; }
 
-  // The rows that have become hot, and those that are no longer hot.
   struct Change {
     std::vector<Key> hot;
     std::vector<Key> cold;
@@ -40,8 +32,7 @@ class HotRows {
   Change reselect();
 
  private:
-  // A row becomes hot when its uses per training step reach kHotThreshold, and stays hot until they
-  // fall below kColdThreshold, so that rows near the threshold do not oscillate.
+  // In uses per step. The gap keeps rows near the threshold from oscillating.
   static constexpr double kHotThreshold = 0.02;
   static constexpr double kColdThreshold = 0.005;
 
@@ -50,11 +41,11 @@ class HotRows {
 
   const bool by_threshold_;
   const size_t max_hot_rows_;
-  KeyIndex counts_;         // a hash map from keys to their uses
-  KeyIndex hot_;            // the keys of the hot rows, used as a set
-  double clocks_ = 0;       // the number of steps, which decays like the counts
-  uint64_t counted_ = 0;    // uses since the last choice
-  uint64_t window_ = 4096;  // the next choice is made when counted_ reaches this
+  KeyIndex counts_;
+  KeyIndex hot_;          // used as a set
+  double clocks_ = 0;     // the number of steps, which decays like the counts
+  uint64_t counted_ = 0;  // uses since the last choice
+  uint64_t window_ = 4096;
 };
 
 }  // namespace hemiola::table

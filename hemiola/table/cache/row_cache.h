@@ -1,24 +1,12 @@
-// A node's cached copies of rows (vectors of parameters) that other nodes own. All workers of the
-// node share this cache, except under the setting "bsp strict" (bitwise reproducible synchronous
-// training), where each has its own. Each copy has an *entry* with its metadata, and an index maps
-// the keys of rows to entries.
+// A node's cached copies of rows, each in a numbered slot.
 //
-// A copy has a *value*, which workers read and change in place, and it may have a *base*: the value
-// that its owner knows, or will know when this node's pushes (messages with updates) have arrived.
-// The difference between value and base is what has not been sent to the owner yet. Copies have no
-// base if every update is sent to the owner at once. A worker *pins* the copies to which it holds
-// pointers, and these are not evicted.
+// Workers read and change a copy's value in place. Value minus base has not been sent to the owner
+// yet. A worker pins the copies to which it holds pointers, and these are not evicted.
 //
-// Thread safety: only the node's event loop, which handles its messages, changes the index and the
-// entries, under the exclusive lock if the change concerns what workers read: the index, an entry's
-// `state` and `complete`, and `rounds_`. The exceptions are the atomic fields `pins` and `used`,
-// which workers change too. Workers take the shared lock once for a list of keys. Values are
-// protected by latches, which are short-lived locks on rows.
-//
-// An entry is *temporary* (the owner keeps no record of the copy), *subscribed* (the owner
-// refreshes it, in batches called *rounds*), or *leased* (this node is the only subscriber, and may
-// delay sending its changes). A *clock* is a worker's number of completed training steps, and an
-// update belongs to the clock at which it was made.
+// Thread safety: only the event loop changes the index and the entries, apart from their atomic
+// fields. It takes the exclusive lock to change what workers read: the index, an entry's `state`
+// and `complete`, and `rounds_`. Workers take the shared lock once for a list of keys. Values are
+// protected by latches.
 #pragma once
 
 #include <atomic>
@@ -34,7 +22,7 @@ namespace hemiola::table {
 
 struct alignas(16) CacheEntry {
   enum class State : uint8_t {
-    free,     // the entry is unused
+    free,
     invalid,  // the copy must be fetched before it is read
     temporary,
     subscribed,
@@ -42,16 +30,14 @@ struct alignas(16) CacheEntry {
   };
 
   Key key;
-  // Where the log of sent pushes (PushLog) has this node's last update of the row, if one was
-  // pushed since the entry was made.
+  // This node's last update of the row in the PushLog, if there was one since the entry was made.
   RecordRef last_push;
-  // When the cache's eviction policy (CacheEvictor) next checks whether to drop the copy. Time is
-  // measured by adding up the steps of the workers that use this cache.
+  // In the ticks of CacheEvictor.
   int64_t next_review = 0;
   Clock complete;   // the copy contains all updates of clocks below this one
   Clock requested;  // the highest `complete` that an unanswered request has asked for
   NodeId owner;
-  uint32_t pulls_in_flight = 0;  // unanswered requests to the owner for this row
+  uint32_t pulls_in_flight = 0;
   std::atomic<uint32_t> pins{0};
   std::atomic<bool> used{false};  // accessed since the last refresh or check for eviction
   State state = State::free;
@@ -74,8 +60,7 @@ class RowCache {
   // record of the subscription.
   static size_t bytes_per_row(uint32_t row_length, bool with_base);
 
-  // `row_length` is in floats and `capacity` in rows. `with_base` says whether copies have a base,
-  // and `nodes` is the number of nodes in the job.
+  // `row_length` is in floats and `capacity` in rows.
   RowCache(uint32_t row_length, bool with_base, size_t capacity, uint32_t nodes);
 
   size_t capacity() const { return capacity_; }
@@ -88,7 +73,7 @@ class RowCache {
   }
   [[nodiscard]] std::unique_lock<std::shared_mutex> lock() { return std::unique_lock(mutex_); }
 
-  // Returns the *slot* (the number of the entry) of a key, or kNoSlot.
+  // Returns the key's slot, or kNoSlot.
   uint32_t find(Key key) const { return index_.find(key); }
   // The same for many keys, which is faster.
   void find(std::span<const Key> keys, std::vector<uint32_t>& slots) const;
@@ -98,8 +83,7 @@ class RowCache {
   }
   float* value(uint32_t slot) const { return reinterpret_cast<float*>(&entry(slot) + 1); }
   float* base(uint32_t slot) const { return value(slot) + stride_ / 2; }
-  // Call this at position `i` of a loop over `slots`. It loads a later entry into the processor's
-  // cache.
+  // Call this at position `i` of a loop over `slots`.
   [[gnu::always_inline]] void prefetch_ahead(std::span<const uint32_t> slots, size_t i) const {
     if (i + kPrefetchDistance >= slots.size() || slots[i + kPrefetchDistance] == kNoSlot) return;
     __builtin_prefetch(&entry(slots[i + kPrefetchDistance]));
@@ -114,9 +98,8 @@ class RowCache {
   }
   [[gnu::always_inline]] void prefetch_key(Key key) const { index_.prefetch(key); }
 
-  // The copy contains all updates of clocks below the result. A subscribed or leased copy is at
-  // least as complete as its owner's last round of refreshes, even if the round did not include its
-  // row.
+  // A subscribed or leased copy is at least as complete as its owner's last round, even if the
+  // round did not include its row.
   Clock complete(const CacheEntry& copy) const {
     return copy.is_subscribed() ? std::max(copy.complete, rounds_[copy.owner.value])
                                 : copy.complete;
@@ -143,7 +126,7 @@ class RowCache {
   const uint32_t shift_, mask_;  // split a slot into a chunk and a position in it
   mutable std::shared_mutex mutex_;
   KeyIndex index_;
-  ChunkPool pool_;                  // allocates the chunks
+  ChunkPool pool_;
   std::vector<std::byte*> chunks_;  // pieces of memory, each with 2^shift_ slots
   uint32_t slots_ = 0;
   std::vector<uint32_t> free_slots_;

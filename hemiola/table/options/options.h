@@ -1,14 +1,4 @@
-// The options of one distributed table (a matrix of parameters): its shape, how stale a read may be
-// (staleness.h), where its rows live (placement.h), and how they are compressed. All nodes must use
-// the same options. Each row has an *owner*, the node that stores it, and may have *backups* on
-// other nodes in case the owner fails. Other nodes cache *copies* of the row, and send their
-// updates to the owner in *pushes*. A *partition* is a group of rows that is owned, backed up and
-// moved as a unit.
-//
-// Under *rotation* (as in DSGD, the distributed SGD of Gemulla et al.) Hemiola moves whole
-// partitions of a table to the node that needs them, instead of single rows. It does so by storing
-// each partition of the model's table as one long row of a *rotated* table, and
-// TableOptions::rotated describes how such a row maps to the rows of the model.
+// The options of one table. They must be equal on all nodes.
 #pragma once
 
 #include <optional>
@@ -23,7 +13,7 @@
 
 namespace hemiola {
 
-// Deliberate defects: a test of the protocol must fail when it runs with one of them.
+// Deliberate defects for negative controls.
 enum class Sabotage : uint8_t {
   none,
   // Copies and updates:
@@ -33,13 +23,12 @@ enum class Sabotage : uint8_t {
   applied_twice,       // some pushes are applied twice
   acked_but_lost,      // some pushes are acknowledged but not applied
   residual_forgotten,  // the part of an update that lossy compression drops is never sent
-  // Leases and rotation. A *lease* is the right of one node, its *holder*, to change a row without
-  // telling the owner, until the owner *recalls* the row:
+  // Leases and rotation:
   recall_skipped,    // the owner sends out a leased row, or leases it again, without recalling it
   write_back_lost,   // a holder gives up a row without sending its changes
   write_back_twice,  // a holder sends the changes of a recalled row twice
   never_released,    // a node keeps unneeded copies for which the owner keeps sending new values
-  // Recovery (a push is safe when the backups contain it):
+  // Recovery:
   backup_skipped,        // pushes are reported safe without being sent to the backup
   resent_push_repeated,  // an owner applies resent pushes that it already has
   resend_skipped,        // pushes that were not safe are not sent again
@@ -48,10 +37,7 @@ enum class Sabotage : uint8_t {
   dropped_too_soon,      // an old backup is dropped before the new one is complete
 };
 
-// Keeps a sparse table, in which every 64-bit number is a key, from storing a row for every key
-// that it has ever seen. The rows of such a table end with one more float, the *growth column*,
-// which holds either the number of pushes that a row still needs to be created, or the number of a
-// training step since which the row has had no update (store/row_format.h).
+// Keeps a sparse table from storing a row for every key that it has ever seen.
 struct GrowthLimits {
   // The largest admit_after. Push counts up to it stay exact when rows are compressed to bf16.
   static constexpr uint32_t kMaxAdmitAfter = 255;
@@ -66,35 +52,29 @@ struct GrowthLimits {
 };
 
 struct TableOptions {
-  TableSpec spec;  // its name, shape and initial values
+  TableSpec spec;
   StalenessRule staleness;
   Placement placement;
   GrowthLimits growth;
 
-  // true: a thread locks a row to change it, so no change is lost. false: no locks; when two
-  // threads change the same float at once, one change may be lost (Hogwild).
+  // Without locks, concurrent changes of the same float may be lost (Hogwild).
   bool locks_rows = true;
 
-  // How updates and fetched rows are compressed. Bulk synchronous training that must be
-  // reproducible bit by bit (StalenessRule::strict) allows only uncompressed floats.
+  // A strict table allows only uncompressed floats.
   RowCoding coding;
 
-  // The least time between two backups of changed rows, so that repeated changes of a row travel
-  // together. A backup for which a worker waits is not delayed. Without a staleness bound this is
-  // also the least time between two refreshes of a node's cached copies, unless the placement is
-  // "static" (rows never move, and a node caches only those that it uses). A longer time can harm
-  // training, because nodes that change a frequently used row without seeing each other's changes
-  // all correct the same error of the model, and together move the row too far.
+  // The least time between two backups of changed rows, unless a worker waits for one. Without a
+  // staleness bound it is also the least time between two refreshes, unless the placement is
+  // "static". A longer time can harm training, because nodes that do not see each other's changes
+  // of a row all correct the same error, and together overshoot.
   Duration sync_interval = milliseconds(10);
-  // After a change of the membership (the set of nodes), the workers (training threads) wait until
-  // a table of up to this many bytes is spread evenly over the nodes and backed up. The partitions
-  // of a larger table are copied while the workers train.
+  // After a membership change, workers wait until a table of up to this size is balanced and backed
+  // up. A larger table is copied while they train.
   size_t large_bytes = size_t{16} << 20;
   Sabotage sabotage = Sabotage::none;
 
-  // Set if this table is rotated. Each of its rows then holds one whole partition of a table of the
-  // model, that is, many of the model's rows one after the other. See in_partitions(), and
-  // rotation/rotation.h for how they move.
+  // Each row of a rotated table holds one whole partition of a table of the model. See
+  // in_partitions().
   struct Rotated {
     TableSpec of;              // the table of the model
     RowPartitions partitions;  // the range of its rows that this table holds, and how it is divided
@@ -108,8 +88,7 @@ struct TableOptions {
     return rotated ? rotated->partitions.rows_in(static_cast<uint32_t>(key.value)) : 1;
   }
 
-  // Calls f(its key in the model's table, its floats) for each row of the model that is in row
-  // `key` of this table. `row` points to the floats of row `key`.
+  // Calls f(key in the model's table, floats) for each row of the model that is in row `key`.
   template <class Float, class F>
   void each_in(Key key, Float* row, F&& f) const {
     if (!rotated) return f(key, std::span(row, spec.row_length));
@@ -119,7 +98,6 @@ struct TableOptions {
       f(Key{rotated->partitions.first + k}, std::span(row, length));
     }
   }
-  // Writes the initial values of row `key` of this table to `row`.
   void initialise(Key key, float* row) const {
     each_in(key, row, [&](Key k, std::span<float> one) { initialise_row(model(), k, one); });
   }

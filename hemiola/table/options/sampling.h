@@ -1,8 +1,5 @@
-// The rules for drawing random keys, such as negative samples, from a distributed table. A table is
-// a matrix of parameters, and a key is the number of one of its rows.
-//
-// Randomly drawn rows are mostly on other nodes, and fetching each one would dominate training. The
-// rules trade fidelity to the distribution for less communication:
+// The rules for drawing random keys from a table. Fetching each drawn row would dominate training,
+// so the rules trade fidelity to the distribution for less communication:
 //
 //   rule          how it draws                                 what it preserves
 //   independent   every draw is independent                    conforming: everything
@@ -12,12 +9,7 @@
 //                 arrived are used last                        but in another order
 //   local         only from the rows on this node              none: exact among local rows
 //
-// A draw is *announced* when the worker says ahead of time that it will need it, so that its row
-// can be prefetched. The first word in the last column is the rule's level of conformity to the
-// distribution. `conforming` draws are independent and follow it exactly. `bounded` draws each
-// follow it, but are dependent within each run of U * G draws. `long-term` draws match it only in
-// their frequencies over a long time. Under `none` they follow it only as restricted to this node's
-// rows. The levels are defined by Renz-Wieland et al., "NuPS", SIGMOD 2022.
+// The levels of conformity are those of Renz-Wieland et al., "NuPS", SIGMOD 2022.
 #pragma once
 
 #include <cstdint>
@@ -44,10 +36,8 @@ struct SamplingRule {
 // Reads "independent", "pool", "pool(U, G)", "postponed", "local"; throws Error.
 SamplingRule parse_sampling(std::string_view text);
 
-// The distributions from which a job draws keys, and the rule by which it draws them. Distributions
-// are immutable: all workers share them.
+// The distributions are immutable, and all workers share them.
 struct Sampling {
-  // A *sampler*, which is a named distribution over keys of one table.
   struct Source {
     std::string name;
     TableId table;
@@ -55,7 +45,7 @@ struct Sampling {
   };
 
   Sampling() = default;
-  // Makes a Source from each description in `samplers`. Throws Error if one is invalid.
+  // Throws Error if a sampler is invalid.
   Sampling(const std::vector<SamplerSpec>& samplers, SamplingRule rule, uint64_t seed);
 
   std::vector<Source> sources;

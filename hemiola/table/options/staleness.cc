@@ -6,7 +6,6 @@
 namespace hemiola {
 namespace {
 
-// Parses the bound of a rule such as "ssp(3)". `digits` is the text between the brackets.
 int32_t bound_of(std::string_view digits, std::string_view whole) {
   int32_t bound = -1;
   if (!parse_all(digits, bound) || bound < 0 || bound > 1'000'000) {

@@ -1,9 +1,5 @@
-// Each row of a parameter matrix is stored by one node, its *owner*, and other nodes may cache it.
-// In a Directory the owner records who has subscribed to a row (and so gets its changes), whose
-// copy lacks a change, and who holds the row's *lease*. A lease is the right to change the row
-// without telling the owner, until the owner *recalls* it by asking the holder to give it back.
-// Only rows with subscribers have an entry, so the size of the other nodes' caches bounds the size
-// of the directory.
+// An owner's record of who subscribes to a row, whose copy is stale, and who holds its lease. Only
+// rows with subscribers have an entry, so the other nodes' caches bound its size.
 #pragma once
 
 #include <bit>
@@ -21,8 +17,8 @@ class Directory {
   static constexpr EntryId kNoEntry = KeyIndex::kAbsent;
 
   struct Entry {
-    Key key;       // the row's id
-    OwnedRow row;  // where the row is in the owner's memory
+    Key key;
+    OwnedRow row;
     uint32_t subscribers = 0;
     std::optional<NodeId> holder;  // the node with the lease; it is the only subscriber
     bool recalling = false;        // a recall was sent and has not been answered yet
@@ -45,11 +41,10 @@ class Directory {
   NodeId first_subscriber(EntryId id) const;
   bool has_subscriptions(NodeId node) const { return nodes_[node.value].subscriptions > 0; }
 
-  // The node `author` has changed the row, so the copies of all other subscribers are now stale.
+  // Marks the copies of all subscribers but `author`.
   void mark_stale(EntryId id, NodeId author);
   bool has_stale_copies(NodeId node) const { return !nodes_[node.value].stale.empty(); }
-  // Returns the entries whose copies on `node` are stale, and marks these copies as up to date,
-  // because the caller is to send their new values.
+  // The copies then count as up to date, so the caller must send their new values.
   std::vector<EntryId> take_stale(NodeId node);
 
  private:
@@ -57,8 +52,7 @@ class Directory {
     size_t subscriptions = 0;
     std::vector<EntryId> stale;  // some may have been unsubscribed since
   };
-  // For one entry and 64 nodes, a bit for each node: whether it has subscribed, and whether its
-  // copy is stale.
+  // For one entry, a bit for each of 64 nodes.
   struct Bits {
     uint64_t subscribed = 0;
     uint64_t stale = 0;

@@ -1,13 +1,9 @@
-// Finds the rows of a parameter table that have expired, which means that they have not been
-// updated for GrowthLimits::expire_after training steps. It works on one partition, a group of rows
-// that one node stores.
+// Finds the rows of a partition that have had no update for GrowthLimits::expire_after steps.
 //
-// Workers count their steps from 0 again whenever the set of nodes changes, so an update cannot
-// record the job's step at which it was made. It only sets the row's *growth column*, an extra
-// float at the end of the row (store/row_format.h), to 0. From time to time the workers agree on
-// how many steps the job has taken so far (runtime/expiry_schedule.h), and an *expiry check*
-// replaces each 0 by that number, which becomes the row's *date*. A date is therefore never earlier
-// than the row's last update, and a check that is repeated after a failure changes nothing.
+// Clocks restart in each generation, so an update cannot record the job's step. It only sets the
+// row's growth column to 0, and the next check replaces that by the agreed step count, the row's
+// *date*. A date is therefore never earlier than the last update, and a check that is repeated
+// after a failure changes nothing.
 #pragma once
 
 #include <vector>
@@ -22,9 +18,6 @@ struct ExpiryCheck {
   bool has_dated_rows = false;    // the check has given some rows a new date
 };
 
-// Dates the rows that were updated since the last check, and lists the rows that have expired.
-// `step` is the number of steps that the job has taken so far. `options` are the table's settings,
-// which include expire_after.
 // REQUIRES: `step` is above 0, and nobody reads or updates the rows during the call.
 ExpiryCheck check_expiry(Partition& partition, const TableOptions& options, uint64_t step);
 

@@ -1,7 +1,4 @@
-// One node's state of a *rotated* table, which is a matrix of parameters whose partitions (groups
-// of rows) move as a whole to the node that needs them. The node that has a partition is its
-// *owner*, and another node may keep a backup of it. This state outlives changes of the membership
-// (the set of nodes), and rotation.h explains the protocol that changes it.
+// One node's state of a rotated table (rotation.h). It survives membership changes.
 #pragma once
 
 #include <memory>
@@ -16,20 +13,17 @@ namespace hemiola::table {
 using PartitionBuffer = std::shared_ptr<Arena<float>>;
 
 struct RotatedPartition {
-  bool owned = false;      // this node is the owner
+  bool owned = false;
   bool was_owned = false;  // it was the owner just before the membership last changed
   // Counts the snapshots of the partition, which its owner takes to move it or to back it up. If
   // this node owns the partition, this is the number of the latest snapshot. Otherwise it is the
   // number of the one in `retained`.
   uint64_t version = 0;
-  // The latest version that is known to be backed up. This means that the node that took the
-  // snapshot has sent it to the next node in the list of nodes, which has confirmed its arrival.
+  // The latest version that is known to be backed up.
   uint64_t safe_version = 0;
 
-  // `working` has the values that workers change. If the partition moves away during a training
-  // step, they go on changing this buffer. `base` then has the values that were sent away, and
-  // `working` minus `base` is a *residue*, which this node adds to the partition after fetching it
-  // back.
+  // Workers go on changing `working` if the partition moves away during a step. `base` then has the
+  // values that were sent, and the difference is the residue.
   PartitionBuffer working;
   PartitionBuffer base;
 
@@ -44,10 +38,9 @@ struct RotatedPartition {
 };
 
 struct RotatedPartitions {
-  // Held by the thread that handles the node's messages while it changes `all`, and by other
-  // threads while they read `all`.
+  // The event loop holds it to change `all`, and other threads to read `all`.
   mutable std::mutex mutex;
-  std::vector<RotatedPartition> all;  // by the number of the partition
+  std::vector<RotatedPartition> all;
 };
 
 }  // namespace hemiola::table

@@ -1,15 +1,8 @@
-// Draws random keys, such as negative samples, from one distribution for one worker. A *key* is the
-// number of a row in a *table*, a matrix of parameters whose rows are distributed over the nodes. A
-// SamplingRule (table/options/sampling.h) says how far the draws may deviate from independent ones
-// to save communication, for example by reusing keys.
+// Draws random keys from one distribution under a SamplingRule. prepare() announces the draws of
+// the clocks [first, last), so that their rows can be prefetched, and draw() later returns the
+// keys.
 //
-// The rows of the drawn keys may be on other nodes, so sampling has two phases. prepare() announces
-// how many keys the worker will need while its *clock* (its count of training steps) is in [first,
-// last), which lets the sampler choose them early and have their rows fetched. draw() later returns
-// the keys.
-//
-// Thread safety: a Sampler belongs to one worker. It has its own Random, so that the draws of two
-// workers are independent.
+// Thread safety: a Sampler belongs to one worker.
 #pragma once
 
 #include <cstdint>
@@ -23,8 +16,7 @@
 
 namespace hemiola {
 
-// What a sampler needs to know about the rows. Client, the class through which a worker accesses
-// the tables, implements it.
+// What a sampler needs from a Client.
 class SampledRows {
  public:
   virtual ~SampledRows() = default;
@@ -40,8 +32,7 @@ class SampledRows {
   virtual void intend(TableId table, std::span<const Key> keys, Clock first, Clock last) = 0;
 };
 
-// The state of one prepare(): how many draws are left, and the keys that are already chosen. The
-// object can be reused.
+// The state of one prepare(). The object can be reused.
 struct Announcement {
   uint32_t left = 0;      // still to be drawn
   std::vector<Key> keys;  // chosen ahead; empty if the rule chooses in draw()

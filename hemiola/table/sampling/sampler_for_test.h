@@ -1,6 +1,4 @@
-// Helpers for the tests of samplers, which draw the keys of random rows of a parameter table, for
-// example as negative samples. Here are a fake table, some distributions of keys, and Pearson's
-// chi-square test of whether drawn keys follow a distribution.
+// Helpers for the tests of samplers: a fake table, distributions, and Pearson's chi-square test.
 #pragma once
 
 #include <cmath>
@@ -12,10 +10,9 @@
 
 namespace hemiola {
 
-constexpr TableId kTable{0};  // the id of the table from which the tests draw
+constexpr TableId kTable{0};
 
-// A fake table in which the test decides which rows are "available", that is, can be accessed
-// without waiting for another node.
+// A fake table in which the test decides which rows are available.
 class RowsForTest final : public SampledRows {
  public:
   explicit RowsForTest(uint32_t keys, bool available = true)
@@ -37,22 +34,18 @@ class RowsForTest final : public SampledRows {
     for (uint8_t& h : available_) h = random.chance(chance) ? 1 : 0;
   }
 
-  // A recorded call of intend(), the hint to prefetch these rows for the steps [first, last).
   struct Intent {
     std::vector<Key> keys;
     Clock first, last;
   };
   std::vector<Intent> intents;
   mutable uint64_t keys_checked = 0;  // how many keys is_available() was asked about
-  bool all = false;  // the answer of is_local(): every row is permanently on this node
+  bool all = false;                   // the answer of is_local()
 
  private:
   std::vector<uint8_t> available_;
 };
 
-// Describes the uniform distribution over the keys first .. first + count - 1. The fields of a
-// SamplerSpec are a name, the table, the first key, the number of keys, and their relative
-// probabilities (null if these are all equal).
 inline SamplerSpec uniform_keys(uint32_t count, uint32_t first = 0) {
   return {"uniform", TableId{0}, Key{first}, count, nullptr};
 }
@@ -71,17 +64,14 @@ inline SamplerSpec zipf_keys(uint32_t count, double power) {
 // Zipf-distributed word counts raised to the power 0.75, as word2vec uses for negative samples.
 inline SamplerSpec unigram_keys(uint32_t count) { return zipf_keys(count, 0.75); }
 
-// How many standard deviations a chi-square sum is from its mean, by Wilson and Hilferty's cube
-// root approximation. `degrees` is the number of degrees of freedom.
+// How many standard deviations a chi-square sum is from its mean (Wilson and Hilferty).
 inline double deviation(double chi_square, double degrees) {
   const double spread = 2 / (9 * degrees);
   return (std::cbrt(chi_square / degrees) - (1 - spread)) / std::sqrt(spread);
 }
 
-// The *misfit* is the deviation() of the chi-square sum for observed `counts` per cell (category of
-// the test), whose expected proportions are `shares`. It is infinite if a cell whose share is 0 has
-// a nonzero count. The chi-square sum is divided by `weight`, for samplers that use each draw that
-// many times.
+// The deviation() of `counts` from the proportions `shares`. The chi-square sum is divided by
+// `weight`, for samplers that use each draw that many times.
 inline double misfit(const std::vector<double>& counts, const std::vector<double>& shares,
                      double weight = 1) {
   double total = 0, mass = 0, sum = 0;
@@ -102,9 +92,7 @@ inline double misfit(const std::vector<double>& counts, const std::vector<double
 // far from the mean; the seeds are fixed.
 inline constexpr double kMaxMisfit = 4;
 
-// Draws n keys. It reserves `announced` future draws at a time with Sampler::prepare(), and takes
-// `at_once` of them with each Sampler::draw(). An Announcement is such a reservation, and `left`
-// counts its remaining draws. All draws are reserved for training step 0.
+// Draws n keys, `announced` for each prepare() and `at_once` for each draw().
 inline std::vector<Key> draw_many(Sampler& sampler, size_t n, uint32_t announced = 100,
                                   uint32_t at_once = 7) {
   std::vector<Key> keys;
@@ -132,7 +120,6 @@ inline std::vector<double> shares_of(const Distribution& distribution) {
   return shares;
 }
 
-// How often each of the keys 0 .. cells - 1 occurs in `keys`.
 inline std::vector<double> counts_of(std::span<const Key> keys, size_t cells) {
   std::vector<double> counts(cells);
   for (const Key key : keys) ++counts.at(key.value);

@@ -35,8 +35,7 @@ struct LocalSamplerSetup {
   LocalSampler sampler;
 };
 
-// A deliberately biased sampler, as a negative control. If the row of a drawn key is not local, it
-// takes the next key whose row is.
+// A negative control: if the row of a drawn key is not local, it takes the next key whose row is.
 class WalkingSampler final : public Sampler {
  public:
   WalkingSampler(const Distribution& distribution, SampledRows& rows)

@@ -1,13 +1,4 @@
-// The samplers from which one worker draws random keys, such as negative samples (sampler.h). A
-// *key* is the id of a row of parameters, which may be stored on another node. Each sampler has a
-// distribution and a *rule*, the method by which it draws. Some rules prefer rows that are already
-// on this node.
-//
-// A worker first *announces* how many keys it will need in which clocks (steps), so that their rows
-// can be prefetched. It gets a *ticket*, with which it later draws these keys. An announcement is
-// *open* until its last key is drawn.
-//
-// Thread safety: belongs to one worker.
+// One worker's samplers and its open announcements, each of which has a ticket.
 #pragma once
 
 #include <cstdint>
@@ -21,19 +12,15 @@ namespace hemiola {
 
 class SamplerSet {
  public:
-  // `sampling` describes the samplers. It and `rows` must outlive this object. Draws depend only on
-  // the seed in `sampling`, the worker, the sampler's index and the sequence of calls. Under some
-  // sampling rules they also depend on which rows are on this node, which `rows` tells.
+  // `sampling` and `rows` must outlive this. Draws depend only on the seed, the worker, the
+  // sampler's index, the sequence of calls and, under some rules, which rows are on this node.
   SamplerSet(const Sampling& sampling, WorkerId worker, SampledRows& rows);
 
-  // Reseeds the samplers for pass number `pass` over the training data. Unless the rule
-  // depends on which rows are on this node, a job that resumes from a checkpoint at this pass then
-  // repeats the same draws.
+  // Reseeds the samplers, so that a job that resumes at this pass repeats the same draws, unless
+  // they depend on which rows are on this node.
   void begin_pass(uint32_t pass);
 
-  // Announces n draws from the sampler with index `sampler`, for the clocks in [first, last), and
-  // returns a ticket. Throws Error if there is no such sampler, or if kMaxOpen announcements are
-  // open already.
+  // Returns a ticket. Throws Error if there is no such sampler, or if kMaxOpen tickets are open.
   uint32_t prepare(uint32_t sampler, uint32_t n, Clock first, Clock last);
 
   // The next keys.size() draws of an announcement, which is forgotten with its last draw. Throws
@@ -46,9 +33,8 @@ class SamplerSet {
   static constexpr uint32_t kMaxOpen = 1U << 20;
 
  private:
-  // A slot holds one announcement, and is reused afterwards. A ticket encodes the index of its slot
-  // and the slot's `generation`, the number of times that the slot was used, so that an old ticket
-  // is recognised.
+  // A ticket encodes its slot's index and `generation` (count of uses), so an old one is
+  // recognised.
   struct Slot {
     Announcement announcement;
     uint32_t sampler = 0;

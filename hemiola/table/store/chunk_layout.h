@@ -1,10 +1,8 @@
-// How the rows of a partition (a group of rows of a parameter table) are spread over chunks of
-// memory. A row's number within its partition is its *slot*.
+// How the slots of a partition are spread over chunks of memory.
 //
-// A sparse table, which creates rows as new keys appear, has 1,024 partitions, each with its own
-// chunks, so large chunks would waste megabytes on a table with few rows. Small chunks would make a
-// large table slow, because the partitions' lists of chunks would not fit into the processor's
-// cache. The chunks therefore double in size up to a limit:
+// A sparse table has 1,024 partitions, so large chunks would waste megabytes on a small table. With
+// small chunks, the lists of chunks of a large table would not fit into the processor's cache. The
+// chunks therefore double in size up to a limit:
 //
 //   rows in each chunk, for first_bits = 2 and last_bits = 5:   4  4  8  16  32  32  32 ...
 #pragma once

@@ -1,10 +1,6 @@
-// Allocates memory in chunks of equal size that never move. The chunks hold the rows of one table
-// (a matrix of model parameters), or the indexes by which these rows are found from their keys.
-//
-// Workers keep pointers to rows, so storage grows by adding chunks instead of reallocating. Rows
-// are accessed at random, which is much faster on huge pages. The chunks are therefore cut from
-// memory mappings of about 64 MB (smaller ones while less than 1 MB is in use). A freed chunk
-// returns its pages to the system.
+// Allocates chunks of equal size that never move, because workers keep pointers to rows. Random
+// access is much faster on huge pages, so the chunks are cut from large memory mappings. A freed
+// chunk returns its pages to the system.
 #pragma once
 
 #include <vector>
@@ -22,11 +18,11 @@ class ChunkPool {
   void free(void* chunk);
 
  private:
-  const size_t bytes_;                   // the size of a chunk, rounded up to a multiple of 64
+  const size_t bytes_;
   std::vector<Arena<std::byte>> slabs_;  // the memory mappings
   size_t used_in_last_slab_ = 0;         // bytes
   size_t chunks_in_use_ = 0;
-  std::vector<void*> free_;  // freed chunks, for reuse
+  std::vector<void*> free_;
 };
 
 }  // namespace hemiola::table

@@ -1,6 +1,5 @@
-// Removes the repetitions from a list of keys, which are the ids of rows of a distributed parameter
-// matrix. In a batch of skewed data most keys repeat, so this saves most of the look-ups and most
-// of the network traffic.
+// Removes the repetitions from a list of keys. In a batch of skewed data most keys repeat, so this
+// saves most of the look-ups and of the network traffic.
 #pragma once
 
 #include <cstdint>
@@ -11,8 +10,7 @@
 
 namespace hemiola::table {
 
-// Reuses its memory from one list to the next. It also remembers the results for up to four recent
-// lists, and reuses them if a list comes again.
+// It remembers the results for up to four recent lists.
 class DistinctKeys {
  public:
   // Processes a list. The other methods then describe this list.
@@ -39,7 +37,7 @@ class DistinctKeys {
 
   void compute(std::span<const Key> all, Result& result);
 
-  RecentLists<Result> recent_;  // the remembered results
+  RecentLists<Result> recent_;
   std::span<const Key> keys_;
   std::span<const uint32_t> inverse_indices_;
   std::vector<uint32_t> first_positions_, repetitions_;

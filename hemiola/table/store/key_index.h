@@ -1,9 +1,6 @@
-// A hash table from the keys of parameter rows to 32-bit numbers, such as a row's position in a
-// cache.
-//
-// The parameter server looks up thousands of keys at a time, and nearly every look-up misses the
-// processor's cache. The standard containers cannot overlap these misses. This table uses linear
-// probing in one array, so a loop can prefetch() the keys that it will need soon.
+// A hash table from keys to 32-bit numbers. Nearly every look-up misses the processor's cache, and
+// the standard containers cannot overlap these misses. This one uses linear probing in one array,
+// so a loop can prefetch() the keys that it will need soon.
 #pragma once
 
 #include <cstdint>
@@ -63,7 +60,6 @@ class KeyIndex {
 // A loop over keys or rows prefetches the element that is this many iterations ahead.
 inline constexpr size_t kPrefetchDistance = 12;
 
-// Prefetches up to the first 128 values of a row of `floats` values into the processor's cache.
 [[gnu::always_inline]] inline void prefetch_row(const float* row, size_t floats) {
   if (row == nullptr) return;
   const size_t length = std::min<size_t>(floats, 128);

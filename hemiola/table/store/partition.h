@@ -1,13 +1,8 @@
-// One node's copy of one partition of a table. A table is a matrix of parameters that is spread
-// over the nodes, and a *key* is the id of one of its rows. A partition is a group of rows that is
-// owned and backed up as a unit; partitioning.h assigns the keys to partitions. The node is either
-// the *owner*, which has the authoritative values, or keeps a *backup* in case the owner fails.
+// One node's copy of a partition, as its owner or as a backup.
 //
-// Rows have numbered slots. In a dense table, whose keys are 0 to n - 1, the slot follows from the
-// key. In a sparse table, where every 64-bit number is a key, rows get their slots in the order of
-// their creation. Each such row is stored directly after its key, and a hash index finds the slot.
-// All copies of a partition have the same slots, so a backup needs no index until it becomes the
-// owner. Memory for rows is allocated in *chunks*, each of which holds consecutive slots.
+// Rows have numbered slots. In a dense table the slot follows from the key. In a sparse table rows
+// get slots in the order of their creation, each is stored after its key, and a hash index finds
+// the slot. All copies have the same slots, so a backup needs no index until it becomes the owner.
 #pragma once
 
 #include <atomic>
@@ -21,11 +16,9 @@
 
 namespace hemiola::table {
 
-// A row in the memory of the node that owns it. The pointers are valid until the set of nodes
-// changes, or until rows *expire*, that is, are removed because they have not been updated for a
-// configured number of training steps.
+// The pointers are valid until the membership changes or rows expire.
 struct OwnedRow {
-  // Bits of `flags`. Only the node's event loop, the thread that handles its messages, writes them.
+  // Bits of `flags`. Only the event loop writes them.
   static constexpr uint8_t kChanged = 1;      // the row is listed in CopyState::changed
   static constexpr uint8_t kInDirectory = 2;  // its changes must be sent to nodes that cache it
   static constexpr uint8_t kLeased = 4;       // another node may update it and report that later
@@ -42,25 +35,20 @@ struct OwnedRow {
   }
 };
 
-// Nodes send their updates in numbered batches, called *pushes*. Watermarks maps the unique id of
-// each node's process (TableSet::identity()) to the number of its last push that has been applied
-// to a copy of a partition.
+// By TableSet::identity() of the sender: its last push that a copy of a partition contains.
 using Watermarks = std::map<uint64_t, uint64_t>;
 
-// What the recovery from a node's failure needs to know about a copy of a partition.
-// recovery/replicator.h describes how the owner keeps the other copies up to date.
+// What the recovery needs to know about a copy of a partition.
 struct CopyState {
-  // Grows whenever the owner takes a snapshot, of the changed rows or of all rows, to send to
-  // another node. Copies of equal version have equal rows, except for the owner's changes since
-  // that snapshot.
+  // Grows with each snapshot. Copies of equal version have equal rows, except for the owner's
+  // changes since that snapshot.
   uint64_t version = 0;
   // Another copy whose version lies between base_version and `version`, inclusive, differs from
   // this copy only in the `changed` slots and in new rows.
   uint64_t base_version = 0;
   std::vector<uint32_t> changed;
   bool is_primary = false;  // this node, as the owner, was the last to change this copy
-  // The pushes that this copy contains; nullptr means none. For the owner's copy, this is brought
-  // up to date only when the set of nodes changes.
+  // nullptr means no pushes. The owner's are brought up to date only when the generation ends.
   std::shared_ptr<const Watermarks> watermarks;
 };
 
@@ -68,23 +56,22 @@ struct CopyState {
 struct PartitionShape {
   explicit PartitionShape(const TableSpec& table);
 
-  const TableSpec& spec;            // the table's dimensions and initial values
-  const Partitioning partitioning;  // which keys belong to which partition
-  const uint32_t key_floats;        // the floats before each row that hold its key; 0 if dense
-  const size_t stride;              // floats from one row to the next
-  const ChunkLayout layout;         // which slots are in which chunk
+  const TableSpec& spec;
+  const Partitioning partitioning;
+  const uint32_t key_floats;  // the floats before each row that hold its key; 0 if dense
+  const size_t stride;        // floats from one row to the next
+  const ChunkLayout layout;
   // The allocators of chunks, by the number of rows in a chunk.
   std::map<size_t, ChunkPool> row_pools;
   // The allocators of hash indexes, by their number of entries.
   std::map<size_t, ChunkPool> index_pools;
 };
 
-// Thread safety: the lock of the RowStore, which holds the node's partitions of the table, protects
-// everything except the rows' values, their flags and `state`. Only the event loop uses `state`.
+// Thread safety: the RowStore's lock protects everything except the rows' values, their flags and
+// `state`. Only the event loop uses `state`.
 class Partition {
  public:
-  // `number` is the partition's index in its table. A dense partition gets memory for its rows only
-  // in materialise().
+  // A dense partition gets memory for its rows only in materialise().
   Partition(PartitionShape& shape, uint32_t number);
   // A dense partition whose rows lie in `table`, an array that holds the whole table.
   Partition(PartitionShape& shape, uint32_t number, float* table);
@@ -97,9 +84,8 @@ class Partition {
 
   // Gives the rows of a dense partition their memory and initial values, unless they have them.
   void materialise();
-  // Makes this node the owner. It builds a sparse partition's hash index if there is none, and
-  // clears the rows' flags (OwnedRow::flags), except that it sets kChanged for `state.changed`.
-  // Without `with_flags`, the rows get no flags.
+  // Builds the index if needed. With `with_flags` the rows get flags, which are clear except for
+  // kChanged on `state.changed`.
   void become_owned(bool with_flags);
   void become_backup();
   // Empties `state.changed`, and clears the flag kChanged of these rows.
@@ -116,7 +102,6 @@ class Partition {
     return {chunks_[at.chunk] + at.row * stride_, flags, number_, slot};
   }
   Key key(uint32_t slot) const;
-  // Pointers to all rows, for reading them without a copy.
   PartitionView view() const;
 
   // The following are for sparse partitions. `hash` is hash_of(key), and kNoSlot means that there
@@ -136,9 +121,8 @@ class Partition {
   uint32_t find(Key key, uint64_t hash) const;
   // Adds a row with its initial value. REQUIRES: there is none with this key.
   uint32_t append(Key key);
-  // Removes the rows in these slots, which are in ascending order, and frees their memory. The
-  // later rows move to lower slots to close the gaps. REQUIRES: this node is the owner, and no row
-  // has a flag set.
+  // Later rows move to lower slots to close the gaps. REQUIRES: `slots` are in ascending order,
+  // this node is the owner, and no row has a flag set.
   void remove(std::span<const uint32_t> slots);
 
   CopyState state;
@@ -164,7 +148,7 @@ class Partition {
   uint32_t size_;
   size_t stride_;
   std::vector<float*> chunks_;  // the address of each chunk's first row
-  std::span<uint32_t> index_;   // the hash index
+  std::span<uint32_t> index_;
   std::vector<std::unique_ptr<std::atomic<uint8_t>[]>> flags_;  // by chunk
   bool owned_ = false;
   bool has_flags_ = false;

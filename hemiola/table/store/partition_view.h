@@ -1,5 +1,4 @@
-// A view of the rows that one partition (a group of a parameter table's rows) had at some moment,
-// for writing them to a file.
+// A view of the rows that a partition had at some moment, for writing them to a file.
 #pragma once
 
 #include <cstring>
@@ -12,21 +11,17 @@
 
 namespace hemiola {
 
-// The view points to the rows and does not copy them. It stays valid until the job's set of nodes
-// changes, or until the table removes rows that have not been updated for a long time. The rows'
-// values are constant while no worker trains.
+// It is valid until the membership changes or rows expire. The values are constant while no worker
+// trains.
 struct PartitionView {
-  // The partition's number within its table. store/partitioning.h describes how a table is divided,
-  // and rotation/rotation.h covers tables whose partitions move to the node that needs them.
   uint32_t number = 0;
   uint32_t rows = 0;
   uint32_t row_length = 0;  // in floats
 
   std::vector<float*> chunks;  // the start of the first row in each contiguous chunk of memory
-  table::ChunkLayout layout;   // maps a row's index to its chunk
-  size_t stride = 0;           // floats from one row of a chunk to the next
-  // Row i has the key (its id in the table) first_key + i * key_step. If key_step is 0, each row's
-  // key is instead stored in the 8 bytes before the row.
+  table::ChunkLayout layout;
+  size_t stride = 0;  // floats from one row of a chunk to the next
+  // Row i has the key first_key + i * key_step or, if key_step is 0, the 8 bytes before the row.
   uint64_t first_key = 0;
   uint64_t key_step = 0;
   // Keeps the rows allocated if the partition can move to another node while the view exists.

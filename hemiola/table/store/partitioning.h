@@ -1,11 +1,5 @@
-// How the rows of a table (a matrix of parameters that is spread over the nodes) are divided into
-// groups called *partitions*. A partition is owned by one node, backed up on another node and
-// written to checkpoints as a unit.
-//
-// Nobody keeps a directory of where each row is. The partition follows from the row's *key* (its
-// id), and each node has a list of the partitions' owners. A sparse table, in which every 64-bit
-// number is a key, hashes its keys. A dense table, whose keys are 0 to n - 1, assigns them to the
-// partitions round-robin, which spreads the low keys, often the most used ones, over all nodes.
+// Maps keys to partitions. A sparse table hashes its keys. A dense table assigns them round-robin,
+// which spreads the low keys, often the most used ones, over all nodes.
 #pragma once
 
 #include <algorithm>
@@ -42,8 +36,7 @@ class Partitioning {
                     : static_cast<uint32_t>(key.value) & (count() - 1);
   }
 
-  // The following are for dense tables, in which each row has a fixed index within its partition,
-  // its *slot*.
+  // The following are for dense tables.
   uint32_t slot_of(Key key) const { return static_cast<uint32_t>(key.value >> bits_); }
   Key key_at(uint32_t partition, uint32_t slot) const {
     return Key{uint64_t{slot} << bits_ | partition};

@@ -1,12 +1,7 @@
-// Counts the pushes (updates sent by workers) to those keys of an embedding table that have no row
-// of parameters yet. The table can then *admit* a key, that is, create its row, only after a
-// certain number of pushes (GrowthLimits::admit_after). Each partition, which is a group of the
-// table's keys chosen by their hash, has its own counts.
+// Counts the pushes to one partition's keys that have no row yet (GrowthLimits::admit_after).
 //
-// There may be any number of rare keys, most of which are seen only once, so the counts must take
-// bounded memory. A sketch such as count-min would fill up in an endless stream of keys, and then
-// admit every key. This is a set-associative cache of counts instead: a key belongs to a bucket of
-// eight entries, and a full bucket forgets the key that was pushed to least recently. So a count
+// The counts must take bounded memory. A sketch such as count-min would fill up in an endless
+// stream of keys, and then admit every key. This is a set-associative LRU cache instead, so a count
 // can be too low, but never too high.
 #pragma once
 
@@ -18,8 +13,7 @@
 
 namespace hemiola::table {
 
-// Keys are given by their hash, as hash_of() in partitioning.h computes it. The top kPartitionBits
-// bits of the hash select the partition. The caller must not let a count exceed 255.
+// Keys are given by their hash_of(). The caller must not let a count exceed 255.
 class PushCounts {
  public:
   uint32_t count(uint64_t hash) const;

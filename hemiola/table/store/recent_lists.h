@@ -1,9 +1,5 @@
-// Remembers what was computed for the last four lists of keys. A key identifies a row of parameters
-// in a table of the parameter server.
-//
-// A training step usually names the same list of keys three times: to prefetch the rows, to pull
-// (read) them and to push updates to them. Comparing two lists is many times cheaper than hashing
-// one, or than looking its keys up.
+// Remembers what was computed for the last four lists of keys. A step usually names the same list
+// to prefetch, to pull and to push, and comparing lists is many times cheaper than looking keys up.
 #pragma once
 
 #include <algorithm>
@@ -19,7 +15,6 @@ namespace hemiola::table {
 template <class Result>
 class RecentLists {
  public:
-  // Returns the result that is stored for this list, or nullptr if the list is not a recent one.
   Result* find(std::span<const Key> keys) {
     for (Entry& entry : entries_) {
       if (entry.keys.size() != keys.size() || keys.empty()) continue;
@@ -28,9 +23,8 @@ class RecentLists {
     return nullptr;
   }
 
-  // Remembers this list in place of the oldest one. Returns the old list's result, which the caller
-  // overwrites, so that its memory is reused. A list with fewer than kShortest or more than
-  // kLongest keys is not remembered, and gets the scratch result unremembered_.
+  // Replaces the oldest list, and returns its result for the caller to overwrite. A list that is
+  // too short or too long to be remembered gets a scratch result.
   Result& add(std::span<const Key> keys) {
     if (keys.size() < kShortest || keys.size() > kLongest) return unremembered_;
     Entry& entry = entries_[added_++ % entries_.size()];

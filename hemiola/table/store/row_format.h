@@ -1,19 +1,11 @@
-// The shape of one table's rows and updates, in memory and in messages, and what an update does to
-// a row. A table is a matrix of parameters whose rows are addressed by keys. Each row is stored by
-// one node, its *owner*, and other nodes may cache copies of it. Workers change a row by sending
-// (*pushing*) updates to its owner.
+// The shape of a table's rows and updates, in memory and in messages, and what an update does.
 //
-// A table with GrowthLimits (options that limit its number of rows) may *admit* (create) a row only
-// after a number of pushes to its key, dropping the earlier ones, and may remove rows that have not
-// been updated for a configured number of training steps. The last float of each row, its *growth
-// column*, serves both purposes:
+// Under GrowthLimits the last float of each row is its *growth column*:
 //
-// - It is negative in a cached copy of a row that is not admitted yet, where it is minus the number
-//   of pushes that the row still needs. The copy thus drops the same updates as the owner, and a
-//   worker sees its own pushes in the copy, beginning with the push that admits the row.
+// - In a copy of a row that is not admitted yet, it is minus the number of pushes that the row
+//   still needs. The copy thus drops the same updates as the owner.
 // - Each update that is applied sets it to 0.
-// - A positive value in the owner's row is the number of a training step. The row has had no update
-//   since that step (owner/row_expiry.h).
+// - A positive value in the owner's row is its date (owner/row_expiry.h).
 #pragma once
 
 #include <algorithm>
@@ -32,8 +24,8 @@ enum class UpdateKind : uint32_t {
   // A gradient of the row's parameters, which the table's optimizer applies. Under GrowthLimits a
   // table without an optimizer uses this kind too, and adds the update to the parameters.
   gradient,
-  // From the holder of a lease (the right to update a row locally), which has run the optimizer
-  // itself: a delta for the parameters, and the optimizer's new state, which replaces the old one.
+  // From the holder of a lease, which has run the optimizer itself: a delta for the parameters, and
+  // the optimizer's new state, which replaces the old one.
   write_back,
 };
 
@@ -52,14 +44,10 @@ class RowFormat {
   // growth column, if any.
   uint32_t length() const { return spec_.row_length; }
   uint32_t values() const { return spec_.values(); }
-  // The table has neither an optimizer nor GrowthLimits, so updates are simply added to rows.
-  // Several updates may then be summed into one, and a worker may change a row, or its node's copy
-  // of it, in place instead of pushing an update.
+  // The table has neither an optimizer nor GrowthLimits, so updates may be summed or made in place.
   bool adds() const { return adds_; }
-  // A *sparse* table accepts any 64-bit key, and a *dense* one the keys 0 to rows - 1.
   bool is_valid(Key key) const { return spec_.sparse() || key.value < spec_.rows; }
 
-  // The kind and the length of the updates that workers push.
   UpdateKind pushed_kind() const { return adds() ? UpdateKind::delta : UpdateKind::gradient; }
   uint32_t pushed_length() const { return adds() ? length() : values(); }
   bool accepts(UpdateKind kind) const {
@@ -67,10 +55,8 @@ class RowFormat {
                   : kind == UpdateKind::gradient || kind == UpdateKind::write_back;
   }
 
-  // A RowForm is the encoding of a row in messages. This one is uncompressed.
   const RowForm& float_form() const { return floats_; }
-  // The encoding of a row that is sent to another node's cache. If that node gets a lease
-  // (`leased`), it will replace the optimizer's state, so it gets the row uncompressed.
+  // The holder of a lease will replace the optimizer's state, so it gets the row uncompressed.
   const RowForm& form_of_copy(bool leased) const { return leased && !adds() ? floats_ : read_; }
   const RowForm& form_of(UpdateKind kind) const {
     if (kind == UpdateKind::gradient) return gradient_;
@@ -89,8 +75,7 @@ class RowFormat {
     return Key{key};
   }
 
-  // Applies `update`, which is decoded already, to `row`. `step` holds the optimizer's learning
-  // rate. The caller holds the row's lock.
+  // `update` is decoded already. The caller holds the row's latch.
   void apply(UpdateKind kind, OptimizerStep step, float* row, const float* update) const {
     if (kind == UpdateKind::gradient) {
       if (has_growth_column_) return apply_if_admitted(step, row, update);
@@ -115,7 +100,7 @@ class RowFormat {
   const TableSpec& spec_;
   const bool has_growth_column_;
   const bool adds_;
-  const VecKernels& kernels_ = vec();  // the vector operations that suit this processor
+  const VecKernels& kernels_ = vec();
   // The encodings of uncompressed rows, gradients, compressed deltas, and rows sent to caches.
   RowForm floats_, gradient_, coded_, read_;
 };

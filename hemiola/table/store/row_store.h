@@ -1,12 +1,8 @@
-// The partitions (groups of rows) of one parameter table that are on this node, and the look-up of
-// their rows. The node *owns* a partition if it has the primary copy, and not just a backup. Rows
-// are addressed by integer *keys*. A *dense* table has the keys 0 .. n-1. In a *sparse* table any
-// 64-bit number is a key, and rows are created on demand.
+// The partitions of one table that are on this node, and the look-up of their rows.
 //
-// Workers and the event loop, which handles the node's messages, use owned rows directly and in
-// parallel. A reader-writer lock protects the partitions' structure. A look-up in a sparse table
-// takes it once for a whole list of keys, and exclusively only to create rows. The values of a row
-// are protected by its latch, a short-lived lock (core/memory/latches.h).
+// Workers and the event loop use owned rows in parallel. A reader-writer lock protects the
+// partitions' structure. A look-up in a sparse table takes it once for a list of keys, and
+// exclusively only to create rows. Latches protect the values.
 #pragma once
 
 #include <memory>
@@ -24,19 +20,15 @@ namespace hemiola::table {
 
 class RowStore {
  public:
-  // `spec` describes the table, and must outlive the store. The store has no partitions yet. A
-  // sparse table creates (*admits*) a row only at the `admit_after`-th push (update) to its key.
+  // `spec` must outlive the store, which starts without partitions.
   explicit RowStore(const TableSpec& spec, uint32_t admit_after = 1);
 
-  // Maps keys to partitions.
   const Partitioning& partitioning() const { return shape_.partitioning; }
 
   // Any thread may call the next five methods.
 
-  // Sets out[i] to the row of keys[i]. The pointer out[i].values is nullptr if the row has not been
-  // created, or if this node does not own its partition. If `copies` is given, the rows that are
-  // found are also copied into the caller's buffer, copies->array, while they are in the
-  // processor's cache; the table must then be sparse.
+  // out[i].values is nullptr if the row does not exist or is not owned here. If `copies` is given,
+  // the rows are also copied while they are in the processor's cache; the table must be sparse.
   void find(std::span<const Key> keys, std::span<OwnedRow> out,
             const RowTargets* copies = nullptr) const;
   // Completes a result of find(): creates the missing rows of owned partitions. If `admit_after` is
@@ -66,31 +58,26 @@ class RowStore {
   void drop(uint32_t number);
   // nullptr if this node does not own the partition.
   Partition* owned(uint32_t number) const { return owned_[number]; }
-  // These change which partitions are owned. REQUIRES: no worker runs.
-  // `with_flags`: each row gets OwnedRow::flags, which say for example whether other nodes cache
-  // it. They are needed only if the job has other nodes.
+  // REQUIRES: no worker runs. OwnedRow::flags are needed only if the job has other nodes.
   void own(uint32_t number, bool with_flags);
   void disown(uint32_t number);
-  // Removes rows from an owned partition. `slots` are their indices within it. REQUIRES: lock(),
-  // and no worker uses the table.
+  // REQUIRES: lock(), the partition is owned, and no worker uses the table.
   void remove_rows(uint32_t number, std::span<const uint32_t> slots);
   // The number of rows removed so far. Each removal makes all earlier results of find() invalid.
   uint64_t removals() const { return removals_; }
-  // Allocates all partitions of a dense table in one array, which a model's inner loops can index
-  // directly.
+  // Allocates all partitions of a dense table in one array.
   void make_array();
 
  private:
   void find_sparse(std::span<const Key> keys, std::span<OwnedRow> out,
                    const RowTargets* copies) const;
-  // Counts a push to a missing row, whose key has this `hash`. Returns whether the row is to be
-  // created.
+  // Counts a push to a missing row, and returns whether the row is to be created.
   bool admit(uint32_t partition, uint64_t hash);
 
   const uint32_t admit_after_;
   mutable std::shared_mutex mutex_;
-  PartitionShape shape_;  // the memory layout and the allocators that the partitions share
-  Arena<float> array_;    // the memory of make_array()
+  PartitionShape shape_;
+  Arena<float> array_;  // the memory of make_array()
   std::vector<std::unique_ptr<Partition>> partitions_;
   std::vector<Partition*> owned_;        // the same, but only those that this node owns
   std::vector<PushCounts> push_counts_;  // by partition; empty if every push creates its row

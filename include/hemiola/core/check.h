@@ -16,8 +16,8 @@
 
 namespace hemiola {
 
-// Unwinds a worker from a blocking call, because the job is over or a node has failed, left or
-// joined. The text gives the reason. Training code must let this exception propagate.
+// Unwinds a worker from a blocking call, because the job is over or the membership has changed.
+// Training code must let this exception propagate.
 class JobEnded : public std::runtime_error {
  public:
   using std::runtime_error::runtime_error;

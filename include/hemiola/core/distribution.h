@@ -1,12 +1,5 @@
-// Draws keys at random, each with a given weight. A key is the number of a row in a *table*, which
-// is a matrix of model parameters, such as embeddings.
-//
-// Training with negative samples draws millions of keys per second from a skewed distribution, so a
-// binary search in cumulative weights is too slow. The alias method (Walker 1977, Vose 1991) needs
-// one random number and one array lookup for a draw.
-//
-//   const Distribution words({.name = "negatives", .count = vocabulary, .weights = frequencies});
-//   const Key key = words.draw(random);
+// Draws keys with given weights by the alias method (Walker 1977, Vose 1991), which needs one
+// random number and one array lookup for a draw.
 #pragma once
 
 #include <memory>
@@ -54,8 +47,6 @@ class Distribution {
   bool uniform() const { return slots_.empty(); }
 
  private:
-  // An entry of the alias method's array. There is one for each key, and a draw picks one of them
-  // uniformly.
   struct Slot {
     // The slot yields its own key with probability keep / 2^32, and otherwise its alias `other`.
     uint32_t keep = UINT32_MAX;

@@ -1,14 +1,5 @@
-// An implementation of Parameters that keeps all rows in the memory of this process.
-//
-// Training code reaches its model, which consists of tables (matrices) whose rows are addressed by
-// integer keys, through the interface Parameters (core/parameters.h). Sometimes it has to run
-// without distributing these tables over nodes: on a replica of the model that is averaged later,
-// in a test, or in a benchmark. These classes provide the same interface on plain arrays, so no
-// call ever waits for another node.
-//
-//   LocalTables tables(specs, /*latched=*/false);
-//   LocalParameters params(tables);  // one for each thread
-//   train_block(params);             // the training code
+// Implements Parameters on plain arrays in this process, for replicas, tests and benchmarks. No
+// call waits for another node.
 #pragma once
 
 #include <deque>
@@ -25,9 +16,8 @@ namespace hemiola {
 // The rows of all tables. Any number of LocalParameters can share them.
 class LocalTables {
  public:
-  // Allocates the rows of the tables that `specs` describes, and gives them their initial values.
-  // Pass `latched` to protect them with latches (spin locks), if several threads will change them
-  // and no update may be lost.
+  // Allocates and initialises the rows. Pass `latched` if several threads will change them and no
+  // update may be lost.
   LocalTables(std::span<const TableSpec> specs, bool latched);
   // Uses the caller's memory, one array for each table, which must outlive this object. These
   // tables have no latches.
@@ -50,15 +40,13 @@ class LocalTables {
   std::vector<Table> tables_;
 };
 
-// One worker's access to LocalTables. Normally direct() gives the training code a whole table as
-// one array. With `by_pointer` it returns nothing, so that the code must ask rows() for a pointer
-// to each row, as it must when rows are on other nodes.
+// One worker's access to LocalTables. With `by_pointer`, direct() returns nothing, so that the
+// training code must call rows(), as it must when rows are on other nodes.
 class LocalParameters : public Parameters {
  public:
   explicit LocalParameters(LocalTables& tables, bool by_pointer = false)
       : tables_(tables), by_pointer_(by_pointer) {}
-  // For training code that draws random keys, such as negative examples, from the distributions
-  // that `samplers` describes. Each key is drawn independently of the others.
+  // With samplers, which draw each key independently.
   LocalParameters(LocalTables& tables, std::span<const SamplerSpec> samplers, uint64_t seed,
                   bool by_pointer = false)
       : tables_(tables),
@@ -70,17 +58,14 @@ class LocalParameters : public Parameters {
   void reseed(uint64_t seed) { random_ = Random(seed); }
 
   std::optional<Direct> direct(TableId table) override;
-  // Writes a pointer to each key's row to `out`. `access` says whether the rows will be changed.
+  // Sets out[i] to the row of keys[i].
   void rows(TableId table, std::span<const Key> keys, Access access,
             std::span<float*> out) override;
-  // All rows are here already, so this only counts the keys. The last two arguments are the range
-  // of steps that will need the rows, counted from the current step.
+  // Only counts the keys.
   void prefetch(TableId, std::span<const Key> keys, uint32_t, uint32_t) override {
     prefetched_ += keys.size();
   }
-  // Announces that `n` keys will be drawn from distribution number `sampler`, and returns a handle
-  // with which sample() draws them. `first` and `last`, the range of steps that will use the keys,
-  // do not matter here.
+  // Ignores `first` and `last`.
   Samples prepare_sample(uint32_t sampler, uint32_t n, uint32_t first, uint32_t last) override;
   void sample(Samples samples, std::span<Key> keys) override;
   Latches& latches(TableId table) override { return tables_.latches(table); }
@@ -102,8 +87,7 @@ class LocalParameters : public Parameters {
   LocalTables& tables_;
   bool by_pointer_;
   std::vector<Distribution> samplers_;
-  // The handle that prepare_sample() returns holds a serial number, called a ticket. The ticket of
-  // requests_[i] is first_ticket_ + i.
+  // The ticket of requests_[i] is first_ticket_ + i.
   std::deque<SampleRequest> requests_;
   uint32_t first_ticket_ = 0;
   Random random_{1};

@@ -1,17 +1,9 @@
-// How the synchronisation scheme `merge` combines the changes that several nodes have made to the
-// same rows. A row is a vector of parameters, and the model consists of tables (matrices) of rows.
+// How the scheme `merge` combines the changes that several nodes have made to the same rows.
 //
-// Under `merge` each node trains its own copy of all tables, and several times per epoch the nodes
-// exchange their changes. One such exchange is a round. Adding the changes overshoots for a row
-// that every node has already fitted to its data, and averaging them loses progress on a row that
-// only one node has touched. A MergePlan chooses the compromise and says how often each row is
-// exchanged.
-//
-// The default plan works for any tables: it averages all rows, including their optimiser state, in
-// every round. Setting any of its fields is optional. All nodes must use the same plan.
-//
-//   // For rows that consist of their values followed by AdaGrad's sums of squared gradients:
-//   MergePlan plan{.rule = MergePlan::Rule::adagrad, .rate = 2 * learning_rate};
+// Adding the changes overshoots for a row that every node has already fitted, and averaging them
+// loses progress on a row that only one node has touched. A MergePlan chooses the compromise. The
+// default averages all rows, with their optimiser state, in every round. All nodes must use the
+// same plan.
 #pragma once
 
 #include <cstdint>
@@ -37,8 +29,7 @@ struct MergePlan {
   // For `adagrad`: the learning rate, multiplied by the number of rows whose updates add up in
   // the prediction for one example (2 for a product of two embeddings).
   float rate = 0;
-  // For `adagrad`: the constant (epsilon) that AdaGrad adds to a sum of squared gradients before it
-  // takes the square root.
+  // For `adagrad`: the epsilon under AdaGrad's square root.
   float first_squares = 0;
 
   // About how many examples a node processes between two rounds. If it is 0 or more than an eighth

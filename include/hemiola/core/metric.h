@@ -1,5 +1,4 @@
-// A named measure of a model's quality, as it appears in the progress events that a training run
-// passes to callbacks, and in the run's output files metrics.jsonl and summary.json.
+// A named measure of a model's quality, as it appears in events, metrics.jsonl and summary.json.
 #pragma once
 
 #include <string>

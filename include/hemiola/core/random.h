@@ -1,14 +1,6 @@
-// Seeded random numbers that are the same on every machine.
-//
-// Nodes must agree on initial values and on the order of the data without sending them, and a test
-// on a simulated cluster must be exactly repeatable from its seed. The standard library does not
-// specify its distributions or its shuffle, so their results may differ between machines. This
-// header provides a hash, mix(), for values that must depend only on a seed and an index, and a
-// small generator, Random, for sequences. Neither is cryptographic. For example, this shuffles the
-// examples of one block (part) of the training data:
-//
-//   Random random(mix(seed, epoch, block));  // the same sequence on every node
-//   shuffle(examples, random);
+// Seeded random numbers that are the same on every machine, unlike the standard library's
+// distributions. Use mix() for a value that depends only on a seed and an index, and Random for a
+// sequence. Neither is cryptographic.
 #pragma once
 
 #include <cmath>

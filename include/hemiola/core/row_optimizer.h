@@ -1,12 +1,5 @@
-// The rule by which a parameter table turns a gradient into a change of a row. Workers *push*
-// (send) their gradients to the table. A table is a matrix of parameters, such as embeddings, whose
-// rows are addressed by ids and spread over the nodes. In the example below, `run` is the training
-// program's handle to Hemiola, and `dim` is the number of values in a row.
-//
-// Optimizers such as AdaGrad keep state for every parameter. If each worker ran its own optimizer,
-// that state would have to be merged between nodes, and most optimizers define no way to merge it.
-// A table therefore stores the state with the row, and the node that stores the row applies the
-// gradients.
+// The rule by which a table turns a pushed gradient into a change of a row. The optimizer's state
+// is stored with the row, because most optimizers define no way to merge it between nodes.
 //
 //   Table items = run.table("items", {.dim = 16, .optimizer = rowwise_adagrad(0.05)});
 //   items.push(ids, gradients);
@@ -38,8 +31,7 @@ struct RowOptimizer {
   float beta2 = 0.999F;   // Adam
 
   bool adds() const { return kind == Kind::add; }
-  // The number of floats of optimizer state that follow the `dim` values of a row. They start as
-  // zeros.
+  // The floats of optimizer state that follow the `dim` values of a row. They start as zeros.
   uint64_t state_length(uint64_t dim) const {
     if (kind == Kind::adagrad) return dim;
     if (kind == Kind::adam) return 2 * dim;

@@ -1,12 +1,5 @@
-// The description of a table: its name, its shape and its initial values.
-//
-// A table is a matrix of floats whose rows are distributed over the nodes and addressed by a Key. A
-// row holds the values of the model, optionally followed by the optimiser's state for them, so that
-// both move between nodes together. All nodes declare the same tables.
-//
-//   // 16 values for each item, followed by 16 of AdaGrad's sums.
-//   TableSpec items{.name = "items", .rows = 10'000, .row_length = 32, .value_columns = 16,
-//                   .init = {.kind = Initialiser::Kind::normal, .b = 0.1f, .seed = 1}};
+// The name, shape and initial values of a table. A row holds the model's values, optionally
+// followed by the optimiser's state, so that both move together. All nodes declare the same tables.
 #pragma once
 
 #include <cstdint>
@@ -18,9 +11,7 @@
 
 namespace hemiola {
 
-// Initial values are a pure function of the table's spec, the key and the column, so every node can
-// compute any row and none has to be sent. `kind` determines the first `value_columns` columns, and
-// the remaining columns (the optimiser's state) are set to `state`.
+// Initial values are a pure function of the spec, the key and the column, so none has to be sent.
 struct Initialiser {
   enum class Kind : uint8_t { constant, uniform, normal, given };
 
@@ -45,18 +36,16 @@ struct TableSpec {
   // How many of these floats are the model's values; 0 means all.
   uint32_t value_columns = 0;
   Initialiser init;
-  // The rule by which an update changes a row. By default, updates are simply added. With an
-  // optimizer such as AdaGrad, the columns after the values are its state. Workers must then send
-  // gradients with Table::push(), and may not write to the rows directly.
+  // By default, updates are added. With an optimizer, the columns after the values are its state,
+  // and workers must use Table::push() instead of writing to the rows.
   RowOptimizer optimizer = {};
 
   bool sparse() const { return rows == 0; }
   uint32_t values() const { return value_columns == 0 ? row_length : value_columns; }
 };
 
-// Divides the rows first .. first + rows - 1 of a table round-robin into `count` partitions: row
-// first + i belongs to partition i % count. With the setting sync.scheme=rotate, the nodes take
-// turns training on a partition, which moves as a whole to the node that needs it next.
+// Divides the rows first .. first + rows - 1 into partitions, which move as a whole under "rotate".
+// Row first + i belongs to partition i % count.
 struct RowPartitions {
   std::string name;  // what the rows stand for, such as "users"
   uint32_t first = 0, rows = 0, count = 1;

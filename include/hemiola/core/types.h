@@ -1,14 +1,5 @@
-// Distinct types for identifiers and times.
-//
-// Nodes, workers (training threads), tables (matrices of parameters) and their rows are all
-// numbered with small integers, and passing one for another would compile silently. Each therefore
-// has a type of its own, which costs nothing at run time.
-//
-//   Key key{7};              // construction is explicit
-//   rows[key.value] = ...;   // and so is getting the number back
-//
-// Times do not use std::chrono's clocks, because the same code also runs in a simulator of the
-// cluster, whose time is virtual.
+// Distinct types for identifiers and times, so that passing one for another does not compile. Times
+// do not use std::chrono's clocks, because the simulator's time is virtual.
 #pragma once
 
 #include <compare>
@@ -18,8 +9,7 @@
 
 namespace hemiola {
 
-// Ids with different tags cannot be converted to each other or compared. `Rep` is the integer type
-// that holds the number.
+// Ids with different tags cannot be converted to each other or compared.
 template <class Tag, class Rep>
 struct Id {
   using Value = Rep;
@@ -34,16 +24,15 @@ struct Id {
 };
 
 // A node keeps its NodeId for the life of its process. Protocols also use this type for a node's
-// position among the current nodes, which can change when another node fails or leaves.
+// position in the membership, which can change.
 using NodeId = Id<struct NodeTag, uint32_t>;
 using WorkerId = Id<struct WorkerTag, uint32_t>;        // index of a worker in the whole job
 using TableId = Id<struct TableTag, uint32_t>;          // index in the job's list of tables
 using Key = Id<struct KeyTag, uint64_t>;                // the id of a row in a table
 using Generation = Id<struct GenerationTag, uint32_t>;  // grows when the set of nodes changes
 
-// A worker's logical clock, which counts its training steps. A staleness bound, which limits how
-// far a worker may be ahead of the slowest one, is a difference of these clocks. A worker that
-// waits at a barrier reports kClockNever, so that the staleness bound makes nobody wait for it.
+// A worker's count of steps. At a barrier it reports kClockNever, so that the staleness bound makes
+// nobody wait for it.
 using Clock = Id<struct ClockTag, int32_t>;
 inline constexpr Clock kClockNever{std::numeric_limits<int32_t>::max()};
 

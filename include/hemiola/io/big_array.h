@@ -1,11 +1,4 @@
-// A growable array for data that may be larger than memory. It is stored either on the heap or in a
-// memory-mapped file, in which case the operating system keeps only the pages in use in memory.
-// Code that reads the array works the same in both cases.
-//
-//   BigArray<float> values;
-//   values.bytes().keep_in(path);  // from now on it grows on disk
-//   values.push_back(1.5F);
-//   values.bytes().save(path);     // a later process uses BigBytes::mapped(path, size)
+// A growable array on the heap or in a memory-mapped file, for data that may exceed the memory.
 #pragma once
 
 #include <algorithm>
@@ -70,9 +63,8 @@ class BigBytes {
   bool verify(size_t begin, size_t end) const {
     return !sums_ || begin == end || sums_->verify({data_, size_}, begin, end);
   }
-  // Call this before reading a range that verify() has not verified. If the range is damaged, it
-  // deletes the file, so that the program rebuilds it when it is next started, and throws
-  // DiskError.
+  // Like verify(), but if the range is damaged it throws DiskError and deletes the file, so that
+  // the next start rebuilds it.
   void check(size_t begin, size_t end) const;
   std::string damaged_text() const { return path_ + " is damaged: its checksum is wrong"; }
 

@@ -1,10 +1,5 @@
-// Maps names to consecutive ids: the first name gets 0, the next new one 1, and so on.
-//
-// Data sets can have many millions of names, so all names are concatenated in one array and found
-// through an open-addressing hash table. This costs 21 to 34 bytes per name besides its characters,
-// needs no allocation per name, and lets a dictionary be memory-mapped read-only from a file.
-//
-// Thread safety: like std::vector.
+// Maps names to consecutive ids from 0. A name costs 21 to 34 bytes besides its characters and
+// needs no allocation, and a dictionary can be memory-mapped. Thread safety: like std::vector.
 #pragma once
 
 #include <cstdint>
@@ -65,7 +60,6 @@ class Dictionary {
   uint32_t add(std::string_view name, uint64_t hash);
   void grow();
 
-  // A BigArray is like a std::vector, but can also be stored in a memory-mapped file.
   BigArray<char> text_;
   BigArray<uint64_t> begin_ = {0};  // offsets into text_, by id, followed by text_.size()
   BigArray<Slot> slots_;            // the size is 0 or a power of two; at most 5/8 are in use

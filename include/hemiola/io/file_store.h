@@ -1,9 +1,6 @@
-// Code that must survive crashes is hard to test on a real disk. All such code therefore writes
-// through the FileStore interface, which tests replace in order to make any call fail or to
-// simulate a crash after it.
-//
-// As in POSIX, a file's content is guaranteed to survive a crash only after File::sync(), and the
-// names in a folder only after sync_folder(). Both calls are like fsync.
+// The interface through which all crash-safe code writes, so that tests can fail any call or
+// simulate a crash after it. As in POSIX, a file's content is durable only after File::sync(), and
+// the names in a folder only after sync_folder().
 #pragma once
 
 #include <cerrno>
@@ -17,8 +14,7 @@
 
 namespace hemiola {
 
-// Thrown when a disk fails or is full. `text` is the error message, which names the file, and
-// `error_number` is an errno value.
+// Thrown when a disk fails or is full. `error_number` is an errno value.
 class DiskError : public Error {
  public:
   explicit DiskError(const std::string& text, int error_number = 0)

@@ -1,6 +1,4 @@
-// Parsed training data are cached in large files. Checking such a file for corruption before
-// training would mean reading all of it. PageSums instead keeps one checksum per page of 4096
-// bytes, so that each page can be verified when it is first used.
+// One checksum for each page of a large file, so that a page can be verified when it is first used.
 #pragma once
 
 #include <atomic>

@@ -1,12 +1,6 @@
-// A crash while a file is being written must not leave half a file behind. Publisher writes to a
-// temporary name, syncs the file and renames it, so the file appears complete or not at all.
-//
-//   Publisher file(path);
-//   for (const std::string& line : lines) file.write(line.data(), line.size());
-//   file.commit();
-//
-// A symbolic link at the path is replaced and not followed, because someone else may have put it
-// there to have another file overwritten.
+// Writes a file under a temporary name, syncs it and renames it, so that it appears complete or not
+// at all. A symbolic link at the path is replaced and not followed, because someone else may have
+// put it there to have another file overwritten.
 #pragma once
 
 #include <cstddef>
@@ -20,9 +14,9 @@ namespace hemiola {
 
 class Publisher {
  public:
-  // `store` is the file system, which tests replace. All methods throw Error if the disk fails.
-  // The constructor also throws if `path` leads to something other than a regular file. Until the
-  // rename, any existing file is unchanged, and the destructor removes the temporary file.
+  // All methods throw Error if the disk fails, and the constructor also if `path` leads to
+  // something other than a regular file. Without a commit, the destructor removes the temporary
+  // file.
   explicit Publisher(std::string path, const FileStore& store = disk());
   ~Publisher();
   Publisher(const Publisher&) = delete;

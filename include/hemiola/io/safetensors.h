@@ -1,12 +1,9 @@
-// Models and checkpoints are stored as safetensors, because NumPy, PyTorch and others can read that
-// format and loading it runs no code. This header has a streaming writer and a validating reader.
+// A streaming writer and a validating reader for safetensors (github.com/huggingface/safetensors):
 //
 //   8 bytes   length of the header, little-endian
 //   header    JSON: {"name": {"dtype": "F32", "shape": [2, 3], "data_offsets": [0, 24]}, ...,
 //             "__metadata__": {"key": "text"}}, padded with spaces
 //   data      the tensors, row by row, little-endian; offsets count from here, without gaps
-//
-// Source: the format's README, github.com/huggingface/safetensors.
 #pragma once
 
 #include <cstddef>
@@ -37,8 +34,7 @@ using TextPairs = std::map<std::string, std::string>;
 // atomically on commit(), and not at all without it. All methods throw Error if the disk fails.
 class SafetensorsWriter {
  public:
-  // REQUIRES: all names differ, and none is "__metadata__". `store` performs the file operations;
-  // the default uses the local file system.
+  // REQUIRES: all names differ, and none is "__metadata__".
   SafetensorsWriter(std::string path, const std::vector<TensorInfo>& tensors,
                     const TextPairs& metadata = {}, const FileStore& store = disk());
 
@@ -59,7 +55,6 @@ class SafetensorsWriter {
  private:
   void drain();  // writes the buffer to the file
 
-  // Writes under a temporary name, and renames the file when it is complete.
   Publisher file_;
   std::vector<std::byte> buffer_;
   uint64_t expected_ = 0;  // size of the whole file

@@ -12,8 +12,7 @@
 
 namespace hemiola::test {
 
-// The constructor creates a new folder, and the destructor removes it with its files. The `name` in
-// each method is that of a file in this folder.
+// The destructor removes the folder with its files.
 class TempFolder {
  public:
   TempFolder() {

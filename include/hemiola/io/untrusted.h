@@ -1,10 +1,7 @@
-// Access to files in a folder that somebody else may have prepared, such as a downloaded model.
-//
-// Such a folder can contain a symbolic link that leads to the user's own files, a named pipe that
-// blocks its reader forever, or a device that never ends. The functions here accept only regular
-// files and folders, and no links to them. They examine only the last component of a path, because
-// those before it are either the user's choice or have been checked by the caller. SECURITY.md has
-// the threat model.
+// Access to a folder that somebody else may have prepared, such as a downloaded model
+// (SECURITY.md). These functions accept only regular files and folders, and no links, pipes or
+// devices. They examine only the last component of a path; the others are the user's choice or have
+// been checked by the caller.
 #pragma once
 
 #include <string>
@@ -30,12 +27,9 @@ std::string read_regular_file(const std::string& path);
 // from an untrusted file could otherwise send escape sequences to the terminal that prints it.
 std::string replace_control_characters(std::string text);
 
-// A cache of parsed training data holds arrays of indexes that training uses without checking them,
-// so a cache that was made elsewhere must not be used. mark_as_made_here() creates a file in the
-// cache's `folder`, and records that file's inode number and change time in a second file. The file
-// system chooses both values, so copying the folder or extracting it from an archive does not keep
-// them. The function throws DiskError if it cannot write. was_made_here() checks that the first
-// file still has the recorded values.
+// Training does not check the indexes in a cache of parsed data, so a cache that was made elsewhere
+// must not be used. The mark records a new file's inode number and change time, which neither a
+// copy nor an archive preserves. mark_as_made_here() throws DiskError if it cannot write.
 void mark_as_made_here(const std::string& folder);
 bool was_made_here(const std::string& folder);
 

@@ -1,9 +1,5 @@
-// Vectorised random numbers for the initial values of parameters, synthetic data and dropout.
-//
-// Every node must be able to compute any row of an initial parameter matrix without communication,
-// so the generator is counter-based: a value depends only on a seed and its index (fill_kernels.h).
-//
-//   fill().normal(row, length, seed_of_row, 0.0f, 0.1f);  // mean 0, standard deviation 0.1
+// Vectorised random numbers for initial values, synthetic data and dropout. The generator is
+// counter-based, so that every node can compute any initial row without communication.
 #pragma once
 
 #include "hemiola/kernels/fill_kernels.h"
@@ -11,9 +7,7 @@
 
 namespace hemiola {
 
-// Returns the functions that fill an array with random numbers, in the version for the widest SIMD
-// instruction set of this processor. All versions give the same numbers, bit for bit.
-// Thread safety: any thread, at any time.
+// Returns the best variant for this processor. All variants give the same bits. Thread-safe.
 inline const FillKernels& fill() {
   static const FillKernels& chosen = kernels_for<FillKernels>();
   return chosen;

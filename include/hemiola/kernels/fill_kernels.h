@@ -1,19 +1,14 @@
-// Kernels that fill an array with random numbers or apply dropout to it. There is one set of them
-// for each instruction set, and fill.h selects the set for this machine. This header must not
-// contain inline functions, because files that are compiled for different instruction sets include
-// it, and the linker might keep a copy with instructions that the machine lacks.
+// The kernels behind fill.h. This header must not contain inline functions (see vec_kernels.h).
 #pragma once
 
 #include <cstddef>
 
 namespace hemiola {
 
-// Each kernel works on a row (an array) of n floats, and `place` is the seed of that row. Value i
-// is computed from 24 random bits, depends only on `place`, i and the parameters of the
-// distribution, and is bitwise equal on every machine. Rows with different seeds are independent.
+// `place` is the seed of the row. Value i has 24 random bits, and depends only on `place`, i and
+// the parameters of the distribution. Rows with different seeds are independent.
 struct FillKernels {
-  // `plain` is a scalar reference for tests, and `baseline` uses only the vector instructions that
-  // every supported processor has (kernels/vec.h).
+  // See kernels_for() in vec.h.
   static const FillKernels plain, baseline, avx2, avx512;
 
   // Uniform between low and high.

@@ -1,8 +1,4 @@
-// The addresses of the rows of parameters on which a kernel (a vectorised numerical routine) works.
-//
-// Rows are contiguous in a local matrix, but scattered when they come from a table, which is a
-// matrix whose rows are distributed over the nodes. RowPlaces describes both cases, so that one
-// kernel serves both without copying.
+// The addresses of contiguous or scattered rows, so that one kernel serves both without copying.
 #pragma once
 
 #include <cstddef>
@@ -15,9 +11,7 @@ struct RowPlaces {
   float* base = nullptr;
   size_t stride = 0;
 
-  // Always inlined, because kernels are compiled once for each instruction set. The linker would
-  // keep only one out-of-line copy of this function, and that copy might use instructions that the
-  // CPU lacks (see vec_kernels.h).
+  // Always inlined, because kernels are compiled once for each instruction set (see vec_kernels.h).
   [[gnu::always_inline]] float* operator[](size_t i) const {
     return at ? at[i] : base + i * stride;
   }

@@ -1,10 +1,5 @@
-// Elementary functions on SIMD registers of W floats (Floats<W>), for compute kernels that are
-// compiled once per instruction set, as vec_pack.h explains. Unless noted otherwise, the functions
-// work on each lane separately. HEMIOLA_INLINE forces inlining.
-//
-// The standard library's functions are scalar and would dominate the time of a kernel. The
-// functions here reduce the argument to a small range, in which a Taylor polynomial is accurate to
-// the last bits of a float.
+// Elementary functions on each lane of a SIMD register (vec_pack.h). They reduce the argument to a
+// small range, in which a Taylor polynomial is accurate to the last bits of a float.
 #pragma once
 
 #include "hemiola/kernels/vec_pack.h"
@@ -16,7 +11,7 @@ namespace {
 template <size_t W>
 using Ints = typename Pack<W>::Bits;
 
-// load() and store() need no alignment, because Pack<W>::Place is the register's unaligned type.
+// load() and store() need no alignment.
 template <size_t W>
 HEMIOLA_INLINE Floats<W> load(const float* from) {
   return *reinterpret_cast<const typename Pack<W>::Place*>(from);

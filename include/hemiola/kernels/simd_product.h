@@ -1,12 +1,7 @@
-// Matrix multiplication for kernels that are compiled once per instruction set (vec_pack.h).
-//
-// A BLAS needs contiguous matrices, but the rows of a model's parameter matrix are scattered in
-// memory (RowPlaces gives the address of each). The code here follows Goto, van de Geijn: Anatomy
-// of High-Performance Matrix Multiplication (2008). The right factor is first *packed*, that is,
-// copied into *panels*, each of which holds a few adjacent columns contiguously (Packed::pack_rows
-// or pack_columns). Packed::multiply then accumulates *tiles* (small rectangles) of the result in
-// registers, and reads the left factor in place. kWidth is the number of floats in a register, and
-// Floats<kWidth> is such a register.
+// Matrix multiplication for scattered rows, which a BLAS cannot take. It follows Goto, van de
+// Geijn: Anatomy of High-Performance Matrix Multiplication (2008). The right factor is packed into
+// panels of a few columns, tiles of the result are accumulated in registers, and the left factor is
+// read in place.
 #pragma once
 
 #include <utility>
@@ -119,7 +114,6 @@ struct Packed {
   }
 
   // Packs the k x n matrix `rows`, a few rows at a time so that memory is read sequentially.
-  // sweep(end, begin, part) with a CopyPart is a vectorised copy of the floats begin .. end - 1.
   static void pack_rows(const RowPlaces& rows, size_t k, size_t n, float* packed) {
     constexpr size_t kRows = 4;
     const size_t whole = n / kPanel * kPanel;
@@ -143,9 +137,8 @@ struct Packed {
     }
   }
 
-  // Packs the transpose of the n x depth matrix `rows`. `packed` is a k x n matrix, of which this
-  // fills `depth` rows, beginning with row `first`. If `rows` is scattered in memory (rows.at is
-  // not null), fetch<0>() prefetches its next rows for reading.
+  // Packs the transpose of the n x depth matrix `rows` into the k x n matrix `packed`, beginning
+  // with its row `first`.
   static void pack_columns(const RowPlaces& rows, size_t n, size_t depth, size_t first, size_t k,
                            float* packed) {
     for (size_t j = 0; j < n; j += kPanel) {
@@ -201,8 +194,7 @@ struct Packed {
     }
   }
 
-  // Computes all m rows for a panel of `width` columns, with tiles that are at most U registers
-  // wide.
+  // The tiles are at most U registers wide.
   template <size_t U, class Left>
   static HEMIOLA_INLINE void multiply_panel(const ProductPanel<Left>& panel, size_t width,
                                             size_t m) {

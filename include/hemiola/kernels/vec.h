@@ -1,11 +1,4 @@
 // Vectorised operations on float arrays, with the instruction set chosen at run time.
-//
-// One binary must run on any processor of its architecture and still use AVX2 or AVX-512 where they
-// exist. Each set of kernels is therefore a struct of function pointers that is compiled once per
-// instruction set, and kernels_for() returns the best variant for this machine.
-//
-//   const VecKernels& kernels = vec();
-//   kernels.axpy(row, -learning_rate, gradient, length);  // row -= learning_rate * gradient
 #pragma once
 
 #include <cstdint>

@@ -1,9 +1,8 @@
-// Vectorised operations on arrays of floats (kernels), as a struct of function pointers. There is
-// one instance for each instruction set, and vec.h selects the widest that the processor supports.
+// The kernels behind vec.h.
 //
 // A file that is compiled for several instruction sets must not include headers with inline
-// functions. The linker keeps only one copy of such a function, and might keep one with
-// instructions that the machine lacks. This header therefore contains only declarations.
+// functions, because the linker might keep the copy with instructions that the machine lacks. This
+// header therefore contains only declarations.
 #pragma once
 
 #include <cstddef>
@@ -15,8 +14,7 @@ namespace hemiola {
 // reads and writes each float once, and the last writer wins. No kernel calls other code, blocks or
 // throws.
 struct VecKernels {
-  // `plain` is a scalar reference for tests, and `baseline` runs on every processor of the build's
-  // target architecture.
+  // See kernels_for() in vec.h.
   static const VecKernels plain, baseline, avx2, avx512;
 
   void (*copy)(float* to, const float* from, size_t n) = nullptr;
@@ -25,13 +23,11 @@ struct VecKernels {
   void (*axpy)(float* to, float a, const float* from, size_t n) = nullptr;  // to += a * from
   float (*dot)(const float* x, const float* y, size_t n) = nullptr;
 
-  // `value` is a node's cached copy of a row of parameters, and `base` is what that copy was when
-  // it was last synchronised. This extracts the local changes: delta = value - base, then base =
-  // value. Returns whether any delta has a nonzero bit, as even -0.0 does.
+  // Extracts a copy's local changes: delta = value - base, then base = value. Returns whether any
+  // delta has a nonzero bit, as even -0.0 does.
   bool (*take_delta)(const float* value, float* base, float* delta, size_t n) = nullptr;
 
-  // Brings such a copy up to date with the newly received values `fresh`, and keeps its local
-  // changes: value = fresh + (value - base), then base = fresh.
+  // Updates a copy and keeps its local changes: value = fresh + (value - base), then base = fresh.
   void (*refresh)(float* value, float* base, const float* fresh, size_t n) = nullptr;
 
   // to = also = (x + y) * by, rounded identically on every machine. `also` may be x or y itself.

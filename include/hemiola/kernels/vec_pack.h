@@ -1,14 +1,9 @@
-// Building blocks for writing a SIMD kernel once and compiling it for several instruction sets.
+// Building blocks for writing a SIMD kernel once and compiling it for several instruction sets. The
+// body of a kernel's loop is a struct, called a *part*, whose run<W>(i) handles the W floats from
+// index i on. sweep() applies a part to an array.
 //
-// The body of a kernel's loop is a struct, called a *part*, that is written with the compiler's
-// vector extensions. Its method run<W>(i) handles the W floats from index i on, where W is the
-// width of a register. sweep() applies a part to an array, using narrower registers for the
-// remainder. CopyPart is the simplest example.
-//
-// Include this header only in files that are compiled with HEMIOLA_SIMD defined as baseline, avx2
-// or avx512, where baseline means the vector instructions that every supported processor has.
-// Everything is in an unnamed namespace, so that the linker cannot mix up the code for different
-// instruction sets.
+// Include this header only where HEMIOLA_SIMD is defined as baseline, avx2 or avx512. Everything is
+// in an unnamed namespace, so that the linker cannot mix up the instruction sets.
 #pragma once
 
 #include <cstddef>
@@ -47,19 +42,15 @@ struct Pack<1> {
 template <size_t W>
 using Floats = typename Pack<W>::Value;
 
-// HEMIOLA_LOAD declares the variable `name` and loads W floats into it. The empty asm statement
-// hides from the compiler that the value came from memory. The compiler then cannot reload it after
-// another thread has changed it, nor turn a loop into a call of memcpy, in which the thread
-// sanitizer would report a race. Such races are intended, because threads may update parameters
-// without locks.
+// The empty asm statement hides from the compiler that the value came from memory. It then cannot
+// reload the value after another thread has changed it, nor turn a loop into memcpy, in which the
+// thread sanitizer would report the intended races of lock-free updates.
 #define HEMIOLA_LOAD(W, name, from)                                                       \
   typename Pack<W>::Value name = *reinterpret_cast<const typename Pack<W>::Place*>(from); \
   asm("" : HEMIOLA_VECTOR_REGISTER(name))
 #define HEMIOLA_STORE(W, to, value) *reinterpret_cast<typename Pack<W>::Place*>(to) = (value)
 
-// Calls part.template run<W>(i) to cover the indices from i up to n, W at a time. It uses the
-// widest registers as often as they fit, then each smaller width down to 4 at most once, then
-// single floats.
+// Covers the indices from i up to n with the widest registers, and the rest with narrower ones.
 template <size_t W, class Part>
 HEMIOLA_INLINE void sweep(size_t n, size_t i, Part& part) {
   if constexpr (W == kWidth) {

@@ -1,19 +1,9 @@
-// A minimal, read-only web server, which serves the web page that reports on a running training
-// job.
+// A minimal web server for live reports. One thread answers GET and HEAD without blocking on any
+// connection, and each connection carries one request.
 //
-// It answers GET and HEAD with whatever a handler returns, and knows nothing of files. One thread
-// serves all connections without blocking on any of them, and each connection carries one request.
-//
-//   net::HttpServer server({.port = 8000}, [](std::string_view path) {
-//     return path == "/" ? net::HttpResponse{.body = "hello"} : net::HttpResponse{.status = 404};
-//   });
-//   for (;;) server.serve_once();
-//
-// Slow or malicious clients cannot use up its memory or file descriptors: a request has a limited
-// size, and a connection beyond `max_connections` replaces the one that has been idle longest. On a
-// loopback address it refuses requests whose Host header names another machine. Without that check,
-// a web site could point its own name at 127.0.0.1 and read the answers through the user's browser
-// (DNS rebinding).
+// A request has a limited size, and a connection beyond `max_connections` replaces the one that has
+// been idle longest. To prevent DNS rebinding, a server on a loopback address refuses requests
+// whose Host header names another machine.
 #pragma once
 
 #include <cstddef>
@@ -52,9 +42,8 @@ class HttpServer {
   // Whether only this machine can connect.
   bool is_loopback() const;
 
-  // Waits until a socket is ready or the timeout has passed. It then accepts connections, reads
-  // requests and sends responses as far as that is possible without blocking. A negative timeout
-  // waits without limit.
+  // Waits until a socket is ready, and then serves all that it can without blocking. A negative
+  // timeout waits without limit.
   void serve_once(int timeout_ms = -1);
 
  private:

@@ -1,18 +1,8 @@
-// Says in plain words what has limited the speed of a training run. The evidence is the run's
-// *record* (record.h): measurements over time of how the workers (training threads) spent their
-// time and how much the nodes sent.
+// Says in plain words what has limited the speed of a run, judging by its record (record.h).
 //
-// Each possible cause is examined separately, and counts only if its effect reaches a threshold.
-// The findings are then ordered by the share of the workers' time that they cost. For slow_node,
-// stalls, slow_link and hot_row, which are easier to fix, that share counts five times. The first
-// finding is the opening sentence of the run's HTML report, and is also printed when the run ends.
-//
-//   const record::Diagnosis diagnosis = record::diagnose(record::read_record("runs/train/3"));
-//   const record::Finding& first = diagnosis.findings[0];
-//   if (first.cause == record::Bottleneck::slow_node) replace(*first.node);  // your function
-//
-// A step is *unusually long* if it takes over 20 ms plus four times what the worker's recent speed
-// predicts. docs/guides/reports.md lists all thresholds.
+// A cause counts only if its effect reaches a threshold (docs/guides/reports.md). Findings are
+// ordered by the share of the workers' time that they cost. For slow_node, stalls, slow_link and
+// hot_row, which are easier to fix, that share counts five times.
 #pragma once
 
 #include <optional>
@@ -26,7 +16,7 @@ namespace hemiola::record {
 enum class Bottleneck : uint8_t {
   none,          // no other cause applies, or the run has taken fewer than 5 steps
   slow_node,     // a node has under 60 % of the others' speed (80 % if it makes them wait)
-  stalls,        // for 10 % of its time or more, a node was suspended or in unusually long steps
+  stalls,        // a node has spent 10 % of its time or more in Activity::stalled
   slow_link,     // too little bandwidth, or too much latency
   hot_row,       // one row of parameters causes 15 % or more of all waiting for messages or workers
   small_steps,   // a training step has too little work for the cost of synchronising it

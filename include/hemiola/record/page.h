@@ -1,16 +1,6 @@
-// The report of a training run as one HTML page, which needs no other file and no network. It is
-// made from the run's *record*, the measurements over time of how the workers spent their time and
-// what the nodes sent (record.h).
-//
-// The page contains its style, its scripts and JSON with totals and curves that are computed from
-// the record. The scripts render these data in the browser. A record may be untrusted, so its
-// strings are always shown as text and never interpreted as HTML, and the page's content security
-// policy forbids every request.
-//
-//   const std::string folder = "runs/train/3";
-//   const std::string html = record::report_page({{folder, record::read_record(folder)}});
-//
-// docs/guides/reports.md explains what the page shows.
+// Renders a run's record as one self-contained HTML page (docs/guides/reports.md). A record may be
+// untrusted, so its strings are never interpreted as HTML, and the page's content security policy
+// forbids every request.
 #pragma once
 
 #include <string>

@@ -1,20 +1,9 @@
-// The *record* of a training run holds measurements over time: how every worker has spent its time,
-// and what was sent over every network link between nodes.
+// The *record* of a run: how every worker has spent its time, and what was sent over every link.
+// The leader collects it in record.json (docs/reference/record.md).
 //
-// The totals in summary.json, the file with the results of a run, cannot say who waited for whom,
-// or when. So each process of a job divides the run into intervals of equal length, and notes for
-// each interval what its workers (training threads) did. When there would be more than
-// kMaxIntervals, neighbouring intervals are merged, so the size of a record does not depend on the
-// length of the run. The leader, the process that coordinates the job, collects the measurements of
-// all processes and keeps them in the run's output folder as record.json.
-//
-//   const record::RunRecord run = record::read_record("runs/train/3");
-//   for (const record::ProcessRecord& process : run.processes) {
-//     print(process.node, process.total()[record::Activity::waiting]);
-//   }
-//
-// Times are seconds since training first began; a resumed run continues the same time axis.
-// docs/reference/record.md describes the file, and diagnosis.h draws conclusions from it.
+// Each process measures in intervals of equal length, and merges neighbouring ones so that the
+// record does not grow with the length of the run. Times are seconds since training first began; a
+// resumed run continues the same time axis.
 #pragma once
 
 #include <array>
@@ -50,7 +39,7 @@ enum class Activity : uint8_t {
   waiting,        // blocked because another worker had not yet done what this one needed
   stalled,        // its process was suspended, or a step took over 4 times its usual time + 20 ms
   saving,         // a checkpoint or the model
-  paused,         // the set of nodes was changing
+  paused,         // the membership was changing
 };
 inline constexpr std::array<std::string_view, 7> kActivityNames = {
     "computing", "evaluating", "communicating", "waiting", "stalled", "saving", "paused"};
@@ -59,7 +48,7 @@ inline constexpr std::array<std::string_view, 7> kActivityNames = {
 struct WorkerUsage {
   std::array<double, kActivityNames.size()> seconds{};  // by Activity
   double examples = 0;
-  double steps = 0;  // a micro-batch (a part of a batch) counts as one step
+  double steps = 0;  // a micro-batch counts as one step
   // The time spent `waiting`, by the node that was waited for. In an Interval this is approximate:
   // merging intervals keeps the three longest waits, and record.json attributes all waiting to the
   // node with the longest. The exact sums are in ProcessRecord::peers.
@@ -77,23 +66,19 @@ struct ProcessUsage {
   double bytes_sent = 0;
   double messages_sent = 0;
   double cpu_seconds = 0;  // of all threads; 0 on a simulated cluster
-  // Reads of the rows of parameter tables (matrices on the parameter server), by where the row was
-  // found.
+  // Reads of table rows, by where the row was found.
   double rows_local = 0;    // this node stores it
   double rows_cached = 0;   // a cached copy was within the staleness bound
   double rows_fetched = 0;  // the worker had to wait for it
-  // staleness_sum / staleness_count is the mean staleness of the reads: the number of steps,
-  // counted back from the reading worker's current one, whose updates the row may lack. If the
-  // workers average their own copies of the model instead, it is the mean number of times per step
-  // that averaging changed a copy.
+  // staleness_sum / staleness_count is the mean staleness of the reads, in steps. Under an
+  // averaging scheme it is the mean number of times per step that averaging changed a replica.
   double staleness_sum = 0;
   double staleness_count = 0;
 
   void add(const ProcessUsage& other, double factor = 1);
 };
 
-// The mean of the values that a metric of the training, such as the loss, had in one interval, and
-// the mean of their times.
+// The mean of a metric's values in one interval, and the mean of their times.
 struct MetricPoint {
   double time = 0;
   double value = 0;
@@ -144,7 +129,7 @@ struct StepTimes {
   double optimizer_seconds = 0;
   // The largest number of micro-batches that one batch had, counted over all nodes.
   double micro_batches_per_step = 0;
-  double blocks = 0;         // how many blocks (parts of the data) were trained on
+  double blocks = 0;         // how many blocks were trained on
   double stalls = 0;         // the number of steps that have stalled
   double longest_stall = 0;  // in seconds
 
@@ -155,7 +140,7 @@ struct StepTimes {
 // A row of a parameter table for which workers were often blocked.
 struct HotRow {
   std::string table;
-  uint64_t key = 0;    // identifies the row in its table
+  uint64_t key = 0;
   double seconds = 0;  // spent blocked; an estimate that tends to be too low
 };
 
@@ -165,13 +150,12 @@ struct Incident {
   Kind kind{};
   double time = 0;
   uint32_t node = 0;         // the node that failed, left gracefully or joined
-  double pause_seconds = 0;  // how long that change of the set of nodes paused training
+  double pause_seconds = 0;  // how long that membership change paused training
 };
 inline constexpr std::array<std::string_view, 4> kIncidentNames = {"failed", "left", "joined",
                                                                    "checkpoint"};
 
-// The measurements of one process. A node is a member of the job and runs one process at a time, so
-// it has several of these if its process failed and was replaced.
+// The measurements of one process. A node has several of these if its process was replaced.
 struct ProcessRecord {
   uint32_t node = 0;
   std::string host;
@@ -223,36 +207,31 @@ struct RunFacts {
   enum class State : uint8_t { running, finished, stopped, failed };
 
   std::string id;      // random; a resumed run keeps it
-  std::string job;     // the job's name; each execution of a job is a run
+  std::string job;     // the job's name
   std::string model;   // the kind of a built-in model; empty for a user's program
-  std::string scheme;  // how the workers synchronised, such as "ssp(3)" (staleness bound 3)
-  // Whether the run took place in the simulator, which runs all nodes in virtual time.
+  std::string scheme;  // such as "ssp(3)"
   bool simulated = false;
-  double started_at = 0;    // when training first began, in seconds since 1970; 0 in simulations
-  uint32_t generation = 0;  // the version of the set of nodes, which grows with each change
-  uint32_t nodes = 1;       // at the start
-  // A run that was killed stays `running`; is_alive() in storage/run_folder.h tells it from one
-  // that is really running.
+  double started_at = 0;  // when training first began, in seconds since 1970; 0 in simulations
+  uint32_t generation = 0;
+  uint32_t nodes = 1;  // at the start
+  // A run that was killed stays `running`; see is_alive() in storage/run_folder.h.
   State state = State::running;
   std::string failure;  // why it has failed
   uint32_t epochs = 0;  // complete ones; set only once the run is `finished` or `stopped`
-  // The next three are also set only then. `rows_lost` counts the table rows that were lost in
-  // failures, and so went back to a checkpoint, an outdated backup on another node or their initial
-  // values. `replicas_lost` counts replicas (workers' own copies of the model) whose node failed
+  // The next three are also set only then. `rows_lost` counts rows that went back to a checkpoint,
+  // an outdated backup or their initial values. `replicas_lost` counts replicas whose node failed
   // before their latest steps were averaged.
   uint64_t rows_lost = 0;
   uint32_t replicas_lost = 0;
   // The metrics of the resulting model. "loss" comes first, if there is one.
   std::vector<Metric> final_metrics;
 
-  // `micro_batches` is true if the training program keeps the model in its own memory and trains it
-  // in micro-batches whose gradients Hemiola sums over all workers (exact_steps.h), as PyTorch jobs
-  // do. `dense_values` is the number of parameters that every worker holds in full, and which are
-  // synchronised by summing gradients or averaging.
+  // `micro_batches` is true if the program uses ExactSteps. `dense_values` is the number of
+  // parameters that every worker holds in full.
   bool micro_batches = false;
   bool sums_in_float32 = false;  // those gradients are summed as floats, and not in fixed point
   uint64_t dense_values = 0;
-  std::vector<TableFacts> tables;  // on the parameter server
+  std::vector<TableFacts> tables;
 
   std::map<std::string, std::string> settings;  // as text; all except those for etcd
   std::vector<std::string> written_settings;    // the keys of those that the user has set
@@ -278,8 +257,7 @@ struct RunRecord {
 
 // The content of record.json, in which all processes have intervals of the same length.
 Json to_json(RunRecord record);
-// Both throw Error if there is no valid record. The message names the file, or `place`, which says
-// where `text` came from. They are safe for untrusted input.
+// Both are safe for untrusted input. They throw an Error that names the file or `place`.
 RunRecord parse_record(std::string_view text, const std::string& place);
 RunRecord read_record(const std::string& run_folder);
 bool has_record(const std::string& run_folder);

@@ -1,5 +1,4 @@
-// Reads and writes maps from names to numbers as JSON, such as those in summary.json, the file with
-// the results of a training run.
+// Reads and writes maps from names to numbers as JSON, such as those in summary.json.
 #pragma once
 
 #include <map>
@@ -9,9 +8,8 @@ namespace hemiola {
 
 std::string to_json(const std::map<std::string, double>& numbers);
 
-// Returns all numbers in the JSON object `text`. The name of a nested number joins its keys with
-// slashes, as in "time/compute". Throws Error if the text is not a JSON object. `path` is the file
-// that the text came from, and is used only in that error message.
+// The name of a nested number joins its keys with slashes, as in "time/compute". Throws an Error
+// that names `path` if the text is not a JSON object.
 std::map<std::string, double> numbers_in_json(const std::string& text, const std::string& path);
 
 }  // namespace hemiola

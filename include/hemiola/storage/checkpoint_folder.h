@@ -1,11 +1,5 @@
-// Lists, verifies and removes the checkpoints of a run, which is one execution of a training job
-// and has a folder of its own for its output. Each checkpoint is a numbered sub-folder
-// (ckpt-000007) with a manifest, a JSON file that describes it and lists its files (manifest.h). A
-// crash or a bad disk can leave a checkpoint incomplete or damaged, so readers verify it and fall
-// back to an older one:
-//
-//   const auto good = newest_good(checkpoints_of_run("runs/movies/3"), print_warning);
-//   if (good) resume_from(good->path, good->manifest);
+// Lists, verifies and removes the checkpoints of a run. Each is a numbered sub-folder with a
+// manifest. A checkpoint may be incomplete or damaged, so readers fall back to an older one.
 #pragma once
 
 #include <cstdint>
@@ -30,10 +24,8 @@ std::string checkpoint_name(uint32_t sequence);  // "ckpt-000007"
 // is assembled from these files.
 std::string part_file(uint32_t node);
 
-// Returns the path of the sub-folder `checkpoints` of the run's folder `run`. If the setting
-// checkpoint.dir puts the checkpoints elsewhere, that path is a symbolic link to a folder whose
-// name ends with the run's random id (see run_folder.h). Throws Error for a link to any other
-// place.
+// The run's sub-folder `checkpoints`. With checkpoint.dir it is a symbolic link to a folder whose
+// name ends with the run's id. Throws Error for a link to any other place.
 std::string checkpoints_of_run(const std::string& run);
 
 // Lists the checkpoints in `folder`, oldest first. Damaged ones are included, and symbolic links
@@ -51,8 +43,7 @@ uint32_t next_sequence(const std::string& folder);
 //
 // Throws an Error that names the file if the manifest is missing or invalid.
 Manifest read_manifest(const std::string& folder);
-// Throws Error, naming `path`, if the file is missing or differs in size or checksum from `file`,
-// its entry in the manifest.
+// Throws Error if the file at `path` is missing or differs from `file` in size or checksum.
 void verify_file(const std::string& path, const StoredFile& file);
 // Verifies every file that the manifest lists, which reads all of them.
 void verify(const std::string& folder, const Manifest& manifest);
@@ -76,19 +67,16 @@ std::optional<GoodCheckpoint> newest_good(
     std::vector<CheckpointPlace> places,
     const std::function<void(const std::string& why)>& refused);
 
-// Creates the folder and its parents, and syncs them so that they survive a crash. `store` is the
-// interface to the file system. Throws Error.
+// Creates the folder and its parents, and syncs them. Throws Error.
 void make_folders(const std::string& folder, const FileStore& store);
 
 struct NumberRange {
   uint32_t from = 0, upto = 0;  // [from, upto)
   bool has(uint32_t number) const { return from <= number && number < upto; }
 };
-// Removes the checkpoints that are older than number `newest`, the one just written, but keeps the
-// latest `keep - 1` usable ones among them. A checkpoint counts as usable if it has a manifest and
-// its number is not in `useless`, the range of those known to be damaged. The manifest is deleted
-// first, so an interrupted removal leaves a folder that is recognisably incomplete. Errors are
-// ignored.
+// Removes the checkpoints older than number `newest`, except for the latest `keep - 1` that have a
+// manifest and are not in `useless`. The manifest is deleted first, so an interrupted removal
+// leaves a folder that is recognisably incomplete. Errors are ignored.
 // REQUIRES: no checkpoint is being written.
 void remove_old(const std::string& folder, uint32_t newest, uint32_t keep, const FileStore& store,
                 NumberRange useless = {});

@@ -1,7 +1,5 @@
-// A *job* describes what to train, and a *run* is one execution of it. Each run writes its results
-// to a folder. That folder may also contain the user's own files, or may have come from someone
-// else. These functions identify the files that Hemiola has written, so that it never overwrites or
-// deletes anything else.
+// Identifies the files that Hemiola has written in a run's folder, so that it never overwrites or
+// deletes anything else. The folder may hold the user's own files, or come from someone else.
 #pragma once
 
 #include <cstdint>
@@ -12,31 +10,26 @@
 
 namespace hemiola {
 
-// Throws Error if a name that Hemiola uses in the folder is a symbolic link, a pipe or a device.
-// After this check, writing and deleting the run's files cannot affect files elsewhere. Only the
-// subfolder for checkpoints may be a link to another place. The user's own files in the folder may
-// be of any kind. job.toml, record.json and report.html are checked only when they are written.
+// Throws Error if a name that Hemiola uses in the folder is a symbolic link, a pipe or a device,
+// through which a write could affect files elsewhere. Only the subfolder for checkpoints may be a
+// link. job.toml, record.json and report.html are checked only when they are written.
 void check_run_folder(const std::string& folder);
 
 // Throws the Error for a user's own file that is in the way. `remedy` says what the user can do.
 [[noreturn]] void refuse_to_overwrite(const std::string& path, const std::string& remedy);
 
-// Extracts the run's id, a random text that tells runs apart (run_folder.h), from the content of
-// the file `lock`, which a run keeps locked in its folder. `path` is for the error message. Returns
-// an empty string if the file is empty, and throws Error if it was not written by a run.
+// Extracts the run's id from the content of the file `lock` (run_folder.h). Returns an empty string
+// if the file is empty, and throws an Error that names `path` if no run has written it.
 std::string run_id_in(const std::string& lock_text, const std::string& path);
 
-// Saves `text`, the job's settings, as `job.toml` in the run's folder. This is for a run whose
-// settings were inferred from a data file, because the user gave no file of settings. A comment in
-// the first line marks the file as written by a run. Returns false, and changes nothing, if the
-// folder has a `job.toml` that no run has written.
+// Saves inferred settings as `job.toml`, with a first line that marks it as written by a run.
+// Returns false, and changes nothing, if the folder has a `job.toml` without that mark.
 bool write_job_of_run(const std::string& folder, const std::string& text);
 // Removes `job.toml` if a run has written it.
 void remove_job_of_run(const std::string& folder);
 
-// Writes record.json (the run's performance measurements over time) or report.html (the page that
-// presents them), as `name` says. Throws Error if it cannot, or if the folder has a file of that
-// name that no run has written, which is judged by the file's first bytes.
+// Writes record.json or report.html. Throws Error if it cannot, or if the first bytes of an
+// existing file show that no run has written it.
 void write_file_of_run(const std::string& folder, std::string_view name, const std::string& text);
 // Removes report.html if a run has written it.
 void remove_report(const std::string& folder);
@@ -50,15 +43,13 @@ bool was_run_in(const std::string& folder);
 // the path of the socket through which nodes are added to the running job and removed from it.
 bool has_foreign_launcher_file(const std::string& folder);
 
-// A run on several hosts may write its checkpoints and its model on a host whose disk the machine
-// that has launched it does not see. The file `checkpoint-host` in that machine's folder of the run
-// then notes where the newest checkpoint is. The note is void as soon as another checkpoint has
-// become the newest in this folder, for example because the user has copied the results here.
+// The note in the file `checkpoint-host`, which says where the newest checkpoint is if the
+// launching machine does not see that disk. It is void once another checkpoint has become the
+// newest in this folder, for example because the user has copied the results here.
 struct RemoteCheckpoint {
   std::string host, path;
 };
-// Identifies the newest checkpoint of the run in `folder` that has a manifest (the file that lists
-// its contents), by a hash of that file. It is 0 if there is none.
+// A hash of the manifest of the run's newest checkpoint that has one, or 0 if there is none.
 uint64_t hash_of_newest_checkpoint(const std::string& folder);
 // Writes the note, and ignores a failure to do so. `newest_here` is from the function above.
 void note_checkpoint_host(const std::string& folder, const RemoteCheckpoint& checkpoint,

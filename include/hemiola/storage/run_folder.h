@@ -1,18 +1,12 @@
-// A *job* describes what to train, and a *run* is one execution of it. Every run writes its results
-// into a folder of its own. Several processes may start runs at the same time, and the processes of
-// one run may or may not share a file system, so RunFolder makes sure that two runs never write
-// into the same folder.
+// Gives every run a folder of its own, even if several start at the same time:
 //
 //   runs/NAME/7/        the seventh run of the job NAME: model/, checkpoints/, metrics.jsonl, ...
 //   runs/NAME/latest    a link to the newest
-//   runs/NAME/sim/3/    the third run of the job on a simulated cluster
+//   runs/NAME/sim/3/    the third simulated run
 //
-// Every process of a run holds a shared lock on the file `lock` in the folder for as long as it
-// lives. The file contains the run's id, which consists of eight random hexadecimal digits, and the
-// path of the folder, which tells the original folder from a copy of it.
-//
-// Machines without a common file system may have different runs under the same number, and the run
-// id tells these apart.
+// Every process of a run holds a shared lock on the file `lock`. It contains the folder's path,
+// which tells the original from a copy, and the run's id of eight random hexadecimal digits, which
+// tells apart runs that have the same number on different machines.
 #pragma once
 
 #include <cstdint>
@@ -58,7 +52,6 @@ class RunFolder {
   // Creates the folder if necessary, and locks it exclusively. Returns false if other processes
   // hold the lock. With `wait`, this process then waits until it gets a shared lock.
   bool open(bool wait);
-  // Writes the run id into the lock file, and makes this process's lock a shared one.
   void write_id_and_share(const std::string& run_id);
 
   std::string path_, run_id_;
@@ -75,22 +68,18 @@ bool is_alive(const std::string& folder);
 
 // The size in bytes of a file, or of all files below a folder.
 uint64_t size_of(const std::string& path);
-// The size of all that remove() deletes, apart from the lock file. Throws Error if one of the run's
-// files is a symbolic link, a pipe or a device (check_run_folder() in run_files.h).
+// The size of all that remove() deletes, apart from the lock file. Throws like check_run_folder().
 uint64_t size_of_run(const std::string& folder);
 
-// Lists the numbered runs in `folder`, newest first, followed by `folder` itself if it contains a
-// run (as when the user has named the folder with the command-line option --out).
+// Lists the numbered runs in `folder`, newest first, and then `folder` itself if it holds a run.
 std::vector<std::string> runs_in(const std::string& folder);
 
 // Returns the folders that a user may mean by `name`, in order of preference: runs/NAME and the
 // path NAME, or only the path if it begins with "./", "../" or "/".
 std::vector<std::string> places_named(const std::string& name);
 
-// Resolves a job's name (NAME), a name with the number of a run (NAME/7) or a path, as typed by a
-// user, to the folder of a run. If there are several runs, it returns the newest for which `fits`
-// is true, or else the newest of all. It looks in places_named(). If there is no run, it returns
-// `name`.
+// Resolves NAME, NAME/7 or a path to the folder of a run in places_named(). It returns the newest
+// run that `fits`, or else the newest of all, or `name` if there is none.
 std::string resolve_run(const std::string& name,
                         const std::function<bool(const std::string&)>& fits);
 bool has_model(const std::string& folder);

@@ -1,13 +1,11 @@
 """What the adapters for Hugging Face's Trainer and for Lightning have in common.
 
-A framework believes that it runs alone, and every node runs its whole loop. The adapters replace
-three things in that loop: the micro-batches of an optimizer step (step_loop.py), the batches of an
-evaluation (collectives.py), and the writing of files (also collectives.py).
+Every node runs the framework's whole loop as if it were alone. The adapters replace the
+micro-batches of a step, the batches of an evaluation, and the writing of files.
 
-Under an averaging scheme the steps are local, and a node sees only its own micro-batches. It
-accumulates their metrics in a *tally*, which is not part of the state that a new process receives.
-The framework sees these values only after the nodes have summed their tallies, at steps that depend
-only on the step counters. The framework's state and decisions therefore stay equal on all nodes.
+In local steps a node accumulates its metrics in a *tally*. The framework sees only the sums of all
+tallies, at steps that depend only on its counters, so its decisions are equal on all nodes. A new
+process starts with an empty tally, so nothing counts twice, but a failed node's tally is lost.
 """
 
 import importlib.metadata
@@ -21,10 +19,7 @@ from .._core import Error
 
 
 def check_version(package: str, tested: tuple[int, int]) -> None:
-    """Rejects a release older than the tested one, and warns about a newer one.
-
-    The adapters use parts of the frameworks that are not public, and that change between releases.
-    """
+    """The adapters use private parts of the frameworks, which change between releases."""
     installed = importlib.metadata.version(package)
     release = tuple(int(number) for number in installed.split(".")[:2])
     remedy = f"pip install '{package}=={tested[0]}.{tested[1]}.*'"
@@ -36,16 +31,15 @@ def check_version(package: str, tested: tuple[int, int]) -> None:
 
 
 def reject_unsupported(reasons: dict[str, tuple[Any, str]]) -> None:
-    """Raises Error for the first option in use. `reasons` maps options to (is_used, reason)."""
+    """`reasons` maps options to (is_used, reason)."""
     for option, (is_used, reason) in reasons.items():
         if is_used:
             raise Error(f"{option} cannot be used with Hemiola, because {reason}")
 
 
 def require_same_epoch_length(saved: str | None, current: str) -> None:
-    """Raises Error if a job resumes with epochs of another length, given as text for the user.
+    """After a resume with another length, the framework's counters could end its loop early.
 
-    The framework's counters would then no longer fit together, and it could end its loop early.
     `saved` is None for a job that an earlier version of Hemiola has begun.
     """
     if saved not in (None, current):
@@ -71,9 +65,7 @@ def patch_attributes(target: object, **attributes: Any) -> Iterator[None]:
 def _by_name(objects: Sequence[Any]) -> dict[str, Any]:
     """Gives each callback or logger a name that is the same in every process.
 
-    It is the name of the class, and objects of the same class are numbered in their order.
-    Lightning's `state_key` is not suitable, because it may change during training or contain a
-    memory address, and a new process of the same script would then be refused.
+    Lightning's `state_key` may change during training or contain a memory address.
     """
     counts: Counter[str] = Counter()
     named = {}
@@ -85,7 +77,6 @@ def _by_name(objects: Sequence[Any]) -> dict[str, Any]:
 
 
 def save_each(objects: Sequence[Any], save: Callable[[Any], Any]) -> dict[str, Any]:
-    """Returns save(object) for each of these callbacks or loggers, under the object's name."""
     return {name: save(thing) for name, thing in _by_name(objects).items()}
 
 

@@ -1,11 +1,8 @@
-"""The collective operations that a framework needs between two steps: to write, and to evaluate.
+"""The collective operations with which a framework writes and evaluates between two steps.
 
-They are built on Run.once(), Run.blocks() and Run.sum(), so they survive the failure of any node,
-and a process that is catching up gets the same results as the others. Bytes are broadcast as a sum
-to which exactly one node contributes something other than zero.
-
-After local steps, Run.once() and Run.blocks() also average the models, which takes seconds on a
-slow network. Operations that do not need the model, such as writing a log line, use only sums.
+They are built on those of Run, so they survive failures. Bytes are broadcast as a sum with one
+nonzero term. After local steps, Run.once() and Run.blocks() also average the models, which can take
+seconds, so operations that do not need the model use only sums.
 """
 
 import math
@@ -56,7 +53,6 @@ class Collectives:
             self.is_local = previous
 
     def average_models(self) -> None:
-        """Gives all nodes the same model, if they may have taken local steps."""
         if self.run.averages and not self.is_local:
             self.run.barrier()
 
@@ -102,7 +98,6 @@ class Collectives:
             return action()
 
     def from_leader(self, compute: Callable[[], T]) -> T:
-        """Returns on every node what `compute` has returned on the leader."""
         if self.is_local:
             return compute()
         while True:
@@ -122,11 +117,9 @@ class Collectives:
             self.run.plot(**numbers)
 
     def any(self, decision: bool) -> bool:
-        """Whether the decision is true on some node."""
         return decision if self.is_local else self._sum(np.array([float(decision)]))[0] > 0
 
     def sum(self, values: Sequence[float]) -> list[float]:
-        """Adds up the values of the nodes that are members at present."""
         return list(values) if self.is_local else self._sum(np.array(values)).tolist()
 
     def map(self, compute: Callable[[int], T], count: int) -> list[T]:

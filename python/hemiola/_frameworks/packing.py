@@ -21,7 +21,6 @@ def pack(value: Any) -> bytes:
 
 
 def unpack(data: bytes) -> Any:
-    """The inverse of pack()."""
     reader = _safetensors.Reader(memoryview(data))
     return decode(json.loads(reader.metadata["structure"]), reader.tensor)
 

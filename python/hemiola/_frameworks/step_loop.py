@@ -1,11 +1,7 @@
-"""Makes exact or local steps from a framework's DataLoader.
+"""Makes exact or local steps from a framework's DataLoader, whose batches become micro-batches.
 
-Each batch of the DataLoader is a micro-batch, and the framework's accumulation count is the number
-of micro-batches in a step. The DataLoader is never iterated: its sampler says which examples a
-micro-batch has, and any node can load them.
-
-The whole training is one loop of the engine. A new process thus learns the job's step at the very
-beginning, and can set the framework's counters before the framework uses them.
+Only the DataLoader's sampler is iterated, so any node can load any micro-batch. The whole training
+is one loop of the engine, so a new process learns the job's step before the framework needs it.
 """
 
 import warnings
@@ -29,21 +25,18 @@ _MAX_STEPS = 2**32 - 1  # in one loop of the engine
 
 
 def has_random_access(loader: Any) -> bool:
-    """Whether Batches can load any batch of this loader."""
     return (isinstance(loader, torch.utils.data.DataLoader)
             and not isinstance(loader.dataset, torch.utils.data.IterableDataset)
             and hasattr(loader.batch_sampler, "__len__"))
 
 
 def check_no_embeddings(model: torch.nn.Module) -> None:
-    """Raises Error if the model has rows in tables, because StepLoop cannot train these."""
     if embeddings := embeddings_in(model):
         raise Error(f"the model has the embedding `{embeddings[0].name}`, which the adapters for "
                     "frameworks cannot train; write the loop with hemiola.torch.join()")
 
 
 def check_train_loader(loader: Any) -> None:
-    """Raises Error unless any node can load any batch, and warns of code that will not run."""
     if isinstance(loader, torch.utils.data.DataLoader):
         check_dataset(loader.dataset)
     if not has_random_access(loader):
@@ -139,7 +132,6 @@ class StepLoop:
 
     @property
     def is_local(self) -> bool:
-        """Whether the step that has begun is a local one."""
         return self._run._stepper.engine.is_local
 
     def begin(self) -> int | None:
@@ -169,11 +161,9 @@ class StepLoop:
         self._index = self._taken_index
 
     def load(self, epoch: int, number: int) -> Any:
-        """Returns a micro-batch by its number in the epoch."""
         return self._data_of(epoch).batches.load(number)
 
     def close(self) -> None:
-        """Leaves the loop."""
         self._run._stepper.end_step()
         self._close_epoch()
         self._steps.close()

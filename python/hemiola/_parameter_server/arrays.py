@@ -1,8 +1,6 @@
-"""Turns what a script passes into the arrays that the engine takes.
+"""Converts a script's arguments to contiguous arrays of int64 or float32, copying only if needed.
 
-The engine reads contiguous arrays of int64 and float32. An argument that already has this form is
-used in place, whichever library it comes from. Others are converted if that keeps their meaning,
-and rejected otherwise: floating-point ids, for example, may have lost their low bits.
+A conversion must keep the meaning. Float ids are rejected, as they may have lost their low bits.
 """
 
 import numbers
@@ -55,7 +53,6 @@ def as_floats(values: Any, what: str) -> np.ndarray:
 
 
 def as_ids(ids: Any, what: str, allows_strings: bool = True) -> np.ndarray:
-    """Integers or strings as a contiguous array of int64 with the same shape."""
     # From a list NumPy would make strings of [1, "a"], and floats of [-1, 2**63].
     is_builtin = isinstance(ids, (list, tuple, str, bytes))
     array = _as_objects(ids, what) if is_builtin else as_array(ids, what)

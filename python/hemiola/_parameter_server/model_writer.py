@@ -1,10 +1,7 @@
-"""Writes pretrained vectors as a saved model, from which a job can start.
+"""Writes pretrained vectors as a saved model, since pushes cannot set rows that have an optimizer.
 
-Pushes cannot set the rows of a table with an optimizer, because they are gradients. A job that
-starts from a saved model sets them exactly, and each node reads only its own partitions. For that
-the rows must be grouped by partition (hemiola/storage/shard.h). The vectors may be larger than the
-memory, so their source is read twice: first to count the rows of each partition, and then to write
-every row to its place in the file.
+Rows must be grouped by partition (hemiola/storage/shard.h) and may not fit in memory. The source is
+therefore read twice: to count the rows of each partition, and to write each row to its place.
 """
 
 import json
@@ -194,7 +191,6 @@ def write_model(folder: str | os.PathLike, tables: Mapping[str, Any]) -> None:
 
 def write_with_facts(folder: str | os.PathLike, tables: Mapping[str, Any],
                      facts: Mapping[str, float]) -> None:
-    """As write_model(). `facts` are named numbers for the manifest."""
     if not isinstance(tables, Mapping) or not tables:
         raise Error("write_model() takes a dict of tables, such as {'users': (ids, vectors)}")
     target, sources = Path(folder), [_source(name, given) for name, given in tables.items()]

@@ -1,8 +1,4 @@
-"""Reads a table of a saved model without a job, for serving or for export.
-
-The nodes of a job each write their own rows, so the saved model is already a set of safetensors
-files with ids and vectors. They may be larger than the memory, so they are mapped and not loaded.
-"""
+"""Reads a table of a saved model without a job, for serving or for export."""
 
 import os
 from collections.abc import Iterator

@@ -1,7 +1,6 @@
-"""Table and KeySampler: the shared rows of a job, as include/hemiola/table.h has them in C++.
+"""Table and KeySampler, as in include/hemiola/table.h.
 
-Where a row is stored, and how old a value that a worker reads may be, is decided by the job's
-scheme. When a node fails, leaves or joins, the calls wait for the new membership and continue.
+During a change of the membership, their calls wait and then continue.
 """
 
 from collections.abc import Mapping
@@ -132,7 +131,6 @@ class Table:
 
 
 def number_of(table: Table, engine: Engine) -> int:
-    """The table's number in the calls of this engine."""
     if not isinstance(table, Table) or table._engine is not engine:
         raise Error(f"{table!r} is not a table of this run; pass what its table() has returned")
     return table._number
@@ -148,7 +146,6 @@ def _check_tables(engine: Engine, by_table: Any) -> None:
 
 def pull_tables(engine: Engine, ids: Mapping[Table, Any],
                 is_lookup: bool) -> dict[Table, np.ndarray]:
-    """Implements Run.pull() and Run.lookup()."""
     _check_tables(engine, ids)
     parts = [(table._number, table._dim, table_ids) for table, table_ids in ids.items()]
     rows = engine.call("pull_tables", _NUMPY, parts, is_lookup)
@@ -164,7 +161,6 @@ def pull_buffers(engine: Engine, ids: Mapping[Table, np.ndarray]) -> list[_core.
 
 
 def push_tables(engine: Engine, pushes: Mapping[Table, tuple[Any, Any]]) -> None:
-    """Implements Run.push()."""
     _check_tables(engine, pushes)
     for table, push in pushes.items():
         if not isinstance(push, (tuple, list)) or len(push) != 2:
@@ -177,14 +173,13 @@ def push_tables(engine: Engine, pushes: Mapping[Table, tuple[Any, Any]]) -> None
 
 
 def prefetch_tables(engine: Engine, ids: Mapping[Table, Any], steps: int) -> None:
-    """Implements Run.prefetch()."""
     _check_tables(engine, ids)
     engine.call("prefetch_tables", [(table._number, table._as_ids(ids[table])) for table in ids],
                 whole_number(steps, "the steps of prefetch()", 0, 2**30 - 1))
 
 
 def declare_replica(engine: Engine, name: str, values: np.ndarray, statistics: int) -> None:
-    """Implements Run.replica(). The array cannot be converted, because it is changed in place."""
+    """The array cannot be converted, because it is changed in place."""
     if not isinstance(name, str) or not name.isprintable():
         raise Error(f"the name of a replica must be a printable string, not {name!r}")
     if not (isinstance(values, np.ndarray) and values.dtype == np.float32 and values.flags.carray):

@@ -69,7 +69,6 @@ def sum_and_weight(call: Call, batch: Any) -> tuple[float, float]:
 
 
 def log_sum(trainer: pl.Trainer, description: Description, total: float, weight: float) -> None:
-    """Logs a value from the summed results of sum_and_weight(), unless the weight is zero."""
     if weight:
         value = total if description["reduce_fx"] == "sum" else total / weight
         tensor = torch.tensor(value, device=trainer.strategy.root_device)

@@ -1,8 +1,7 @@
 """Lets one node write the logs, and another one continue them when it fails.
 
-Lightning's loggers write only in the process with rank 0. Here that is the node that ran the most
-recent action of Collectives.once(), and the metrics of a step or an epoch are written within such
-an action. They also become curves in the run's report, even if the trainer has no logger.
+Lightning's loggers write only on rank 0, which here is the node that ran the latest action of
+Collectives.once(). The metrics of a step or an epoch are written within such an action.
 """
 
 import csv
@@ -21,7 +20,6 @@ from .._frameworks.collectives import Collectives
 
 
 def set_writer(trainer: pl.Trainer, is_writer: bool) -> None:
-    """Enables or disables writing by the loggers of this process."""
     rank_zero_only.rank = 0 if is_writer else 1
     if is_writer and trainer.strategy.run:
         for logger in trainer.loggers:
@@ -46,8 +44,7 @@ class _AppendingWriter(ExperimentWriter):
 
 def share_between_nodes(trainer: pl.Trainer, collectives: Collectives) -> None:
     """After join(), makes all nodes use the leader's folders, and only one node write the logs."""
-    # Each process has chosen its own folder version_N, depending on which ones existed at its
-    # start.
+    # Each process has chosen its own folder version_N at its start.
     loggers = [logger for logger in trainer.loggers
                if isinstance(logger, (CSVLogger, TensorBoardLogger))]
     savers = [callback for callback in trainer.callbacks if isinstance(callback, ModelCheckpoint)]

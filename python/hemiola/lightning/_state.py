@@ -70,12 +70,10 @@ def progress(trainer: pl.Trainer) -> dict[str, Any]:
 
 
 def restore_progress(trainer: pl.Trainer, saved: dict[str, Any]) -> None:
-    """The inverse of progress()."""
     require_same_epoch_length(saved.get("epoch_length"), _epoch_length(trainer))
     epoch_loop = trainer.fit_loop.epoch_loop
     for prefix, loop in _loops(trainer).items():
-        # load_state_dict() would also make the loop adjust its counters, as it does when it resumes
-        # from a checkpoint.
+        # load_state_dict() would also adjust the loop's counters, as for a resume.
         loop._load_from_state_dict(saved["loops"], prefix)
     trainer.should_stop = saved["should_stop"]
     vars(trainer._logger_connector).update(saved["connector"])
@@ -113,7 +111,6 @@ def other_callback_states(trainer: pl.Trainer) -> dict[str, Any]:
 
 
 def restore_other_callbacks(trainer: pl.Trainer, saved: dict[str, Any]) -> None:
-    """The inverse of other_callback_states()."""
     for callback, state in pair_with_saved(_callbacks(trainer, deciding=False), saved):
         if isinstance(callback, WeightAveraging):
             _restore_average(callback, state)

@@ -1,11 +1,8 @@
-"""The strategy: Lightning's own loop, in which the nodes share the micro-batches of each step.
+"""Lightning's own loop, in which the nodes share the micro-batches of each step.
 
-Lightning's loop sees only the last micro-batch of a step, and its counters skip the others. When it
-calls training_step() for that one, this node computes its share of all micro-batches, and Lightning
-goes on with the gradient, the loss and the logged values of the whole batch.
-
-After a local step, Lightning goes on with the gradient and the loss of this node's share. The
-logged values are accumulated in a tally until the nodes sum them (_tally.py).
+The loop sees only the last micro-batch of a step. In its training_step() this node computes its
+share of all of them, and Lightning goes on with the gradient, loss and logged values of the whole
+batch. After a local step it gets the gradient and loss of this node's share.
 """
 
 from collections.abc import Callable, Mapping

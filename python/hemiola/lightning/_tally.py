@@ -1,11 +1,7 @@
 """Makes self.log() report the whole job in local steps, without a message in each step.
 
-A node accumulates the logged values in a tally. Lightning does not see them until the nodes add
-up their tallies, which they do in the steps after which Lightning logs, validates or saves. The
-callbacks of all nodes thus always see the same metrics, although these may be some steps old.
-
-A new process starts with an empty tally, so no micro-batch counts twice. The micro-batches that a
-failed node has computed since the last sum are not counted.
+The tallies (see _frameworks) are summed only before Lightning logs, validates or saves, so the
+metrics that callbacks see may be some steps old.
 """
 
 from collections import defaultdict
@@ -83,10 +79,7 @@ class Tally:
                 log_sum(trainer, description, total, weight)
 
     def defer_time_based_callbacks(self, trainer: pl.Trainer) -> None:
-        """Runs the callbacks that depend on wall-clock time only in steps that call add_up().
-
-        The nodes must communicate to agree on such a callback's decision.
-        """
+        """The nodes must agree on their decisions, so they run only in steps with add_up()."""
         def after_sums_only(hook: Callable[..., None], *arguments: Any, **options: Any) -> None:
             if not self.has_pending_steps:
                 hook(*arguments, **options)

@@ -1,11 +1,7 @@
-"""Shares the batches of a validation among the nodes, if the module allows it.
+"""Shares the batches of a validation among the nodes, which then all loop over the outputs.
 
-Each batch goes through validation_step() on one node. Then every node runs Lightning's own loop on
-the outputs and the logged values of all batches. That would be wrong for a module that accumulates
-results itself, in a torchmetrics object or for on_validation_epoch_end(). In that case every node
-computes all batches, as it does if Lightning's loop may see other batches than the shared ones.
-Either way, the callbacks of all nodes then see the metrics of one node, so that they make the same
-decisions.
+Every node computes all batches if the module accumulates results itself, or if Lightning's loop may
+see other batches. Either way, all callbacks see one node's metrics, so that they decide alike.
 """
 
 from collections.abc import Callable
@@ -50,8 +46,6 @@ def _has_fixed_batches(loader: Any) -> bool:
 
 
 class SharedValidation:
-    """The validations during fit()."""
-
     def __init__(self, trainer: pl.Trainer, collectives: Collectives) -> None:
         self._trainer = trainer
         self._collectives = collectives
@@ -60,7 +54,6 @@ class SharedValidation:
         self._outputs: dict[int, list[Any] | None] = {}  # by the number of the DataLoader
 
     def begin(self) -> None:
-        """Must be called at the start of a validation."""
         self._collectives.average_models()
         self._was_up_to_date = self._collectives.run.is_up_to_date
         self._outputs = {}

@@ -9,10 +9,8 @@
             optimizer.step(); scheduler.step(); optimizer.zero_grad()
     run.save("model.safetensors")
 
-docs/python/pytorch.md is the tutorial. A model with an Embedding or an EmbeddingBag, whose rows are
-spread over the nodes, has the same loop and other guarantees (docs/python/embeddings.md). The
-package is plain Python on top of Hemiola's C++ runtime, the *engine*, so the wheel does not depend
-on a version of PyTorch.
+docs/python/pytorch.md is the tutorial. A model with an Embedding or an EmbeddingBag has the same
+loop and other guarantees (docs/python/embeddings.md).
 """
 
 from .._optional import import_optional

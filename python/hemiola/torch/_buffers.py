@@ -1,16 +1,11 @@
-"""Keeps buffers, such as the running statistics of BatchNorm, equal on all nodes.
+"""Keeps persistent buffers, such as the running statistics of BatchNorm, equal on all nodes.
 
-A forward pass changes buffers only on the node that runs it. So after each micro-batch the buffers
-get their old values back, and the changes are summed like gradients. When the step commits, every
-node adds that sum. Each change is first multiplied by a factor:
+After each micro-batch the buffers are restored, and their changes are summed like gradients:
 
-- The running statistics of BatchNorm and InstanceNorm get the factor by which the later
-  micro-batches would have decayed the change. The result is that of one process which computes the
-  micro-batches in order, provided that each of them calls the layer equally often.
+- A change to running statistics is scaled by the decay that later micro-batches would apply. This
+  matches a single process, provided that each micro-batch calls the layer equally often.
 - An int32 or int64 with a single element is a counter, whose changes add up.
 - For any other buffer the mean of the changes is taken.
-
-Buffers that are not in the model's state_dict() are caches, and are left alone.
 """
 
 import math
@@ -71,13 +66,10 @@ def buffer_places(model: torch.nn.Module) -> Iterator[tuple[str, torch.nn.Module
 
 
 def persistent_buffers(model: torch.nn.Module) -> dict[str, torch.Tensor]:
-    """Returns the buffers that buffer_places() finds, by name."""
     return {name: getattr(module, attribute) for name, module, attribute in buffer_places(model)}
 
 
 class Buffers:
-    """The persistent buffers of a model, whose changes the engine sums like gradients."""
-
     def __init__(self, model: torch.nn.Module) -> None:
         self._buffers = [_Buffer(name, module, attribute,
                                  getattr(module, attribute).detach().clone())
@@ -132,7 +124,6 @@ class Buffers:
         return changes
 
     def apply(self, result: Callable[[int], np.ndarray | None]) -> None:
-        """Adds the step's summed changes."""
         for number, buffer in enumerate(self._summed):
             if (total := result(number)) is None:
                 continue
@@ -179,12 +170,10 @@ class OutsideBuffers:
         self._remembered: list[tuple[torch.Tensor, int]] = []
 
     def remember(self) -> None:
-        """Notes the tensors and their version counters."""
         tensors = (getattr(module, attribute) for _, module, attribute in self._places)
         self._remembered = [(tensor, tensor._version) for tensor in tensors]
 
     def require_unchanged(self) -> None:
-        """Raises Error if a buffer was changed or replaced since remember()."""
         for (name, module, attribute), (tensor, version) in zip(self._places, self._remembered):
             if getattr(module, attribute) is not tensor or tensor._version != version:
                 raise Error(f"a micro-batch has changed the buffer {name}, so the nodes would "
@@ -201,7 +190,6 @@ class BuffersAtJoin:
         self._count = self._count_tensors()
 
     def require_no_others(self) -> None:
-        """Raises Error if there is a new one."""
         count = self._count_tensors()
         if count == self._count:  # this is much faster than comparing the names
             return

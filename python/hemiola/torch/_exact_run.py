@@ -1,8 +1,4 @@
-"""The Run of a model without embeddings, of which every node has a whole copy.
-
-It is trained in exact steps, which all nodes compute together. Under an averaging scheme the same
-loops take local steps (include/hemiola/exact_steps.h).
-"""
+"""The Run of a model without embeddings, which is trained in exact or local steps."""
 
 import os
 from collections.abc import Sequence

@@ -1,11 +1,8 @@
 """Passes each micro-batch's gradients to the engine, and puts their mean back into `.grad`.
 
-The engine sums float32 in host memory. A contiguous float32 gradient on the CPU is passed in both
-directions without a copy, and any other one is converted.
-
-A sparse gradient is summed as a dense one. SparseAdam also updates a row whose gradient happens to
-be zero, so a second tensor counts how often each row was touched. Its last entry counts the dense
-gradients, which an embedding gets when it is tied to another layer.
+Contiguous float32 gradients on the CPU are not copied. A sparse gradient is summed as a dense one.
+SparseAdam also updates rows whose gradient is zero, so a second tensor counts how often each row
+was touched. Its last entry counts the dense gradients, which a tied embedding gets.
 """
 
 from collections.abc import Callable, Sequence
@@ -15,18 +12,13 @@ import torch
 
 
 def as_float32_array(tensor: torch.Tensor) -> np.ndarray:
-    """Returns the tensor as a contiguous float32 array, without a copy if possible."""
     if tensor.dtype is not torch.float32 or not tensor.is_cpu or tensor.requires_grad:
         tensor = tensor.detach().to("cpu", torch.float32)
     return tensor.contiguous().numpy()
 
 
 class Gradients:
-    """Moves gradients between the model's parameters and the engine's tensors.
-
-    The engine has one tensor for each parameter, followed by a tensor that counts the touched rows
-    for each parameter whose gradient may be sparse.
-    """
+    """The engine's tensors are one per parameter, then the row counts of possibly sparse ones."""
 
     def __init__(self, model: torch.nn.Module, parameters: dict[str, torch.Tensor],
                  optimizers: Sequence[torch.optim.Optimizer]) -> None:
@@ -49,7 +41,6 @@ class Gradients:
                 self.declarations.append((f"{name} (touched rows)", len(parameter) + 1, False))
 
     def clear(self) -> None:
-        """Sets every `.grad` to None."""
         for parameter in self._parameters:
             parameter.grad = None
 

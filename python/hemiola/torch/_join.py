@@ -23,15 +23,13 @@ def join(model: torch.nn.Module,
 
     A process that was started without a launcher forms a job of one node.
 
-    An ordinary model is trained in exact steps, which are synchronous data-parallel steps whose
-    result does not depend on the number of nodes. Nothing is wrapped or patched. The nodes may have
-    different random weights: before the first step, all get those of the leader, which coordinates
-    the job. Frozen parameters must be equal at the start, because they are sent and saved only
-    once the program has changed them.
+    An ordinary model is trained in exact steps, whose result does not depend on the number of
+    nodes. Nothing is wrapped or patched. Before the first step, all nodes get the leader's weights.
+    Frozen parameters must be equal at the start, because they are sent and saved only once the
+    program has changed them.
 
-    On a slow network, choose an averaging scheme (docs/python/local-steps.md). Each node then steps
-    its own optimizer on its share of each batch, and the nodes average their parameters, which move
-    into one block of memory.
+    On a slow network, choose an averaging scheme (docs/python/local-steps.md). The nodes then take
+    local steps, and the parameters move into one block of memory.
 
     A model that contains an Embedding or an EmbeddingBag of this package is trained with a
     parameter server (docs/python/embeddings.md). Its other parameters move into one block of

@@ -1,8 +1,7 @@
-"""The base classes for the loops over steps and micro-batches, which all ways of training share.
+"""The base classes for the loops over steps and micro-batches.
 
-Which examples a batch has depends only on the run's seed, on the number of loops over a loader that
-the job has begun before, and on the batch's number. So any node can load any micro-batch, and a
-position in the data never has to be saved or sent.
+A batch's examples depend only on the seed, the number of earlier loops over a loader, and the
+batch's number. So any node can load any micro-batch, and no position in the data is saved or sent.
 """
 
 import abc
@@ -35,8 +34,6 @@ def load_examples(dataset: Any, indices: Sequence[int], collate_fn: Collate | No
 
 
 class LoaderOptions(NamedTuple):
-    """The arguments of Run.loader()."""
-
     batch_size: int
     micro_batch_size: int | None
     shuffle: bool

@@ -17,8 +17,6 @@ _ADVICE = "resume with the script that wrote it, or start a new run from its sav
 
 
 class Optimizers:
-    """The optimizers that were given to join(), with the names of their parameters."""
-
     def __init__(self, model: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer]) -> None:
         self._optimizers = optimizers
         names = {parameter: name for name, parameter in model.named_parameters()}
@@ -83,7 +81,6 @@ class Optimizers:
 
 
 def require_equal(what: str, saved: list[str], own: list[str]) -> None:
-    """Raises Error unless the checkpoint and the script have the same list of `what`."""
     if saved != own:
         raise error_with_code(f"the checkpoint has {what} [{', '.join(saved)}], but the script "
                               f"has [{', '.join(own)}]; {_ADVICE}", "incompatible")
@@ -110,7 +107,6 @@ def laid_out_as(parameter: torch.Tensor, tensor: torch.Tensor) -> torch.Tensor:
 
 
 def _load_optimizer(optimizer: torch.optim.Optimizer, saved: dict[str, Any]) -> None:
-    """Replaces the optimizer's state by a state_dict()."""
     # load_state_dict() converts the tensors to the type of their parameter, which is undone here.
     # Otherwise an optimizer with float32 moments for bfloat16 parameters would lose precision.
     with warnings.catch_warnings():

@@ -1,9 +1,7 @@
 """Classifies a model's parameters by whether they are sent to the other nodes.
 
-A parameter that requires a gradient, or has required one since join(), is part of the saved state.
-One that has always been frozen is sent only if the program has changed it, as it does with a moving
-average. Otherwise every node loads it by itself, and the nodes only compare a hash of its values at
-join(). The program may unfreeze it only if it is in an optimizer.
+A parameter is sent if it has required a gradient since join(), or if the program has changed it. Of
+the others, the nodes only compare a hash. Only a parameter in an optimizer may be unfrozen.
 """
 
 from collections.abc import Mapping, Sequence
@@ -15,10 +13,7 @@ from ._safetensors import combine_hashes, hash_tensor
 
 
 class FrozenParameters:
-    """Finds the parameters that were frozen at join() and that the program has changed since.
-
-    It compares hashes, because a tensor's version counter misses changes made through `.data`.
-    """
+    """Detects changes since join() by hashes, as version counters miss writes through `.data`."""
 
     def __init__(self, parameters: Mapping[str, torch.Tensor]) -> None:
         self.by_name = {name: parameter for name, parameter in parameters.items()
@@ -51,24 +46,19 @@ class Parameters:
         self._optimizers = optimizers
         self._optimized_count = self._count_optimized()
         self.by_name = {name: parameter for parameter, name in names.items() if parameter.numel()}
-        # The parameters that require a gradient come first, then those that may be unfrozen later.
-        # The engine skips unused chunks and pages, so frozen ones cost nothing if they are
-        # adjacent.
+        # The engine skips unused chunks and pages, so adjacent frozen parameters cost nothing.
         self.trainable = {name: parameter for name, parameter in self.by_name.items()
                           if parameter.requires_grad}
         self.trainable |= {name: parameter for name, parameter in self.by_name.items()
                            if parameter in optimized and parameter.is_floating_point()}
         self.frozen_at_join = FrozenParameters(self.by_name)
-        # These parameters have never required a gradient.
         self.never_trained = set(self.frozen_at_join.by_name)
 
     def trained(self) -> dict[str, torch.Tensor]:
-        """Returns the parameters that training may have changed."""
         return {name: parameter for name, parameter in self.trainable.items()
                 if name not in self.never_trained}
 
     def changed_without_training(self) -> dict[str, torch.Tensor]:
-        """Returns the parameters that have always been frozen, but that the program has changed."""
         return {name: parameter for name, parameter in self.frozen_at_join.changed().items()
                 if name in self.never_trained}
 

@@ -1,10 +1,7 @@
-"""Loads micro-batches in background processes, ahead of the time at which they are needed.
+"""Loads the micro-batches that the engine predicts in background processes.
 
 PyTorch's DataLoader must know the order of its batches, but a node gets its micro-batches on
-demand. The engine only predicts the next ones. This pool loads those, forgets them if the
-prediction changes, and gives one that was not predicted to the next idle process.
-
-Each process has at most one pending request, so neither side of a pipe can block the other.
+demand. Each process has at most one pending request, so neither side of a pipe can block the other.
 """
 
 import ctypes
@@ -55,7 +52,6 @@ class Prefetcher:
         return data
 
     def close(self) -> None:
-        """Ends the processes."""
         for connection, process in self._processes.items():
             process.kill()
             process.join()

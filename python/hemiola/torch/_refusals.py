@@ -38,7 +38,6 @@ def _refuse_class(thing: object, where: str) -> None:
 
 
 def check_model(model: torch.nn.Module) -> None:
-    """Raises Error if the model has a part that cannot work."""
     if not isinstance(model, torch.nn.Module):
         raise Error(f"the model is a {type(model).__name__}, but must be a torch.nn.Module")
     for name, module in model.named_modules():
@@ -58,7 +57,6 @@ def check_model(model: torch.nn.Module) -> None:
 
 
 def check_optimizers(optimizers: Sequence[torch.optim.Optimizer]) -> None:
-    """Raises Error if one of them cannot work."""
     for optimizer in optimizers:
         _refuse_class(optimizer, "the optimizer")
         if not hasattr(optimizer, "param_groups"):
@@ -67,7 +65,6 @@ def check_optimizers(optimizers: Sequence[torch.optim.Optimizer]) -> None:
 
 
 def state_objects(state: Any) -> list[Any]:
-    """Returns the objects in `state=` other than None. Raises Error if it is not like a list."""
     if isinstance(state, Mapping) or not isinstance(state, Iterable):
         raise Error(f"state is a {type(state).__name__}, but must be a list, as in "
                     "state=[scheduler]")
@@ -75,7 +72,6 @@ def state_objects(state: Any) -> list[Any]:
 
 
 def check_objects(objects: Sequence[Any]) -> None:
-    """Raises Error if one of the objects in `state=` cannot be saved."""
     for number, thing in enumerate(objects):
         if not (hasattr(thing, "state_dict") and hasattr(thing, "load_state_dict")):
             raise Error(f"state[{number}] is a {type(thing).__name__}, but must have the methods "
@@ -94,7 +90,6 @@ def check_dataset(dataset: Any) -> None:
 
 
 def check_at_least(least: int, **arguments: Any) -> None:
-    """Raises Error unless each argument is a whole number of at least `least`."""
     for name, value in arguments.items():
         if not hasattr(value, "__index__") or value < least:
             raise Error(f"{name} is {value!r}, but must be a whole number of {least} or more")

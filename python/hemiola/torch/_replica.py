@@ -1,11 +1,8 @@
 """Keeps the trained parameters of a model in one array, on which the engine can average them.
 
-Tensors of float32 on the CPU are moved into that array, so the optimizer and the engine work in the
-same memory. With `allows_mirrors`, any other tensor has a *mirror* there, which is a copy in
-float32 that is exchanged with the tensor before and after the engine uses the array.
-Persistent buffers of float32, such as the running statistics of BatchNorm, are stored after the
-parameters, unless they have values that are not finite, as attention masks do. With mirrors, so are
-those of other floating-point types. Frozen parameters stay where they are and are not averaged.
+Float32 tensors on the CPU become views of it. With `allows_mirrors`, other floating-point tensors
+have a *mirror* there: a float32 copy that is synchronised before and after the engine uses it.
+Persistent buffers follow the parameters, except non-finite ones such as attention masks.
 """
 
 import math
@@ -106,7 +103,6 @@ class Replica:
                 tensor.data = self._views[name]
 
     def averaged_values(self) -> AveragedValues:
-        """Describes the array for a model that takes local steps."""
         if not self._mirrored:
             return AveragedValues(self.values, self.statistics)
         return AveragedValues(self.values, self.statistics, self._write_mirrors, self._read_mirrors)

@@ -1,7 +1,4 @@
-"""The base class of a PyTorch program's Run, with a model, a loader and seeded randomness.
-
-_exact_run.py and _table_steps/ implement the two ways of training, and _join.py chooses one.
-"""
+"""The base class of a PyTorch program's Run, with a model, a loader and seeded randomness."""
 
 import abc
 from collections.abc import Callable, Generator, Sequence

@@ -1,8 +1,6 @@
-"""Writes and reads the safetensors format without holding a second copy of the tensors.
+"""Writes and reads safetensors files (https://github.com/huggingface/safetensors#format).
 
-A file is the length of a JSON header (8 bytes), that header, and the bytes of all tensors. The
-safetensors package builds the whole file in memory and would be one more dependency.
-See https://github.com/huggingface/safetensors#format.
+The safetensors package builds the whole file in memory and would be one more dependency.
 """
 
 import json
@@ -39,7 +37,6 @@ def combine_hashes(hashes: Iterable[int]) -> int:
 
 
 def hash_tensors(tensors: Iterable[torch.Tensor]) -> int:
-    """Returns a hash of the tensors' bytes."""
     return combine_hashes(map(hash_tensor, tensors))
 
 
@@ -97,7 +94,6 @@ class Reader:
         return name in self._header
 
     def tensor(self, name: str) -> torch.Tensor:
-        """Returns a copy of a tensor."""
         entry = self._header[name]
         tensor = torch.empty(entry["shape"], dtype=_DTYPES[entry["dtype"]], device="cpu")
         begin, end = (self._data_start + offset for offset in entry["data_offsets"])

@@ -1,9 +1,7 @@
 """Makes random numbers independent of the node that draws them.
 
-Any node may compute any micro-batch, and a node that joins skips the steps before it. No random
-generator can therefore carry its state from one part of the program to the next. Instead, each part
-has a key, which is a hash of the run's seed and of the part's position, and the global generators
-of PyTorch, NumPy and `random` are seeded from that key when the part begins.
+A node may skip any micro-batch or step, so no generator can carry its state across them. Each part
+of the program reseeds the global generators from a key: a hash of the seed and the part's position.
 """
 
 import hashlib
@@ -47,7 +45,6 @@ class SharedRandomState:
         self.move_to(derive_key(seed))
 
     def move_to(self, key: bytes) -> None:
-        """Seeds the generators for the part of the program that has this key."""
         self._key = key
         seed_generators(key)
 
@@ -57,10 +54,7 @@ class SharedRandomState:
 
     def seed_iterations(self, loop: Generator[T, None, None],
                         number_of: Callable[[T], int]) -> Generator[T, None, None]:
-        """Yields from a loop, and seeds the generators for each iteration and after the loop.
-
-        This process may see only some iterations. The random state does not depend on which ones.
-        """
+        """Seeds each iteration and the code after the loop, whichever iterations run here."""
         outer = self._key
         try:
             with closing(loop):

@@ -81,7 +81,6 @@ class TrainingState:
 
     @torch.no_grad()
     def load(self, file: memoryview) -> None:
-        """Replaces the state by what save() has returned on another node or for a checkpoint."""
         reader = _safetensors.Reader(file)
         structure = json.loads(reader.metadata["structure"])
 
@@ -133,7 +132,6 @@ class TrainingState:
 
 
 def modules_with_extra_state(model: torch.nn.Module) -> dict[str, torch.nn.Module]:
-    """Returns the modules that define get_extra_state(), by name."""
     return {name: module for name, module in model.named_modules()
             if type(module).get_extra_state is not torch.nn.Module.get_extra_state}
 
@@ -150,7 +148,6 @@ class SmallState:
         self._is_small = True
 
     def state_dict(self) -> dict[str, str]:
-        """Returns the object's state as JSON, or an empty dict if it is not small."""
         if not self._is_small:
             return {}
         tensors: dict[str, torch.Tensor] = {}
@@ -159,7 +156,6 @@ class SmallState:
         return {"json": text} if self._is_small else {}
 
     def load_state_dict(self, state: dict[str, str]) -> None:
-        """Restores the object if it was small."""
         self._is_small = bool(state)
         if state:
             no_tensors: dict[str, torch.Tensor] = {}

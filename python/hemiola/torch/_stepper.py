@@ -1,11 +1,8 @@
-"""Connects a model to the engine's exact steps.
+"""Connects a model to the engine's exact and local steps.
 
-The engine may save or replace the state in any of its calls. During these calls the model must
-therefore be as it was at the start of the step. So a micro-batch's gradients and its changes to
-buffers are removed from the model before they are contributed.
-
-In a local step, under an averaging scheme, nothing is summed over the nodes. The gradients of this
-node's micro-batches are averaged here, and buffers change as they do in a single process.
+The engine may save or replace the state in any call, so the model must then be as at the start of
+the exact step. Gradients and changes to buffers are thus removed before they are contributed. In a
+local step, gradients are averaged here, and buffers change as in a single process.
 """
 
 from collections.abc import Sequence
@@ -28,8 +25,6 @@ def _refuse_update_in_micro_batch(*_: object) -> None:
 
 
 class Stepper:
-    """Moves what the micro-batches of a step compute from the model to the engine, and back."""
-
     def __init__(self, state: TrainingState, gradients: Gradients, engine: ExactSteps,
                  replica: Replica | None) -> None:
         self.engine = engine  # its tensors are those of the gradients, then those of the buffers
@@ -44,7 +39,6 @@ class Stepper:
         self._watched_version = 0
 
     def begin_micro_batches(self) -> None:
-        """Prepares the model for the first micro-batch of a step."""
         self._state.parameters.notice_changes()
         self._state.buffers_at_join.require_no_others()
         self._remove_hooks()
@@ -72,7 +66,6 @@ class Stepper:
 
     def contribute(self, micro_batch: int, micro_batches: int, examples: int, weight: float,
                    values: Sequence[float]) -> None:
-        """Passes what the program has computed for a micro-batch to the engine."""
         if self._watched is not None and self._watched._version != self._watched_version:
             _refuse_update_in_micro_batch()
         if self._replica:

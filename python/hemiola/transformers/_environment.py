@@ -15,13 +15,11 @@ _hidden: dict[str, str] = {}
 
 
 def hide_launcher() -> None:
-    """Removes the variables from the environment."""
     _hidden.update({name: os.environ.pop(name) for name in _NAMES if name in os.environ})
 
 
 @contextmanager
 def launcher_visible() -> Iterator[None]:
-    """Restores the variables inside a `with` block."""
     os.environ.update(_hidden)
     try:
         yield

@@ -1,10 +1,7 @@
-"""Shares the batches of an evaluation among the nodes.
+"""Shares the batches of an evaluation among the nodes, after averaging the models if needed.
 
-Each batch goes through the model on one node. Then every node runs Trainer's own evaluation loop on
-the outputs of all batches, so compute_metrics sees what it would see in a single process. If the
-batches cannot be shared, for example because the outputs are too large to be sent, the leader
-evaluates alone and sends only the metrics. After local steps, both ways begin by averaging the
-models.
+Every node runs Trainer's loop on all outputs, so compute_metrics sees what it would in one process.
+If the batches cannot be shared, the leader evaluates alone and sends only the metrics.
 """
 
 from contextlib import suppress
@@ -19,8 +16,6 @@ from .._frameworks.step_loop import has_random_access, map_batches
 
 
 class SharedEvaluation:
-    """The mixin of Trainer that shares evaluations among the nodes."""
-
     _collectives: Collectives | None = None
 
     def evaluation_loop(self, dataloader: Any, description: str,

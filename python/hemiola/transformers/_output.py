@@ -65,8 +65,6 @@ def _is_in_use(folder: Path) -> bool:
 
 
 class SingleWriter:
-    """The mixin of Trainer that lets only one node write files."""
-
     _collectives: Collectives | None = None  # None before train(), when the process is alone
     _callbacks_started = False  # whether they have received on_train_begin
 

@@ -1,10 +1,4 @@
-"""The loss and the counts of local steps, which Trainer gets only as sums over all nodes.
-
-A local step is one in which each node updates its own model, as under the scheme "diloco".
-A node adds only what it has computed itself, and a new process starts with an empty tally. So no
-micro-batch counts twice. The micro-batches that a failed node has computed since the last sum are
-not counted.
-"""
+"""The loss and the counts of local steps, which Trainer gets only as sums (see _frameworks)."""
 
 import math
 from typing import Any, NamedTuple

@@ -1,11 +1,8 @@
-"""The training loop: Trainer's own, in which the nodes share the micro-batches of each step.
+"""Trainer's own training loop, in which the nodes share the micro-batches of each step.
 
-Trainer's loop gets a placeholder for each micro-batch, so that it counts epochs and calls callbacks
-as usual. At the last placeholder of a step, this node computes its share of the real micro-batches,
-and Trainer goes on with the gradient and the loss of the whole batch.
-
-After a local step, Trainer goes on with this node's gradient and a loss of zero. It gets the true
-loss and the counts from the nodes' tallies (_tally.py) before it logs, evaluates or saves.
+The loop gets a placeholder for each micro-batch. At a step's last one this node computes its share,
+and Trainer goes on with the whole batch's gradient and loss. After a local step it gets this node's
+gradient and a loss of zero; the tallies supply the true loss before it logs, evaluates or saves.
 """
 
 import math
@@ -219,8 +216,7 @@ class Trainer(SharedEvaluation, SingleWriter, transformers.Trainer):
 
     def _compute_micro_batch(self, model: torch.nn.Module, step: hemiola_torch.Step,
                              inputs: Any) -> None:
-        # _run_epoch() has shadowed these methods on the instance, so call them through the class,
-        # which may be a subclass.
+        # _run_epoch() has shadowed these methods on the instance.
         cls = type(self)
         operations = cls.floating_point_ops(self, inputs)
         with patch_attributes(self.state, num_input_tokens_seen=0):

@@ -1,9 +1,5 @@
-// A large zero-initialised array that uses physical memory only for the pages that are touched.
-//
-// A node reserves room for all rows of a parameter table, although it may only ever hold a few of
-// them. A std::vector would write, and so allocate, every page. An Arena of 1 MiB or more is
-// instead mapped from the kernel, which provides zeroed pages on demand. Its address never changes,
-// so pointers to rows stay valid.
+// A large zero-initialised array whose address never changes. An Arena of 1 MiB or more is mapped
+// from the kernel, so it uses physical memory only for the pages that are touched.
 #pragma once
 
 #include <cstddef>

@@ -1,13 +1,5 @@
-// Latches are spin locks that are held only briefly. They protect the rows of a table (a matrix of
-// model parameters) that several threads update.
-//
-// A lock in every row would cost memory and cache misses. A table instead has 256 latches, and the
-// address of a row selects one of them (lock striping). If latches are not needed, because there is
-// one writer or the table allows unsynchronised updates (as in Hogwild), a LatchGuard costs one
-// predictable branch. In this example, `params` is a worker's interface to all tables:
-//
-//   LatchGuard guard(params.latches(table), row);
-//   row[0] += change;
+// Latches are briefly held spin locks for the rows of a table, striped by address. If they are not
+// needed (with one writer, or Hogwild), a LatchGuard costs one predictable branch.
 //
 // To avoid deadlocks, a thread holds at most one LatchGuard per table, takes guards in the order of
 // the tables' ids, and neither blocks nor calls other functions of Hemiola while it holds one. To

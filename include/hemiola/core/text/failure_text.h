@@ -1,6 +1,5 @@
-// Messages for operating system errors. The system's own words for an exhausted resource, such as
-// "Resource temporarily unavailable" for a thread that cannot start, say neither what ran out nor
-// what to do. These functions add both, and leave all other errors as they are.
+// Messages for operating system errors. For an exhausted resource, they add what ran out and what
+// to do about it.
 #pragma once
 
 #include <exception>

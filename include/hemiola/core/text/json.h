@@ -1,12 +1,6 @@
-// A JSON value with a strict parser and a compact writer, for the metadata of saved models and
-// checkpoints, and for the result files and event logs of training runs.
-//
-// These files hold 64-bit hashes and seeds, so unsigned integers up to 2^64 - 1 are kept exactly.
-// The keys of an object keep their order, so the same value always gives the same text. The parser
-// is safe for untrusted input.
-//
-//   const Json json = parse_json(text, "summary.json");
-//   if (const Json* nodes = json.find("nodes")) use(nodes->number());
+// A JSON value with a strict parser, which is safe for untrusted input. Unsigned 64-bit integers,
+// such as hashes and seeds, are kept exactly. The keys of an object keep their order, so the same
+// value always gives the same text.
 #pragma once
 
 #include <cstdint>
@@ -61,9 +55,8 @@ class Json {
   std::variant<std::monostate, bool, double, uint64_t, std::string, Array, Object> value_;
 };
 
-// Parses a text that consists of one value and optional white space. Throws an Error such as
-// "PLACE: what is wrong, at byte N", where PLACE is `place`, usually the file's name. Duplicate
-// keys and nesting deeper than 64 levels are errors too.
+// Throws an Error that begins with `place`, usually the file's name. Duplicate keys and nesting
+// deeper than 64 levels are errors too.
 Json parse_json(std::string_view text, const std::string& place);
 
 // Writes the value on one line, except that each array element or object member in the outermost

@@ -1,5 +1,4 @@
-// Converts between a number and a string that holds only that number, such as the value of a
-// setting. The conversions are exact and do not depend on the locale.
+// Exact conversions between numbers and text, which do not depend on the locale.
 #pragma once
 
 #include <charconv>

@@ -1,10 +1,5 @@
-// Declarations of settings: for each one its key, the variable that holds its value, the values it
-// accepts, and a description.
-//
-// A setting can be written in a job file (the TOML file that configures a training job) or as
-// key=value on the command line. It is listed by the command `hemiola options`, and needs a good
-// error message when it is wrong. All of this follows from a single declaration, which a component
-// writes next to its struct of options, here for matrix factorisation:
+// Declarations of settings. Parsing, error messages and `hemiola options` all follow from one
+// declaration, which a component writes next to its options:
 //
 //   void declare(Settings& s, MfOptions& o) {
 //     s.add("model.dim", o.dim, "floats per user and per item").from(1, 4096);
@@ -37,8 +32,7 @@ using Words = std::vector<std::pair<std::string_view, E>>;
 
 class Setting {
  public:
-  // `flag` is a bool, `whole` an integer, `real` a floating-point number, `text` a string, and
-  // `table` a map from names to values, as in TOML.
+  // `table` is a map from names to values, as in TOML.
   enum class Kind : uint8_t { flag, whole, real, text, table };
   // How many files the value names.
   enum class Path : uint8_t { none, one, several };
@@ -48,9 +42,8 @@ class Setting {
   Setting& from(double low, double high = 4294967295.0) { return low_ = low, high_ = high, *this; }
   // The unit of a number, such as "MB", which is shown to users.
   Setting& unit(std::string_view unit) { return unit_ = unit, *this; }
-  // The setting has an effect only under this condition, such as "train.optimizer=adagrad|sgd",
-  // which says that the setting train.optimizer has one of these two values. Several conditions are
-  // separated by spaces, and all of them must hold.
+  // The setting has an effect only under a condition such as "train.optimizer=adagrad|sgd". Several
+  // conditions are separated by spaces, and all of them must hold.
   Setting& only(std::string_view when) { return only_ = when, *this; }
   // The setting accepts "auto", which is stored as 0 (or as an empty text). The component that
   // declared it then chooses a value.
@@ -70,10 +63,8 @@ class Setting {
   Kind kind() const { return kind_; }
   Path names() const { return path_; }  // whether the value names files
 
-  // The current value as it would be written after key=, such as "3", "true", "auto" or "ssp(3)".
-  // "ssp(3)" is an example of a value that has its own notation. It selects stale synchronous
-  // parallel training with a staleness of 3. REQUIRES: kind() is not `table`; use values() for
-  // that.
+  // The current value as it would be written after key=, such as "3", "auto" or "ssp(3)".
+  // REQUIRES: kind() is not `table`; use values() for that.
   std::string text() const;
   // Describes the valid values: "a whole number from 1 to 4096".
   std::string wanted() const;
@@ -85,11 +76,10 @@ class Setting {
   // Stores the value; for a table, in its entry `entry`. Throws Error if a text cannot be parsed.
   // REQUIRES: allows(value).
   void set(const Written& value, const std::string& entry = {});
-  // The table entry that `key` names, such as "items" for the key "sync.tables.items" if this
-  // setting is sync.tables. Returns "" for the setting's own key, and nullopt for the key of
-  // another setting.
+  // The table entry that `key` names, such as "items" for "sync.tables.items". Returns "" for the
+  // setting's own key, and nullopt for the key of another setting.
   std::optional<std::string> entry_of(std::string_view key) const;
-  // Formats the `text` of a value for a job file, that is, with quotes if it is a string.
+  // Formats the `text` of a value for a job file, with quotes if it is a string.
   std::string written(const std::string& text) const;
   // The key and the text of the value. A table returns one pair for each entry.
   std::vector<std::pair<std::string, std::string>> values() const;
@@ -189,10 +179,8 @@ class Settings {
   };
   Found find(std::string_view key);
 
-  // Describes the first condition of Setting::only() that does not hold, giving the required and
-  // the actual value: `train.optimizer = "sgd", not "adagrad"`. Returns an empty text if all hold,
-  // so that the setting has an effect. In a condition, a word also matches that word with
-  // arguments, so `ssp` matches the value ssp(3).
+  // Describes the first condition of Setting::only() that does not hold, or returns an empty text.
+  // A word in a condition also matches that word with arguments, so `ssp` matches ssp(3).
   std::string unmet(const Setting& setting);
 
   std::vector<Setting>& all() { return all_; }

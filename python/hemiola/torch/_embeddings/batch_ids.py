@@ -1,12 +1,8 @@
-"""Finds out which parts of a batch a model uses as ids.
+"""Finds out which parts of a batch a model uses as ids, so that their rows can be pulled early.
 
-To fetch the rows of all tables together, and those of later steps early, we must know the ids
-before the forward pass asks for them. Most models pass a tensor of the batch to an embedding, or
-some of its columns. Such a view is recognised by its address, and the same view of another batch
-then predicts that batch's ids. The forward pass compares its ids with the predicted ones, so it
-always gets the right rows. But pulling a wrong id can create a row, or fail if the table has no
-such row. A tensor that the program has changed in place, as in `ids %= 1000`, is therefore not
-recognised.
+A view of the batch is recognised by its address, and the same view of another batch predicts that
+batch's ids. The forward pass verifies the prediction. But pulling a wrong id can create a row or
+fail, so a tensor that was changed in place, as in `ids %= 1000`, is not recognised.
 """
 
 from collections.abc import Iterator, Mapping
@@ -25,8 +21,6 @@ class Columns(NamedTuple):
 
 
 class IdPlace(NamedTuple):
-    """The location of a tensor of ids within a batch."""
-
     tensor: int  # the index among the batch's tensors
     dtype: torch.dtype
     columns: Columns | None  # None stands for the whole tensor, whose length may vary
@@ -42,7 +36,6 @@ def _tensors_in(value: Any) -> Iterator[torch.Tensor]:
 
 
 def _version_of(tensor: torch.Tensor) -> int:
-    """A number that PyTorch raises whenever it changes the tensor in place."""
     return 0 if tensor.is_inference() else tensor._version
 
 

@@ -1,8 +1,6 @@
 """Modules like those of torch.nn, whose rows are not parameters but are stored in a table.
 
-A module holds only the declaration of its table. hemiola.torch.join() connects it to the tables of
-a job, and hemiola.torch.load_model() to those of a saved model. A look-up gets an ordinary tensor
-with a row for each id or bag from there, and everything after that is plain autograd.
+A module holds only its table's declaration, until join() or load_model() gives it a RowSource.
 """
 
 import inspect
@@ -21,8 +19,6 @@ _ID_TYPES = (torch.int64, torch.uint64, torch.int32)
 
 
 class RowSource(Protocol):
-    """Where the modules of a model get their rows."""
-
     def rows(self, name: str, ids: torch.Tensor, trains: bool) -> torch.Tensor:
         """A matrix with a row for each id. If it `trains`, its gradient will update the table."""
 
@@ -186,7 +182,6 @@ class EmbeddingBag(TableModule):
 
 
 def embeddings_in(model: torch.nn.Module) -> list[TableModule]:
-    """The model's modules that have a table."""
     return [module for module in model.modules() if isinstance(module, TableModule)]
 
 
@@ -205,6 +200,5 @@ def declarations_in(model: torch.nn.Module) -> dict[str, dict[str, Any]]:
 
 
 def connect(model: torch.nn.Module, source: RowSource) -> None:
-    """Makes the model's embeddings get their rows from `source`."""
     for module in embeddings_in(model):
         module.source = source

@@ -1,8 +1,4 @@
-"""Gives the embeddings of a model the rows of a saved model, without a job.
-
-A saved table has only the rows that training has stored. A job answers a look-up of any other id
-with that row's initial values, so these are computed here in the same way.
-"""
+"""Gives embeddings the rows of a saved model. As in a job, unknown ids get initial values."""
 
 from collections.abc import Mapping
 from typing import Any

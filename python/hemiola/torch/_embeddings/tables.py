@@ -1,12 +1,8 @@
 """Fetches rows from the job's tables for a model's embeddings, and pushes their gradients.
 
-The rows of a look-up are a leaf of the autograd graph, so backward() leaves their gradient in
-`.grad`. At the end of a step the gradients of all look-ups are pushed together, so that a row takes
-one step of its optimizer however often the step has used it.
-
-For an EmbeddingBag without weights the leaf is the sums of the bags, which are added up straight
-from the engine's buffer. A matrix with a row for each id is many times larger, and new memory of
-that size costs page faults in every step.
+The rows of a look-up are an autograd leaf. All gradients of a step are pushed together, so that a
+row takes one optimizer step however often it was used. For an unweighted EmbeddingBag the leaf is
+the sums of the bags, because a new matrix with a row per id would cost page faults in every step.
 """
 
 import collections
@@ -142,7 +138,6 @@ class JobTables:
         self._places = {}
 
     def end_micro_batch(self, weight: float) -> None:
-        """Keeps the micro-batch's gradients, which count with this weight."""
         self._weighted += [(look_up, weight) for look_up in self._look_ups
                            if weight > 0 and look_up.leaf.grad is not None]
         for name, _, leaf, _ in self._look_ups:
@@ -151,7 +146,6 @@ class JobTables:
 
     @property
     def has_gradients(self) -> bool:
-        """Whether a finished micro-batch of this step has left a gradient for some row."""
         return bool(self._weighted)
 
     def push(self, factor: float) -> None:
@@ -163,7 +157,6 @@ class JobTables:
         self._calls.push({name: self._update_of(name, scaled) for name, scaled in by_table.items()})
 
     def abandon_step(self) -> None:
-        """Discards the gradients that have not been pushed, for example after an exception."""
         self.end_micro_batch(0)
         self._weighted = []
 

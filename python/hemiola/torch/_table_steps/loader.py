@@ -1,13 +1,9 @@
 """Cuts the blocks of data that the engine assigns into steps.
 
-A block is a few whole batches, so it does not depend on the number of nodes, and a run can resume
-in the middle of a pass with more or fewer nodes. The node that gets a block cuts each of its
-batches into as many *shares* as the job has nodes (a short last batch into fewer), and takes one
-step for each share. When every node has taken one step, the job has thus used one batch:
-
-- The replica has moved by the mean of the nodes' updates, each from the mean loss of a share.
-- The tables have got the gradients of the shares. Each is scaled by its fraction of the batch, so
-  their sum is the gradient of a batch's mean loss.
+A block is a few whole batches, so a run can resume within a pass on any number of nodes. A node
+cuts each batch into as many *shares* as the job has nodes, and takes one step for each. After one
+step of every node, the replica has moved by the mean of their updates, and the tables have got the
+gradient of a batch's mean loss, because each share is scaled by its fraction of the batch.
 """
 
 import collections
@@ -37,8 +33,6 @@ _LOSS, _EXAMPLES_WITH_LOSS, _STEPS, _FIRST_SCHEDULE = range(4)
 
 @dataclasses.dataclass
 class Training:
-    """The objects that the steps of a run work on."""
-
     run: Run
     seed: int
     replica: Replica
@@ -55,8 +49,6 @@ class _Share(NamedTuple):
 
 
 class _TablePass(Pass):
-    """A pass in which a step is identified by its share."""
-
     def examples_of(self, step: _Share) -> range:
         return step.positions
 
@@ -122,7 +114,6 @@ class TableLoader(Loader):
         progress.end_block(len(batches))
 
     def _prefetched(self, steps: Iterator[list[Any]]) -> Iterator[list[Any]]:
-        """Loads the data of steps in advance, and prefetches their rows."""
         loaded: collections.deque[list[Any]] = collections.deque()
         for micro_batches in steps:
             if loaded:

@@ -1,10 +1,6 @@
 """The part of the training state that is not averaged, so that every node has its own.
 
-That is the optimizers, the objects in `state=`, the buffers outside the replica, the frozen
-parameters that the program has changed, which parameters and embeddings are frozen, and what the
-modules return from get_extra_state(). The engine keeps the leader's state from the start of each
-epoch, and gives it to a process that joins or resumes. It is encoded like the state of exact steps
-(../_state.py).
+A process that joins or resumes gets the leader's state from the start of the epoch.
 """
 
 import json
@@ -22,8 +18,6 @@ from .._structure import decode, encode
 
 
 class NodeState:
-    """Serializes and restores a node's optimizers, `state=` objects and unaveraged model state."""
-
     def __init__(self, model: torch.nn.Module, optimizers: Sequence[torch.optim.Optimizer],
                  objects: Sequence[Any], buffers: Callable[[], Mapping[str, torch.Tensor]]) -> None:
         self._modules_with_extra_state = modules_with_extra_state(model)

@@ -1,9 +1,7 @@
 """Estimates how far the job is in a pass over the data, and keeps schedulers at that position.
 
-A node cannot just count its own steps. It takes more than len(loader) of them if another node has
-failed, and fewer if it has joined late. So the nodes count their finished batches in a table, and
-each node keeps its own count of steps close to that. A scheduler that the program steps in every
-step is advanced or held back accordingly. After a pass, it has taken len(loader) steps everywhere.
+Failures and joins change how many steps a node takes, so the nodes count finished batches in a
+table. After a pass, a per-step scheduler has taken len(loader) steps on every node.
 """
 
 import copy
@@ -39,7 +37,6 @@ class Progress:
 
     @property
     def steps_before(self) -> int:
-        """The number of steps in the earlier passes."""
         return self._earlier_passes["steps"]
 
     def begin_pass(self, length: int) -> None:
@@ -53,11 +50,9 @@ class Progress:
         self._length, self.index = length, -1
 
     def begin_block(self, steps: int) -> None:
-        """Sets the range in which the index of the next step must lie.
+        """Bounds the index of the next step, at the start of a block with `steps` steps.
 
-        `steps` is the number of steps in the block of batches that this node begins. The table
-        counts only finished blocks, so the count is a lower bound. The index may be ahead of it by
-        up to `steps`, to allow for the blocks that the nodes are still working on.
+        The table counts only finished blocks, so the index may be ahead of it by up to `steps`.
         """
         self._min_index, self._slack = self._count() - self._initial_count, steps
 
